@@ -185,22 +185,36 @@ func (s *Syncer) sameTarget(nodes []string) bool {
 
 func sorted(nodes []string) []string { return slices.Sorted(slices.Values(nodes)) }
 
-// redefine changes a changefeed. It pauses the changefeed meanwhile.
+// redefine changes a changefeed, unless somebody else has changed it since spec was read. A paused
+// changefeed stays paused.
 func (s *Syncer) redefine(ctx context.Context, spec *changefeed.Spec, differs []string, before *replay.Config) error {
-	if _, err := s.admin.Pause(ctx, spec.ID); err != nil {
+	change := admin.Change{SinkURI: new(s.sinkURI(before)), Runner: new(changefeed.RunBySyncer), Generation: spec.Generation, Restart: true}
+	changed, err := s.admin.Update(ctx, spec.ID, change)
+	if is(err, admin.NotPaused) {
+		changed, err = s.updateInPause(ctx, spec.ID, change)
+	}
+	if err != nil {
 		return err
 	}
-	uri, runner := s.sinkURI(before), changefeed.RunBySyncer
-	changed, err := s.admin.Update(ctx, spec.ID, admin.Change{SinkURI: &uri, Runner: &runner})
-	if err != nil {
-		return fmt.Errorf("changefeed %s is paused, and can't be changed: %w", spec.ID, err)
-	}
 	s.log.Warn("a changefeed was redefined", "changefeed", spec.ID, "because", strings.Join(differs, "; "), "sink", changed.Spec.SinkURI)
-	if spec.Paused {
-		return nil
+	return nil
+}
+
+// updateInPause changes a running changefeed at nodes of a former release, which don't know
+// Change.Restart. If it fails halfway, an operator has to resume the changefeed.
+func (s *Syncer) updateInPause(ctx context.Context, id string, change admin.Change) (changed admin.Status, err error) {
+	change.Generation = 0 // the pause makes another one
+	if _, err = s.admin.Pause(ctx, id); err == nil {
+		_, err = s.admin.Update(ctx, id, change)
 	}
-	_, err = s.admin.Resume(ctx, spec.ID)
-	return err
+	if err == nil {
+		changed, err = s.admin.Resume(ctx, id)
+	}
+	if err != nil {
+		// Not wrapped: another try would take the pause for an operator's, and succeed.
+		return changed, fmt.Errorf("changefeed %s: %v; it may stay paused: resume it with zankv-cdc changefeed resume, and start again", id, err)
+	}
+	return changed, nil
 }
 
 // look defines changefeeds for new namespaces and forgets deleted ones. It doesn't check known

@@ -109,6 +109,62 @@ func TestDiffers(t *testing.T) {
 	}
 }
 
+func withoutCompression(o *Options) { o.Redefine, o.Compression = true, new("none") }
+
+// A running changefeed is redefined with one write, so that a process that dies can't leave it paused.
+// Nodes of a former release need three: pause, change, resume.
+func TestRedefinesRunning(t *testing.T) {
+	for former, writes := range map[bool]uint64{false: 1, true: 3} {
+		a, b := newSide(t, "dc-a", "default"), newSide(t, "dc-b", "default")
+		a.former.Store(former)
+		mustOpen(t, a, b, nil)
+		mustOpen(t, a, b, withoutCompression)
+		spec := a.registry.View().Feeds[ChangefeedID("default", "dc-b")].Spec
+		if spec.Generation != 1+writes || spec.Paused || !strings.Contains(spec.SinkURI, "compression=none") {
+			t.Errorf("former release: %t; want %d writes, got %+v", former, writes, spec)
+		}
+	}
+}
+
+// If the change fails during the pause, the process doesn't start, and says why and what to do.
+func TestRedefineFailsInPause(t *testing.T) {
+	a, b := newSide(t, "dc-a", "default"), newSide(t, "dc-b", "default")
+	a.former.Store(true)
+	mustOpen(t, a, b, nil)
+	a.afterGet.Store(new(func() { a.set() })) // without its namespace no definition is valid
+	_, _, err := open(t, a, b, withoutCompression)
+	for _, mention := range []string{`namespace "default"`, "may stay paused", "changefeed resume"} {
+		if err == nil || !strings.Contains(err.Error(), mention) {
+			t.Errorf("got %v, want %q", err, mention)
+		}
+	}
+}
+
+// A process sees a changefeed that another one has paused to redefine it. It must not pause it again
+// after the other has resumed it.
+func TestRedefinesBesideAnother(t *testing.T) {
+	a, b := newSide(t, "dc-a", "default"), newSide(t, "dc-b", "default")
+	a.former.Store(true)
+	mustOpen(t, a, b, nil)
+	id := ChangefeedID("default", "dc-b")
+	spec := a.registry.View().Feeds[id].Spec
+	spec.Paused = true
+	spec, err := a.registry.Update(t.Context(), spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.afterGet.Store(new(func() {
+		spec.Paused, spec.SinkURI = false, spec.SinkURI+"?compression=none"
+		if _, err := a.registry.Update(t.Context(), spec); err != nil {
+			t.Error(err)
+		}
+	}))
+	_, said := mustOpen(t, a, b, withoutCompression)
+	if got := a.registry.View().Feeds[id].Spec; got.Paused || !strings.Contains(said.String(), "a changefeed is there already") {
+		t.Errorf("got %+v after\n%s", got, said)
+	}
+}
+
 // New namespaces get a changefeed. If an operator removes one, it isn't defined again, unless the
 // namespace is deleted and created again.
 func TestLooksOut(t *testing.T) {

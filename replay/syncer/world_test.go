@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/remote"
@@ -30,10 +32,25 @@ type side struct {
 	replaypb.UnimplementedReplayServer
 	cluster, address string
 	registry         changefeed.Registry
+	former           atomic.Bool            // its node doesn't know UpdateRequest.Restart
+	afterGet         atomic.Pointer[func()] // runs once, before the answer to the next Get is sent
 	mu               struct {
 		sync.Mutex
 		namespaces []string
 	}
+}
+
+func (s *side) intercept(ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	if update, ok := request.(*adminpb.UpdateRequest); ok && s.former.Load() {
+		update.Restart = false
+	}
+	answer, err := next(ctx, request)
+	if _, ok := request.(*adminpb.GetRequest); ok {
+		if do := s.afterGet.Swap(nil); do != nil {
+			(*do)()
+		}
+	}
+	return answer, err
 }
 
 func newSide(t *testing.T, cluster string, namespaces ...string) *side {
@@ -46,7 +63,7 @@ func newSide(t *testing.T, cluster string, namespaces ...string) *side {
 	}
 	s := &side{cluster: cluster, address: l.Addr().String(), registry: store.Changefeeds()}
 	s.mu.namespaces = namespaces
-	g := grpc.NewServer()
+	g := grpc.NewServer(grpc.UnaryInterceptor(s.intercept))
 	replaypb.RegisterReplayServer(g, s)
 	sessions := remote.NewServer(remote.ServerOptions{Registry: s.registry, Cluster: cluster})
 	sessions.Register(g)

@@ -162,12 +162,14 @@ type Change struct {
 	BandwidthBytes                     *int64
 	// Generation is the generation that the definition must have; 0 accepts any.
 	Generation uint64
+	// Restart allows the changes that otherwise need a pause. Nodes of former releases ignore it.
+	Restart bool
 }
 
 func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 	r := &adminpb.UpdateRequest{
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
-		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation,
+		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)

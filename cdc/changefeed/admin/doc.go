@@ -9,8 +9,9 @@
 //  1. A definition is stored only if its namespace exists and its places, filters and sink make
 //     sense.
 //  2. A change of the sink's address, the format or the start makes the stream in the sink another
-//     one. Such a change, or one of the runner, is allowed only while the changefeed is paused. A
-//     checkpoint can be set only while it is paused and nobody owns the partition.
+//     one. Such a change, or one of the runner, is allowed only while the changefeed is paused, or
+//     if the caller asks for it (Change.Restart). A checkpoint can be set only while it is paused
+//     and nobody owns the partition.
 //  3. Pause returns nil only when no partition has an owner in this node's view. SetCheckpoint asks
 //     the registry itself.
 //  4. Every failure has a Code, over the wire too, because scripts depend on it.

@@ -238,7 +238,7 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 		if next.Runner == old.Runner && old.Runner == old.FittingRunner() {
 			next.Runner = next.FittingRunner() // another topic may need it
 		}
-		if beside != "" && !old.Paused {
+		if beside != "" && !old.Paused && !r.GetRestart() {
 			return next, failure(NotPaused, "changefeed %s: %s can be changed only while it is paused: pause it, change it, resume it", old.ID, beside)
 		}
 		look := next

@@ -987,7 +987,7 @@ type UpdateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Missing fields stay unchanged. sink_uri, format, from and runner can be changed only while the
-	// changefeed is paused.
+	// changefeed is paused, or with restart.
 	SinkUri        *string `protobuf:"bytes,2,opt,name=sink_uri,json=sinkUri,proto3,oneof" json:"sink_uri,omitempty"`
 	From           *string `protobuf:"bytes,3,opt,name=from,proto3,oneof" json:"from,omitempty"`
 	To             *string `protobuf:"bytes,4,opt,name=to,proto3,oneof" json:"to,omitempty"`
@@ -998,8 +998,11 @@ type UpdateRequest struct {
 	Archive        *string `protobuf:"bytes,9,opt,name=archive,proto3,oneof" json:"archive,omitempty"`
 	BandwidthBytes *int64  `protobuf:"varint,10,opt,name=bandwidth_bytes,json=bandwidthBytes,proto3,oneof" json:"bandwidth_bytes,omitempty"`
 	// The generation that the definition must have; otherwise the reason is stale. 0 accepts any.
-	Generation    uint64  `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
-	Runner        *string `protobuf:"bytes,12,opt,name=runner,proto3,oneof" json:"runner,omitempty"`
+	Generation uint64  `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
+	Runner     *string `protobuf:"bytes,12,opt,name=runner,proto3,oneof" json:"runner,omitempty"`
+	// Allows every change of a running changefeed. That is one write, so unlike Pause, Update and
+	// Resume it can't stop halfway. Nodes that don't know the field answer not-paused.
+	Restart       bool `protobuf:"varint,13,opt,name=restart,proto3" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1116,6 +1119,13 @@ func (x *UpdateRequest) GetRunner() string {
 		return *x.Runner
 	}
 	return ""
+}
+
+func (x *UpdateRequest) GetRestart() bool {
+	if x != nil {
+		return x.Restart
+	}
+	return false
 }
 
 type PauseRequest struct {
@@ -1592,7 +1602,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0foldest_retained\x18\x0f \x01(\tR\x0eoldestRetained\x12%\n" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xf8\x03\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\x92\x04\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -1608,7 +1618,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\v \x01(\x04R\n" +
 	"generation\x12\x1b\n" +
-	"\x06runner\x18\f \x01(\tH\bR\x06runner\x88\x01\x01B\v\n" +
+	"\x06runner\x18\f \x01(\tH\bR\x06runner\x88\x01\x01\x12\x18\n" +
+	"\arestart\x18\r \x01(\bR\arestartB\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
