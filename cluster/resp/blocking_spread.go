@@ -235,7 +235,7 @@ func (s *spreadWait) await(runs []keyRun) *waitingPart {
 		if s.ended() {
 			return nil
 		}
-		part := s.parts[s.won.Load()]
+		part := s.decisive()
 		reply := part.Reply.Buf
 		switch {
 		case part.Outcome == command.Answered && string(reply) != forcedOut:
@@ -256,6 +256,25 @@ func (s *spreadWait) await(runs []keyRun) *waitingPart {
 			return nil
 		}
 	}
+}
+
+// decisive returns the part whose answer counts: the first one, unless that is a timeout. One partition can
+// time out before another has looked at its keys, so a timeout counts only if all report it.
+func (s *spreadWait) decisive() *waitingPart {
+	first := s.parts[s.won.Load()]
+	if !first.timedOut() {
+		return first
+	}
+	for _, part := range s.parts {
+		if !part.timedOut() {
+			return part
+		}
+	}
+	return first
+}
+
+func (p *waitingPart) timedOut() bool {
+	return p.Outcome == command.Answered && isNullArray(p.Reply.Buf)
 }
 
 // attemptAll waits in all partitions until one has an answer, and then until all have.

@@ -132,3 +132,32 @@ func TestSpreadWaitWithoutLeader(t *testing.T) {
 	}
 	allWait(t, parts[:2], 0)
 }
+
+// TestSpreadReadOutlastsTimeout has one partition time out before another has looked at its key (getdel
+// stands for xread). The client must get the slow partition's answer.
+func TestSpreadReadOutlastsTimeout(t *testing.T) {
+	for name, x := range map[string]struct {
+		slow   int
+		leader uint64 // of the slow partition, once it looks
+	}{"here": {2, 1}, "forwarded": {1, 2}, "new leader": {2, 2}, "no leader": {2, 0}} {
+		t.Run(name, func(t *testing.T) {
+			cl, parts, k := spreadCluster(t, func(o *Options) { o.RetryFor = 500 * time.Millisecond })
+			c, quick, slow := dial(t, cl.nodes[0].addr[NamespacePort]), parts[0], parts[x.slow]
+			c.want("+OK\r\n", "SET", k[x.slow], "v")
+			func() {
+				slow.mu.Lock()
+				defer slow.mu.Unlock()
+				c.send(encode("GETDEL", "BLOCK", "1", "STREAMS", k[0], k[x.slow], "0", "0"))
+				eventually(t, "the quick partition has timed out", func() bool { return quick.waits.blocked.Load() > 0 && quick.waiting() == 0 })
+				slow.leader.Store(x.leader)
+			}()
+			want := "*1\r\n" + popped(k[x.slow], "v")
+			if x.leader == 0 {
+				want = "-" + noLeader + "\r\n"
+			}
+			if got := c.reply(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -21,6 +22,10 @@ func init() {
 	// setifeq timeout numkeys key ...: pops a string like blmpop.
 	replace("setifeq", command.Spec{Name: "blmpop", Arity: -4, Flags: command.Write | command.Blocking | command.MovableKeys | command.RepliesKey, NumKeys: 2,
 		Scope: command.ScopeKeys, Run: runTake, Group: "string"})
+	// getdel block milliseconds streams key ... id ...: reads strings like xread, and ignores the ids.
+	read := *command.Lookup([]byte("xread")).Variants[1] // the one that waits
+	read.Run = runReadStrings
+	replace("getdel", read)
 	// getnolock numkeys key ...: the total size of the keys' values.
 	replace("getnolock", command.Spec{Name: "getnolock", Arity: -3, Flags: command.ReadOnly | command.MovableKeys, NumKeys: 1,
 		Scope: command.ScopeKeys, Run: runSum, Group: "string"})
@@ -77,6 +82,27 @@ func runTake(c *command.Context) error {
 	if c.MayBlock {
 		c.Block = command.Block{Wanted: true, Milliseconds: int64(seconds * 1000)}
 	}
+	return nil
+}
+
+func runReadStrings(c *command.Context) error {
+	var found command.Reply
+	n := 0
+	for _, i := range c.Spec.KeyPositions(nil, c.Args) {
+		if m, ok, _ := c.View.Meta(c.Args[i]); ok {
+			found.Array(2)
+			found.Bulk(c.Args[i])
+			found.Bulk(m.Value)
+			n++
+		}
+	}
+	if n == 0 {
+		c.Reply.NullArray()
+		c.Block = command.Block{Wanted: c.MayBlock, Milliseconds: command.Timeout(c.Args[command.BlockAt(c.Args)], time.Millisecond)}
+		return nil
+	}
+	c.Reply.Array(n)
+	c.Reply.Buf = append(c.Reply.Buf, found.Buf...)
 	return nil
 }
 
