@@ -165,9 +165,8 @@ func (m *meter) slow(spec *command.Spec, ns int64, args [][]byte) {
 			m.addr = m.client.RemoteAddr().String()
 		}
 		s.slowlog.add(slowEntry{
-			at: s.now().Unix(), micros: ns / 1000, args: shortened(redacted(spec, args)),
-			addr: m.addr, name: m.session.mu.name, owner: m.session.owner(),
-		}, int(s.settings.slowlogMaxLen.Load()))
+			at: s.now().Unix(), micros: ns / 1000, addr: m.addr, name: m.session.mu.name, owner: m.session.owner(),
+		}, redacted(spec, args), int(s.settings.slowlogMaxLen.Load()))
 	}
 	if from := s.settings.latencyThreshold.Load(); from > 0 && ns/1e6 >= from {
 		event := "command"

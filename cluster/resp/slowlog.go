@@ -25,17 +25,23 @@ type slowlog struct {
 
 type slowEntry struct {
 	id, at, micros int64 // at: seconds since 1970
-	args           []string
+	args           shortLine
 	addr, name     string
 	owner          owner
 }
 
-// add adds an entry, whose id it sets, and drops the oldest ones beyond keep.
-func (l *slowlog) add(e slowEntry, keep int) {
+// add adds an entry, whose id and arguments it sets, and drops the oldest ones beyond keep. When clients
+// write at full speed, every command may be slow. So an entry takes over the memory of the one that it
+// displaces.
+func (l *slowlog) add(e slowEntry, args [][]byte, keep int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.id = l.lastID
 	l.lastID++
+	if len(l.entries) >= max(keep, 1) {
+		e.args = l.entries[0].args
+	}
+	e.args.set(args)
 	l.entries = append(l.entries, e)
 	l.trimLocked(keep)
 }
@@ -70,36 +76,46 @@ func (l *slowlog) latest(n int, who *session) (list []slowEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.entries) - 1; i >= 0 && len(list) < n; i-- {
-		if who.maySee(l.entries[i].owner) {
-			list = append(list, l.entries[i])
+		if e := l.entries[i]; who.maySee(e.owner) {
+			e.args.text, e.args.lengths = slices.Clone(e.args.text), slices.Clone(e.args.lengths)
+			list = append(list, e)
 		}
 	}
 	return list
 }
 
-// shortened cuts a command line to Redis's bounds. When clients write at full speed, every command
-// may be slow. So the texts share one piece of memory.
-func shortened(args [][]byte) []string {
-	n := min(len(args), slowArgs)
-	kept, size := make([]string, n), 0
-	for _, a := range args[:n] {
-		size += min(len(a), slowArgBytes)
+// shortLine is a command line within Redis's bounds.
+type shortLine struct {
+	text    []byte // the beginnings of the kept arguments
+	lengths []int  // their whole lengths
+	omitted int    // the number of further arguments
+}
+
+func (s *shortLine) set(args [][]byte) {
+	s.text, s.lengths, s.omitted = s.text[:0], s.lengths[:0], 0
+	if len(args) > slowArgs { // the last place says how many follow
+		args, s.omitted = args[:slowArgs-1], len(args)-slowArgs+1
 	}
-	var all strings.Builder
-	all.Grow(size)
-	for i := range kept {
-		switch a := args[i]; {
-		case i == slowArgs-1 && len(args) > slowArgs:
-			kept[i] = fmt.Sprintf("... (%d more arguments)", len(args)-slowArgs+1)
-		case len(a) > slowArgBytes:
-			kept[i] = fmt.Sprintf("%s... (%d more bytes)", a[:slowArgBytes], len(a)-slowArgBytes)
-		default:
-			from := all.Len()
-			all.Write(a)
-			kept[i] = all.String()[from:]
+	for _, a := range args {
+		s.text, s.lengths = append(s.text, a[:min(len(a), slowArgBytes)]...), append(s.lengths, len(a))
+	}
+}
+
+// words returns the arguments as SLOWLOG GET shows them.
+func (s *shortLine) words() (words []string) {
+	text := s.text
+	for _, length := range s.lengths {
+		word := string(text[:min(length, slowArgBytes)])
+		text = text[len(word):]
+		if length > slowArgBytes {
+			word += fmt.Sprintf("... (%d more bytes)", length-slowArgBytes)
 		}
+		words = append(words, word)
 	}
-	return kept
+	if s.omitted > 0 {
+		words = append(words, fmt.Sprintf("... (%d more arguments)", s.omitted))
+	}
+	return words
 }
 
 var hidden = []byte("(redacted)")
@@ -145,8 +161,9 @@ func slowlogGet(who *session, r *command.Reply, args [][]byte) {
 		r.Int(e.id)
 		r.Int(e.at)
 		r.Int(e.micros)
-		r.Array(len(e.args))
-		for _, a := range e.args {
+		words := e.args.words()
+		r.Array(len(words))
+		for _, a := range words {
 			r.BulkString(a)
 		}
 		r.BulkString(e.addr)
