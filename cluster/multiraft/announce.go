@@ -1,9 +1,13 @@
 package multiraft
 
 import (
+	"bytes"
+	"slices"
 	"sync/atomic"
 
+	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
+	"go.etcd.io/etcd/raft/v3/tracker"
 
 	"github.com/zankv/zankv/cluster/transport"
 )
@@ -17,6 +21,9 @@ import (
 // gets that with the next entries, or as an empty message when the state machine has applied more.
 // Raft's own empty messages only announce commits, so the same message replaces them.
 //
+// Raft answers such a message, and the answer tells the leader nothing new. So an announcement says that it
+// needs none, unless raft is probing the follower and waits for one. A refusal is always sent.
+//
 // members.go needs more of the entries that follow a change of the configuration: they have to say
 // that the change is committed. So they wait until the state machine has applied the change.
 //
@@ -25,12 +32,18 @@ type announcements struct {
 	followers map[uint64]*follower // by replica
 	waiting   []raftpb.Message     // entries that follow an unapplied change of the configuration
 	owed      atomic.Bool          // there is something to send when the state machine has applied more
+	// needless has the indexes in the answers of the next Ready that the leader doesn't need.
+	needless []uint64
 }
+
+// noAnswer is the context of an announcement that needs no answer. Raft doesn't look at it.
+var noAnswer = []byte{'-'}
 
 // follower records the entries and the commit index that a leader has sent to one replica in its term.
 type follower struct {
 	index, term uint64 // the last entry that it was sent
-	commit      uint64 // the part of these entries that raft has committed
+	commit      uint64 // the part of these entries that is committed
+	named       uint64 // the commit index in raft's last message
 	told        uint64 // the part that the follower knows to be committed
 }
 
@@ -40,10 +53,7 @@ func (g *Group) Applied() {
 		return
 	}
 	g.Wake()
-	select {
-	case g.node.applied <- struct{}{}: // the loop may be waiting for the log
-	default:
-	}
+	signal(g.node.applied) // the loop may be waiting for the log
 }
 
 // limitCommit lowers the commit index in a leader's message to the state machine's applied index. It
@@ -66,6 +76,11 @@ func (g *Group) limitCommit(m *raftpb.Message) bool {
 		f = &follower{}
 		a.followers[m.To] = f
 	}
+	// If raft learns of a commit after the loop, the follower may know of it already.
+	known := len(m.Entries) == 0 && m.Index == f.index && m.Commit > f.named && m.Commit <= f.told
+	if f.named = m.Commit; known {
+		return false
+	}
 	f.index, f.term = m.Index, m.LogTerm
 	if n := len(m.Entries); n > 0 {
 		f.index, f.term = m.Entries[n-1].Index, m.Entries[n-1].Term
@@ -80,6 +95,14 @@ func (g *Group) limitCommit(m *raftpb.Message) bool {
 	m.Commit = min(m.Commit, applied)
 	f.told = min(m.Commit, f.index)
 	return true
+}
+
+// owe records that entries up to index are committed, before raft knows it.
+func (a *announcements) owe(index uint64) {
+	for _, f := range a.followers {
+		f.commit = max(f.commit, min(index, f.index))
+	}
+	a.owed.Store(true)
 }
 
 // announce sends the messages and commit indexes that limitCommit has held back, up to the state
@@ -107,11 +130,39 @@ func (g *Group) announce() {
 			f.told = now
 			g.queueTo(&raftpb.Message{
 				Type: raftpb.MsgApp, From: g.cfg.Replica, To: id, Term: g.known.Term, Index: f.index, LogTerm: f.term, Commit: now,
+				Context: g.announcementContext(id),
 			})
 		}
 		owed = owed || f.told < f.commit
 	}
 	a.owed.Store(owed)
+}
+
+func (g *Group) announcementContext(to uint64) (context []byte) {
+	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == to && p.State == tracker.StateReplicate {
+			context = noAnswer
+		}
+	})
+	return context
+}
+
+// received is called with a leader's entries or announcement, before raft gets them.
+func (a *announcements) received(m *raftpb.Message) {
+	if len(m.Entries) == 0 && bytes.Equal(m.Context, noAnswer) {
+		a.needless = append(a.needless, m.Index)
+	}
+}
+
+// spares reports whether a message answers an announcement that needs no answer. The answer to entries
+// may look the same. Only one message is spared for each announcement, so the other one is sent.
+func (a *announcements) spares(m *raftpb.Message) bool {
+	i := slices.Index(a.needless, m.Index)
+	if i < 0 || m.Type != raftpb.MsgAppResp || m.Reject {
+		return false
+	}
+	a.needless = slices.Delete(a.needless, i, i+1)
+	return true
 }
 
 func (g *Group) queueTo(m *raftpb.Message) {
@@ -122,6 +173,6 @@ func (g *Group) queueTo(m *raftpb.Message) {
 
 // forget drops everything when the term or the role changes.
 func (a *announcements) forget() {
-	a.followers, a.waiting = make(map[uint64]*follower), nil
+	a.followers, a.waiting, a.needless = make(map[uint64]*follower), nil, nil
 	a.owed.Store(false)
 }

@@ -2,7 +2,9 @@ package multiraft
 
 import (
 	"context"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
@@ -59,6 +61,77 @@ func TestCommitsAreAnnouncedAfterApplying(t *testing.T) {
 			return heard.told[h.id]
 		})
 		eventually(t, "it has the entry", func() bool { return h.machine.has("slow") })
+	}
+}
+
+// TestAnnouncementsGetNoAnswer counts a follower's answers. It gives one for each message with entries,
+// and for raft's own empty ones.
+func TestAnnouncementsGetNoAnswer(t *testing.T) {
+	c := newCluster(t, 3)
+	c.commit("before")
+	follower := c.hosts[c.leader().id%3]
+	var announcements, others, answers atomic.Int64
+	c.see(func(from, to transport.NodeID, m *raftpb.Message) {
+		switch {
+		case m.Type == raftpb.MsgAppResp && from == follower.id:
+			answers.Add(1)
+		case m.Type != raftpb.MsgApp || to != follower.id:
+		case len(m.Context) > 0:
+			announcements.Add(1)
+		default:
+			others.Add(1)
+		}
+	})
+	const enough, underWay = 30, 10 // messages from before the count may be answered in it
+	eventually(t, "commits are announced", func() bool {
+		data := fmt.Sprint("entry ", others.Load(), " ", monotonic())
+		c.commit(data)
+		eventually(t, "the follower has it", func() bool { return follower.machine.has(data) })
+		return announcements.Load() >= enough
+	})
+	if got := answers.Load(); got > others.Load()+underWay {
+		t.Errorf("%d answers to %d announcements and %d other messages", got, announcements.Load(), others.Load())
+	}
+}
+
+// TestOnlyTheNeedlessAnswerIsSpared gives a follower entries and their announcement in one round.
+func TestOnlyTheNeedlessAnswerIsSpared(t *testing.T) {
+	var a announcements
+	a.received(&raftpb.Message{Index: 6, Entries: make([]raftpb.Entry, 1)})
+	a.received(&raftpb.Message{Index: 7, Context: noAnswer})
+	a.received(&raftpb.Message{Index: 8})
+	for i, c := range []struct {
+		index          uint64
+		refuses, spare bool
+	}{{6, false, false}, {7, true, false}, {7, false, true}, {7, false, false}, {8, false, false}} {
+		if got := a.spares(&raftpb.Message{Type: raftpb.MsgAppResp, Index: c.index, Reject: c.refuses}); got != c.spare {
+			t.Errorf("answer %d, %+v: spared: %t", i, c, got)
+		}
+	}
+}
+
+// TestRaftRepeatsNoAnnouncement has a follower that was sent entry 7 and told that 6 is committed, before raft
+// knew that. Raft's own announcement is needless. Its other messages aren't.
+func TestRaftRepeatsNoAnnouncement(t *testing.T) {
+	for what, c := range map[string]struct {
+		m     raftpb.Message
+		named uint64
+		sent  bool
+	}{
+		"the same commit":                       {raftpb.Message{Index: 7, Commit: 6}, 5, false},
+		"a later commit":                        {raftpb.Message{Index: 7, Commit: 7}, 5, true},
+		"entries":                               {raftpb.Message{Index: 7, Commit: 6, Entries: []raftpb.Entry{{Index: 8}}}, 5, true},
+		"a probe":                               {raftpb.Message{Index: 3, Commit: 6}, 5, true},
+		"a question after a heartbeat's answer": {raftpb.Message{Index: 7, Commit: 6}, 6, true},
+	} {
+		state := &machine{}
+		state.reached.Store(7)
+		g := &Group{cfg: GroupConfig{Machine: state}}
+		g.announcements.followers = map[uint64]*follower{2: {index: 7, commit: 6, told: 6, named: c.named}}
+		c.m.Type, c.m.To = raftpb.MsgApp, 2
+		if sent := g.limitCommit(&c.m); sent != c.sent {
+			t.Errorf("%s: sent: %t", what, sent)
+		}
 	}
 }
 

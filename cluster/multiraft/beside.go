@@ -24,19 +24,23 @@ import (
 //     the leader: a vote, or the request to take over. Then raft has to decide first. The term
 //     that the answer names is durable already.
 //
-// Announcements of commits go on as well (announce.go). They concern entries that are written.
+// Commits and their announcements go on as well (commit.go, announce.go). They concern entries that are
+// written.
 //
 // Answers to the leader's heartbeats renew its lease at once. Raft gets them again in the next
 // round.
 
-// write appends updates to the log. Meanwhile the loop's heartbeats go on.
+// write appends updates to the log. Meanwhile heartbeats and commits go on.
 func (n *Node) write(updates []wal.Update) error {
+	n.writes++
 	done := make(chan error, 1)
 	go func() { done <- n.opts.Log.Append(updates) }()
-	for {
+	for seen := 0; ; {
 		select {
 		case err := <-done:
 			return err
+		case <-n.acked:
+			seen = n.commitBeside(seen)
 		case <-n.clock:
 			n.ticked = true // raft counts it in the next round
 			n.beat()

@@ -7,6 +7,7 @@
 //  2. Get the Ready of each group that has work, and send the messages that don't depend on this
 //     node's disk. Hand the committed entries that are durable already to the state machines.
 //  3. Write the entries and hard states of all groups with one write and one sync (wal.Log.Append).
+//     Meanwhile, hand over the entries of earlier rounds whose quorum becomes complete.
 //  4. Send the remaining messages and hand over the remaining committed entries.
 //
 // While a round waits for the disk, work for the next round accumulates. That is the group commit.

@@ -51,7 +51,7 @@ type Group struct {
 	log   *wal.Group
 	lease lease
 
-	// Only the loop uses the fields below, except rejoining.
+	// Only the loop uses the fields below, except the atomic ones.
 	known      Leadership
 	voters     quorum.JointConfig // refreshed when the configuration changes
 	unassigned []*Proposal        // in raft's log, but Assigned wasn't called yet
@@ -65,7 +65,7 @@ type Group struct {
 	installing sync.WaitGroup
 	incoming   string // folder of the snapshot that raft was given last
 	ready      raft.Ready
-	handed     bool // the state machine has the committed entries of ready
+	handed     uint64 // the last entry that the state machine has got
 	inRound    bool
 	removed    bool
 	rejoin     *rejoin // nil unless history was lost
@@ -83,7 +83,11 @@ type Group struct {
 	// leaderCommit is the commit index in the latest entries from the leader. Its heartbeats name only
 	// what this replica has.
 	leaderCommit uint64
+	// durable holds the replicas' durable indexes during the node's write with the number durableIn.
+	durable   durable
+	durableIn uint64
 
+	reported    atomic.Uint64
 	quorumSpace atomic.Uint32 // a Space
 	rejoining   atomic.Bool
 	member      atomic.Bool // this replica is in the configuration that it has applied
@@ -113,7 +117,7 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 		Storage:                   &storage{group: g, log: g.log, confState: cfg.ConfState, applied: cfg.Applied, machine: cfg.Machine},
 		Applied:                   cfg.Applied,
 		MaxSizePerMsg:             1 << 20,
-		MaxCommittedSizePerReady:  16 << 20,
+		MaxCommittedSizePerReady:  committedBytes,
 		MaxInflightMsgs:           64,
 		CheckQuorum:               true,
 		PreVote:                   true,
@@ -124,7 +128,8 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("multiraft: group %d: %w", cfg.ID, err)
 	}
-	g.raft = r
+	g.raft, g.handed, g.durable = r, cfg.Applied, durable{}
+	g.reported.Store(cfg.Applied)
 	g.noteConf(cfg.Applied)
 	if n.lost {
 		g.beginRejoin()
@@ -277,6 +282,7 @@ func (g *Group) step(m raftpb.Message, dir string) {
 		g.maybeChanged()
 	case raftpb.MsgApp:
 		g.leaderCommit = m.Commit
+		g.announcements.received(&m)
 		_ = g.raft.Step(m)
 	default:
 		_ = g.raft.Step(m)
@@ -417,20 +423,8 @@ func (g *Group) collect() bool {
 		g.incoming = ""
 	}
 	g.sendMessages(sendFirst)
-	g.commitEarly()
+	g.commitBeforeSync()
 	return true
-}
-
-// commitEarly hands the Ready's committed entries over before the round's sync, if earlier rounds have
-// written all of them. Under load nearly every round has a sync, and their clients would wait for it.
-// Changes of the configuration wait, because they are written with the commit index first.
-func (g *Group) commitEarly() {
-	committed, fresh := g.ready.CommittedEntries, g.ready.Entries
-	if len(committed) == 0 || len(fresh) > 0 && fresh[0].Index <= committed[len(committed)-1].Index || changesConf(committed) {
-		return
-	}
-	g.handed = true
-	g.cfg.Machine.Committed(Committed{Entries: committed})
 }
 
 // update returns the entries and the hard state to write in this round. A new commit index alone
@@ -461,59 +455,14 @@ func (g *Group) votesChanged(h raftpb.HardState) bool {
 // finish does the part of the Ready that has to wait for the sync.
 func (g *Group) finish() {
 	g.sendMessages(sendLast)
+	g.announcements.needless = g.announcements.needless[:0]
 	g.reads.ready(g.ready.ReadStates)
-	if len(g.ready.CommittedEntries) > 0 && !g.handed {
-		g.cfg.Machine.Committed(g.committed(g.ready.CommittedEntries))
-	}
+	g.hand(g.ready.CommittedEntries)
 	g.raft.Advance(g.ready)
-	g.ready, g.handed = raft.Ready{}, false
+	g.ready = raft.Ready{}
 	if g.rejoin != nil {
 		g.maybeRejoined()
 	}
-}
-
-// committed applies configuration entries to raft and adds the resulting configurations.
-func (g *Group) committed(entries []raftpb.Entry) Committed {
-	c := Committed{Entries: entries}
-	for i := range entries {
-		change, ok, err := confChange(&entries[i])
-		if err != nil {
-			g.node.fail(fmt.Errorf("multiraft: group %d: configuration entry %d: %w", g.cfg.ID, entries[i].Index, err))
-			return c
-		}
-		if !ok {
-			continue
-		}
-		var conf *raftpb.ConfState
-		g.sendingTo(everyone, func() { conf = g.raft.ApplyConfChange(change) })
-		state, err := conf.Marshal()
-		if err != nil {
-			g.node.fail(fmt.Errorf("multiraft: group %d: configuration entry %d: %w", g.cfg.ID, entries[i].Index, err))
-			return c
-		}
-		g.noteConf(entries[i].Index)
-		g.noteLeadership() // this replica may have been removed
-		g.noteChange()
-		if c.ConfStates == nil {
-			c.ConfStates = make(map[uint64][]byte)
-		}
-		c.ConfStates[entries[i].Index] = state
-	}
-	return c
-}
-
-func confChange(e *raftpb.Entry) (raftpb.ConfChangeI, bool, error) {
-	switch e.Type {
-	case raftpb.EntryConfChange:
-		var cc raftpb.ConfChange
-		err := cc.Unmarshal(e.Data)
-		return cc, true, err
-	case raftpb.EntryConfChangeV2:
-		var cc raftpb.ConfChangeV2
-		err := cc.Unmarshal(e.Data)
-		return cc, true, err
-	}
-	return nil, false, nil
 }
 
 // install installs a snapshot outside the loop. The held Ready continues when it is done.
@@ -561,6 +510,8 @@ func (g *Group) installed() {
 		g.node.fail(err)
 		return
 	}
+	g.handed = meta.Index
+	g.reported.Store(meta.Index)
 	g.noteConf(meta.Index)
 	g.cfg.Machine.Installed()
 	g.finish()

@@ -113,6 +113,7 @@ type Node struct {
 	stop    context.CancelFunc
 	wake    chan struct{}
 	applied chan struct{} // a state machine has applied more, and its followers wait for the news
+	acked   chan struct{} // a follower has acknowledged entries
 	stopped chan struct{}
 	tasks   sync.WaitGroup
 
@@ -137,6 +138,7 @@ type Node struct {
 	lost    bool // the log may lack acknowledged entries or votes
 	others  map[transport.NodeID]*witness
 	ticks   int
+	writes  uint64 // counts the writes to the log
 	clock   <-chan time.Time
 	ticked  bool // a tick came while the log was written
 	room    int  // bytes of proposals that this round may still take
@@ -149,7 +151,7 @@ type Node struct {
 func New(opts Options) *Node {
 	opts.setDefaults()
 	n := &Node{
-		opts: opts, wake: make(chan struct{}, 1), applied: make(chan struct{}, 1), stopped: make(chan struct{}),
+		opts: opts, wake: make(chan struct{}, 1), applied: make(chan struct{}, 1), acked: make(chan struct{}, 1), stopped: make(chan struct{}),
 		outbox: make(map[transport.NodeID][]transport.Message), lost: opts.LostHistory,
 		others:  make(map[transport.NodeID]*witness),
 		windows: make(map[transport.NodeID]*window),
@@ -241,9 +243,12 @@ func (n *Node) touch(g *Group) {
 	n.poke()
 }
 
-func (n *Node) poke() {
+func (n *Node) poke() { signal(n.wake) }
+
+// signal leaves a token in c, unless there is one.
+func signal(c chan<- struct{}) {
 	select {
-	case n.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -270,6 +275,9 @@ func (n *Node) Deliver(from transport.NodeID, msgs []transport.Message) {
 			n.inbox.tasks = append(n.inbox.tasks, task{do: func() { n.handleExtent(from, &m) }})
 		} else if g := n.groups.byID[msgs[i].Group]; g != nil {
 			n.inbox.msgs = append(n.inbox.msgs, inbound{group: g, from: from, msg: msgs[i].Message})
+			if msgs[i].Type == raftpb.MsgAppResp {
+				signal(n.acked)
+			}
 		}
 	}
 	n.poke()

@@ -48,7 +48,7 @@ func (g *Group) sendMessages(first bool) {
 			}
 			continue
 		}
-		if !g.limitCommit(m) {
+		if !g.limitCommit(m) || g.announcements.spares(m) {
 			continue
 		}
 		switch {

@@ -89,6 +89,31 @@ func TestStoreIsAheadOfItsNotedPosition(t *testing.T) {
 	}
 }
 
+// A store may be ahead of the entries that raft has reported. The log keeps those that raft has yet to read.
+func TestLogKeepsWhatRaftHasNotReported(t *testing.T) {
+	c := newLateCluster(t, 3, func(o *Options) { o.Retention = Retention{Bytes: 1, MaxBytes: 1} })
+	c.do("set", "a", "1")
+	m := c.members[0]
+	old, err := os.ReadFile(m.positionFile())
+	must(t, err)
+	c.do("set", "a", "2")
+	c.equal()
+	must(t, m.replica.Flush())
+	m.shutdown()
+	must(t, os.WriteFile(m.positionFile(), old, 0o644))
+	c.isolate(m, true)
+	m.start()
+	state, _ := m.replica.State()
+	must(t, m.replica.Flush())
+	m.look()
+	if first, reported := m.replica.FirstIndex(), m.replica.Group().Reported(); first > reported+1 || reported >= state.Applied.Index {
+		t.Errorf("the log begins with %d, raft has reported %d, and the store is at %s", first, reported, state.Applied)
+	}
+	c.isolate(m, false)
+	c.do("set", "a", "3")
+	c.equal()
+}
+
 // A snapshot arrives before the store is open.
 func TestSnapshotForALateStore(t *testing.T) {
 	r := seeded(t)

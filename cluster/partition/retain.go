@@ -111,7 +111,7 @@ func (r *Replica) retainIndex(now time.Time, stats wal.GroupStats) (uint64, erro
 	if pinned := r.snapshots.pinned(); pinned > 0 {
 		index = min(index, pinned)
 	}
-	return index, nil
+	return min(index, r.group.Reported()), nil
 }
 
 // heldPositions returns the indexes that consumers hold. A consumer that has lost its position
