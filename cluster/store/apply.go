@@ -190,14 +190,14 @@ func (a *Apply) refresh() {
 		rep := a.batch.Rep()
 		for _, r := range a.rows {
 			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
-			s.cache.put(a.key, rep[r.row:r.rowEnd])
+			s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
 		}
 		for _, r := range a.touched {
 			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
 			if r.row == r.rowEnd {
-				s.cache.rows.Del(a.key)
+				s.cache.rows.Delete(a.key)
 			} else {
-				s.cache.put(a.key, rep[r.row:r.rowEnd])
+				s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
 			}
 		}
 	}

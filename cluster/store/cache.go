@@ -4,9 +4,8 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 
-	"github.com/VictoriaMetrics/fastcache"
-
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/rowcache"
 )
 
 // Cache holds recently used rows of the stores that serve clients, outside Go's heap. One cache
@@ -22,53 +21,28 @@ import (
 //	8 bytes epoch, little-endian · row's key → row's value, or for a meta row nothing: "there is no such row"
 //
 // An epoch belongs to one store and lasts from SetCaching(true) to the next change. A new epoch
-// makes all older entries unreachable at once; the ring buffer overwrites them in time. A Cache is
+// makes all older entries unreachable at once; they are displaced in time. A Cache is
 // safe for concurrent use.
 type Cache struct {
-	rows  *fastcache.Cache
+	rows  *rowcache.Cache
 	epoch atomic.Uint64
 	// ranked is the memory of the rankings of all stores, in bytes (see ranking.go).
 	ranked atomic.Int64
 }
 
-// maxCached bounds the size of key and value together. Larger rows aren't cached. fastcache also
-// drops larger entries, but it leaves the former entry in place, which would be a stale row.
-const maxCached = 60 << 10
-
 const epochSize = 8
 
-// NewCache returns a cache that holds at most this many bytes. fastcache uses at least 32 MiB,
-// allocated as the cache fills.
-func NewCache(bytes int) *Cache {
-	return &Cache{rows: fastcache.New(max(bytes, 1))}
-}
+// NewCache returns a cache that takes at most this many bytes, or 32 MiB if that is more.
+func NewCache(bytes int) *Cache { return &Cache{rows: rowcache.New(bytes)} }
 
-// CacheStats holds counts since the cache was made, and sizes.
-type CacheStats struct {
-	Gets, Misses, Entries, Bytes, MaxBytes uint64
-}
-
-// Stats reads the counters. It visits all 512 buckets, so don't call it on a hot path.
-func (c *Cache) Stats() CacheStats {
-	var s fastcache.Stats
-	c.rows.UpdateStats(&s)
-	return CacheStats{Gets: s.GetCalls, Misses: s.Misses, Entries: s.EntriesCount, Bytes: s.BytesSize, MaxBytes: s.MaxBytesSize}
-}
+// Stats reads the counters. Don't call it on a hot path.
+func (c *Cache) Stats() rowcache.Stats { return c.rows.Stats() }
 
 // newEpoch returns a new epoch. It is never 0, which means that a store doesn't cache.
 func (c *Cache) newEpoch() uint64 { return c.epoch.Add(1) }
 
 func appendCacheKey(dst []byte, epoch uint64, metaKey []byte) []byte {
 	return append(binary.LittleEndian.AppendUint64(dst, epoch), metaKey...)
-}
-
-// put stores a row, or with an empty row the fact that none exists. key includes the epoch.
-func (c *Cache) put(key, row []byte) {
-	if len(key)+len(row) > maxCached {
-		c.rows.Del(key)
-		return
-	}
-	c.rows.Set(key, row)
 }
 
 // load adds a row that was read from the engine, unless a commit has begun since the moment before
@@ -81,7 +55,7 @@ func (s *Store) load(moment uint64, key, row []byte) {
 	}
 	defer s.loading.RUnlock()
 	if s.Unchanged(moment) {
-		s.cache.put(key, row)
+		s.cache.rows.Set(key, row)
 	}
 }
 
@@ -95,7 +69,7 @@ const cachedKey = 248
 func (c cached) Get(dst, key []byte) (value []byte, ok bool, err error) {
 	if epoch := c.s.epoch.Load(); epoch != 0 && len(key) <= cachedKey {
 		var buf [epochSize + cachedKey]byte
-		if value, ok = c.s.cache.rows.HasGet(dst, appendCacheKey(buf[:0], epoch, key)); ok {
+		if value, ok = c.s.cache.rows.Get(dst, appendCacheKey(buf[:0], epoch, key)); ok {
 			return value, len(value) > len(dst), nil // an empty row says that there is none
 		}
 	}

@@ -222,7 +222,7 @@ func TestCacheIsNotAskedDuringWrite(t *testing.T) {
 		gather(t, a, w.end())
 		must(t, a.Commit())
 		key := appendCacheKey(nil, s.epoch.Load(), appendMetaKey(nil, []byte("k")))
-		if !s.cache.rows.Has(key) {
+		if _, ok := s.cache.rows.Get(nil, key); !ok {
 			t.Fatal("the row isn't in the cache after its commit")
 		}
 		gets := s.cache.Stats().Gets

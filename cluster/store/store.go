@@ -124,7 +124,7 @@ func (s *Store) meta(buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok 
 	n := len(buf)
 	var hit bool
 	if epoch != 0 {
-		buf, hit = s.cache.rows.HasGet(buf, buf[:n])
+		buf, hit = s.cache.rows.Get(buf, buf[:n])
 		ok = len(buf) > n
 	}
 	if !hit {

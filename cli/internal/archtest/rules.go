@@ -29,7 +29,7 @@ var rows = [][]string{
 	{"cluster/script"},
 	{"cluster/command"},
 	{"cluster/store"},
-	{"cluster/engine"},
+	{"cluster/engine", "cluster/rowcache"},
 	{"cluster/transport"},
 	// placement uses the types of meta, and meta/admin asks placement where replicas go.
 	{"cluster/meta", "cluster/placement"},
