@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/transport"
 )
 
 // backend implements resp.Backend for the node's Redis front end.
@@ -58,8 +60,17 @@ func (b backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.N
 	}
 	return resp.Node{
 		ID: uint64(id), Host: node.BroadcastAddr, RedisPort: node.RedisPort, HTTPPort: node.HTTPPort, GRPCPort: node.GRPCPort,
-		NamespacePort: node.NamespacePorts[namespace], ClusterPort: node.ClusterPorts[namespace],
+		NamespacePort: node.NamespacePorts[namespace], ClusterPort: node.ClusterPorts[namespace], Lines: node.Lines,
 	}, true
+}
+
+// openLine is resp.Options.OpenLine.
+func (n *Node) openLine(ctx context.Context, to uint64) (resp.Line, error) {
+	line, err := n.transport.OpenLine(ctx, transport.NodeID(to))
+	if err != nil {
+		return nil, err
+	}
+	return line, nil
 }
 
 // Replicas implements resp.Backend.

@@ -196,6 +196,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: opts.ClusterID, Listener: n.access.Listener(opts.Listeners.Raft),
 		Resolve: n.raftAddress, Logger: opts.Logger, LogSyncs: n.logSyncs,
+		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
 	opts.Snapshots.configure(&link, opts.DataDir)
 	n.transport = transport.New(link, handler{n})
@@ -224,7 +225,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.front, err = resp.New(resp.Options{
 		MaxClients: may.redis, MostClients: may.redis,
 		Backend: backend{n}, Feed: streams{n}, Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger), Guard: n.access, NodeID: uint64(n.id), Version: opts.Version, Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs,
-		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats,
+		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
@@ -395,7 +396,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat = event.Format
+	node.EventFormat, node.Lines = event.Format, true
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {

@@ -69,6 +69,8 @@ type Node struct {
 	Role string `json:"LearnerRole,omitempty"`
 	// EventFormat is the newest format of events that the node knows. Releases that don't say it know 1.
 	EventFormat int `json:"EventFormat,omitempty"`
+	// Lines says that the node answers questions at its raft address (transport.Line).
+	Lines bool `json:"Lines,omitempty"`
 }
 
 // Validate returns an error if the node can't be registered.

@@ -6,12 +6,17 @@ import (
 )
 
 // A leader uses the node's cache of rows, because its writes read their keys. A follower uses it only
-// while clients read from it: otherwise each write would cost it a put, and displace rows that are read.
+// while its node's clients use the partition: otherwise each write would cost it a put, and displace rows
+// that are read. Their writes count, too, because clients read where they write.
 
-// cacheFor is how long a follower goes on caching after the last read.
-const cacheFor = time.Minute
+// cacheFor is how long a follower goes on caching after the last use. Then it loses all cached rows.
+const cacheFor = 10 * time.Minute
 
-// demand tells whether clients read from this replica.
+// ExpectReads tells the replica that its node has forwarded a client's command to the leader. Any
+// goroutine may call it.
+func (r *Replica) ExpectReads() { r.demand.note() }
+
+// demand tells whether clients read from this replica, or may soon.
 type demand struct {
 	read atomic.Bool // since the last tick
 	last time.Time   // the last tick that found read set

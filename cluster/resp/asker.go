@@ -2,14 +2,10 @@ package resp
 
 import (
 	"context"
-	"errors"
-	"io"
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
@@ -29,16 +25,16 @@ import (
 const (
 	// patience is how long a read waits for the leader's answer before it is forwarded.
 	patience = 200 * time.Millisecond
-	// askAgain is the time after which a node is asked again that didn't know the question. It may run a
-	// later release then.
-	askAgain = 30 * time.Second
+	// askAgain is how long reads are forwarded after a line couldn't be opened.
+	askAgain = 200 * time.Millisecond
 	// linger is how long a question waits for more reads.
 	linger = time.Millisecond
 )
 
 // asker asks one node for read points.
 type asker struct {
-	p    *nodeStream
+	f    *forwarder
+	node uint64
 	kick chan struct{}
 
 	mu struct {
@@ -46,8 +42,8 @@ type asker struct {
 		next   question
 		enough int       // the number of waiting lanes for which no question lingers
 		asked  question  // on its way
-		since  time.Time // when asked was sent, or when reads began to wait for a stream; zero if none wait
-		silent time.Time // the node doesn't know questions; don't ask before this time
+		since  time.Time // when asked was sent, or when reads began to wait for a line; zero if none wait
+		silent time.Time // the node couldn't be reached; don't ask before this time
 	}
 }
 
@@ -59,9 +55,10 @@ type question struct {
 }
 
 type unconfirmed struct {
-	lane  *lane
-	place int
-	done  func()
+	lane   *lane
+	leader Node
+	place  int
+	done   func()
 }
 
 // mayReadHere reports whether a replica that doesn't lead may answer a lane.
@@ -80,18 +77,36 @@ func (l *lane) mayReadHere() bool {
 // confirm asks the leader for a lane's read point, and calls done when the lane has it. If it doesn't
 // get one, it forwards the lane.
 func (f *forwarder) confirm(to Node, l *lane, done func()) {
-	p, err := f.streamTo(to, false)
-	if err != nil || !p.asker.add(l, done) {
+	if a := f.askerOf(to); a == nil || !a.add(to, l, done) {
 		f.send(to, l, done)
 	}
 }
 
+// askerOf returns the asker for a node, and makes it if needed. It returns nil if the node can't be asked.
+func (f *forwarder) askerOf(to Node) *asker {
+	if !to.Lines {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.closed {
+		return nil
+	}
+	a := f.mu.askers[to.ID]
+	if a == nil {
+		a = &asker{f: f, node: to.ID, kick: make(chan struct{}, 1)}
+		f.mu.askers[to.ID] = a
+		f.group.Go(func() { a.run(f.ctx) })
+	}
+	return a
+}
+
 // add adds a lane to the next question. It returns false if the node doesn't answer questions at the
 // moment.
-func (a *asker) add(l *lane, done func()) bool {
+func (a *asker) add(to Node, l *lane, done func()) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now := a.p.f.srv.now()
+	now := a.f.srv.now()
 	if now.Before(a.mu.silent) || a.overdue(now) {
 		return false
 	}
@@ -111,7 +126,7 @@ func (a *asker) add(l *lane, done func()) bool {
 			Namespace: l.ns.Name, Partition: uint32(l.partition), Partitions: uint32(l.ns.Partitions),
 		})
 	}
-	q.lanes = append(q.lanes, unconfirmed{l, place, done})
+	q.lanes = append(q.lanes, unconfirmed{l, to, place, done})
 	if n := len(q.lanes); n == 1 || n == a.mu.enough {
 		select {
 		case a.kick <- struct{}{}:
@@ -134,10 +149,15 @@ func (a *asker) run(ctx context.Context) {
 			return
 		case <-a.kick:
 		}
-		err := a.exchange(ctx)
+		line, err := a.f.srv.opt.OpenLine(ctx, a.node)
+		if err == nil {
+			err = a.exchange(ctx, line)
+			line.Close()
+		}
+		a.f.srv.opt.Logger.Debug("asking for read points failed", "node", a.node, "error", err)
 		a.mu.Lock()
-		if status.Code(err) == codes.Unimplemented {
-			a.mu.silent = a.p.f.srv.now().Add(askAgain)
+		if line == nil {
+			a.mu.silent = a.f.srv.now().Add(askAgain)
 		}
 		lanes := a.takeLanes()
 		a.mu.since = time.Time{}
@@ -146,24 +166,17 @@ func (a *asker) run(ctx context.Context) {
 	}
 }
 
-// exchange opens a stream, and sends a question and receives its answer in turn until the stream
-// breaks.
-func (a *asker) exchange(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := forwardpb.NewForwardClient(a.p.conn).Confirm(ctx)
-	if err != nil {
-		return err
-	}
+// exchange sends a question and receives its answer in turn, until the line breaks.
+func (a *asker) exchange(ctx context.Context, line Line) error {
 	for {
 		if err := a.gather(ctx); err != nil {
 			return err
 		}
-		points, err := ask(stream, a.begin())
+		points, err := ask(line, a.begin())
 		if err != nil {
 			return err
 		}
-		a.answer(points.Points)
+		a.answer(points)
 	}
 }
 
@@ -173,7 +186,7 @@ func (a *asker) gather(ctx context.Context) error {
 	for {
 		a.mu.Lock()
 		waiting, enough := len(a.mu.next.lanes), a.mu.enough
-		if waiting == 0 { // also after the lanes were forwarded, because the stream took long to open
+		if waiting == 0 { // also after the lanes were forwarded, because the line took long to open
 			a.mu.since = time.Time{}
 		}
 		a.mu.Unlock()
@@ -193,11 +206,18 @@ func (a *asker) gather(ctx context.Context) error {
 	}
 }
 
-func ask(stream grpc.BidiStreamingClient[forwardpb.Question, forwardpb.Points], q *forwardpb.Question) (*forwardpb.Points, error) {
-	if err := stream.Send(q); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv has the reason
+func ask(line Line, q *forwardpb.Question) ([]*forwardpb.Point, error) {
+	question, err := proto.Marshal(q)
+	if err != nil {
 		return nil, err
 	}
-	return stream.Recv()
+	answer, err := line.Ask(question)
+	if err != nil {
+		return nil, err
+	}
+	var points forwardpb.Points
+	err = proto.Unmarshal(answer, &points)
+	return points.Points, err
 }
 
 // begin makes the collected question the one that is on its way.
@@ -205,7 +225,7 @@ func (a *asker) begin() *forwardpb.Question {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.asked, a.mu.next = a.mu.next, question{}
-	a.mu.since = a.p.f.srv.now()
+	a.mu.since = a.f.srv.now()
 	return &forwardpb.Question{Places: a.mu.asked.wire}
 }
 
@@ -215,13 +235,13 @@ func (a *asker) answer(points []*forwardpb.Point) {
 	q := a.mu.asked
 	a.mu.asked, a.mu.since = question{}, time.Time{}
 	if len(a.mu.next.lanes) > 0 {
-		a.mu.since = a.p.f.srv.now()
+		a.mu.since = a.f.srv.now()
 	}
 	a.mu.enough = (len(q.lanes) + len(a.mu.next.lanes)) * 3 / 4
 	a.mu.Unlock()
 	for _, u := range q.lanes {
 		if u.place >= len(points) || points[u.place].Term == 0 {
-			a.p.f.send(a.p.node, u.lane, u.done)
+			a.f.send(u.leader, u.lane, u.done)
 			continue
 		}
 		p := points[u.place]
@@ -239,7 +259,7 @@ func (a *asker) takeLanes() []unconfirmed {
 
 func (a *asker) forward(lanes []unconfirmed) {
 	for _, u := range lanes {
-		a.p.f.send(a.p.node, u.lane, u.done)
+		a.f.send(u.leader, u.lane, u.done)
 	}
 }
 
@@ -271,47 +291,23 @@ func (ls *lanes) readHere(l *lane) {
 	}
 }
 
-// Confirm answers questions of other nodes. It needs no place among the work that Close waits for: a
-// question that gets no answer is forwarded as a read.
-func (f *forwardService) Confirm(stream grpc.BidiStreamingServer[forwardpb.Question, forwardpb.Points]) error {
-	member, ended := f.srv.isMember(stream.Context()), make(chan error, 1)
-	go func() {
-		for {
-			q, err := stream.Recv()
-			if err == nil {
-				err = stream.Send(f.srv.pointsFor(q, member))
-			}
-			if err != nil {
-				ended <- err
-				return
-			}
-		}
-	}()
-	select {
-	case err := <-ended:
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		return err
-	case <-f.srv.stop:
-		return errLeft
+// ReadPoints answers a question from another node's Line with a read point for each of its places. It may be
+// called concurrently, and after Close.
+func (s *Server) ReadPoints(question []byte) ([]byte, error) {
+	var q forwardpb.Question
+	if err := proto.Unmarshal(question, &q); err != nil {
+		return nil, err
 	}
-}
-
-// pointsFor returns a read point for each place. A sender that isn't known as a node gets none for a
-// namespace with a password.
-func (s *Server) pointsFor(q *forwardpb.Question, member bool) *forwardpb.Points {
 	answer := &forwardpb.Points{Points: make([]*forwardpb.Point, len(q.Places))}
 	for i, at := range q.Places {
 		answer.Points[i] = &forwardpb.Point{}
 		exec, _ := s.find(at.Namespace, at.Partition, at.Partitions)
-		ns, known := s.backend.Namespace(at.Namespace)
-		if exec == nil || !member && (!known || ns.Password != "") {
+		if exec == nil {
 			continue
 		}
 		if p, ok := exec.ReadPoint(); ok {
 			answer.Points[i] = &forwardpb.Point{Term: p.Term, Index: p.Index, Now: p.Now}
 		}
 	}
-	return answer
+	return proto.Marshal(answer)
 }

@@ -1,11 +1,11 @@
 package resp
 
 import (
-	"net"
-	"slices"
+	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
-
-	"google.golang.org/grpc"
+	"time"
 )
 
 // TestReadsAreAnsweredWhereTheyArrive checks which commands a node that doesn't lead answers itself,
@@ -31,6 +31,9 @@ func TestReadsAreAnsweredWhereTheyArrive(t *testing.T) {
 	}
 	led.points.Store(true)
 	expect("a write", encode("SET", key, "1"), "+OK\r\n", 1, 0)
+	if !n.srv.backend.Executor(ns, 1).(*fakeReplica).expected.Load() {
+		t.Error("the replica isn't told that clients of its node use the partition")
+	}
 	expect("a read", encode("GET", key), "$1\r\n1\r\n", 0, 1)
 	expect("a read behind a write", encode("SET", key, "2")+encode("GET", key), "+OK\r\n$1\r\n2\r\n", 2, 0)
 	expect("reads together", encode("GET", key)+encode("GET", other), "$1\r\n2\r\n$-1\r\n", 0, 2)
@@ -43,34 +46,67 @@ func TestReadsAreAnsweredWhereTheyArrive(t *testing.T) {
 	expect("a leader without a lease", encode("GET", key), "$1\r\n2\r\n", 1, 0)
 }
 
-// withoutConfirm registers the service of a release that doesn't know Confirm.
-type withoutConfirm struct{ grpc.ServiceRegistrar }
-
-func (r withoutConfirm) RegisterService(desc *grpc.ServiceDesc, impl any) {
-	old := *desc
-	old.Streams = slices.DeleteFunc(slices.Clone(desc.Streams), func(s grpc.StreamDesc) bool { return s.StreamName == "Confirm" })
-	r.ServiceRegistrar.RegisterService(&old, impl)
+// TestLeaderThatCantBeAsked checks that reads are forwarded whatever keeps the leader from answering questions.
+func TestLeaderThatCantBeAsked(t *testing.T) {
+	broken := errors.New("broken")
+	answers := func(answer []byte, err error) func(context.Context, uint64) (Line, error) {
+		return func(context.Context, uint64) (Line, error) {
+			return fakeLine(func([]byte) ([]byte, error) { return answer, err }), nil
+		}
+	}
+	const earlier = "an earlier release"
+	for what, open := range map[string]func(context.Context, uint64) (Line, error){
+		earlier: func(context.Context, uint64) (Line, error) {
+			t.Error("a node without lines is dialled")
+			return nil, broken
+		},
+		"no connection":      func(context.Context, uint64) (Line, error) { return nil, broken },
+		"a line that breaks": answers(nil, broken),
+		"a malformed answer": answers([]byte{0xff}, nil),
+		"too few points":     answers(nil, nil),
+		"no answer": func(ctx context.Context, _ uint64) (Line, error) {
+			return fakeLine(func([]byte) ([]byte, error) { <-ctx.Done(); return nil, broken }), nil
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			ns := oneNamespace(2)
+			cl := newCluster(t, 2, func(o *Options) { o.OpenLine = open }, ns)
+			cl.parts[ns.Name][1].points.Store(true)
+			cl.nodes[1].node.Lines = what != earlier
+			c := dial(t, cl.nodes[0].addr[NamespacePort])
+			for range 3 {
+				c.want("$-1\r\n", "GET", keyIn(ns, 1, "a"))
+			}
+			if s := cl.nodes[0].srv.Stats(); s.Forwarded != 3 || s.Confirmed != 0 {
+				t.Errorf("%d forwarded, %d confirmed", s.Forwarded, s.Confirmed)
+			}
+		})
+	}
 }
 
-// TestLeaderOfAnEarlierRelease checks that reads are forwarded to a node that doesn't know Confirm.
-func TestLeaderOfAnEarlierRelease(t *testing.T) {
+func TestLineIsOpenedAgain(t *testing.T) {
 	ns := oneNamespace(2)
-	cl := newCluster(t, 2, nil, ns)
+	var attempts atomic.Int32
+	cl := newCluster(t, 2, func(o *Options) {
+		open := o.OpenLine
+		o.OpenLine = func(ctx context.Context, node uint64) (Line, error) {
+			if attempts.Add(1) == 1 {
+				return nil, errors.New("the node is starting")
+			}
+			return open(ctx, node)
+		}
+	}, ns)
 	cl.parts[ns.Name][1].points.Store(true)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := grpc.NewServer()
-	cl.nodes[1].srv.RegisterForward(withoutConfirm{old})
-	cl.nodes[1].node.GRPCPort = ln.Addr().(*net.TCPAddr).Port
-	go old.Serve(ln)
-	t.Cleanup(old.Stop)
 	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	for range 3 {
-		c.want("$-1\r\n", "GET", keyIn(ns, 1, "a"))
+	for late := time.Now().Add(time.Minute); cl.nodes[0].srv.Stats().Confirmed == 0; {
+		if c.want("$-1\r\n", "GET", keyIn(ns, 1, "a")); time.Now().After(late) {
+			t.Fatal("reads are still forwarded")
+		}
 	}
-	if s := cl.nodes[0].srv.Stats(); s.Forwarded != 3 || s.Confirmed != 0 {
-		t.Errorf("%d forwarded, %d confirmed", s.Forwarded, s.Confirmed)
+}
+
+func TestMalformedQuestion(t *testing.T) {
+	if answer, err := newCluster(t, 1, nil, oneNamespace(1)).nodes[0].srv.ReadPoints([]byte{0xff}); err == nil {
+		t.Errorf("the answer is %q", answer)
 	}
 }

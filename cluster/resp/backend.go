@@ -22,6 +22,9 @@ type Executor interface {
 	// Reach waits a moment until this replica is as far as the leader's read point. Read then answers
 	// requests with AsOf. False means that the leader has to answer.
 	Reach(command.ReadPoint) bool
+	// ExpectReads says that a client of this node uses the partition, which another node leads. The
+	// replica may prepare for its reads.
+	ExpectReads()
 	// Submit queues requests, which are evaluated in order; nothing later overtakes one that is
 	// queued again. done is called exactly once, from another goroutine, when every request has an
 	// Outcome. If one ends Elsewhere, every later one of the same Submit does too. The executor
@@ -68,6 +71,15 @@ type Node struct {
 	RedisPort, HTTPPort, GRPCPort int
 	// NamespacePort and ClusterPort are the ports of the namespace in the query.
 	NamespacePort, ClusterPort int
+	// Lines says that Options.OpenLine may be called for the node.
+	Lines bool
+}
+
+// Line carries questions to another node's Server.ReadPoints, one at a time.
+type Line interface {
+	// Ask returns the answer, which is valid until the next call.
+	Ask(question []byte) ([]byte, error)
+	Close()
 }
 
 // InfoField is one "name:value" line of INFO.

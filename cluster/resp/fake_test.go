@@ -117,15 +117,18 @@ func (p *fakePartition) run(req *command.Request, tx command.Tx) {
 
 // fakeReplica is one node's replica. One goroutine runs its submitted batches in order.
 type fakeReplica struct {
-	p     *fakePartition
-	node  uint64
-	queue chan fakeBatch
+	expected atomic.Bool // ExpectReads was called
+	p        *fakePartition
+	node     uint64
+	queue    chan fakeBatch
 }
 
 type fakeBatch struct {
 	reqs []*command.Request
 	done func()
 }
+
+func (r *fakeReplica) ExpectReads() { r.expected.Store(true) }
 
 func (r *fakeReplica) Leading() bool { return r.p.leader.Load() == r.node }
 
@@ -326,8 +329,18 @@ func newCluster(t testing.TB, nodes int, change func(*Options), namespaces ...*N
 	return c
 }
 
+// fakeLine calls a node's server directly.
+type fakeLine func(question []byte) ([]byte, error)
+
+func (l fakeLine) Ask(question []byte) ([]byte, error) { return l(question) }
+func (fakeLine) Close()                                {}
+
+func (c *fakeCluster) openLine(_ context.Context, node uint64) (Line, error) {
+	return fakeLine(c.nodes[node-1].srv.ReadPoints), nil
+}
+
 func (c *fakeCluster) newNode(id uint64) *fakeNode {
-	n := &fakeNode{cluster: c, node: Node{ID: id, Host: "127.0.0.1"}, replicas: make(map[string][]*fakeReplica), addr: make(map[PortKind]string)}
+	n := &fakeNode{cluster: c, node: Node{ID: id, Host: "127.0.0.1", Lines: true}, replicas: make(map[string][]*fakeReplica), addr: make(map[PortKind]string)}
 	for name, parts := range c.parts {
 		for _, p := range parts {
 			r := &fakeReplica{p: p, node: id, queue: make(chan fakeBatch, 1024)}
@@ -340,7 +353,7 @@ func (c *fakeCluster) newNode(id uint64) *fakeNode {
 }
 
 func (n *fakeNode) start(t testing.TB, change func(*Options), first *Namespace) {
-	opt := Options{Backend: n, NodeID: n.node.ID}
+	opt := Options{Backend: n, NodeID: n.node.ID, OpenLine: n.cluster.openLine}
 	if change != nil {
 		change(&opt)
 	}

@@ -54,6 +54,7 @@ type forwarder struct {
 	mu struct {
 		sync.Mutex
 		peers  map[streamKey]*nodeStream
+		askers map[uint64]*asker // by node
 		closed bool
 	}
 }
@@ -73,8 +74,6 @@ type nodeStream struct {
 	down atomic.Bool   // the stream broke and nothing was answered since
 	// sending: a frame is being sent. Lanes that are overdue meanwhile had too much before them.
 	sending atomic.Bool
-
-	asker asker // only of the stream for small lanes
 
 	mu struct {
 		sync.Mutex
@@ -106,7 +105,7 @@ type flight struct {
 func newForwarder(s *Server) *forwarder {
 	f := &forwarder{srv: s}
 	f.ctx, f.end = context.WithCancel(context.Background())
-	f.mu.peers = make(map[streamKey]*nodeStream)
+	f.mu.peers, f.mu.askers = make(map[streamKey]*nodeStream), make(map[uint64]*asker)
 	return f
 }
 
@@ -196,10 +195,6 @@ func (f *forwarder) streamTo(to Node, large bool) (*nodeStream, error) {
 	p.mu.flights = make(map[uint64]*flight)
 	f.mu.peers[key] = p
 	f.group.Go(p.run)
-	if !large {
-		p.asker.p, p.asker.kick = p, make(chan struct{}, 1)
-		f.group.Go(func() { p.asker.run(f.ctx) })
-	}
 	return p, nil
 }
 
@@ -360,10 +355,12 @@ func (p *nodeStream) fail(unrun bool) {
 // expire ends flights whose answer is overdue. An answer that comes later is ignored.
 func (f *forwarder) expire(now time.Time) {
 	f.mu.Lock()
-	peers := slices.Collect(maps.Values(f.mu.peers))
+	peers, askers := slices.Collect(maps.Values(f.mu.peers)), slices.Collect(maps.Values(f.mu.askers))
 	f.mu.Unlock()
+	for _, a := range askers {
+		a.expire(now)
+	}
 	for _, p := range peers {
-		p.asker.expire(now)
 		for _, fl := range p.overdue(now, now.Add(-f.srv.opt.RetryFor)) {
 			fl.lane.jammed = !fl.sent && p.sending.Load()
 			fl.lose(f.srv)

@@ -206,6 +206,9 @@ func (ls *lanes) start(l *lane) bool {
 	case away && ls.forwards(l):
 		l.local = false
 		ls.pending.Add(1)
+		if exec != nil {
+			exec.ExpectReads()
+		}
 		if exec != nil && l.mayReadHere() {
 			l.exec = exec
 			ls.srv.forwarder.confirm(leader, l, ls.done)

@@ -24,6 +24,7 @@ type nullExecutor struct{}
 
 func (*nullExecutor) Unblock(*command.Request, command.UnblockHow) {}
 
+func (*nullExecutor) ExpectReads()  {}
 func (*nullExecutor) Leading() bool { return true }
 
 func (*nullExecutor) ReadPoint() (p command.ReadPoint, ok bool) { return p, false }

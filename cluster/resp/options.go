@@ -85,6 +85,8 @@ type Options struct {
 	// DialOptions are used for connections to other nodes' gRPC ports. Without any, the connections
 	// are plain text.
 	DialOptions []grpc.DialOption
+	// OpenLine connects to a node whose Node.Lines is set. The line must break when ctx ends.
+	OpenLine func(ctx context.Context, node uint64) (Line, error)
 	// MaxCursors bounds the SCAN cursors that the node stores (65536).
 	MaxCursors int
 	// MaxScanJobs bounds the scans of tables that run at the same time on this node (10). More are

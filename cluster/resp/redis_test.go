@@ -16,13 +16,16 @@ func startRedis(t testing.TB, args ...string) string {
 	if err != nil {
 		t.Fatalf("redis-server is what these tests compare with: %v", err)
 	}
-	free, err := freeport.Range(1)
+	free, err := freeport.Range(2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	port := strconv.Itoa(free)
 	addr := "127.0.0.1:" + port
+	// A cluster's bus would be 10000 ports higher, where outgoing connections take their ports.
+	args = append(args, "--cluster-port", strconv.Itoa(free+1), "--loglevel", "warning")
 	cmd := exec.Command(path, append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir()}, args...)...)
+	cmd.Stdout = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func (t *Transport) connect(ctx context.Context, to NodeID, kind byte) (net.Conn
 // shake sends the hello and reads the welcome.
 func (t *Transport) shake(ctx context.Context, conn net.Conn, to NodeID, kind byte) error {
 	keepAlive(conn)
-	if kind == kindMessages {
+	if kind != kindSnapshot {
 		setUserTimeout(conn, t.opts.WriteTimeout)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(aLongTimeAgo) })

@@ -1,5 +1,5 @@
-// Package transport moves raft messages and snapshot files between the nodes of one cluster, over
-// TCP.
+// Package transport moves raft messages, snapshot files and short questions between the nodes of one
+// cluster, over TCP.
 //
 // # Model
 //
@@ -9,7 +9,7 @@
 // node's queue and returns. One goroutine per node takes everything that has accumulated in the
 // queue and writes it at once. So under load the messages of all groups, above all heartbeats,
 // share writes. A snapshot is a directory of files. Each snapshot has its own connection, so that
-// it never delays a heartbeat.
+// it never delays a heartbeat. So has a Line, on which a node asks questions that a client waits for.
 //
 // Messages may be lost (raft sends again), but never duplicated, reordered or altered.
 //
@@ -57,8 +57,8 @@
 //
 // All methods of Transport may be called concurrently. The transport calls the Handler from its own
 // goroutines and without holding a lock: Deliver from one goroutine per sending node, Unreachable
-// from one for all nodes, the snapshot methods from one per transfer. Close ends these goroutines
-// and waits for them.
+// from one for all nodes, the snapshot methods from one per transfer. Options.Answer is called from
+// one per line. Close ends these goroutines and waits for them.
 //
 // Locks: queue.mu, Transport.peers.mu and inbound.mu are never held together.
 //

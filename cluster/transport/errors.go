@@ -52,7 +52,7 @@ const (
 	StatusBusy Status = 6
 	// StatusCorrupt: the received bytes violate the format or fail their checksum.
 	StatusCorrupt Status = 7
-	// StatusRefused: the handler doesn't want this snapshot.
+	// StatusRefused: the node doesn't want this snapshot or line.
 	StatusRefused Status = 8
 	// StatusDiskFull: the disk has no room for the snapshot.
 	StatusDiskFull Status = 9

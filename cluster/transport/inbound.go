@@ -112,11 +112,14 @@ func (in *inbound) handle(conn net.Conn) {
 		return
 	}
 	_ = conn.SetReadDeadline(time.Time{})
-	if h.kind == kindSnapshot {
+	switch h.kind {
+	case kindSnapshot:
 		in.handleSnapshot(conn, h)
-		return
+	case kindLine:
+		in.handleLine(conn, h)
+	default:
+		in.handleMessages(conn, h)
 	}
-	in.handleMessages(conn, h)
 }
 
 // verify checks that the hello is for this node.
@@ -175,7 +178,11 @@ func (in *inbound) handleMessages(conn net.Conn, h hello) {
 	if !in.welcome(conn, StatusOK, "") {
 		return
 	}
-	err = newReader(in.t, h.from, conn).run()
+	in.ended(conn, h, newReader(in.t, h.from, conn).run())
+}
+
+// ended reports why a connection has ended.
+func (in *inbound) ended(conn net.Conn, h hello, err error) {
 	if errors.Is(err, ErrCorrupt) {
 		in.t.metrics.corrupt.Add(1)
 		in.t.log.Error("connection dropped", "from", uint64(h.from), "addr", conn.RemoteAddr().String(), "err", err)

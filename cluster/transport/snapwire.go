@@ -1,10 +1,8 @@
 package transport
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"io/fs"
 	"strings"
 	"unicode/utf8"
@@ -76,38 +74,6 @@ var (
 	}
 	receiverLimits = map[byte]uint32{frameAnswer: 10 + maxReason + maxFiles*heldSize, frameWorking: 0, frameResult: 6 + maxReason}
 )
-
-// readFrame reads one frame and returns its payload. It uses buf if the payload fits into it.
-func readFrame(r *bufio.Reader, limits map[byte]uint32, buf []byte) (kind byte, payload []byte, err error) {
-	var b [headerSize]byte
-	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return 0, nil, err
-	}
-	h, err := parseHeader(b[:], limits)
-	if err != nil {
-		return 0, nil, err
-	}
-	if h.count != 0 {
-		return 0, nil, corruptf("frame of type %d counts %d messages, want 0", h.kind, h.count)
-	}
-	if cap(buf) < int(h.size) {
-		buf = make([]byte, h.size)
-	}
-	buf = buf[:h.size]
-	if _, err := io.ReadFull(r, buf); err != nil {
-		return 0, nil, err
-	}
-	return h.kind, buf, h.check(buf)
-}
-
-// appendFrame appends a complete frame.
-func appendFrame(b []byte, kind byte, payload []byte) []byte {
-	start := len(b)
-	b = append(b, make([]byte, headerSize)...)
-	b = append(b, payload...)
-	putHeader(b[start:], kind, 0, b[start+headerSize:])
-	return b
-}
 
 // encodeManifest returns the payload of a manifest frame, or an error if a limit is exceeded or a
 // name is invalid.

@@ -29,6 +29,9 @@ type Options struct {
 	Resolve func(NodeID) (addr string, ok bool)
 	// Dial opens a connection; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Answer answers the questions on other nodes' lines, concurrently for different lines. It must not keep
+	// the question. An error says that the question is malformed, and ends the line. nil refuses lines.
+	Answer func(question []byte) ([]byte, error)
 	// Logger receives the events that matter to operators; nil means slog.Default.
 	Logger *slog.Logger
 

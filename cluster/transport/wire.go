@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -16,7 +17,7 @@ import (
 //	offset  size  content
 //	     0     4  magic "ZKTH"
 //	     4     2  format version, 1
-//	     6     1  kind: 1 messages, 2 snapshot
+//	     6     1  kind: 1 messages, 2 snapshot, 3 line
 //	     7     1  flags, 0
 //	     8     8  NodeID of the dialling node
 //	    16     8  NodeID of the node that it means to reach
@@ -52,6 +53,7 @@ const (
 
 	kindMessages = 1
 	kindSnapshot = 2
+	kindLine     = 3
 
 	helloSize   = 44 // without the cluster's id and the checksum
 	welcomeSize = 20 // without the reason and the checksum
@@ -61,6 +63,8 @@ const (
 	maxReason    = 4096
 
 	frameMessages = 1  // sender, on connections of kind 1: messages
+	frameQuestion = 2  // dialling node, on connections of kind 3: a question
+	frameReply    = 3  // accepting node: its answer
 	frameManifest = 16 // sender: the list of files
 	frameAnswer   = 17 // receiver: whether it accepts the snapshot
 	frameFile     = 18 // sender: a file begins
@@ -127,8 +131,8 @@ func readHello(r io.Reader) (hello, error) {
 		kind: b[6], from: NodeID(le.Uint64(b[8:])), to: NodeID(le.Uint64(b[16:])),
 		process: le.Uint64(b[24:]), connection: le.Uint64(b[32:]), cluster: string(b[helloSize:end]),
 	}
-	if h.kind != kindMessages && h.kind != kindSnapshot {
-		return h, corruptf("hello: kind %d, want %d (messages) or %d (snapshot)", h.kind, kindMessages, kindSnapshot)
+	if h.kind < kindMessages || h.kind > kindLine {
+		return h, corruptf("hello: kind %d, want %d (messages), %d (snapshot) or %d (line)", h.kind, kindMessages, kindSnapshot, kindLine)
 	}
 	return h, nil
 }
@@ -249,4 +253,36 @@ func (h header) check(payload []byte) error {
 		return corruptf("frame of type %d with %d bytes: checksum %08x, the bytes have %08x", h.kind, h.size, h.crc, got)
 	}
 	return nil
+}
+
+// readFrame reads one frame and returns its payload. It uses buf if the payload fits into it.
+func readFrame(r *bufio.Reader, limits map[byte]uint32, buf []byte) (kind byte, payload []byte, err error) {
+	var b [headerSize]byte
+	if _, err := io.ReadFull(r, b[:]); err != nil {
+		return 0, nil, err
+	}
+	h, err := parseHeader(b[:], limits)
+	if err != nil {
+		return 0, nil, err
+	}
+	if h.count != 0 {
+		return 0, nil, corruptf("frame of type %d counts %d messages, want 0", h.kind, h.count)
+	}
+	if cap(buf) < int(h.size) {
+		buf = make([]byte, h.size)
+	}
+	buf = buf[:h.size]
+	if _, err := io.ReadFull(r, buf); err != nil {
+		return 0, nil, err
+	}
+	return h.kind, buf, h.check(buf)
+}
+
+// appendFrame appends a complete frame.
+func appendFrame(b []byte, kind byte, payload []byte) []byte {
+	start := len(b)
+	b = append(b, make([]byte, headerSize)...)
+	b = append(b, payload...)
+	putHeader(b[start:], kind, 0, b[start+headerSize:])
+	return b
 }

@@ -60,7 +60,7 @@ func Node(id meta.NodeID) meta.Node {
 		ID: id, BroadcastAddr: "127.0.0.1", Hostname: "host", RedisPort: 12381, HTTPPort: 12380, GRPCPort: 12382,
 		RaftAddr:       fmt.Sprintf("127.0.0.1:%d", 12379+10*id),
 		NamespacePorts: map[string]int{"default": 16379}, ClusterPorts: map[string]int{"default": 17379},
-		Version: "1", Tags: map[string]string{"dc_info": "dc1"},
+		Version: "1", Tags: map[string]string{"dc_info": "dc1"}, Lines: true,
 	}
 }
 

@@ -83,7 +83,8 @@ func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_forward_proto_rawDescGZIP(), []int{0}
 }
 
-// Question asks for a read point of each partition, for reads that have arrived already.
+// Question asks for a read point of each partition, for reads that have arrived already. It travels on a
+// line of the raft transport, and Points is its answer.
 type Question struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Places        []*Place               `protobuf:"bytes,1,rep,name=places,proto3" json:"places,omitempty"`
@@ -1043,11 +1044,10 @@ const file_forward_proto_rawDesc = "" +
 	"\x10REFUSAL_NOT_HERE\x10\x01\x12\x15\n" +
 	"\x11REFUSAL_NAMESPACE\x10\x02\x12\x15\n" +
 	"\x11REFUSAL_MALFORMED\x10\x03\x12\x13\n" +
-	"\x0fREFUSAL_CLOSING\x10\x042\xd6\x01\n" +
+	"\x0fREFUSAL_CLOSING\x10\x042\x91\x01\n" +
 	"\aForward\x12E\n" +
 	"\bExchange\x12\x19.zankv.forward.v1.Request\x1a\x1a.zankv.forward.v1.Response(\x010\x01\x12?\n" +
-	"\x04Read\x12\x1d.zankv.forward.v1.ReadRequest\x1a\x16.zankv.forward.v1.Part0\x01\x12C\n" +
-	"\aConfirm\x12\x1a.zankv.forward.v1.Question\x1a\x18.zankv.forward.v1.Points(\x010\x01B/Z-github.com/zankv/zankv/cluster/resp/forwardpbb\x06proto3"
+	"\x04Read\x12\x1d.zankv.forward.v1.ReadRequest\x1a\x16.zankv.forward.v1.Part0\x01B/Z-github.com/zankv/zankv/cluster/resp/forwardpbb\x06proto3"
 
 var (
 	file_forward_proto_rawDescOnce sync.Once
@@ -1093,12 +1093,10 @@ var file_forward_proto_depIdxs = []int32{
 	14, // 9: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
 	5,  // 10: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
 	9,  // 11: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	1,  // 12: zankv.forward.v1.Forward.Confirm:input_type -> zankv.forward.v1.Question
-	12, // 13: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	10, // 14: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	3,  // 15: zankv.forward.v1.Forward.Confirm:output_type -> zankv.forward.v1.Points
-	13, // [13:16] is the sub-list for method output_type
-	10, // [10:13] is the sub-list for method input_type
+	12, // 12: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	10, // 13: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name

@@ -23,7 +23,6 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Forward_Exchange_FullMethodName = "/zankv.forward.v1.Forward/Exchange"
 	Forward_Read_FullMethodName     = "/zankv.forward.v1.Forward/Read"
-	Forward_Confirm_FullMethodName  = "/zankv.forward.v1.Forward/Confirm"
 )
 
 // ForwardClient is the client API for Forward service.
@@ -38,9 +37,6 @@ type ForwardClient interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Part], error)
-	// Confirm tells how far other replicas must be to answer reads themselves. It answers each question
-	// in turn.
-	Confirm(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Question, Points], error)
 }
 
 type forwardClient struct {
@@ -83,19 +79,6 @@ func (c *forwardClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ReadClient = grpc.ServerStreamingClient[Part]
 
-func (c *forwardClient) Confirm(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Question, Points], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Forward_ServiceDesc.Streams[2], Forward_Confirm_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[Question, Points]{ClientStream: stream}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Forward_ConfirmClient = grpc.BidiStreamingClient[Question, Points]
-
 // ForwardServer is the server API for Forward service.
 // All implementations must embed UnimplementedForwardServer
 // for forward compatibility.
@@ -108,9 +91,6 @@ type ForwardServer interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error
-	// Confirm tells how far other replicas must be to answer reads themselves. It answers each question
-	// in turn.
-	Confirm(grpc.BidiStreamingServer[Question, Points]) error
 	mustEmbedUnimplementedForwardServer()
 }
 
@@ -126,9 +106,6 @@ func (UnimplementedForwardServer) Exchange(grpc.BidiStreamingServer[Request, Res
 }
 func (UnimplementedForwardServer) Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error {
 	return status.Error(codes.Unimplemented, "method Read not implemented")
-}
-func (UnimplementedForwardServer) Confirm(grpc.BidiStreamingServer[Question, Points]) error {
-	return status.Error(codes.Unimplemented, "method Confirm not implemented")
 }
 func (UnimplementedForwardServer) mustEmbedUnimplementedForwardServer() {}
 func (UnimplementedForwardServer) testEmbeddedByValue()                 {}
@@ -169,13 +146,6 @@ func _Forward_Read_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ReadServer = grpc.ServerStreamingServer[Part]
 
-func _Forward_Confirm_Handler(srv interface{}, stream grpc.ServerStream) error {
-	return srv.(ForwardServer).Confirm(&grpc.GenericServerStream[Question, Points]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Forward_ConfirmServer = grpc.BidiStreamingServer[Question, Points]
-
 // Forward_ServiceDesc is the grpc.ServiceDesc for Forward service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -194,12 +164,6 @@ var Forward_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "Read",
 			Handler:       _Forward_Read_Handler,
 			ServerStreams: true,
-		},
-		{
-			StreamName:    "Confirm",
-			Handler:       _Forward_Confirm_Handler,
-			ServerStreams: true,
-			ClientStreams: true,
 		},
 	},
 	Metadata: "forward.proto",
