@@ -19,8 +19,9 @@ import (
 //
 // Source: RocksDB 7.8 db/write_batch.cc. The zero Batch is empty and ready for use.
 type Batch struct {
-	rep   []byte
-	count uint32
+	rep    []byte
+	count  uint32
+	ranges bool
 }
 
 const (
@@ -69,6 +70,7 @@ func (b *Batch) DeleteRange(start, end []byte) {
 		return
 	}
 	b.grow(tagRange)
+	b.ranges = true
 	b.bytes(start)
 	b.bytes(end)
 }
@@ -77,9 +79,12 @@ func (b *Batch) DeleteRange(start, end []byte) {
 func (b *Batch) Count() int { return int(b.count) }
 func (b *Batch) Len() int   { return len(b.rep) }
 
+// DeletesRanges reports whether one of the changes is a DeleteRange.
+func (b *Batch) DeletesRanges() bool { return b.ranges }
+
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() {
-	b.rep, b.count = b.rep[:0], 0
+	b.rep, b.count, b.ranges = b.rep[:0], 0, false
 }
 
 // Rep returns the batch in the layout above. The slice belongs to the batch and is valid until the

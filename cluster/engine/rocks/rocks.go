@@ -3,7 +3,8 @@
 //
 // All writes bypass RocksDB's own log and go into one column family. So after a crash the database
 // holds exactly what its flushes wrote. RocksDB flushes memtables in the order in which they were
-// filled, so that is a prefix of the batches.
+// filled, so that is a prefix of the batches. Small batches reach RocksDB together, and sorted
+// (gather.go).
 //
 // Invariants, in addition to the engine's own:
 //
@@ -56,6 +57,8 @@ type Engine struct {
 	health *C.zankv_health
 	read   *C.rocksdb_readoptions_t
 	write  *C.rocksdb_writeoptions_t
+
+	gathered gathered
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
@@ -147,6 +150,9 @@ func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
 		return dst, false, err
 	}
 	defer e.leave()
+	if value, exists, known := e.gathered.get(dst, key); known {
+		return value, exists, nil
+	}
 	return get(e, e.read, dst, key)
 }
 
@@ -172,15 +178,21 @@ func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 		return nil, err
 	}
 	defer e.leave()
+	if err := e.beforeView(); err != nil {
+		return nil, err
+	}
 	return newIterator(e, nil, lower, upper, false), nil
 }
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
 	if err := e.enter(); err != nil {
-		return &snapshot{}
+		return &snapshot{unusable: err}
 	}
 	defer e.leave()
+	if err := e.beforeView(); err != nil {
+		return &snapshot{unusable: err}
+	}
 	return newSnapshot(e)
 }
 
@@ -193,6 +205,20 @@ func (e *Engine) Write(b *engine.Batch) error {
 	if b.Count() == 0 {
 		return nil
 	}
+	if cause := fromC(C.zankv_health_error(e.health)); cause != nil {
+		return e.fail("write", cause)
+	}
+	if f := e.failed.Load(); f != nil {
+		return f.err
+	}
+	if done, err := e.gather(b); done || err != nil {
+		return err
+	}
+	return e.insert(b)
+}
+
+// insert gives a batch to RocksDB.
+func (e *Engine) insert(b *engine.Batch) error {
 	if f := e.failed.Load(); f != nil {
 		return f.err
 	}
@@ -223,6 +249,9 @@ func (e *Engine) Flush() error {
 func (e *Engine) flushEntered() error {
 	if f := e.failed.Load(); f != nil {
 		return f.err
+	}
+	if err := e.handOver(); err != nil {
+		return err
 	}
 	err := e.db.Flush(e.flush)
 	if cause := fromC(C.zankv_health_error(e.health)); cause != nil {
@@ -277,6 +306,7 @@ func (e *Engine) Close() error {
 		return fmt.Errorf("engine/rocks: close %s: %w: %d iterators and snapshots are open", e.dir, engine.ErrInUse, n)
 	}
 	e.life.closed = true
+	e.dropPiles()
 	e.db.Close()
 	C.rocksdb_readoptions_destroy(e.read)
 	C.rocksdb_writeoptions_destroy(e.write)

@@ -45,6 +45,14 @@ func crash(t testing.TB, _ engine.Engine, dir, to string, _ *rand.Rand) {
 }
 
 func TestConformance(t *testing.T) {
+	conform(t, func(e *rocks.Engine) engine.Engine { return e })
+}
+
+func TestConformanceWhileGathering(t *testing.T) {
+	conform(t, func(e *rocks.Engine) engine.Engine { return rocks.Gathering{Engine: e} })
+}
+
+func conform(t *testing.T, as func(*rocks.Engine) engine.Engine) {
 	s := shared(t, rocks.SharedOptions{})
 	enginetest.Run(t, enginetest.Target{
 		Open: func(t testing.TB, dir string) engine.Engine {
@@ -53,7 +61,7 @@ func TestConformance(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return e
+			return as(e)
 		},
 		Crash:          crash,
 		SmallMemtables: smallMemtable,

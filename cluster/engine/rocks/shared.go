@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
 
@@ -51,6 +52,7 @@ type Shared struct {
 	env     *grocksdb.Env
 	limiter *grocksdb.RateLimiter
 	budget  *grocksdb.WriteBufferManager
+	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
 
 	mu struct {
 		sync.Mutex

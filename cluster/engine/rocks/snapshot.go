@@ -10,7 +10,8 @@ import (
 )
 
 // snapshot reads one state of an engine. It returns ErrClosed once it is closed, and if the engine
-// was already closed when it was taken.
+// was already closed when it was taken. If a failed engine couldn't give it all batches, it returns
+// that failure.
 type snapshot struct {
 	engine *Engine
 	// reads hold it, so that a concurrent Close can't free memory that they use
@@ -18,11 +19,13 @@ type snapshot struct {
 	c       *C.rocksdb_snapshot_t
 	options *C.rocksdb_readoptions_t
 	sweep   bool
+	// unusable is the error of all reads while c is nil.
+	unusable error
 }
 
 func newSnapshot(e *Engine) *snapshot {
 	e.views.Add(1)
-	s := &snapshot{engine: e, c: C.rocksdb_create_snapshot(e.c), options: C.rocksdb_readoptions_create()}
+	s := &snapshot{engine: e, c: C.rocksdb_create_snapshot(e.c), options: C.rocksdb_readoptions_create(), unusable: engine.ErrClosed}
 	C.rocksdb_readoptions_set_snapshot(s.options, s.c)
 	return s
 }
@@ -31,7 +34,7 @@ func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) {
 	s.life.RLock()
 	defer s.life.RUnlock()
 	if s.c == nil {
-		return dst, false, engine.ErrClosed
+		return dst, false, s.unusable
 	}
 	return get(s.engine, s.options, dst, key)
 }
@@ -40,7 +43,7 @@ func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	s.life.RLock()
 	defer s.life.RUnlock()
 	if s.c == nil {
-		return nil, engine.ErrClosed
+		return nil, s.unusable
 	}
 	return newIterator(s.engine, s.c, lower, upper, s.sweep), nil
 }
