@@ -30,10 +30,12 @@ func (w *world) silence(node meta.NodeID) {
 // TestChaos asks for changes in any order while nodes fall silent and drivers are deposed. The world
 // checks each change of a group. In the end everything must be as wanted.
 func TestChaos(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(24) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 1))
 			w, store := newMemWorld(t, 6, 4, 3)
+			w.least = 3
 			a, _ := w.drive(store.Drivers(), store, nil)
 			b, _ := w.drive(store.Drivers(), store, nil)
 			for range 25 {

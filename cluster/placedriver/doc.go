@@ -19,9 +19,10 @@
 //     process did before (see next). So a step can be repeated, cut off anywhere and continued by
 //     another driver.
 //  3. At most one step changes a partition at a time.
-//  4. A replica leaves a group only if the others are a quorum that has caught up. This is checked
-//     again immediately before the request. The exception is a partition that has lost its quorum, if
-//     an operator lets it go on with one replica (recover.go).
+//  4. A replica leaves a group only if the others are a quorum that has caught up, and as many as the
+//     plan counted on. This is checked again immediately before the request, because a plan may show
+//     a partition in the middle of a step that has ended since. The exception is a partition that has
+//     lost its quorum, if an operator lets it go on with one replica (recover.go).
 //  5. A raft id that has left a group never joins it again.
 //
 // # Concurrency

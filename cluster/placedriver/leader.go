@@ -110,6 +110,9 @@ func (l *leader) plan() error {
 		if held || !s.groups[step.Partition].steerable(&part.Placement) {
 			continue
 		}
+		if step.Kind == placement.Remove && step.From == now.toRebuild(&part.Placement) {
+			step.Keep-- // a replica that is built anew leaves before the new one joins
+		}
 		if err := l.begin(step); err != nil {
 			return err
 		}

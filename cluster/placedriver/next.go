@@ -76,7 +76,7 @@ func next(s *placement.Step, p *meta.Placement, g *group) action {
 		}
 	}
 	if s.Kind == placement.Move || s.Kind == placement.Remove {
-		if a := g.dismiss(p, s.From, s.Leader); a.kind != finish {
+		if a := g.dismiss(p, s); a.kind != finish {
 			return a
 		}
 	}
@@ -113,9 +113,10 @@ func (g *group) bring(p *meta.Placement, node meta.NodeID) action {
 	return a
 }
 
-// dismiss returns the next action until the node has no replica. heir is the node that should lead
-// afterwards.
-func (g *group) dismiss(p *meta.Placement, node, heir meta.NodeID) action {
+// dismiss returns the next action until the node that the step takes a replica from has none, or
+// until it turns out that the group needs that replica.
+func (g *group) dismiss(p *meta.Placement, s *placement.Step) action {
+	node := s.From
 	a := action{node: node, replica: p.RaftIDs[node]}
 	member := slices.Contains(g.voters, a.replica) || slices.Contains(g.learners, a.replica)
 	part := g.partition(p)
@@ -126,10 +127,12 @@ func (g *group) dismiss(p *meta.Placement, node, heir meta.NodeID) action {
 		a.kind = leave
 	case !p.Has(node):
 		a.kind = enrol
+	case slices.Contains(g.voters, a.replica) && len(g.voters) <= s.Keep:
+		return action{}
 	case !part.MayRemove(node):
 		a.kind = guarding
 	case g.leader == node:
-		if a.node = g.heir(p, node, heir); a.node == 0 {
+		if a.node = g.heir(p, node, s.Leader); a.node == 0 {
 			return action{kind: guarding, node: node}
 		}
 		a.kind = hand

@@ -145,6 +145,67 @@ func (m *model) check(t *testing.T, seed uint64, s *placement.Step, last action)
 	}
 }
 
+// TestStepFromAnOldPicture plans while a move runs, and begins the step when the move has ended. The
+// replica that looked like one too many stays.
+func TestStepFromAnOldPicture(t *testing.T) {
+	move := placement.Step{Kind: placement.Move, From: 3, To: 4, Leader: 1}
+	planned := 0
+	for actions := range 8 {
+		m := newModel()
+		m.carry(t, &move, actions)
+		steps := placement.Next(m.picture(), placement.DefaultLimits())
+		m.carry(t, &move, 100)
+		for _, s := range steps {
+			planned++
+			m.carry(t, &s, 100)
+			if len(m.g.voters) < 3 {
+				t.Errorf("planned after %d actions: %+v leaves the voters %v", actions, s, m.g.voters)
+			}
+		}
+	}
+	if planned == 0 {
+		t.Error("nothing was planned")
+	}
+}
+
+// TestRebuildBesideALostReplica asks for a new replica while metadata still lists one that has left the
+// group. That one goes first: the group has none to spare until the plan has stopped counting on it.
+func TestRebuildBesideALostReplica(t *testing.T) {
+	m := newModel()
+	for _, to := range []meta.NodeID{4, 5} {
+		m.carry(t, &placement.Step{Kind: placement.Add, To: to, Leader: 1}, 100)
+	}
+	m.g.voters = without(m.g.voters, 5)
+	now := situation{
+		survey:   &survey{groups: map[meta.PartitionID]*group{m.p.Partition: &m.g}},
+		settings: settings{Rebuild: map[string]uint64{m.p.Partition.String(): 2}},
+	}
+	p := m.picture()
+	p.Namespaces[0].Replicas, p.Partitions[0] = 5, now.partition(&m.p)
+	if steps := placement.Next(p, placement.DefaultLimits()); len(steps) != 1 || steps[0].From != 5 {
+		t.Errorf("got %+v, want the removal from node 5", steps)
+	}
+}
+
+// carry does up to so many actions of a step.
+func (m *model) carry(t *testing.T, s *placement.Step, actions int) {
+	t.Helper()
+	for range actions {
+		if err := m.do(next(s, &m.p, &m.g)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// picture shows the partition, which wants three replicas, on a cluster of five nodes.
+func (m *model) picture() *placement.Picture {
+	return &placement.Picture{
+		Nodes:      []placement.Node{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}},
+		Namespaces: []placement.Namespace{{Name: "default", Replicas: 3}},
+		Partitions: []placement.Partition{m.g.partition(&m.p)},
+	}
+}
+
 // TestNewerGroup lets nothing happen to a group whose metadata was restored from an older backup.
 func TestNewerGroup(t *testing.T) {
 	m := newModel()

@@ -74,8 +74,13 @@ func (s *situation) successor(dead *meta.NodeView) meta.NodeID {
 func (s *situation) partition(p *meta.Placement) placement.Partition {
 	part := s.groups[p.Partition].partition(p)
 	part.Bytes = s.bytes(p.Partition)
-	if id := p.NodeOf(s.settings.Rebuild[p.Partition.String()]); id != 0 && p.Has(id) {
+	if id := s.toRebuild(p); p.Has(id) {
 		part.Lost = append(part.Lost, id)
 	}
 	return part
+}
+
+// toRebuild returns the node whose replica an operator wants to be built anew, or 0.
+func (s *situation) toRebuild(p *meta.Placement) meta.NodeID {
+	return p.NodeOf(s.settings.Rebuild[p.Partition.String()])
 }

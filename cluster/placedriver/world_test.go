@@ -38,6 +38,7 @@ type world struct {
 	groups  map[meta.PartitionID]*raftGroup
 	silent  map[meta.NodeID]bool
 	slow    bool // new replicas don't catch up
+	least   int  // voters that every removal must leave
 	changes int  // changes of groups so far
 	looks   int  // questions for groups so far
 	// cut is the number of the change at which the leading driver is deposed: before it takes effect
@@ -268,7 +269,7 @@ func (w *world) checkQuorum(p meta.PartitionID, g *raftGroup) {
 			sound++
 		}
 	}
-	if sound <= len(g.voters)/2 || !slices.Contains(g.voters, g.leader) {
+	if sound <= len(g.voters)/2 || len(g.voters) < w.least || !slices.Contains(g.voters, g.leader) {
 		w.t.Errorf("%s: a removal left %d sound replicas of %d, led by %d", p, sound, len(g.voters), g.leader)
 	}
 }

@@ -101,6 +101,9 @@ func (pl *planner) plan(c change) {
 	c.leader = pl.leaderAfter(&c)
 	pl.apply(&c)
 	p.step = &Step{Kind: c.kind, Cause: c.cause, Partition: p.ID, From: pl.id(c.from), To: pl.id(c.to), Leader: pl.id(c.leader), Reason: c.reason}
+	if c.kind == Move || c.kind == Remove {
+		p.step.Keep = min(p.space.Replicas, len(p.Voters))
+	}
 	if c.copies() {
 		p.step.Bytes = p.Bytes
 		pl.nodes[c.to].room -= p.Bytes

@@ -70,10 +70,13 @@ func (b *board) need(p *part, repair bool) (need, bool) {
 			return need{part: p, cause: Count, node: n}, true
 		}
 	}
+	if len(p.Lost) > 0 && (repair || len(p.voters) > p.space.Replicas) { // no step may count on a lost replica
+		return need{part: p, cause: Repair, node: b.node(p.Lost[0])}, true
+	}
 	leaving := none
 	for _, n := range p.voters {
 		node := &b.nodes[n]
-		if repair && (node.gone && !node.leaving || slices.Contains(p.Lost, node.ID)) {
+		if repair && node.gone && !node.leaving {
 			return need{part: p, cause: Repair, node: n}, true
 		}
 		if !p.space.suits[n] && (node.leaving || !p.space.fit[n]) && (leaving == none || !node.live) {

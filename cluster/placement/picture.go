@@ -74,7 +74,8 @@ type Partition struct {
 	// one of them. Only these replicas count when a step could endanger the quorum. So leave it empty
 	// if nothing is known about the group: nothing is planned for it then.
 	CaughtUp []meta.NodeID
-	// Lost are the voters whose node runs, but no longer has the replica's data.
+	// Lost are the voters whose node runs, but no longer has the replica's data. They are removed in
+	// this order, so put those first that have left the group.
 	Lost []meta.NodeID
 	// Leader is the node that leads the group, or 0.
 	Leader meta.NodeID
@@ -142,6 +143,9 @@ type Step struct {
 	// Leader is the preferred leader after the step. Put it first in the partition's nodes, and hand
 	// the leadership to it if From leads.
 	Leader meta.NodeID `json:"leader"`
+	// Keep is the number of voters that must be left when the replica on From leaves the group. If
+	// fewer would be, the picture was out of date, and the replica stays.
+	Keep int `json:"keep,omitempty"`
 	// Reason tells people why: "node 7 is away for 17 minutes".
 	Reason string `json:"reason"`
 	// Bytes is what the step copies between nodes.
