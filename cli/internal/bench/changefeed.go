@@ -30,6 +30,7 @@ func changefeedSection(o *Options, z *zankvLocal, broker *kafkaBroker) Section {
 			{What: "from the reply to a SET until a consumer has it, half load, median ms", Of: "changefeed.delay.p50ms"},
 			{What: "the same, 99th percentile, ms", Of: "changefeed.delay.p99ms", AtMost: 20},
 			{What: "SET, 50 clients, with a changefeed / without, /s", Of: "changefeed.cost.changes.rps", Over: "changefeed.cost.none.rps", AtLeast: 0.95},
+			{What: "processor time of the nodes for a SET, with / without, µs", Of: "changefeed.cost.changes.us", Over: "changefeed.cost.none.us"},
 			{What: "SET, 50 clients, with records of state / of changes, /s", Of: "changefeed.cost.state.rps", Over: "changefeed.cost.changes.rps", AtLeast: 0.9},
 		},
 	}
@@ -203,44 +204,50 @@ func rested(ctx context.Context, pid int) error {
 // cost measures writers without a changefeed, with one, and with one that sends records of state.
 // It takes short slices in turns, as feedCost does.
 func (f *changefeeds) cost(ctx context.Context) (Samples, error) {
-	all := map[string]writing{}
+	all, used := map[string]writing{}, map[string]float64{}
 	for range costPairs {
 		for _, how := range []string{"none", "changes", "state", "state", "changes", "none"} {
-			w, err := f.slice(ctx, how)
+			w, us, err := f.slice(ctx, how)
 			if err != nil {
 				return nil, err
 			}
-			all[how] = all[how].plus(w)
+			all[how], used[how] = all[how].plus(w), used[how]+us*w.requests
 		}
 	}
 	s := Samples{}
 	for how, w := range all {
 		s["changefeed.cost."+how+".rps"] = w.requests / w.seconds
+		s["changefeed.cost."+how+".us"] = used[how] / w.requests
 	}
 	return s, nil
 }
 
-// slice runs one load. A changefeed is ready before it begins, and must deliver its last change.
-func (f *changefeeds) slice(ctx context.Context, how string) (w writing, err error) {
+// slice runs one load, and also returns the nodes' processor time for each request. A changefeed is ready
+// before it begins, and must deliver its last change.
+func (f *changefeeds) slice(ctx context.Context, how string) (w writing, us float64, err error) {
 	l := load{"SET", 50, 1}
 	n, err := f.z.direct.requests(ctx, l, f.o.Each/2)
 	if err != nil {
-		return w, err
+		return w, 0, err
 	}
 	var d *delivery
 	if how != "none" {
 		if d, err = f.begin(ctx, "--from", "latest", "--records", how); err != nil {
-			return w, err
+			return w, 0, err
 		}
 	}
-	rps, _, err := f.z.direct.run(ctx, l, n)
+	var rps float64
+	us, err = microseconds(f.z.p.cmd.Process.Pid, n, func() (err error) {
+		rps, _, err = f.z.direct.run(ctx, l, n)
+		return err
+	})
 	if err != nil {
-		return w, err
+		return w, 0, err
 	}
 	if d != nil {
 		err = errors.Join(d.complete(ctx), d.end(ctx))
 	}
-	return writing{requests: float64(n), seconds: float64(n) / rps}, err
+	return writing{requests: float64(n), seconds: float64(n) / rps}, us, err
 }
 
 // complete writes a mark into each partition, and waits until the topic has all of them.

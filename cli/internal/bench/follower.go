@@ -2,24 +2,26 @@ package bench
 
 import (
 	"context"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/wait"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 
-// followerSection measures what a read at a node that doesn't lead costs the leader's node.
+// followerSection measures what a read at a node that doesn't lead costs the leader's node. A node with a
+// replica asks the leader and answers itself; one without forwards the read.
 func followerSection(o *Options) Section {
 	return Section{
-		Name: "follower", About: "3 nodes as processes of their own, one partition of 3 replicas, 50 clients at one that follows",
+		Name: "follower", About: "4 nodes as processes of their own, one partition of 3 replicas, 50 clients at one that doesn't lead",
 		Measurements: []Measurement{{Name: "follower", Turn: turnFollower, Run: func(ctx context.Context) (Samples, error) { return follower(ctx, o) }}},
 		Rows: []Row{
-			{What: "GET at a follower, 50 clients, /s", Of: "follower.get.rps"},
-			{What: "processor time of the leader's node for each, µs", Of: "follower.leader.us"},
-			{What: "processor time of the follower's node for each, µs", Of: "follower.own.us"},
+			{What: "GET at a follower / forwarded, 50 clients, /s", Of: "follower.get.rps", Over: "follower.forwarded.get.rps"},
+			{What: "processor time of the leader's node for each, µs", Of: "follower.leader.us", Over: "follower.forwarded.leader.us", AtMost: 0.1},
+			{What: "processor time of the clients' node for each, µs", Of: "follower.own.us", Over: "follower.forwarded.own.us"},
 		},
 	}
 }
@@ -35,7 +37,7 @@ func follower(ctx context.Context, o *Options) (Samples, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	c, err := processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 3, Partitions: 1, Replicas: 3, Namespace: localNamespace,
+		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 4, Partitions: 1, Replicas: 3, Namespace: localNamespace,
 	})
 	if err != nil {
 		return nil, err
@@ -45,27 +47,55 @@ func follower(ctx context.Context, o *Options) (Samples, error) {
 	if err != nil {
 		return nil, err
 	}
-	leader, other := c.Nodes[at], c.Nodes[(at+1)%len(c.Nodes)]
-	_, text, err := net.SplitHostPort(other.Bound(localNamespace))
+	replicas, err := replicaPorts(ctx, c.Nodes[at])
 	if err != nil {
 		return nil, err
 	}
-	port, err := strconv.Atoi(text)
-	if err != nil {
-		return nil, err
+	all, others := Samples{}, map[string]*processes.Node{}
+	for i, n := range c.Nodes {
+		switch {
+		case !slices.Contains(replicas, n.Config.ClusterPorts[localNamespace]):
+			others["follower.forwarded"] = n
+		case i != at:
+			others["follower"] = n
+		}
 	}
-	route := &redisRoute{o: o, name: "follower", rate: map[load]float64{}, targets: plainTarget(func() int { return port }), alive: func() error { return nil }}
+	for name, other := range others {
+		if err := readsAt(ctx, o, name, c.Nodes[at], other, all); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// replicaPorts returns the cluster ports of the nodes that have a replica.
+func replicaPorts(ctx context.Context, of *processes.Node) (ports []int, err error) {
+	client := redis.NewClient(&redis.Options{Addr: of.Bound(localNamespace)})
+	defer func() { _ = client.Close() }()
+	shards, err := client.ClusterShards(ctx).Result()
+	for _, shard := range shards {
+		for _, n := range shard.Nodes {
+			ports = append(ports, int(n.Port))
+		}
+	}
+	return ports, err
+}
+
+// readsAt adds the samples of GETs at another node than the leader.
+func readsAt(ctx context.Context, o *Options, name string, leader, other *processes.Node, all Samples) error {
+	port := other.Config.NamespacePorts[localNamespace]
+	route := &redisRoute{o: o, name: name, rate: map[load]float64{}, targets: plainTarget(func() int { return port }), alive: func() error { return nil }}
 	if _, _, err := route.run(ctx, load{"SET", 50, 16}, 20_000); err != nil {
-		return nil, err
+		return err
 	}
 	gets := load{"GET", 50, 1}
 	n, err := route.requests(ctx, gets, o.Each)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	idle, err := costOf(leader, other, func() error { return wait.For(ctx, o.Each) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var rps float64
 	busy, err := costOf(leader, other, func() (err error) {
@@ -74,7 +104,8 @@ func follower(ctx context.Context, o *Options) (Samples, error) {
 	})
 	// what the nodes do without clients doesn't count
 	each := func(i int) float64 { return 1e6 * (busy[i]/float64(n) - idle[i]/o.Each.Seconds()/rps) }
-	return Samples{"follower.get.rps": rps, "follower.leader.us": each(0), "follower.own.us": each(1)}, err
+	all[name+".get.rps"], all[name+".leader.us"], all[name+".own.us"] = rps, each(0), each(1)
+	return err
 }
 
 // costOf returns the seconds of processor time that two nodes use while do runs.

@@ -23,6 +23,7 @@ const (
 	turnMulti    = 113
 	turnSnapshot = 114
 	turnDelivery = 115
+	turnTypes    = 116 // and one more for each further command
 )
 
 // diskName is the section that always runs, because figures of writes mean nothing without the
@@ -87,6 +88,7 @@ func allSections(o *Options) []Section {
 		manySection(o),
 		scriptsSection(o, redis, one),
 		publishSection(o, redis, one),
+		typesSection(o, redis, one),
 		streamsSection(o, redis, one),
 		multiSection(o, redis, one),
 		followerSection(o),

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/zankv/zankv/cdc/direct"
 )
 
@@ -24,7 +26,7 @@ func workSection(redis *redisServer, three, one *zankvLocal) Section {
 		used  counters
 		syncs bool
 	}{
-		{redis.route, func() (Samples, error) { return processCounters(redis.p) }, false},
+		{redis.route, func() (Samples, error) { return processCounters(redis.p, redis.o.Dir) }, false},
 		{three.direct, three.counters, true}, {one.direct, one.counters, true},
 	}
 	for _, l := range []load{{"SET", 50, 1}, {"SET", 50, 16}} {
@@ -68,8 +70,8 @@ func (r *redisRoute) work(l load, used counters) Measurement {
 	}}
 }
 
-// processCounters reads a process's counters from the kernel.
-func processCounters(p *process) (Samples, error) {
+// processCounters reads a process's counters from the kernel. Its files are in dir.
+func processCounters(p *process, dir string) (Samples, error) {
 	seconds, err := processorTime(p.cmd.Process.Pid)
 	if err != nil {
 		return nil, err
@@ -82,12 +84,34 @@ func processCounters(p *process) (Samples, error) {
 	if err != nil {
 		return nil, fmt.Errorf("input and output of %s: %w", p.name, err)
 	}
-	return Samples{"us": 1e6 * seconds, "calls": n[0] + n[1], "bytes": n[2]}, nil
+	// The kernel charges a process with each whole unit of the page cache that it changes. That may be 256 KiB,
+	// of which one block is written. So this count serves only where there is no better one.
+	bytes := n[2]
+	if written, ok := deviceBytes(dir); ok {
+		bytes = written
+	}
+	return Samples{"us": 1e6 * seconds, "calls": n[0] + n[1], "bytes": bytes}, nil
+}
+
+// deviceBytes returns the bytes that were written to a folder's block device, or false if the kernel names none.
+func deviceBytes(dir string) (float64, bool) {
+	var s unix.Stat_t
+	if unix.Stat(dir, &s) != nil {
+		return 0, false
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(uint64(s.Dev)), unix.Minor(uint64(s.Dev))))
+	const sectorsWritten, sectorBytes = 6, 512 // the field's place, and its unit on every device
+	fields := strings.Fields(string(text))
+	if err != nil || len(fields) <= sectorsWritten {
+		return 0, false
+	}
+	sectors, err := strconv.ParseFloat(fields[sectorsWritten], 64)
+	return sectors * sectorBytes, err == nil
 }
 
 // counters adds the syncs of all nodes' logs to the counters of the process.
 func (z *zankvLocal) counters() (Samples, error) {
-	used, err := processCounters(z.p)
+	used, err := processCounters(z.p, z.o.Dir)
 	for i := 0; i < z.nodes && err == nil; i++ {
 		var syncs float64
 		syncs, err = metric(net.JoinHostPort("127.0.0.1", strconv.Itoa(z.base+portStep*i+portHTTP)), "zankv_wal_sync_seconds_count")
