@@ -131,22 +131,42 @@ func words(line string) (all []any) {
 // TestBackupWithoutMajority saves what the last of three nodes has.
 func TestBackupWithoutMajority(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 2, Replicas: 3})
-	client := plain(t, c.Nodes[0].Bound("default"))
-	for i := range 100 {
-		must(t, "set", client.Set(t.Context(), fmt.Sprintf("t:%d", i), i, 0).Err())
+	for behindLeader, role := range []string{"leader", "follower"} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+			c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 1, Replicas: 3})
+			client := plain(t, c.Nodes[0].Bound("default"))
+			for i := range 100 {
+				must(t, "set", client.Set(t.Context(), fmt.Sprintf("t:%d", i), i, 0).Err())
+			}
+			leader, err := c.Leader(bounded(t), 0)
+			must(t, "the leader", err)
+			backupFromLast(t, c, c.Nodes[(leader+behindLeader)%3])
+		})
 	}
-	last := plain(t, c.Nodes[2].Redis())
-	for i := range 100 {
-		await(t, "the last node's replica", func() error { return last.Do(t.Context(), "stale.get", fmt.Sprintf("default:t:%d", i)).Err() })
+}
+
+// backupFromLast kills all other nodes, and expects 100 keys in a backup from the last one.
+func backupFromLast(t *testing.T, c *processes.Cluster, last *processes.Node) {
+	client := plain(t, last.Redis())
+	await(t, "the last node's replica", func() error { return client.Do(t.Context(), "stale.get", "default:t:99").Err() })
+	for _, n := range c.Nodes {
+		if n != last {
+			n.Kill()
+		}
 	}
-	args := []string{"-lookup", c.Nodes[2].GRPC(), "-ns", "default", "-qps", "0", "--json", "-data_dir"}
-	for _, n := range c.Nodes[:2] {
-		n.Kill()
-	}
-	if _, errs, code := program(t, c.Backup, append(args, t.TempDir())...); code != 5 || !strings.Contains(errs, "--stale backs up what the remaining replicas have") {
-		t.Errorf("exit code %d: %s", code, errs)
-	}
+	args := []string{"-lookup", last.GRPC(), "-ns", "default", "-qps", "0", "--json", "-data_dir"}
+	// A leader answers until its lease ends. Nobody else can take writes before that, so its backup is whole.
+	await(t, "a refusal", func() error {
+		out, errs, code := program(t, c.Backup, append(args, t.TempDir())...)
+		if code == 0 && strings.Contains(out, `"keys":100`) {
+			return errors.New("the node still leads")
+		}
+		if code != 5 || !strings.Contains(errs, "--stale backs up what the remaining replicas have") {
+			t.Errorf("exit code %d: %s%s", code, out, errs)
+		}
+		return nil
+	})
 	if out := succeeds(t, c.Backup, append(args, t.TempDir(), "--stale")...); !strings.Contains(out, `"keys":100`) {
 		t.Errorf("%s", out)
 	}

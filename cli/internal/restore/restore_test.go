@@ -95,9 +95,10 @@ func TestAnotherCluster(t *testing.T) {
 	}
 	want := restoretest.Content(t, a.Client)
 
+	// The runs get longer, so that a slow machine gets past the largest key, too.
 	breaks := 0
-	for {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(1500))*time.Millisecond)
+	for longest := 1500; ; longest += longest / 4 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(longest))*time.Millisecond)
 		counts, err := bring(ctx, t, b, dir, nil)
 		cancel()
 		if err == nil {
