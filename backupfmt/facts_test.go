@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 func TestFacts(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	for i := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, i))
 		h := Header{Namespace: "ns", Table: string(randomBytes(r, 3)), Type: Types[r.IntN(len(Types))]}

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event/limits"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // The bytes are released: a change here is a change of the format.
@@ -136,7 +136,7 @@ func read(in io.Reader, name string) (h Header, got content, err error) {
 }
 
 func TestReadWhatWasWritten(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	for i := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, i))
 		h, file, ends, want := randomFile(r)

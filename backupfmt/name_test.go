@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 func TestName(t *testing.T) {
@@ -43,7 +43,7 @@ func TestNotAName(t *testing.T) {
 // Every name is one path element of at most 255 printable bytes. It comes back exactly, or is
 // marked as cut and differs from the name of every other table.
 func TestRandomNames(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := map[string]Name{}
 	for range 5000 {

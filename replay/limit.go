@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // limiter limits the bytes a second that several senders use together.

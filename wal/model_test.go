@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // modelGroup is the state of a group on disk.
@@ -331,7 +331,7 @@ func (r *modelRun) crash(killed bool) error {
 
 // TestModel runs random operations, restarts and crashes. The log must always match the model.
 func TestModel(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	for round := range uint64(30) {
 		r := newModelRun(seed+round, newCrashFS())
 		r.l = mustOpen(t, r.o)
@@ -356,7 +356,7 @@ func TestModel(t *testing.T) {
 // TestFailEveryIO repeats one run and fails its first, second, third … operation. The machine then
 // crashes, and everything acknowledged must still be there.
 func TestFailEveryIO(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	for n := 1; ; n++ {
 		r := newModelRun(seed, newCrashFS())
 		r.fs.failAt = n

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/s3"
-	"github.com/zankv/zankv/cdc/s3/s3test"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // bucketLife is an owner that archives a stream in a bucket: see life.

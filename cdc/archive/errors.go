@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/s3"
 )
 
 // badConfig returns an error that only a change of the definition can solve.

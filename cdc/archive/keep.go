@@ -11,7 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/zankv/zankv/cdc/s3"
+	"github.com/zankv/zankv/cdc/base/s3"
 )
 
 // strayAge is how old a segment must be before it is removed because no other segment names it, or

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/s3"
 )
 
 // ReadOptions fill in the braces in a URI, besides the namespace.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/s3"
 )
 
 func TestNames(t *testing.T) {

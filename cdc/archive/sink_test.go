@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 func specOf(uri string) *changefeed.Spec {

@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/s3"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // uploader is the message.Appender for one owner's life in one partition of an archive in a bucket.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/s3"
+	"github.com/zankv/zankv/cdc/base/s3"
 )
 
 // Compression is the compression of finished segments.

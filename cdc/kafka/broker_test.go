@@ -16,7 +16,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // broker is a real Kafka broker, started by deployments/kafka/broker.sh, which execs it. It keeps

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // states makes records of changefeed.States. It collects the keys that change and reads them together,

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/freeport"
 	"github.com/zankv/zankv/cdc/kafka"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // startBroker runs a real broker until the test ends.

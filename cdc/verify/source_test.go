@@ -15,11 +15,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
-	"github.com/zankv/zankv/cdc/s3/s3test"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // TestMixedPartitions mixes several partitions line by line and alters one of them. The others are

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 )

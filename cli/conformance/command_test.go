@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 	"github.com/zankv/zankv/cluster/script"
 )
@@ -22,9 +22,9 @@ func newLayer(t *testing.T, resp3 bool) *layer {
 }
 
 func TestCommandLayerRESP2(t *testing.T) {
-	Run(t, newLayer(t, false), Dial(t, StartRedis(t)), testseed.New(t))
+	Run(t, newLayer(t, false), Dial(t, StartRedis(t)), testkit.Seed(t))
 }
 
 func TestCommandLayerRESP3(t *testing.T) {
-	Run(t, newLayer(t, true), Dial(t, StartRedis(t), "hello 3"), testseed.New(t))
+	Run(t, newLayer(t, true), Dial(t, StartRedis(t), "hello 3"), testkit.Seed(t))
 }

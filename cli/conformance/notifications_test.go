@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/keyevent"
 )
@@ -40,5 +40,5 @@ func (d *derived) Heard() (all []string) {
 }
 
 func TestNotifications(t *testing.T) {
-	RunNotifications(t, &derived{layer: newLayer(t, false)}, DialListener(t, StartRedis(t)), testseed.New(t), 1)
+	RunNotifications(t, &derived{layer: newLayer(t, false)}, DialListener(t, StartRedis(t)), testkit.Seed(t), 1)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // StartRedis runs a real redis-server on a free port, without persistence, until the test ends. It

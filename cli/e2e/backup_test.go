@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cli/internal/restore/restoretest"
@@ -25,7 +25,7 @@ func TestBackupSurvivesKills(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 4, Replicas: 3, Further: []string{"copy"}})
 	namespace(t, c, "copy", "--partitions", "7", "--replicas", "3", "--partition-hash", "murmur3")
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	restoretest.Fill(t, r, plain(t, c.Nodes[0].Bound("default")))
 	want := restoretest.Content(t, plain(t, c.Nodes[0].Bound("default")))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/conformance"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cluster/store"
@@ -230,7 +230,7 @@ func TestConformance(t *testing.T) {
 			at := c.Nodes[slices.IndexFunc(c.Nodes, func(n *processes.Node) bool { return (n == leader) == side.leads })]
 			ours := conformance.Dial(t, at.Bound(side.namespace), side.hello...)
 			oracle := conformance.Dial(t, conformance.StartRedis(t), side.hello...)
-			seed := testseed.New(t)
+			seed := testkit.Seed(t)
 			conformance.RunBrief(t, ours, oracle, seed)
 			t.Run("in transactions", func(t *testing.T) { conformance.RunTransactions(t, ours, oracle, seed) })
 			t.Run("channels", func(t *testing.T) {
@@ -251,7 +251,7 @@ func TestConformanceOfPartitions(t *testing.T) {
 	namespace(t, c, nsConformance4, "--partitions", "4", "--replicas", "3")
 	leader := leaderOf(t, c, nsConformance4, int(store.Slot([]byte("{s}a"))))
 	other := c.Nodes[slices.IndexFunc(c.Nodes, func(n *processes.Node) bool { return n != leader })]
-	ours, oracle, seed := other.Bound(nsConformance4), conformance.StartRedis(t), testseed.New(t)
+	ours, oracle, seed := other.Bound(nsConformance4), conformance.StartRedis(t), testkit.Seed(t)
 	conformance.RunStreams(t, conformance.Dial(t, ours), conformance.Dial(t, oracle), seed)
 	for _, hello := range [][]string{nil, {"hello 3"}} {
 		to := func(addr string) func() *conformance.Conn {

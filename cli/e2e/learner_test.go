@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/meta"

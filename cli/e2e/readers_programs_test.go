@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/s3/s3test"
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 )

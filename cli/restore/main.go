@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/s3"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/advance"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
@@ -48,7 +48,7 @@ func TestBothAreWritten(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)
 	defer cancel()
-	s := testseed.New(t)
+	s := testkit.Seed(t)
 	element := Shared{Name: "element", Partitions: [2]int{4, 3}, Policy: "element"}
 	byDefault := Shared{Name: "bydefault", Partitions: [2]int{2, 2}}
 	p := startPair(t, ctx, PairOptions{Nodes: 3, Replicas: 3, Shared: []Shared{element, byDefault}, Env: offset, Configure: tolerant})

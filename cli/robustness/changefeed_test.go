@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 
@@ -28,7 +28,7 @@ func TestChangefeedUnderFaults(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)
 	defer cancel()
-	s := testseed.New(t)
+	s := testkit.Seed(t)
 	dir := artifacts(t)
 	f := startFeed(t, ctx, dir, built, processes.Options{Nodes: 3, Partitions: partitions, Replicas: 3})
 	w := NewWorkload(s, clients, connector(f.Cluster))

@@ -40,6 +40,6 @@
 //
 //	scenes.go  nodes that join, leave, die and lose their connections under load
 //
-// A run draws all random numbers from one seed (see cdc/testseed). The seed repeats these numbers, but
+// A run draws all random numbers from one seed (see cdc/base/testkit). The seed repeats these numbers, but
 // not the timing of the processes.
 package robustness

@@ -15,8 +15,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 
@@ -81,7 +81,7 @@ func TestKillProcesses(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)
 	defer cancel()
-	s := testseed.New(t)
+	s := testkit.Seed(t)
 	dir := artifacts(t)
 	c := startCluster(t, ctx, dir)
 	tails := startTails(t, c)

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
@@ -36,7 +36,7 @@ func TestScenes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)
 	defer cancel()
 	s := startStage(t, ctx)
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	s.Rand = rand.New(rand.NewPCG(seed, 0))
 	w := NewWorkload(seed, clients, s.connect)
 	s.Workload = w

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
@@ -46,7 +46,7 @@ func startSwitching(t *testing.T, ctx context.Context) *switching {
 // write starts clients that write to a cluster, with new tallies.
 func (s *switching) write(t *testing.T, ctx context.Context, cluster int) {
 	ctx, s.stop = context.WithCancel(ctx)
-	w := NewWorkload(testseed.New(t), 0, boundTo(s.Clusters[cluster], s.shared.Name))
+	w := NewWorkload(testkit.Seed(t), 0, boundTo(s.Clusters[cluster], s.shared.Name))
 	s.tallies, s.ended = NewTallies(w, 4), make(chan struct{})
 	go func() { defer close(s.ended); s.tallies.Run(ctx) }()
 }

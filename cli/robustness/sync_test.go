@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 var kills = flag.Int("kills", 12, "how many processes TestSyncUnderKills kills; for a run of 500: -run TestSyncUnderKills -kills 500 -timeout 60m")
@@ -24,7 +24,7 @@ func TestSyncUnderKills(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll+time.Duration(*kills)*killTime)
 	defer cancel()
-	s := testseed.New(t)
+	s := testkit.Seed(t)
 	shared := []Shared{
 		{Name: "four", Partitions: [2]int{4, 4}}, {Name: "more", Partitions: [2]int{4, 8}}, {Name: "fewer", Partitions: [2]int{8, 3}},
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 
@@ -66,7 +66,7 @@ func writeAll(t *testing.T, c *nodeCluster, rng *rand.Rand, n int) {
 // kind: the JSON Schema, and the examples that fold changes into the content of the store.
 func TestChangesForOthers(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 2)
-	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
+	rng := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	writeAll(t, c, rng, 400)
 	folder := t.TempDir()
 	must(t, "changefeed create -c a --plain-keys --from snapshot --heartbeat 100ms --nodes "+c.grpc+" --sink-uri file://"+folder)
@@ -147,7 +147,7 @@ func checkPlainKeys(t *testing.T, lines string) {
 // Another cluster gets the effects of all commands, scripts and functions: by a full sync, and from the log.
 func TestAllTypesReachAnotherCluster(t *testing.T) {
 	a, b := newNodeCluster(t, "dc-a", 1), newNodeCluster(t, "dc-b", 3)
-	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
+	rng := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	const body = `redis.call('xadd', KEYS[1], '*', 'n', redis.call('incr', 'calls')); return redis.call('json.set', 'last', '$', math.random(1000))`
 	if err := a.FunctionLoad(t.Context(), "#!lua name=notes\nredis.register_function('note', function(KEYS) "+body+" end)").Err(); err != nil {
 		t.Fatal(err)

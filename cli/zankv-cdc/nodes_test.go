@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/changefeed/sinks"
+	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -50,7 +50,7 @@ func newNodeCluster(t *testing.T, id string, partitions int, tune ...func(*datan
 	}
 	l := datanode.Listeners{Redis: listen(), HTTP: listen(), GRPC: listen(), Raft: listen(), Namespace: map[string]net.Listener{"default": listen()}}
 	c.grpc, c.http = l.GRPC.Addr().String(), l.HTTP.Addr().String()
-	known := sinks.All(sinks.Options{Cluster: id, Nodes: []string{c.grpc}})
+	known := sink.All(sink.Options{Cluster: id, Nodes: []string{c.grpc}})
 	o := datanode.Options{
 		ClusterID: id, DataDir: t.TempDir(), Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",

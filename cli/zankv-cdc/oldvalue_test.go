@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // With commands of every kind, a record's old value is the value of the key's record before, and the
@@ -24,7 +24,7 @@ func TestOldValuesFollowEachOther(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 1)
 	spec := changefeed.Spec{ID: "f", Namespace: "default", Records: changefeed.States, OldValue: true}
 	c.register(spec.Consumer(), event.LogStart)
-	writeAll(t, c, rand.New(rand.NewPCG(testseed.New(t), 1)), 3000)
+	writeAll(t, c, rand.New(rand.NewPCG(testkit.Seed(t), 1)), 3000)
 
 	last, gone := map[string]any{}, 0
 	for _, text := range c.stateRecords(&spec) {

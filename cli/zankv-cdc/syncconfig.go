@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/nodes"
 	"github.com/zankv/zankv/replay/syncer"

@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
 

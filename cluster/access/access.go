@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Everywhere stands for all addresses.

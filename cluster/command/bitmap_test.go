@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
@@ -123,7 +123,7 @@ func TestSegmentsKeepTheirLength(t *testing.T) {
 // TestBitmapsAgainstBytes runs random bit and string commands and compares the value with a model
 // in a slice of bytes.
 func TestBitmapsAgainstBytes(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 1))
 	e := newExecutor(t)
 	e.Replicates = true

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
@@ -29,7 +29,7 @@ func found(reply []byte) (all []string) {
 // TestSearchFindsAll compares searches with the distances of all members. It shows that the
 // searched cells cover the circle, also across the date line and at the grid's corners.
 func TestSearchFindsAll(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 1))
 	e := newExecutor(t)
 	for i := range 400 {

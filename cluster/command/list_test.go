@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
 
@@ -36,7 +36,7 @@ func newListWorld(t *testing.T, seed uint64) *listWorld {
 // TestListModel runs thousands of random steps. After each one, the reply, the list and the applied
 // events must agree with the model.
 func TestListModel(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	w := newListWorld(t, seed)
 	for range 12000 {
 		w.step()

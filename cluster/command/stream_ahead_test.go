@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // TestGroupsMissNothing compares what consumers get with a model, while entries come and go between their reads.
 func TestGroupsMissNothing(t *testing.T) {
 	e := newExecutor(t)
-	draw := rand.New(rand.NewPCG(testseed.New(t), 0))
+	draw := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	do := func(format string, args ...any) string {
 		text, _ := shown(string(e.Do(words(fmt.Sprintf(format, args...))...)))
 		return text

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // TestEditsOfLongStrings runs random APPENDs and SETRANGEs on strings around the length from which
@@ -16,7 +16,7 @@ import (
 func TestEditsOfLongStrings(t *testing.T) {
 	for _, replicates := range []bool{false, true} {
 		t.Run(fmt.Sprintf("replicates=%t", replicates), func(t *testing.T) {
-			draw := rand.New(rand.NewPCG(testseed.New(t), 1))
+			draw := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 			e := newExecutor(t)
 			e.Replicates = replicates
 			var model []byte

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
-	"github.com/zankv/zankv/cdc/direct"
 	"github.com/zankv/zankv/cluster/compare/comparepb"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"

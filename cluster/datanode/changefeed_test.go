@@ -13,8 +13,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cdc/redisstream"
-	"github.com/zankv/zankv/cdc/sinktest"
+	"github.com/zankv/zankv/cdc/sink/redisstream"
+	"github.com/zankv/zankv/cdc/sink/sinktest"
 	"github.com/zankv/zankv/cluster/meta/metatest"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/changefeed/sinks"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/meta"
@@ -87,7 +87,7 @@ func listen(t *testing.T) net.Listener {
 func (c *testCluster) start(dir string, off bool) *testNode {
 	c.t.Helper()
 	l := Listeners{Redis: listen(c.t), HTTP: listen(c.t), GRPC: listen(c.t), Raft: listen(c.t), Namespace: map[string]net.Listener{"default": listen(c.t)}}
-	known := sinks.All(sinks.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}})
+	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}})
 	known.Open["record"] = func(*changefeed.Spec) (changefeed.Sink, error) { return c.sink, nil }
 	known.Check["record"] = func(context.Context, *changefeed.Spec) error { return nil }
 	opts := Options{

@@ -7,8 +7,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/conformance"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
@@ -23,7 +23,7 @@ func TestDatabasesLikeRedis(t *testing.T) {
 		return conformance.Dial(t, c.nodes[next%2].bound)
 	}
 	addr := conformance.StartRedis(t)
-	conformance.RunDatabases(t, ours, func() *conformance.Conn { return conformance.Dial(t, addr) }, testseed.New(t))
+	conformance.RunDatabases(t, ours, func() *conformance.Conn { return conformance.Dial(t, addr) }, testkit.Seed(t))
 }
 
 // database returns a client that selects a database of the first node's namespace.

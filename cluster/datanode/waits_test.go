@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -31,7 +31,7 @@ func keyOfEach() (keys []string) {
 // several of them at the same time, waits time out, clients disconnect and leaders change. No item may be
 // popped twice, and none may be lost unless its client had gone.
 func TestWaitsOverPartitions(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := startCluster(t, 3, 4, 3, 0)
 	t.Run("staying", func(t *testing.T) { waitAndPush(t, c, seed, false) })
 	t.Run("leaving", func(t *testing.T) { waitAndPush(t, c, seed, true) })

@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/zankv/zankv/cdc/changefeed/sinks"
+	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
@@ -169,7 +169,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		return err
 	}
 	c.metas = append(c.metas, store)
-	known := sinks.All(sinks.Options{Cluster: c.opts.ClusterID, Nodes: []string{listeners.GRPC.Addr().String()}, Logger: c.opts.Logger})
+	known := sink.All(sink.Options{Cluster: c.opts.ClusterID, Nodes: []string{listeners.GRPC.Addr().String()}, Logger: c.opts.Logger})
 	node, err := datanode.Open(ctx, datanode.Options{
 		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: "127.0.0.1",
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),

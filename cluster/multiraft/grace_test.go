@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/transport"
 )
 
@@ -199,7 +199,7 @@ func TestTransferThatCannotBe(t *testing.T) {
 // TestLeaseEndsBeforeTheNextLeader changes leaders by cuts, transfers and restarts. No replica may
 // lead while another holds a lease (checked in machine.LeadershipChanged).
 func TestLeaseEndsBeforeTheNextLeader(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	c := newCluster(t, 3)
 	for range 12 {

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/quorum"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 func config(in, out []uint64) (c quorum.JointConfig) {
@@ -51,7 +51,7 @@ func TestQuorumTime(t *testing.T) {
 
 // TestQuorumTimeByCounting compares quorumTime with a direct count of its definition.
 func TestQuorumTimeByCounting(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 3000 {
 		var halves [2][]uint64

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/transport"
 )
 
@@ -157,7 +157,7 @@ func (m *machine) confState() raftpb.ConfState {
 // disks' latest content, and hand over the leadership. No acknowledged write may be missing in the
 // end. The harness checks leases at each election.
 func TestMembersChangeUnderFaults(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	c := newGrowingCluster(t, 3, 9, nil)
 	in, spare := slices.Clone(c.hosts[:3]), slices.Clone(c.hosts[3:])

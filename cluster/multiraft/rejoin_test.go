@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // backup stops a node and copies its disk. restore puts the copy back.
@@ -208,7 +208,7 @@ func TestLostDiskBesideALearner(t *testing.T) {
 // TestDisksAreLostOneByOne loses one disk after the other while leaders change. Acknowledged writes
 // must survive.
 func TestDisksAreLostOneByOne(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, size := range []int{3, 5} {
 		c := newCluster(t, size)

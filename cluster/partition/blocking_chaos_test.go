@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -96,7 +96,7 @@ func (c *cluster) someone(r *rand.Rand, req *command.Request, meanwhile func(*Re
 // Producers push, and consumers wait, time out or are unblocked, while leaders change, nodes crash
 // and the network is cut. No item may be lost or popped twice.
 func TestBlockingPopsLoseNothing(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 	g := &ledger{t: t, pushed: map[string]command.Outcome{}, popped: map[string]int{}, ends: map[string]int{}}
 	stop := make(chan struct{})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -210,7 +210,7 @@ func (c *cluster) pause(ms int) { <-time.After(time.Duration(ms) * time.Millisec
 // Eight clients use three keys while leaders change, nodes crash and the network is cut. One order
 // of all commands must explain all replies, and all replicas must end up equal.
 func TestLinearizable(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 	h := &history{began: time.Now()}
 	stop := make(chan struct{})

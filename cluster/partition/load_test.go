@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -15,7 +15,7 @@ import (
 // proposed: its lanes and keys are then lost.
 func TestLoadAnswersEveryLane(t *testing.T) {
 	const lanes, rounds = 50, 60
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := newSteadyCluster(t, 3, nil)
 	m := c.leader()
 	var total [4]int

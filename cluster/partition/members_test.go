@@ -13,8 +13,8 @@ import (
 	"github.com/anishathalye/porcupine"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 
@@ -134,7 +134,7 @@ func TestSnapshotKnowsTheLearner(t *testing.T) {
 // Eight clients work while the group grows from one member to five and shrinks to one that wasn't
 // there at first. Meanwhile members crash, restart and are cut off, and the leadership moves.
 func TestMembersMoveUnderLoad(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := newGrowingCluster(t, 1, 7, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 	h := &history{began: time.Now()}
 	stop := make(chan struct{})

@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // load writes, overwrites and deletes random keys.
@@ -59,7 +59,7 @@ func (c *cluster) behind(r *rand.Rand) *member {
 }
 
 func seeded(t *testing.T) *rand.Rand {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	return rand.New(rand.NewPCG(seed, 0))
 }
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -371,7 +371,7 @@ func TestAbsencesAreBounded(t *testing.T) {
 // sum stays the same, and readers never see another one.
 func TestTransactionsAreAtomic(t *testing.T) {
 	const accounts, amount = 4, 1000
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 	for i := range accounts {
 		c.do("set", fmt.Sprint("acc", i), fmt.Sprint(amount))

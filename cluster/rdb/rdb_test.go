@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // TestChecksum compares the polynomial with the algorithm's published check value.
@@ -41,7 +41,7 @@ func write(v *Value) []byte {
 }
 
 func TestWhatIsWrittenIsRead(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 0))
 	text := func() []byte {
 		return bytes.Repeat([]byte{byte(draw.Uint32())}, []int{0, 1, 63, 64, 16383, 16384, 70000}[draw.IntN(7)])

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // TestHistogramBuckets checks that a time lies in its bucket, and that a bucket's end is less than
@@ -25,7 +25,7 @@ func TestHistogramBuckets(t *testing.T) {
 	for _, ns := range []int64{-1, 0, 1, 1023, 1024, 1279, 1280, 2047, 2048, int64(time.Second), int64(time.Hour), math.MaxInt64} {
 		check(ns)
 	}
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	for draw := rand.New(rand.NewPCG(seed, 1)); !t.Failed() && draw.IntN(10000) > 0; {
 		check(draw.Int64N(1 << draw.IntN(62)))
 	}

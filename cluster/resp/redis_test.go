@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // startRedis starts a real Redis server, the reference of these tests, and returns its address.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -30,7 +30,7 @@ func keyIn(ns *Namespace, partition int, name string) string {
 func TestOrderUnderLeaderChanges(t *testing.T) {
 	ns := oneNamespace(4)
 	cl := newCluster(t, 3, nil, ns)
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	stop := make(chan struct{})
 	var chaos, clients sync.WaitGroup
 	chaos.Go(func() { moveLeaders(cl, ns, rand.New(rand.NewPCG(seed, 0)), stop) })

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 func number(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
@@ -15,7 +15,7 @@ func number(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n))
 // TestNeverStale fills the cache several times over, from two goroutines with keys of their own. Small
 // values fill the index first, and large ones the ring.
 func TestNeverStale(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	noise := make([]byte, 2*MaxEntry)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for _, load := range []struct{ keys, longest, steps int }{{400_000, 8, 700_000}, {40_000, 2000, 150_000}, {1000, MaxEntry + 2000, 10_000}} {

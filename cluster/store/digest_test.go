@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // randomStore returns a store after random entries of every kind, with deletions.
@@ -27,7 +27,7 @@ func randomStore(t testing.TB, seed uint64, entries int) (*Store, *world) {
 
 // The digests of any ranges add up to the checksum of the store, and so do those of its keys.
 func TestDigestsAddUp(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	s, w := randomStore(t, seed, 500)
 	snap := s.Snapshot()
 	defer snap.Close()

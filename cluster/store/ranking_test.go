@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 )
 
 // rankCheck compares reads with rankings and reads that walk over the engine's rows.
@@ -72,7 +72,7 @@ func zsets(w *world) map[string]event.Meta {
 // Rankings are built, kept and dropped while sets change. Snapshots of any age, and reads that see
 // the changes of an open batch, get the same from them as from the engine's rows.
 func TestRankings(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	c := &rankCheck{t: t, r: rand.New(rand.NewPCG(seed, 0))}
 	w, s := newWorld(), openStore(t, memEngine(t), nil)
 	a, now := s.NewApply(), time.Unix(1, 0)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // inbound accepts connections, answers their hellos and runs their readers.

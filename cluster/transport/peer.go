@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // writeStep is the number of bytes handed to the kernel at once. WriteTimeout applies to each step.

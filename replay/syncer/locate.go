@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 // Locate returns gRPC addresses of a cluster's nodes. Each of the given addresses, host:port, is

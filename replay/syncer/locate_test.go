@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // An address may be that of a placement driver, which names the nodes, or of a node's gRPC port.

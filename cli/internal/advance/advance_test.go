@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -139,7 +139,7 @@ func archiveOf(t *testing.T, s *pairtest.Side) string {
 
 // A backup and the changes since give every later moment, as a client saw it.
 func TestRandomMoments(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	a, b := pairtest.NewSide(t, "dc-a", 3), pairtest.NewSide(t, "dc-b", 2)
 	folder := archiveOf(t, a)

@@ -13,11 +13,11 @@ var rows = [][]string{
 	{"cluster/local", "cluster/sim"},
 	{"replay"},
 	{"cluster/datanode", "cluster/placedriver"},
-	{"cdc/changefeed/sinks"},
+	{"cdc/sink"},
 	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
 	{"cluster/psync"},
-	{"cdc/sinktest"},
-	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/redisstream", "cdc/webhook", "cdc/jetstream", "cdc/parquet"},
+	{"cdc/sink/sinktest"},
+	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
 	{"cluster/peer", "cluster/compare"},
 	{"cluster/resp"},
 	{"cluster/pubsub"},
@@ -39,7 +39,7 @@ var rows = [][]string{
 	{"conflict"},
 	{"cluster/rdb", "cluster/keyevent"},
 	{"cluster/document"},
-	{"cdc/event", "backupfmt", "cluster/hlc", "cdc/direct", "cluster/health", "cdc/wait", "cdc/testseed", "cdc/freeport", "cdc/s3", "cdc/sinkuri", "cluster/access", "cluster/database"},
+	{"cdc/event", "backupfmt", "cluster/hlc", "cdc/base/direct", "cluster/health", "cdc/base/wait", "cdc/base/testkit", "cdc/base/testkit/freeport", "cdc/base/s3", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the
@@ -56,10 +56,10 @@ var importers = []struct {
 	{"go.etcd.io/etcd/server/v3", []string{"cluster/meta/etcdserver", "cli/internal/bench/etcdload", "wal/walbench"}, false},
 	{"github.com/segmentio/kafka-go", []string{"cdc/kafka", "deployments/examples"}, false},
 	{"github.com/twmb/franz-go", []string{"cdc/kafka/kafkabench"}, false},
-	{"github.com/minio/minio-go/v7", []string{"cdc/s3"}, false},
-	{"github.com/nats-io", []string{"cdc/jetstream"}, false},
-	{"github.com/parquet-go", []string{"cdc/parquet"}, false},
-	{"github.com/gomodule/redigo", []string{"cdc/redisstream"}, false},
+	{"github.com/minio/minio-go/v7", []string{"cdc/base/s3"}, false},
+	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
+	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
+	{"github.com/gomodule/redigo", []string{"cdc/sink/redisstream"}, false},
 	{"github.com/yuin/gopher-lua", []string{"cluster/script"}, false},
 	{"github.com/urfave/cli", []string{"cli"}, false},
 	// Only the packages that assemble a process may choose an implementation.
@@ -76,7 +76,7 @@ var proxied = []string{
 	"http.Client{}", "http.Transport{}", "http.DefaultClient", "http.DefaultTransport", "http.Get", "http.Head", "http.Post", "http.PostForm",
 }
 
-const direct = "cdc/direct"
+const direct = "cdc/base/direct"
 
 // carriers are the packages whose gRPC connections carry events. messageSizes are the options for the
 // size of a message there.

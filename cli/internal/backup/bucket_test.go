@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/s3"
-	"github.com/zankv/zankv/cdc/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/s3"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 

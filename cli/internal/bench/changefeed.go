@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cdc/kafka/kafkabench"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // changefeedSection measures changefeeds into Kafka: how fast they deliver what is in the log, how

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/kafka/kafkabench"
-	"github.com/zankv/zankv/cdc/wait"
 )
 
 // delay measures the time from the reply to a write until a consumer of the topic has its record,

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 func expiringRows() (rows []Row) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/direct"
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/processes"
 )
 

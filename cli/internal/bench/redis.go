@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // redisServer is the redis-server that everything is compared with. It syncs each write to its

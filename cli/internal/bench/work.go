@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 // counters returns what a system has used since its start, by the last part of a sample's name.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/direct"
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
 // zankvLocal is a cluster in one process, started with `zankv local`.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/contents"
 )
 

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/nodes"
 	"github.com/zankv/zankv/cli/internal/peers"

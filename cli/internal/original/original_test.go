@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 )
 
@@ -108,7 +108,7 @@ func TestConvert(t *testing.T) {
 }
 
 func TestRandomOrder(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	want := map[string]string{}
 	var records []string

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Pace limits a rate over several goroutines.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/testseed"
 	"github.com/zankv/zankv/cli/internal/contents"
 )
 
@@ -43,7 +43,7 @@ func read(t *testing.T, text string) (all []*Entry, r *Reader) {
 
 // Each entry is one line, whatever bytes it has, and is read back exactly.
 func TestEntries(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 2000 {
 		want := &Entry{Choice: []Choice{TakeA, TakeB, Leave, Put}[r.IntN(4)], Key: randomBytes(r), Line: 5}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/restore/restoretest"
 	"github.com/zankv/zankv/cluster/local"
@@ -23,7 +23,7 @@ import (
 func TestReplica(t *testing.T) {
 	for _, partitions := range []int{1, 3} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
-			r := rand.New(rand.NewPCG(testseed.New(t), 0))
+			r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 			s := pairtest.NewSide(t, "dc-a", partitions)
 			restoretest.Fill(t, r, s.Client)
 			s.Client.Persist(t.Context(), "short:1")
@@ -56,7 +56,7 @@ func await(t *testing.T, holds func() bool) {
 
 // redis-cli gets a file that Redis finds intact and loads.
 func TestFile(t *testing.T) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	s := pairtest.NewSide(t, "dc-a", 3)
 	restoretest.Fill(t, r, s.Client)
 	s.Client.Persist(t.Context(), "short:1")

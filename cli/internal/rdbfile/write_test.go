@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
@@ -20,7 +20,7 @@ import (
 // redis-server loads the file and then has the same keys.
 func TestRedisLoadsIt(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 3)
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	restoretest.Fill(t, rand.New(rand.NewPCG(seed, 0)), s.Client)
 	s.Client.Persist(t.Context(), "short:1")
 	top, err := s.Peer.Topology(t.Context(), local.Namespace)

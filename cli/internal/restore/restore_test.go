@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
@@ -82,7 +82,7 @@ func bring(ctx context.Context, t *testing.T, s *pairtest.Side, path string, cha
 // A backup that was made while clients wrote is restored into a cluster with another number of
 // partitions, in several runs that break off.
 func TestAnotherCluster(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	a, b := pairtest.NewSide(t, "dc-a", 3), pairtest.NewSide(t, "dc-b", 5)
 	restoretest.Fill(t, r, a.Client)

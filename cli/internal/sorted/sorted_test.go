@@ -7,12 +7,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // Records of many runs come back in order, merged by key, in any range.
 func TestSorted(t *testing.T) {
-	seed := testseed.New(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, n := range []int{0, 1, 20_000} {
 		w := NewWriter(t.TempDir())

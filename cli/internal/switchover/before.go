@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cdc/wait"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/contents"
 	"github.com/zankv/zankv/cli/internal/diff"
 	"github.com/zankv/zankv/cli/internal/failure"

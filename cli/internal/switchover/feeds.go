@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/nodes"
 	"github.com/zankv/zankv/cli/internal/peers"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/peers"
 	"github.com/zankv/zankv/cluster/peer/replaypb"

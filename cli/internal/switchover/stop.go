@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/peers"
 	"github.com/zankv/zankv/cli/internal/table"

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 const (

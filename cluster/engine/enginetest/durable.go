@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
 func testFlushIsDurable(t *testing.T, target Target) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	e, dir := open(t, target)
 	write(t, e, "+a=1", "+b=1")
 	must(t, e.Flush())
@@ -31,7 +31,7 @@ func testFlushIsDurable(t *testing.T, target Target) {
 // removes the key of batch n-3. So the content shows which prefix survived, and whether it is
 // complete.
 func testCrash(t *testing.T, target Target) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	e, dir := open(t, target)
 	padding := strings.Repeat("p", 1+target.SmallMemtables/16)
 	flushed := 0
@@ -80,7 +80,7 @@ func wantPrefix(t *testing.T, target Target, dir, padding string, least, most in
 }
 
 func testCheckpoint(t *testing.T, target Target) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	e, dir := open(t, target)
 	m := model{}
 	var b engine.Batch

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -68,7 +68,7 @@ func (m model) change(r *rand.Rand, b *engine.Batch, padding int) {
 // testModel compares an engine with a map: gets, iterators and random walks, across flushes and
 // reopening.
 func testModel(t *testing.T, target Target) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	dir := t.TempDir() + "/db"
 	e := target.Open(t, dir)
 	defer func() { must(t, e.Close()) }()
@@ -153,7 +153,7 @@ func walk(t *testing.T, e engine.Engine, m model, lower, upper string, r *rand.R
 }
 
 func testSnapshot(t *testing.T, target Target) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	e, _ := open(t, target)
 	m := model{}
 	var b engine.Batch

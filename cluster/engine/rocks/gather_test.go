@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/testseed"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -63,7 +63,7 @@ func awkwardKey(r *rand.Rand) string {
 }
 
 func TestPileIsSorted(t *testing.T) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	p, want := newPile(large), map[string]bool{}
 	for range pileSizes[large].rows {
 		key := awkwardKey(r)
@@ -80,7 +80,7 @@ func TestPileIsSorted(t *testing.T) {
 // TestManyPiles compares gets with a map while piles fill up, by rows and by bytes, and leave. Batches
 // that can't be gathered come in between.
 func TestManyPiles(t *testing.T) {
-	r := rand.New(rand.NewPCG(testseed.New(t), 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	e, model := openGathering(t, newShared(t)), map[string]string{}
 	var b engine.Batch
 	var recent []string

@@ -24,7 +24,7 @@ func clientConfig(o *Options) (*clientv3.Config, error) {
 		Endpoints:            o.Endpoints,
 		DialKeepAliveTime:    5 * time.Second,
 		DialKeepAliveTimeout: 5 * time.Second,
-		DialOptions:          []grpc.DialOption{grpc.WithNoProxy()}, // see cdc/direct
+		DialOptions:          []grpc.DialOption{grpc.WithNoProxy()}, // see cdc/base/direct
 		Logger:               zap.NewNop(),                          // this package logs everything that concerns operators
 	}
 	var err error

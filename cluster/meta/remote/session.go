@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cdc/direct"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/zankv/zankv/cdc/freeport"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/replay/syncer"

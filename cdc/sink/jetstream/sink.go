@@ -1,0 +1,99 @@
+package jetstream
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/message"
+	"github.com/zankv/zankv/cdc/sink/sinkuri"
+)
+
+// Sink is the changefeed.Sink for nats:// URIs. Its methods may be called from any goroutine.
+type Sink struct {
+	config *Config
+	tls    *tls.Config
+}
+
+var (
+	_ changefeed.Sink       = (*Sink)(nil)
+	_ changefeed.RemoteSink = (*Sink)(nil)
+)
+
+// New returns the sink of a definition. It reads the certificates that the URI names and doesn't
+// connect. Errors are *changefeed.Error.
+func New(spec *changefeed.Spec) (*Sink, error) {
+	c, err := ParseURI(spec.SinkURI)
+	if err != nil {
+		return nil, misconfigured(err)
+	}
+	t, err := c.TLS.Config()
+	if err != nil {
+		return nil, misconfigured(err)
+	}
+	return &Sink{config: c, tls: t}, nil
+}
+
+// Close does nothing. Its callers close the writers, which have the connections.
+func (s *Sink) Close() error { return nil }
+
+// Check connects, and finds or creates the streams.
+func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions uint32) error {
+	l, err := s.connect(ctx)
+	if err != nil {
+		return problem(err, "no connection to NATS")
+	}
+	defer l.Close()
+	for p := range partitions {
+		subject, err := s.config.subject(sinkuri.Names{Cluster: cluster, Namespace: namespace, Partition: p, Partitions: partitions})
+		if err != nil {
+			return misconfigured(err)
+		}
+		if _, err := s.stream(ctx, l, subject); err != nil {
+			return problem(l.explain(err), "subject "+subject+" of NATS can't be used")
+		}
+	}
+	return nil
+}
+
+// Open takes over a partition, as the package comment describes.
+func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
+	subject, err := s.config.subject(sinkuri.Names{Cluster: t.Cluster, Namespace: t.Spec.Namespace, Changefeed: t.Spec.ID, Partition: t.Partition, Partitions: t.Partitions})
+	if err != nil {
+		return nil, misconfigured(err)
+	}
+	l, err := s.connect(ctx)
+	if err != nil {
+		return nil, problem(err, "no connection to NATS")
+	}
+	a := &sender{link: l, subject: subject, epoch: t.Epoch}
+	tail, err := a.takeOver(ctx, s, &t)
+	if err != nil {
+		l.Close()
+		return nil, problem(l.explain(err), "subject "+subject+" of NATS can't be taken over")
+	}
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: tail, Linger: message.DefaultLinger})
+}
+
+// stream finds the stream that stores a subject, or creates one.
+func (s *Sink) stream(ctx context.Context, l *link, subject string) (jetstream.Stream, error) {
+	name, err := l.js.StreamNameBySubject(ctx, subject)
+	if err == nil {
+		return l.js.Stream(ctx, name)
+	}
+	if !s.config.Create || !isMissing(err) {
+		return nil, err
+	}
+	limit := func(n int64) int64 { // here -1 means no limit
+		if n == 0 {
+			return -1
+		}
+		return n
+	}
+	return l.js.CreateStream(ctx, jetstream.StreamConfig{
+		Name: streamName(subject), Subjects: []string{subject}, Storage: jetstream.FileStorage, Replicas: s.config.Replicas,
+		MaxAge: s.config.MaxAge, MaxBytes: limit(s.config.MaxBytes), Description: "written by a changefeed of ZanKV",
+	})
+}

@@ -1,0 +1,62 @@
+package webhook
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/sink/sinkuri"
+)
+
+// prefix marks the options of the sink within the URI. The server gets all others.
+const prefix = "zankv-"
+
+// Config is the content of a sink's URI. README.md of this package describes it.
+type Config struct {
+	URL *url.URL
+	// Secret signs the requests, and Token goes into their header Authorization.
+	Secret, Token sinkuri.Secret
+	// Array says that the body is a JSON array, and not lines of JSON.
+	Array   bool
+	Timeout time.Duration
+	// BatchBytes is about the size of a full request.
+	BatchBytes int
+	TLS        sinkuri.TLS
+}
+
+// ParseURI reads http://host/path?zankv-option=value, or https. It doesn't connect. Errors don't show
+// the URI, because parts of it may be secret.
+func ParseURI(uri string) (*Config, error) {
+	u, err := url.Parse(uri)
+	switch {
+	case err != nil || u.Host == "" || u.Hostname() == "":
+		return nil, errors.New("webhook: want https://host/path")
+	case u.User != nil:
+		return nil, fmt.Errorf("webhook: the URI has a login before its host, which everybody who lists changefeeds would see: say %stoken-file=FILE", prefix)
+	case u.Fragment != "":
+		return nil, errors.New("webhook: the URI has a fragment (#…): write %23 for the sign itself")
+	}
+	own, theirs := url.Values{}, url.Values{}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return nil, errors.New("webhook: the URI's options can't be read")
+	}
+	for name, values := range query {
+		if option, ok := strings.CutPrefix(name, prefix); ok {
+			own[option] = values
+		} else {
+			theirs[name] = values
+		}
+	}
+	if len(own) > 0 { // else the order stays, in case the server cares
+		u.RawQuery = theirs.Encode()
+	}
+	o := sinkuri.NewOptions("webhook", own)
+	return &Config{
+		URL: u, Secret: o.Secret("secret"), Token: o.Secret("token"), Array: o.OneOf("format", "lines", "array") == "array",
+		Timeout:    o.Duration("timeout", 30*time.Second, time.Second, 10*time.Minute),
+		BatchBytes: int(o.Int("batch-bytes", 512<<10, 1<<10, 64<<20)), TLS: o.TLS(u.Scheme == "https"),
+	}, o.Err()
+}
