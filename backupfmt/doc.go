@@ -22,7 +22,7 @@
 //
 // The first row of a stream has an empty name, and the stream's state as value. The others are the
 // elements that the change stream shows for streams: entries, groups, consumers and pending entries
-// (cdc/event, stream.go; cluster/rdb, rows.go).
+// (cdc/event, stream.go; cluster/command/rdb, rows.go).
 //
 // A score is decimal text, as strconv's format 'g' writes it: "1.5", "1e+21", "+Inf".
 //

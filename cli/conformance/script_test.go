@@ -5,7 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 )
 
 // layerScripts runs scripts for the pure command layer.

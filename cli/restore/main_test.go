@@ -18,7 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 func command(t *testing.T, args ...string) (code int, stdout, stderr string) {

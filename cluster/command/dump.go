@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/document"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // dumps are the commands that exchange serialised values with Redis.
@@ -211,7 +211,7 @@ func (c *Context) restored(payload []byte) (w whole, before uint64, problem stri
 		if !c.JSON {
 			return w, 0, formatsOff(c.Spec.Name)
 		}
-		if w.Value, err = document.Parse(nil, v.String); err != nil {
+		if w.Value, err = jsondoc.Parse(nil, v.String); err != nil {
 			return w, 0, errRestoreFormat
 		}
 		return w, 0, ""

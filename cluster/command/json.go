@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/document"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
 // The error texts of RedisJSON 2.6. Those about JSON and paths that can't be parsed are our own.
@@ -27,7 +27,7 @@ func pathMissing(path string) string { return oneLine("ERR Path '" + path + "' d
 func pathMissingOr(path, or string) string { return pathMissing(path) + " or " + or }
 
 func jsonExpected(want string, got []byte) string {
-	return fmt.Sprintf("WRONGTYPE wrong type of path value - expected %s but found %s", want, document.KindOf(got))
+	return fmt.Sprintf("WRONGTYPE wrong type of path value - expected %s but found %s", want, jsondoc.KindOf(got))
 }
 
 // jsons are the commands of RedisJSON, and json.keyexists of ZanKV. A document is the value of its key, as a
@@ -80,12 +80,12 @@ func (c *Context) lookJSON(key []byte) (r *row, ok bool, err error) {
 }
 
 // path parses the path Args[i], by default the whole document as a legacy path.
-func (c *Context) path(i int) (*document.Path, bool) {
+func (c *Context) path(i int) (*jsondoc.Path, bool) {
 	text := "."
 	if i < len(c.Args) {
 		text = string(c.Args[i])
 	}
-	p, err := document.ParsePath(text)
+	p, err := jsondoc.ParsePath(text)
 	if err != nil {
 		c.Reply.Error(oneLine("ERR " + err.Error()))
 	}
@@ -93,7 +93,7 @@ func (c *Context) path(i int) (*document.Path, bool) {
 }
 
 // find returns what a path finds in a document.
-func (c *Context) find(p *document.Path, doc []byte) (*document.Found, bool) {
+func (c *Context) find(p *jsondoc.Path, doc []byte) (*jsondoc.Found, bool) {
 	found, err := p.Find(doc)
 	if err != nil {
 		c.Reply.Error("ERR " + err.Error())
@@ -103,7 +103,7 @@ func (c *Context) find(p *document.Path, doc []byte) (*document.Found, bool) {
 
 // parseJSON parses the argument Args[i].
 func (c *Context) parseJSON(i int) ([]byte, bool) {
-	doc, err := document.Parse(nil, c.Args[i])
+	doc, err := jsondoc.Parse(nil, c.Args[i])
 	if err != nil {
 		c.Reply.Error(oneLine("ERR " + err.Error()))
 	}
@@ -112,7 +112,7 @@ func (c *Context) parseJSON(i int) ([]byte, bool) {
 
 // lookPath finds the values of the path Args[key+1] in the document at Args[key], for a command that only reads.
 // found is nil if there is no document. ok is false if an error was replied or returned.
-func (c *Context) lookPath(key int) (p *document.Path, found *document.Found, ok bool, err error) {
+func (c *Context) lookPath(key int) (p *jsondoc.Path, found *jsondoc.Found, ok bool, err error) {
 	r, ok, err := c.lookJSON(c.Args[key])
 	if !ok {
 		return nil, nil, false, err

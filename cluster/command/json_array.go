@@ -3,12 +3,12 @@ package command
 import (
 	"math"
 
-	"github.com/zankv/zankv/cluster/document"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
 // editArrays changes the arrays that the path Args[2] finds.
-func (c *Context) editArrays(p *document.Path, name string, adds int, edit func(dst, array []byte) ([]byte, func(*Reply), string)) error {
-	return c.editJSON(&jsonEdit{path: p, kinds: []document.Kind{document.Array}, name: name, wrong: "not an array", adds: adds, edit: edit})
+func (c *Context) editArrays(p *jsondoc.Path, name string, adds int, edit func(dst, array []byte) ([]byte, func(*Reply), string)) error {
+	return c.editJSON(&jsonEdit{path: p, kinds: []jsondoc.Kind{jsondoc.Array}, name: name, wrong: "not an array", adds: adds, edit: edit})
 }
 
 // jsonItems parses the arguments from Args[at] on, and joins them with commas.
@@ -39,7 +39,7 @@ func runJSONArrAppend(c *Context) error {
 		return nil
 	}
 	return c.editArrays(p, p.Text, len(items), func(dst, array []byte) ([]byte, func(*Reply), string) {
-		length := document.Len(array)
+		length := jsondoc.Len(array)
 		return insertItems(dst, array, items, length), intResult(length + count), ""
 	})
 }
@@ -58,7 +58,7 @@ func runJSONArrInsert(c *Context) error {
 		return nil
 	}
 	return c.editArrays(p, p.JSONPath, len(items), func(dst, array []byte) ([]byte, func(*Reply), string) {
-		length, at := document.Len(array), index
+		length, at := jsondoc.Len(array), index
 		if at < 0 {
 			at += int64(length)
 		}
@@ -73,7 +73,7 @@ func runJSONArrInsert(c *Context) error {
 func insertItems(dst, array, items []byte, at int) []byte {
 	dst = append(dst, '[')
 	i := 0
-	document.Each(array, func(_, item []byte) bool {
+	jsondoc.Each(array, func(_, item []byte) bool {
 		if i == at {
 			dst = append(append(dst, items...), ',')
 		}
@@ -100,7 +100,7 @@ func runJSONArrPop(c *Context) error {
 		}
 	}
 	return c.editArrays(p, p.JSONPath, 0, func(dst, array []byte) ([]byte, func(*Reply), string) {
-		length := document.Len(array)
+		length := jsondoc.Len(array)
 		if length == 0 {
 			return append(dst, array...), (*Reply).Null, ""
 		}
@@ -130,7 +130,7 @@ func runJSONArrTrim(c *Context) error {
 		return nil
 	}
 	return c.editArrays(p, p.JSONPath, 0, func(dst, array []byte) ([]byte, func(*Reply), string) {
-		length, kept := int64(document.Len(array)), 0
+		length, kept := int64(jsondoc.Len(array)), 0
 		first, last := jsonIndex(start, length), jsonIndex(stop, length)
 		if start >= length {
 			first = length
@@ -148,7 +148,7 @@ func runJSONArrTrim(c *Context) error {
 func keepItems(dst, array []byte, keep func(i int, item []byte) bool) []byte {
 	dst = append(dst, '[')
 	begin, i := len(dst), 0
-	document.Each(array, func(_, item []byte) bool {
+	jsondoc.Each(array, func(_, item []byte) bool {
 		if keep(i, item) {
 			if len(dst) > begin {
 				dst = append(dst, ',')

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/zankv/zankv/cluster/document"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
 // jsonEdit changes all values of some kinds that a path finds. Other found values stay, and their part of
 // the reply is null.
 type jsonEdit struct {
-	path  *document.Path
-	kinds []document.Kind
+	path  *jsondoc.Path
+	kinds []jsondoc.Kind
 	// name is the path in the error of a legacy path that finds no such value, and wrong the end of that
 	// error.
 	name, wrong string
@@ -43,7 +43,7 @@ func (c *Context) editJSON(e *jsonEdit) error {
 	results := make([]func(*Reply), found.Len())
 	problem := ""
 	next := found.Edit(nil, func(i int, dst, value []byte) []byte {
-		if problem != "" || !slices.Contains(e.kinds, document.KindOf(value)) {
+		if problem != "" || !slices.Contains(e.kinds, jsondoc.KindOf(value)) {
 			return append(dst, value...)
 		}
 		dst, results[i], problem = e.edit(dst, value)
@@ -120,15 +120,15 @@ func (c *Context) calculateJSON(whole func(a, b int64) (int64, bool), fraction f
 	if !ok {
 		return nil
 	}
-	if kind := document.KindOf(by); kind != document.Integer && kind != document.Number {
+	if kind := jsondoc.KindOf(by); kind != jsondoc.Integer && kind != jsondoc.Number {
 		c.Reply.Error(errJSONInput)
 		return nil
 	}
-	e := jsonEdit{path: p, kinds: []document.Kind{document.Integer, document.Number}, name: p.JSONPath, wrong: "does not contains a number"}
+	e := jsonEdit{path: p, kinds: []jsondoc.Kind{jsondoc.Integer, jsondoc.Number}, name: p.JSONPath, wrong: "does not contains a number"}
 	e.edit = func(dst, value []byte) ([]byte, func(*Reply), string) {
 		at := len(dst)
-		a, first := document.Int(value)
-		b, second := document.Int(by)
+		a, first := jsondoc.Int(value)
+		b, second := jsondoc.Int(by)
 		if first && second {
 			n, ok := whole(a, b)
 			if !ok {
@@ -136,22 +136,22 @@ func (c *Context) calculateJSON(whole func(a, b int64) (int64, bool), fraction f
 			}
 			dst = strconv.AppendInt(dst, n, 10)
 		} else {
-			f := fraction(document.Float(value), document.Float(by))
+			f := fraction(jsondoc.Float(value), jsondoc.Float(by))
 			if math.IsInf(f, 0) || math.IsNaN(f) {
 				return dst, nil, errJSONNumber
 			}
-			dst = document.AppendFloat(dst, f)
+			dst = jsondoc.AppendFloat(dst, f)
 		}
 		text := slices.Clone(dst[at:])
 		return dst, func(r *Reply) {
-			n, whole := document.Int(text)
+			n, whole := jsondoc.Int(text)
 			switch {
 			case !r.RESP3:
 				r.Buf = append(r.Buf, text...)
 			case whole:
 				r.Int(n)
 			default:
-				r.Double(document.Float(text))
+				r.Double(jsondoc.Float(text))
 			}
 		}, ""
 	}
@@ -187,7 +187,7 @@ func runJSONToggle(c *Context) error {
 	if !ok {
 		return nil
 	}
-	return c.editJSON(&jsonEdit{path: p, kinds: []document.Kind{document.Bool}, name: p.JSONPath, wrong: "not a bool", adds: 1,
+	return c.editJSON(&jsonEdit{path: p, kinds: []jsondoc.Kind{jsondoc.Bool}, name: p.JSONPath, wrong: "not a bool", adds: 1,
 		edit: func(dst, value []byte) ([]byte, func(*Reply), string) {
 			now := string(value) == "false"
 			return strconv.AppendBool(dst, now), func(r *Reply) {
@@ -218,13 +218,13 @@ func runJSONStrAppend(c *Context) error {
 	if !ok {
 		return nil
 	}
-	if document.KindOf(more) != document.String {
+	if jsondoc.KindOf(more) != jsondoc.String {
 		c.Reply.Error(jsonExpected("string", more))
 		return nil
 	}
-	return c.editJSON(&jsonEdit{path: p, kinds: []document.Kind{document.String}, name: p.JSONPath, wrong: "not a string", adds: len(more),
+	return c.editJSON(&jsonEdit{path: p, kinds: []jsondoc.Kind{jsondoc.String}, name: p.JSONPath, wrong: "not a string", adds: len(more),
 		edit: func(dst, value []byte) ([]byte, func(*Reply), string) {
-			length := len(document.Unquote(value)) + len(document.Unquote(more))
+			length := len(jsondoc.Unquote(value)) + len(jsondoc.Unquote(more))
 			return append(append(dst, value[:len(value)-1]...), more[1:]...), intResult(length), ""
 		}})
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/document"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
 // maxJSONReply bounds the text of a reply: paths such as $..* find a value once for each of its parts.
@@ -35,8 +35,8 @@ func runJSONGet(c *Context) error {
 }
 
 // getOptions parses JSON.GET's layout and paths, which come in any order.
-func (c *Context) getOptions() (layout *document.Layout, paths []*document.Path, ok bool) {
-	var l document.Layout
+func (c *Context) getOptions() (layout *jsondoc.Layout, paths []*jsondoc.Path, ok bool) {
+	var l jsondoc.Layout
 	options := map[string]*[]byte{"indent": &l.Indent, "newline": &l.Newline, "space": &l.Space}
 	for i := 2; i < len(c.Args); i++ {
 		word := string(bytes.ToLower(c.Args[i]))
@@ -70,7 +70,7 @@ func (c *Context) getOptions() (layout *document.Layout, paths []*document.Path,
 
 // appendPaths appends the values of one path, or an object with the values of each path. All paths are read
 // in the same way: if any is JSONPath, each gives an array.
-func (c *Context) appendPaths(dst, doc []byte, paths []*document.Path) (text []byte, ok bool) {
+func (c *Context) appendPaths(dst, doc []byte, paths []*jsondoc.Path) (text []byte, ok bool) {
 	legacy := true
 	for _, p := range paths {
 		legacy = legacy && p.Legacy
@@ -88,7 +88,7 @@ func (c *Context) appendPaths(dst, doc []byte, paths []*document.Path) (text []b
 			dst = append(dst, ',')
 		}
 		seen[p.Text] = true
-		if dst, ok = c.appendFound(append(document.Quote(dst, p.Text), ':'), doc, p, legacy, p.Text); !ok {
+		if dst, ok = c.appendFound(append(jsondoc.Quote(dst, p.Text), ':'), doc, p, legacy, p.Text); !ok {
 			return nil, false
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Context) appendPaths(dst, doc []byte, paths []*document.Path) (text []b
 
 // appendFound appends the array of what a path finds, or the first value alone. name is the path in the
 // error for no value.
-func (c *Context) appendFound(dst, doc []byte, p *document.Path, first bool, name string) ([]byte, bool) {
+func (c *Context) appendFound(dst, doc []byte, p *jsondoc.Path, first bool, name string) ([]byte, bool) {
 	found, ok := c.find(p, doc)
 	switch {
 	case !ok:
@@ -113,7 +113,7 @@ func (c *Context) appendFound(dst, doc []byte, p *document.Path, first bool, nam
 	return nil, false
 }
 
-func appendArray(dst []byte, found *document.Found) []byte {
+func appendArray(dst []byte, found *jsondoc.Found) []byte {
 	dst = append(dst, '[')
 	for i := range found.Len() {
 		if i > 0 {
@@ -160,7 +160,7 @@ func runJSONType(c *Context) error {
 	if c.Reply.RESP3 {
 		c.Reply.Array(1)
 	}
-	name := func(i int) { c.Reply.BulkString(document.KindOf(found.Value(i)).String()) }
+	name := func(i int) { c.Reply.BulkString(jsondoc.KindOf(found.Value(i)).String()) }
 	switch {
 	case found == nil, p.Legacy && found.Len() == 0:
 		c.Reply.Null()
@@ -176,10 +176,10 @@ func runJSONType(c *Context) error {
 }
 
 // replyEach replies an array with one reply for each found value, null for values of another kind.
-func (c *Context) replyEach(found *document.Found, kind document.Kind, show func(value []byte)) {
+func (c *Context) replyEach(found *jsondoc.Found, kind jsondoc.Kind, show func(value []byte)) {
 	c.Reply.Array(found.Len())
 	for i := range found.Len() {
-		if value := found.Value(i); document.KindOf(value) == kind {
+		if value := found.Value(i); jsondoc.KindOf(value) == kind {
 			show(value)
 		} else {
 			c.Reply.Null()
@@ -188,20 +188,20 @@ func (c *Context) replyEach(found *document.Found, kind document.Kind, show func
 }
 
 func runJSONStrLen(c *Context) error {
-	return c.replyLength(document.String, func(value []byte) int { return len(document.Unquote(value)) },
-		func(p *document.Path) string { return pathMissing(p.JSONPath) },
-		func(_ *document.Path, value []byte) string { return jsonExpected("string", value) })
+	return c.replyLength(jsondoc.String, func(value []byte) int { return len(jsondoc.Unquote(value)) },
+		func(p *jsondoc.Path) string { return pathMissing(p.JSONPath) },
+		func(_ *jsondoc.Path, value []byte) string { return jsonExpected("string", value) })
 }
 
 func runJSONArrLen(c *Context) error {
-	return c.replyLength(document.Array, document.Len,
-		func(p *document.Path) string { return pathMissing(p.Text) },
-		func(p *document.Path, _ []byte) string { return pathMissingOr(p.Text, "not an array") })
+	return c.replyLength(jsondoc.Array, jsondoc.Len,
+		func(p *jsondoc.Path) string { return pathMissing(p.Text) },
+		func(p *jsondoc.Path, _ []byte) string { return pathMissingOr(p.Text, "not an array") })
 }
 
 // replyLength replies the length of the values of a kind that the path finds. The errors for a legacy path
 // are missing, if it finds nothing, and wrong, if the value is of another kind.
-func (c *Context) replyLength(kind document.Kind, length func([]byte) int, missing func(*document.Path) string, wrong func(*document.Path, []byte) string) error {
+func (c *Context) replyLength(kind jsondoc.Kind, length func([]byte) int, missing func(*jsondoc.Path) string, wrong func(*jsondoc.Path, []byte) string) error {
 	p, found, ok, err := c.lookPath(1)
 	show := func(value []byte) { c.Reply.Int(int64(length(value))) }
 	switch {
@@ -214,7 +214,7 @@ func (c *Context) replyLength(kind document.Kind, length func([]byte) int, missi
 		c.replyEach(found, kind, show)
 	case found.Len() == 0:
 		c.Reply.Error(missing(p))
-	case document.KindOf(found.Value(0)) != kind:
+	case jsondoc.KindOf(found.Value(0)) != kind:
 		c.Reply.Error(wrong(p, found.Value(0)))
 	default:
 		show(found.Value(0))
@@ -224,7 +224,7 @@ func (c *Context) replyLength(kind document.Kind, length func([]byte) int, missi
 
 func runJSONObjLen(c *Context) error {
 	p, found, ok, err := c.lookPath(1)
-	length := func(value []byte) { c.Reply.Int(int64(document.Len(value))) }
+	length := func(value []byte) { c.Reply.Int(int64(jsondoc.Len(value))) }
 	switch {
 	case !ok:
 	case p.Legacy && (found == nil || found.Len() == 0):
@@ -232,8 +232,8 @@ func runJSONObjLen(c *Context) error {
 	case found == nil:
 		c.Reply.Error(pathMissingOr(p.JSONPath, "not an object"))
 	case !p.Legacy:
-		c.replyEach(found, document.Object, length)
-	case document.KindOf(found.Value(0)) != document.Object:
+		c.replyEach(found, jsondoc.Object, length)
+	case jsondoc.KindOf(found.Value(0)) != jsondoc.Object:
 		c.Reply.Error(jsonExpected("object", found.Value(0)))
 	default:
 		length(found.Value(0))
@@ -244,8 +244,8 @@ func runJSONObjLen(c *Context) error {
 func runJSONObjKeys(c *Context) error {
 	p, found, ok, err := c.lookPath(1)
 	names := func(value []byte) {
-		c.Reply.Array(document.Len(value))
-		document.Each(value, func(name, _ []byte) bool { c.Reply.Bulk(document.Unquote(name)); return true })
+		c.Reply.Array(jsondoc.Len(value))
+		jsondoc.Each(value, func(name, _ []byte) bool { c.Reply.Bulk(jsondoc.Unquote(name)); return true })
 	}
 	switch {
 	case !ok:
@@ -254,8 +254,8 @@ func runJSONObjKeys(c *Context) error {
 	case found == nil:
 		c.Reply.Error(errJSONNone)
 	case !p.Legacy:
-		c.replyEach(found, document.Object, names)
-	case document.KindOf(found.Value(0)) != document.Object:
+		c.replyEach(found, jsondoc.Object, names)
+	case jsondoc.KindOf(found.Value(0)) != jsondoc.Object:
 		c.Reply.Error(pathMissingOr(p.JSONPath, "not an object"))
 	default:
 		names(found.Value(0))
@@ -289,10 +289,10 @@ func runJSONArrIndex(c *Context) error {
 	case found == nil:
 		c.Reply.Error(pathMissing(p.Text))
 	case !p.Legacy:
-		c.replyEach(found, document.Array, show)
+		c.replyEach(found, jsondoc.Array, show)
 	case found.Len() == 0:
 		c.Reply.Error(pathMissing(p.JSONPath))
-	case document.KindOf(found.Value(0)) != document.Array:
+	case jsondoc.KindOf(found.Value(0)) != jsondoc.Array:
 		c.Reply.Error(jsonExpected("array", found.Value(0)))
 	default:
 		show(found.Value(0))
@@ -303,14 +303,14 @@ func runJSONArrIndex(c *Context) error {
 // indexOf returns the first index of an item from start up to, but without, stop, or -1. Negative bounds
 // count from the end, and a stop of 0 is the end.
 func indexOf(array, want []byte, start, stop int64) int64 {
-	length := int64(document.Len(array))
+	length := int64(jsondoc.Len(array))
 	start = jsonIndex(start, length)
 	if stop <= 0 {
 		stop += length
 	}
 	index, i := int64(-1), int64(0)
-	document.Each(array, func(_, value []byte) bool {
-		if i >= start && i < stop && document.Equal(value, want) {
+	jsondoc.Each(array, func(_, value []byte) bool {
+		if i >= start && i < stop && jsondoc.Equal(value, want) {
 			index = i
 		}
 		i++
@@ -351,29 +351,29 @@ func runJSONResp(c *Context) error {
 
 // replyJSON replies a value as JSON.RESP shows it: objects and arrays as arrays that begin with { or [.
 func (c *Context) replyJSON(value []byte) {
-	switch kind := document.KindOf(value); kind {
-	case document.Null:
+	switch kind := jsondoc.KindOf(value); kind {
+	case jsondoc.Null:
 		c.Reply.Null()
-	case document.Bool:
+	case jsondoc.Bool:
 		c.Reply.Status(string(value))
-	case document.Integer, document.Number:
-		if n, ok := document.Int(value); ok {
+	case jsondoc.Integer, jsondoc.Number:
+		if n, ok := jsondoc.Int(value); ok {
 			c.Reply.Int(n)
 		} else {
-			c.Reply.Double(document.Float(value))
+			c.Reply.Double(jsondoc.Float(value))
 		}
-	case document.String:
-		c.Reply.Bulk(document.Unquote(value))
+	case jsondoc.String:
+		c.Reply.Bulk(jsondoc.Unquote(value))
 	default:
-		parts := document.Len(value)
-		if kind == document.Object {
+		parts := jsondoc.Len(value)
+		if kind == jsondoc.Object {
 			parts *= 2
 		}
 		c.Reply.Array(1 + parts)
 		c.Reply.Status(string(value[:1]))
-		document.Each(value, func(name, inner []byte) bool {
-			if kind == document.Object {
-				c.Reply.Bulk(document.Unquote(name))
+		jsondoc.Each(value, func(name, inner []byte) bool {
+			if kind == jsondoc.Object {
+				c.Reply.Bulk(jsondoc.Unquote(name))
 			}
 			c.replyJSON(inner)
 			return true

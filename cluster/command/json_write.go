@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/document"
+	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
 // emitJSON writes the document of key, whose row is r. A write of the whole document also replaces what
@@ -42,7 +42,7 @@ func (c *Context) jsonFits(doc []byte) bool {
 	if !c.jsonLength(len(doc)) {
 		return false
 	}
-	if document.Depth(doc) > document.MaxDepth {
+	if jsondoc.Depth(doc) > jsondoc.MaxDepth {
 		c.Reply.Error(errJSONDepth)
 		return false
 	}
@@ -60,7 +60,7 @@ func (c *Context) mayCreate(r *row) bool {
 
 // written returns a document with a value written at a path. Without such a value, the last member of the
 // path is added. changed is false if there is nothing to write to.
-func (c *Context) written(doc, value []byte, p *document.Path, add, replace bool, write func(dst, old []byte) []byte) (next []byte, changed, ok bool) {
+func (c *Context) written(doc, value []byte, p *jsondoc.Path, add, replace bool, write func(dst, old []byte) []byte) (next []byte, changed, ok bool) {
 	found, ok := c.find(p, doc)
 	if !ok {
 		return nil, false, false
@@ -93,7 +93,7 @@ func (c *Context) written(doc, value []byte, p *document.Path, add, replace bool
 		return nil, false, true
 	}
 	into, ok := c.find(parent, doc)
-	if !ok || into.Len() == 0 || document.KindOf(into.Value(0)) != document.Object {
+	if !ok || into.Len() == 0 || jsondoc.KindOf(into.Value(0)) != jsondoc.Object {
 		return nil, false, ok
 	}
 	return into.Edit(nil, func(_ int, dst, object []byte) []byte {
@@ -129,7 +129,7 @@ func runJSONSet(c *Context) error {
 
 func runJSONMerge(c *Context) error {
 	return c.writeJSON(true, true, func(value []byte) func(dst, old []byte) []byte {
-		return func(dst, old []byte) []byte { return document.Merge(dst, old, value) }
+		return func(dst, old []byte) []byte { return jsondoc.Merge(dst, old, value) }
 	})
 }
 
@@ -268,13 +268,13 @@ func runJSONClear(c *Context) error {
 	var cleared int64
 	next := found.Outermost().Edit(nil, func(_ int, dst, value []byte) []byte {
 		empty := ""
-		switch document.KindOf(value) {
-		case document.Object:
+		switch jsondoc.KindOf(value) {
+		case jsondoc.Object:
 			empty = "{}"
-		case document.Array:
+		case jsondoc.Array:
 			empty = "[]"
-		case document.Integer, document.Number:
-			if empty = "0"; document.Float(value) == 0 {
+		case jsondoc.Integer, jsondoc.Number:
+			if empty = "0"; jsondoc.Float(value) == 0 {
 				empty = ""
 			}
 		}

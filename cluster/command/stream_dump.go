@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // dumpStream replies a stream in Redis's serialised form.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // group is a consumer group with the changes that a command makes.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 func runXPending(c *Context) error {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command/commandtest"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // TestRestoreParts restores a stream in parts. A part that doesn't follow, or that has rows which no

@@ -14,8 +14,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
-	"github.com/zankv/zankv/cluster/compare/comparepb"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
+	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 

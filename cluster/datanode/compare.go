@@ -3,7 +3,7 @@ package datanode
 import (
 	"errors"
 
-	"github.com/zankv/zankv/cluster/compare"
+	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/peer/serve"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"

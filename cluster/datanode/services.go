@@ -5,7 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/compare"
+	"github.com/zankv/zankv/cluster/peer/compare"
 )
 
 // services returns the server with the node's gRPC services.

@@ -40,7 +40,7 @@
 //  12. A replica that keeps only the log (Options.LogOnly) has the positions, the chain and the
 //     history of the others, and no keys. It never votes, and nobody can read a state from it.
 //
-// Changes from other clusters come in through cluster/peer/intake, which has invariants of its own.
+// Changes from other clusters come in through cluster/partition/intake, which has invariants of its own.
 //
 // # Concurrency
 //

@@ -1,7 +1,7 @@
 package partition
 
 import (
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 	"github.com/zankv/zankv/cluster/store"
 )
 

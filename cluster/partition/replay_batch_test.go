@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 )
 
 // A local write gets a later version than a replayed one in the same batch whose version is ahead

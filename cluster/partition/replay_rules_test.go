@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 )
 
 // A version too far ahead stops its sender, and nothing of its range is applied. When the clock

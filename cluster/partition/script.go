@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 )
 
 // scripts runs the scripts of clients. It implements command.Scripts and script.Host.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 )
 
 // The libraries of functions are rows of each partition: event.OwnLibrary, with the name as id

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 	"github.com/zankv/zankv/cluster/store"
 )
 

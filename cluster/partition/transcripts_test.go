@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/conflict"
 )
 

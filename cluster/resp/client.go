@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 const badClientName = "ERR Client names cannot contain spaces, newlines or special characters."

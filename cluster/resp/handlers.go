@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 // handlers has a function for each command of ScopeConnection, own for each of GatherOwn. They

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 // publish returns the handler of PUBLISH or SPUBLISH. The message is sent when all earlier commands

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/script"
+	"github.com/zankv/zankv/cluster/command/script"
 )
 
 // fakeScripts stands for a partition's scripts. A script's result is the partition's number.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 const tickEvery = 200 * time.Millisecond

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 // subscriptionBytes is what a subscription costs beyond its name.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/pubsub"
+	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 // trackingMode has the options of CLIENT TRACKING. It is immutable.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/rowcache"
+	"github.com/zankv/zankv/cluster/store/rowcache"
 )
 
 // Cache holds recently used rows of the stores that serve clients, outside Go's heap. One cache

@@ -246,9 +246,9 @@ func TestRules(t *testing.T) {
 	}{
 		{"cluster/partition", module + "cluster/store", false, true},
 		{"cluster/store", module + "cluster/partition", false, false},
-		{"cluster/partition", module + "cluster/peer/intake", false, true},
+		{"cluster/partition", module + "cluster/partition/intake", false, true},
 		{"cluster/partition", module + "cluster/peer/serve", false, false},
-		{"cluster/peer/intake", module + "cluster/partition", false, false},
+		{"cluster/partition/intake", module + "cluster/partition", false, false},
 		{"cluster/store", module + "cluster/command", false, false},
 		{"cluster/engine/rocks", module + "cluster/engine", false, true},
 		{"conflict", module + "conflict/repair", false, false},

@@ -15,21 +15,21 @@ var rows = [][]string{
 	{"cluster/datanode", "cluster/placedriver"},
 	{"cdc/sink"},
 	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
-	{"cluster/psync"},
+	{"cluster/resp/psync"},
 	{"cdc/sink/sinktest"},
 	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
-	{"cluster/peer", "cluster/compare"},
+	{"cluster/peer", "cluster/peer/compare"},
 	{"cluster/resp"},
-	{"cluster/pubsub"},
+	{"cluster/resp/pubsub"},
 	{"cluster/partition"},
 	// The rest of cluster/peer calls partitions. This package is a part of each partition's leader.
-	{"cluster/peer/intake"},
+	{"cluster/partition/intake"},
 	{"cluster/multiraft"},
 	{"conflict/repair"},
-	{"cluster/script"},
+	{"cluster/command/script"},
 	{"cluster/command"},
 	{"cluster/store"},
-	{"cluster/engine", "cluster/rowcache"},
+	{"cluster/engine", "cluster/store/rowcache"},
 	{"cluster/transport"},
 	// placement uses the types of meta, and meta/admin asks placement where replicas go.
 	{"cluster/meta", "cluster/placement"},
@@ -37,9 +37,9 @@ var rows = [][]string{
 	{"cdc/message"},
 	{"cdc/changefeed"},
 	{"conflict"},
-	{"cluster/rdb", "cluster/keyevent"},
-	{"cluster/document"},
-	{"cdc/event", "backupfmt", "cluster/hlc", "cdc/base/direct", "cluster/health", "cdc/base/wait", "cdc/base/testkit", "cdc/base/testkit/freeport", "cdc/base/s3", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
+	{"cluster/command/rdb", "cluster/keyevent"},
+	{"cluster/command/jsondoc"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base/direct", "cluster/health", "cdc/base/wait", "cdc/base/testkit", "cdc/base/testkit/freeport", "cdc/base/s3", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the
@@ -60,7 +60,7 @@ var importers = []struct {
 	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
 	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
 	{"github.com/gomodule/redigo", []string{"cdc/sink/redisstream"}, false},
-	{"github.com/yuin/gopher-lua", []string{"cluster/script"}, false},
+	{"github.com/yuin/gopher-lua", []string{"cluster/command/script"}, false},
 	{"github.com/urfave/cli", []string{"cli"}, false},
 	// Only the packages that assemble a process may choose an implementation.
 	{module + "cluster/engine/rocks", []string{"cli", "cluster/local", "cluster/engine/rocks"}, false},
@@ -87,7 +87,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/rdb", "cluster/document", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/command/rdb", "cluster/command/jsondoc", "conflict", "backupfmt"}
 
 // impure lists the packages that they may not import, impureCalls the functions that they may not
 // use.

@@ -18,7 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/sorted"
-	"github.com/zankv/zankv/cluster/compare"
+	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/store"
 )
 

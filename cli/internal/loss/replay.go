@@ -16,7 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/contents"
 	"github.com/zankv/zankv/cli/internal/mend"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // Replay says how to send missing writes.

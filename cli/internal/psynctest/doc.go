@@ -1,2 +1,2 @@
-// Package psynctest tests copies of namespaces (cluster/psync) with the programs of Redis.
+// Package psynctest tests copies of namespaces (cluster/resp/psync) with the programs of Redis.
 package psynctest

@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // Read turns an RDB file into a backup in a folder, which it creates anew. The keys belong to a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cli/internal/backupdir"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // flushBytes is how much is collected before it is written.

@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/rdb"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 const (

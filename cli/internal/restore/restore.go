@@ -34,8 +34,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/pace"
+	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
-	"github.com/zankv/zankv/cluster/rdb"
 )
 
 // Options say what to restore, and where.

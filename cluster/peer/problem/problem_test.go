@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 

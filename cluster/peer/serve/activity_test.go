@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/peer/intake"
+	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/store"
 )

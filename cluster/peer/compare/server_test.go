@@ -1,0 +1,71 @@
+package compare_test
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/local"
+	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
+	"github.com/zankv/zankv/cluster/peer/problem"
+)
+
+// A node refuses what it can't answer, and says where the answer is.
+func TestRefusals(t *testing.T) {
+	c, err := local.Start(t.Context(), local.Options{
+		ClusterID: "dc-a",
+		DataDir:   t.TempDir(), Nodes: 2, Partitions: 2, Replicas: 2, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	var answers, elsewhere int
+	for _, at := range c.Addresses() {
+		conn, err := direct.GRPC(at.GRPC)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		client := comparepb.NewCompareClient(conn)
+		kind := func(scope *comparepb.Scope, buckets uint32) problem.Kind {
+			t.Helper()
+			resp, err := client.Digests(t.Context(), &comparepb.DigestsRequest{Scope: scope, Buckets: buckets})
+			if err == nil {
+				if len(resp.Digests) != 16*int(buckets) {
+					t.Errorf("%d bytes for %d buckets", len(resp.Digests), buckets)
+				}
+				return 0
+			}
+			p, ok := problem.Of(err)
+			if !ok {
+				t.Fatal(err)
+			}
+			if p.Kind == problem.Elsewhere && (p.Leader == at.GRPC || p.Leader == "") {
+				t.Errorf("%s names %q as the leader", at.GRPC, p.Leader)
+			}
+			return p.Kind
+		}
+		for number := range uint32(2) {
+			switch got := kind(&comparepb.Scope{Namespace: local.Namespace, Partition: number}, 3); got {
+			case 0:
+				answers++
+			case problem.Elsewhere:
+				elsewhere++
+			default:
+				t.Errorf("partition %d: %s", number, got)
+			}
+		}
+		for _, scope := range []*comparepb.Scope{nil, {Namespace: "none"}, {Namespace: local.Namespace, Partition: 2}} {
+			if got := kind(scope, 1); got != problem.Unknown {
+				t.Errorf("%v: %s", scope, got)
+			}
+		}
+		if got := kind(&comparepb.Scope{Namespace: local.Namespace}, 1<<17); got != problem.Invalid {
+			t.Errorf("too many buckets: %s", got)
+		}
+	}
+	if answers != 2 || elsewhere != 2 {
+		t.Errorf("%d answers and %d references to the leader, want 2 of each", answers, elsewhere)
+	}
+}
