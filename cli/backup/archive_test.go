@@ -17,7 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/advance"
 	"github.com/zankv/zankv/cli/internal/backupdir"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // The first night creates the changefeed, and the next ones use it.

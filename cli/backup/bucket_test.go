@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cli/internal/backupdir"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // TestBucket runs every command on backups in a bucket.

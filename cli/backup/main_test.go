@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 func command(t *testing.T, args ...string) (code int, stdout, stderr string) {

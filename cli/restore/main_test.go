@@ -16,8 +16,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 

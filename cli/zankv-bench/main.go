@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/bench"
-	"github.com/zankv/zankv/cli/internal/bench/etcdload"
+	"github.com/zankv/zankv/cli/test/bench"
+	"github.com/zankv/zankv/cli/test/bench/etcdload"
 )
 
 func main() {

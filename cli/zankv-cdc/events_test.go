@@ -19,7 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/internal/processes"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // workload has a command of each kind of change. %k is a key, %v a value and %i a small number.

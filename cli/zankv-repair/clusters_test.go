@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 func do(t *testing.T, s *pairtest.Side, words string) string {

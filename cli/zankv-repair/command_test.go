@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/peers/peerstest"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/test/peerstest"
 	"github.com/zankv/zankv/conflict"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // differing are commands that two clusters run with their own ID and number N. They leave a key of

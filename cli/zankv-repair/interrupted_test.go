@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // An apply that is interrupted again and again writes each key in the end, and leaves those alone

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 func standing(t *testing.T, w *pairtest.Pair) (s switchover.Standing) {

@@ -116,7 +116,7 @@ func TestElementsReplicated(t *testing.T) {
 	})
 }
 
-// TestHGetDel has the replies of Redis 8.6. The oracle of cli/conformance is too old for this command.
+// TestHGetDel has the replies of Redis 8.6. The oracle of cli/test/conformance is too old for this command.
 func TestHGetDel(t *testing.T) {
 	runEffects(t, newExecutor(t), []effect{
 		{"hset h a 1 b 2 c 3", ":3", "hset h a=1 b=2 c=3 (3)"},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/conformance"
+	"github.com/zankv/zankv/cli/test/conformance"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cli/conformance"
+	"github.com/zankv/zankv/cli/test/conformance"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 

@@ -3,7 +3,7 @@
 // The proxy in HTTPS_PROXY and similar variables is for the internet. By default gRPC and net/http
 // would also use it to reach another node. Then commands and data would leave the cluster's
 // network, and the cluster would stop working when the proxy does. So every client of a node, in
-// nodes and in commands, is made here; cli/internal/archtest finds those that aren't. Only a
+// nodes and in commands, is made here; cli/test/archtest finds those that aren't. Only a
 // connection to another cluster may go through a proxy: the environment's (ByEnvironment) or a
 // given one (Through), and one to a server that belongs to no cluster (Foreign).
 package direct

@@ -21,9 +21,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/restore"
-	"github.com/zankv/zankv/cli/internal/restore/restoretest"
+	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/local"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 	"github.com/zankv/zankv/cli/internal/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/processes"
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // BenchmarkDiff compares clusters of a million keys that differ in 10 of them:

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cli/internal/contents"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 )
 

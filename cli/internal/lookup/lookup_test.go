@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/peers/peerstest"
+	"github.com/zankv/zankv/cli/test/peerstest"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"

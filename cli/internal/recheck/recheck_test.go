@@ -7,8 +7,8 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/contents"
 	"github.com/zankv/zankv/cli/internal/diff"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/recheck"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 )
 

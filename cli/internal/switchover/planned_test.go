@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // Under load, no acknowledged write is lost. The switch waits for the syncer from the second

@@ -11,8 +11,8 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/peers"
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 func unplanned(ctx context.Context, o switchover.Options) (done bool, err error) {

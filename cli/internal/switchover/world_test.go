@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/peers/pairtest"
 	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
 // world is a pair of clusters, and a folder for state files.

@@ -1,0 +1,100 @@
+package archtest
+
+// module is the prefix of the import paths of this repository.
+const module = "github.com/zankv/zankv/"
+
+// rows are the layers of the source tree from top to bottom. A package belongs to the row that
+// names its folder or a folder above it. It may import packages of its own row and of later ones.
+// deployments/manual/architecture.md describes each folder, so add new ones there, too.
+var rows = [][]string{
+	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "cli/zankv-bench",
+		"deployments/examples"},
+	{"cli/internal", "cli/test/e2e", "cli/test/conformance", "cli/test/released", "cli/test/robustness"},
+	{"cluster/local", "cluster/sim"},
+	{"replay"},
+	{"cluster/datanode", "cluster/placedriver"},
+	{"cdc/sink"},
+	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
+	{"cluster/resp/psync"},
+	{"cdc/sink/sinktest"},
+	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
+	{"cluster/peer", "cluster/peer/compare"},
+	{"cluster/resp"},
+	{"cluster/resp/pubsub"},
+	{"cluster/partition"},
+	// The rest of cluster/peer calls partitions. This package is a part of each partition's leader.
+	{"cluster/partition/intake"},
+	{"cluster/multiraft"},
+	{"conflict/repair"},
+	{"cluster/command/script"},
+	{"cluster/command"},
+	{"cluster/store"},
+	{"cluster/engine", "cluster/store/rowcache"},
+	{"cluster/transport"},
+	// placement uses the types of meta, and meta/admin asks placement where replicas go.
+	{"cluster/meta", "cluster/placement"},
+	{"wal"},
+	{"cdc/message"},
+	{"cdc/changefeed"},
+	{"conflict"},
+	{"cluster/command/rdb", "cluster/keyevent"},
+	{"cluster/command/jsondoc"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base/direct", "cluster/health", "cdc/base/wait", "cdc/base/testkit", "cdc/base/testkit/freeport", "cdc/base/s3", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
+}
+
+// importers lists who may import a dependency, given by a prefix of its import path. That is the
+// one package that wraps it, and benchmarks that compare ZanKV with it. Tests may import it too, as
+// a real peer, unless the rule is strict.
+var importers = []struct {
+	dependency string
+	allowed    []string
+	strict     bool // also for tests
+}{
+	{"C", []string{"cluster/engine/rocks"}, true},
+	{"github.com/linxGnu/grocksdb", []string{"cluster/engine/rocks"}, true},
+	{"go.etcd.io/etcd/client/v3", []string{"cluster/meta/etcdmeta", "cli/test/bench/etcdload"}, false},
+	{"go.etcd.io/etcd/server/v3", []string{"cluster/meta/etcdserver", "cli/test/bench/etcdload", "wal/walbench"}, false},
+	{"github.com/segmentio/kafka-go", []string{"cdc/kafka", "deployments/examples"}, false},
+	{"github.com/twmb/franz-go", []string{"cdc/kafka/kafkabench"}, false},
+	{"github.com/minio/minio-go/v7", []string{"cdc/base/s3"}, false},
+	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
+	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
+	{"github.com/gomodule/redigo", []string{"cdc/sink/redisstream"}, false},
+	{"github.com/yuin/gopher-lua", []string{"cluster/command/script"}, false},
+	{"github.com/urfave/cli", []string{"cli"}, false},
+	// Only the packages that assemble a process may choose an implementation.
+	{module + "cluster/engine/rocks", []string{"cli", "cluster/local", "cluster/engine/rocks"}, false},
+	{module + "cluster/engine/mem", []string{"cli", "cluster/local", "cluster/sim", "cluster/engine/mem"}, false},
+	{module + "cluster/meta/etcdmeta", []string{"cli", "cluster/local", "cluster/meta/etcdmeta"}, false},
+	{module + "cluster/meta/memmeta", []string{"cli", "cluster/local", "cluster/sim", "cluster/meta/memmeta"}, false},
+}
+
+// proxied are the Go clients that would connect to other nodes through the proxy named in the
+// environment. Package direct makes clients that don't.
+var proxied = []string{
+	"grpc.NewClient", "grpc.Dial", "grpc.DialContext",
+	"http.Client{}", "http.Transport{}", "http.DefaultClient", "http.DefaultTransport", "http.Get", "http.Head", "http.Post", "http.PostForm",
+}
+
+const direct = "cdc/base/direct"
+
+// carriers are the packages whose gRPC connections carry events. messageSizes are the options for the
+// size of a message there.
+var (
+	carriers     = []string{"cdc/feed", "cluster/resp", "cluster/datanode"}
+	messageSizes = []string{"grpc.MaxCallRecvMsgSize", "grpc.MaxCallSendMsgSize", "grpc.MaxRecvMsgSize", "grpc.MaxSendMsgSize"}
+)
+
+// pure are packages whose results depend only on their arguments: no disk, network, randomness or
+// clock. They may get times and durations as arguments. Their tests are free to use all of these.
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/command/rdb", "cluster/command/jsondoc", "conflict", "backupfmt"}
+
+// impure lists the packages that they may not import, impureCalls the functions that they may not
+// use.
+var (
+	impure      = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "syscall"}
+	impureCalls = []string{"time.Now", "time.Since", "time.Until", "time.After", "time.Sleep", "time.NewTimer", "time.NewTicker", "time.Tick"}
+)
+
+// public are the packages that other programs import. testdata/exported.txt has their names.
+var public = []string{"cdc/event", "cdc/feed", "cdc/archive", "cdc/kafka", "cdc/verify", "conflict", "wal", "replay", "cluster/local"}

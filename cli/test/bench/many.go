@@ -1,0 +1,138 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/test/processes"
+)
+
+// manyPartitions is the number of partitions in the section "many".
+const manyPartitions = 1000
+
+// manySection measures what idle partitions cost, and how soon they have leaders after a restart.
+// Its cluster runs only while it is measured, because it would disturb the other sections.
+func manySection(o *Options) Section {
+	return Section{
+		Name: "many", About: "3 nodes as processes of their own, 1000 partitions of 3 replicas, no clients",
+		Measurements: []Measurement{{Name: "many", Turn: turnMany, Run: func(ctx context.Context) (Samples, error) { return many(ctx, o) }}},
+		Rows: []Row{
+			{What: "processor time of a node, % of a core", Of: "many.cpu.percent", AtMost: 10},
+			{What: "memory of a node for each partition, MiB", Of: "many.memory.mib", AtMost: 1.5},
+			{What: "all partitions have leaders after a restart, s", Of: "many.leaders.s", AtMost: 10},
+		},
+	}
+}
+
+func many(ctx context.Context, o *Options) (Samples, error) {
+	zankv, err := filepath.Abs(o.Zankv)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(o.Dir, "many-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	c, err := processes.Start(ctx, processes.Options{
+		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 3, Partitions: manyPartitions, Replicas: 3, Namespace: localNamespace,
+		NamespaceFlags: []string{"--wait", "5m"},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Kill()
+	for _, n := range c.Nodes {
+		if err := n.Stop(ctx); err != nil {
+			return nil, err
+		}
+	}
+	began := time.Now()
+	for _, n := range c.Nodes {
+		if err := n.Start(); err != nil {
+			return nil, err
+		}
+	}
+	if err := allLed(ctx, c); err != nil {
+		return nil, err
+	}
+	leaders := time.Since(began).Seconds()
+	cpu, mib, err := idleCost(ctx, c)
+	return Samples{"many.cpu.percent": cpu, "many.memory.mib": mib / manyPartitions, "many.leaders.s": leaders}, err
+}
+
+// allLed waits until the nodes lead all partitions together.
+func allLed(ctx context.Context, c *processes.Cluster) error {
+	api := direct.HTTP(1)
+	for {
+		led := 0
+		for _, n := range c.Nodes {
+			var groups []struct{}
+			if askNode(ctx, api, n, "/raft/stats", &groups) == nil {
+				led += len(groups)
+			}
+		}
+		if led >= manyPartitions {
+			return nil
+		}
+		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
+			return fmt.Errorf("%d of %d partitions have leaders: %w", led, manyPartitions, err)
+		}
+	}
+}
+
+// idleCost returns the processor time of a node in percent of a core, and its memory. Both are
+// averages of all nodes, after some time to come to rest.
+func idleCost(ctx context.Context, c *processes.Cluster) (percent, mib float64, err error) {
+	const rest, watch = 20 * time.Second, 10 * time.Second
+	if err := wait.For(ctx, rest); err != nil {
+		return 0, 0, err
+	}
+	var pids []int
+	for _, n := range c.Nodes {
+		pids = append(pids, n.PID())
+	}
+	before, err := processorTime(pids...)
+	if err != nil {
+		return 0, 0, err
+	}
+	began := time.Now()
+	if err := wait.For(ctx, watch); err != nil {
+		return 0, 0, err
+	}
+	after, err := processorTime(pids...)
+	percent = 100 * (after - before) / time.Since(began).Seconds() / float64(len(c.Nodes))
+	for _, n := range c.Nodes {
+		one, rerr := residentMiB(n.PID())
+		mib, err = mib+one/float64(len(c.Nodes)), errors.Join(err, rerr)
+	}
+	return percent, mib, err
+}
+
+// processorTime returns the seconds that the nodes have used so far.
+func processorTime(pids ...int) (seconds float64, err error) {
+	const ticksPerSecond = 100 // USER_HZ is the same on all of Linux's common platforms
+	for _, pid := range pids {
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		if err != nil {
+			return 0, fmt.Errorf("processor time: %w", err)
+		}
+		_, fields, _ := strings.Cut(string(b), ") ") // the name before it may have spaces
+		var user, system float64
+		if f := strings.Fields(fields); len(f) > 12 {
+			_, err = fmt.Sscan(f[11]+" "+f[12], &user, &system)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("processor time of process %d: %w", pid, err)
+		}
+		seconds += (user + system) / ticksPerSecond
+	}
+	return seconds, nil
+}

@@ -1,0 +1,252 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/datanode/config"
+)
+
+// moveSection measures how long a placement driver needs to move a partition, and what clients
+// that write to it meanwhile notice.
+func moveSection(o *Options) Section {
+	m := &moving{o: o, api: direct.HTTP(1)}
+	return Section{
+		Name: "move", About: "a partition of 2 GiB (--keys 1000000) moves to another node, not throttled", Systems: []System{m}, Prepare: m.fill,
+		Measurements: []Measurement{{Name: "move", Turn: turnMove, Run: m.idle}, {Name: "move while clients write", Turn: turnMove, Run: m.busy}},
+		Rows: []Row{
+			{What: "copy, MiB/s / cp and sync of the same files", Of: "move.copy.mibs", Over: "move.cp.mibs", AtLeast: 0.7},
+			{What: "writes/s of 8 clients during the copy / before", Of: "move.writes.during", Over: "move.writes.before", AtLeast: 0.75},
+			{What: "copy while they write, MiB/s / cp", Of: "move.busy.mibs", Over: "move.cp.mibs"},
+			{What: "whole move, from command to deletion, s", Of: "move.all.s"},
+		},
+	}
+}
+
+// moving is a cluster of two data nodes and a placement driver. It has one partition with one
+// replica.
+type moving struct {
+	o      *Options
+	c      *processes.Cluster
+	driver *process
+	at     string // the driver's address
+	api    *http.Client
+	ids    [2]string
+
+	written atomic.Int64 // successful writes of all clients
+}
+
+func (m *moving) Name() string { return "zankv, 2 processes and a placement driver" }
+
+func (m *moving) placedriver() string { return filepath.Join(filepath.Dir(m.o.Zankv), "placedriver") }
+
+// Check implements System.
+func (m *moving) Check() error {
+	return errors.Join(binary(m.o.Zankv, "build it with `make build`"), binary(m.placedriver(), "build it with `make build`"))
+}
+
+// Version implements System.
+func (m *moving) Version(ctx context.Context) (string, error) {
+	out, err := runTool(ctx, m.o.Zankv, "--version")
+	return strings.TrimSpace(out), err
+}
+
+// Start implements System.
+func (m *moving) Start(ctx context.Context) error {
+	zankv, err := filepath.Abs(m.o.Zankv)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(m.o.Dir, "move")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	m.c, err = processes.Start(ctx, processes.Options{
+		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: len(m.ids), Partitions: 1, Replicas: 1, Namespace: localNamespace,
+		Configure: func(_ int, c *config.Config) { c.RsyncLimit = 0 },
+	})
+	if err != nil {
+		return err
+	}
+	for i, n := range m.c.Nodes {
+		var info struct {
+			ID json.Number `json:"node_id"`
+		}
+		if err := askNode(ctx, m.api, n, "/info", &info); err != nil {
+			return err
+		}
+		m.ids[i] = info.ID.String()
+	}
+	port, err := freeport.Range(1)
+	if err != nil {
+		return err
+	}
+	m.at = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	m.driver, err = startProcess(ctx, "placedriver", "this placement driver leads", time.Minute, m.placedriver(), "--cluster-id", m.c.ClusterID,
+		"--cluster-leadership-addresses", m.c.Nodes[0].Config.EtcdAddresses[0], "--http-address", m.at)
+	return err
+}
+
+// Stop implements System.
+func (m *moving) Stop() {
+	m.driver.stop()
+	if m.c != nil {
+		m.c.Kill()
+	}
+}
+
+// askNode gets a page of a node's HTTP API. Without into, only the status counts.
+func askNode(ctx context.Context, api *http.Client, n *processes.Node, path string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP()+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := api.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s%s: %s", n.HTTP(), path, resp.Status)
+	}
+	if into == nil {
+		return nil
+	}
+	return json.NewDecoder(resp.Body).Decode(into)
+}
+
+// idle moves the partition while nobody uses it, and copies its files with cp.
+func (m *moving) idle(ctx context.Context) (Samples, error) {
+	from, err := m.c.Leader(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	if err := settle(ctx, m.c.Nodes[from]); err != nil {
+		return nil, err
+	}
+	mib, cp, err := copyStore(ctx, m.c.Nodes[from], m.c.Nodes[1-from])
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	copied, err := m.move(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	return Samples{"move.cp.mibs": mib / cp, "move.copy.mibs": mib / copied.seconds, "move.all.s": time.Since(began).Seconds()}, nil
+}
+
+// busy moves the partition while clients write to it.
+func (m *moving) busy(ctx context.Context) (Samples, error) {
+	from, err := m.c.Leader(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	mib, err := size(filepath.Join(partitionDir(m.c.Nodes[from]), "store"))
+	if err != nil {
+		return nil, err
+	}
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	writing, stop := context.WithCancel(ctx)
+	defer stop()
+	for i := range moveWriters {
+		clients.Go(func() { m.write(writing, i) })
+	}
+	if err := wait.For(ctx, time.Second); err != nil { // they connect
+		return nil, err
+	}
+	first, began := m.written.Load(), time.Now()
+	if err := wait.For(ctx, max(m.o.Each, 3*time.Second)); err != nil {
+		return nil, err
+	}
+	before := float64(m.written.Load()-first) / time.Since(began).Seconds()
+	copied, err := m.move(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	return Samples{
+		"move.writes.before": before, "move.writes.during": float64(copied.writes) / copied.seconds, "move.busy.mibs": mib / copied.seconds,
+	}, nil
+}
+
+// moveWriters is the number of clients that write while the partition moves.
+const moveWriters = 8
+
+// write writes one value after the other until ctx ends.
+func (m *moving) write(ctx context.Context, number int) {
+	client := redis.NewClient(&redis.Options{Addr: m.c.Nodes[number%len(m.c.Nodes)].Bound(localNamespace)})
+	defer func() { _ = client.Close() }()
+	for i := 0; ctx.Err() == nil; i++ {
+		if err := client.Set(ctx, fmt.Sprintf("writer:%d:%d", number, i%1000), value, 0).Err(); err == nil {
+			m.written.Add(1)
+		}
+	}
+}
+
+// copied is the time from the first byte of a snapshot until the new replica has everything that
+// its leader has, and the writes by clients in it.
+type copied struct {
+	seconds float64
+	writes  int64
+}
+
+// move moves the partition from one node to the other, and returns when the old replica is
+// deleted.
+func (m *moving) move(ctx context.Context, from int) (c copied, err error) {
+	to, done := m.c.Nodes[1-from], make(chan error, 1)
+	ctx, stop := context.WithCancelCause(ctx)
+	go func() {
+		err := m.ctl(ctx, "replace", m.ids[from], "--by", m.ids[1-from], "--wait")
+		if err == nil {
+			err = m.ctl(ctx, "keep", m.ids[from]) // it may get replicas again
+		}
+		if err != nil {
+			stop(err) // there is nothing to wait for
+		}
+		done <- err
+	}()
+	defer func() {
+		if err != nil {
+			stop(err)
+		}
+		err = errors.Join(err, <-done)
+		stop(nil)
+	}()
+	const look = 20 * time.Millisecond
+	for !arriving(to) {
+		if err := wait.For(ctx, look); err != nil {
+			return c, fmt.Errorf("no snapshot arrives at %s: %w", to.Name, err)
+		}
+	}
+	began, first := time.Now(), m.written.Load()
+	for askNode(ctx, m.api, to, "/cluster/israftsynced/"+localNamespace+"-0", nil) != nil {
+		if err := wait.For(ctx, look); err != nil {
+			return c, fmt.Errorf("the new replica on %s isn't complete: %w", to.Name, err)
+		}
+	}
+	return copied{seconds: time.Since(began).Seconds(), writes: m.written.Load() - first}, nil
+}
+
+// ctl runs a command of placedriver ctl node.
+func (m *moving) ctl(ctx context.Context, command string, args ...string) error {
+	_, err := runTool(ctx, m.placedriver(), append([]string{"ctl", "node", command, "--driver", m.at}, args...)...)
+	return err
+}

@@ -1,0 +1,76 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// application is a program that uses an application as its users do. Its exit code tells whether
+// that worked.
+type application struct {
+	program string // in testdata/applications
+	env     string
+	line    []string // the command line, before the program
+}
+
+// TestApplications runs applications that use Redis, as they come, with nothing changed but the
+// address. They share one namespace of one partition, as `make run` starts it.
+func TestApplications(t *testing.T) {
+	home := installedClients(t)
+	l := startLocal(t, 3, 1)
+	python, node := "PYTHONPATH="+filepath.Join(home, "python"), "NODE_PATH="+filepath.Join(home, "node", "node_modules")
+	java := []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
+	applications := []application{
+		{"python/celery_tasks.py", python, []string{"python3"}},
+		{"python/rq_jobs.py", python, []string{"python3"}},
+		{"python/arq_jobs.py", python, []string{"python3"}},
+		{"python/django_cache.py", python, []string{"python3"}},
+		{"python/redis_lock.py", python, []string{"python3"}},
+		{"python/limits_rate.py", python, []string{"python3"}},
+		{"node/bullmq.js", node, []string{"node"}},
+		{"node/socketio.js", node, []string{"node"}},
+		{"node/ratelimit.js", node, []string{"node"}},
+		{"java/RedissonObjects.java", "CLASSPATH=", java},
+		{"java/SpringSessions.java", "CLASSPATH=", java},
+	}
+	if system, err := os.ReadFile("/etc/os-release"); err == nil && strings.Contains(string(system), "VERSION_CODENAME=bookworm") {
+		// Their versions are those of the system's packages. deployments/deps.sh installs them where
+		// the programs are known to fit.
+		applications = append(applications, application{"ruby/sidekiq_jobs.rb", "", []string{"ruby"}}, application{"php/laravel_cache.php", "", []string{"php"}})
+	}
+	for _, a := range applications {
+		t.Run(a.program, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			cmd := exec.CommandContext(ctx, a.line[0], append(a.line[1:], filepath.Join("testdata", "applications", a.program))...)
+			cmd.Env = append(os.Environ(), a.env, "ADDRESS="+local(l.namespace, 0), "PYTHONDONTWRITEBYTECODE=1")
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with the workers that it starts
+			cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
+	}
+	for name, run := range map[string]func(*testing.T, string){"asynq": asynqTasks, "rueidis": rueidisCache} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(t, local(l.namespace, 0))
+		})
+	}
+}
+
+// installedClients returns the folder with the clients and applications of other languages.
+func installedClients(t *testing.T) string {
+	t.Helper()
+	out, _, code := program(t, filepath.Join("..", "..", "..", "deployments", "clients", "install.sh"), "--where")
+	if code != 0 {
+		t.Fatal("the clients of other languages aren't installed: `make deps-test` does it")
+	}
+	return strings.TrimSpace(out)
+}

@@ -1,0 +1,106 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/test/processes"
+)
+
+// BenchmarkBackup restores a million small keys of all types in four tables, and backs them up again.
+// Then it does so with ten million. Time should grow with the keys, and memory shouldn't:
+//
+//	go test -run - -bench Backup -benchtime 1x -timeout 2h ./cli/test/e2e
+func BenchmarkBackup(b *testing.B) {
+	for _, keys := range []int{1e6, 1e7} {
+		b.Run(fmt.Sprint(keys), func(b *testing.B) {
+			for b.Loop() {
+				restoreAndBackUp(b, keys)
+			}
+		})
+	}
+}
+
+func restoreAndBackUp(b *testing.B, keys int) {
+	dir := b.TempDir()
+	c, err := processes.Start(b.Context(), processes.Options{Binaries: built, Dir: dir, Nodes: 1, Partitions: 4, Replicas: 1, Namespace: "default"})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer c.Kill()
+	made, again := filepath.Join(dir, "made"), filepath.Join(dir, "again")
+	if err := makeBackup(made, keys); err != nil {
+		b.Fatal(err)
+	}
+	b.ResetTimer()
+	watched(b, processes.New("restore", filepath.Join(dir, "restore.log"), c.Restore, "-lookup", c.Nodes[0].GRPC(), "-data", made, "-qps", "0"), keys)
+	watched(b, processes.New("backup", filepath.Join(dir, "backup.log"), c.Backup, "-lookup", c.Nodes[0].GRPC(), "-ns", "default", "-data_dir", again, "-qps", "0"), keys)
+	got, err := backupdir.Open(again)
+	if err != nil || got.Manifest.Keys() != int64(keys) {
+		b.Errorf("the second backup: %+v, %v", got, err)
+	}
+}
+
+// watched runs a program, and reports its speed and the peak of its memory.
+func watched(b *testing.B, p *processes.Process, keys int) {
+	b.Helper()
+	began := time.Now()
+	if err := p.Start(); err != nil {
+		b.Fatal(err)
+	}
+	status, kib := fmt.Sprintf("/proc/%d/status", p.PID()), 0.0
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for running := true; running; {
+		select {
+		case <-p.Ended():
+			running = false
+		case <-tick.C:
+			if text, err := os.ReadFile(status); err == nil { // it may have ended
+				if _, peak, ok := strings.Cut(string(text), "VmHWM:"); ok {
+					fmt.Sscan(peak, &kib)
+				}
+			}
+		}
+	}
+	if err := p.Wait(b.Context()); err != nil {
+		b.Fatalf("%s: %v\n%s", p.Name, err, p.LogTail())
+	}
+	b.ReportMetric(float64(keys)/time.Since(began).Seconds(), p.Name+"-keys/s")
+	b.ReportMetric(kib/1024, p.Name+"-MiB")
+}
+
+// makeBackup writes a backup without a cluster.
+func makeBackup(dir string, keys int) error {
+	m := backupdir.NewMaker(dir, backupfmt.Manifest{Cluster: "dc-a", Namespace: "default", Hash: "crc16", Date: "2026-12-23", Types: []string{"kv", "hash", "set", "zset", "list"}})
+	value, expiring := []byte(strings.Repeat("v", 32)), backupfmt.Facts{ExpireAt: time.Now().Add(24 * time.Hour).UnixMilli()}
+	elements := [][]backupfmt.Element{
+		backupfmt.Hash: {{Name: []byte("name"), Value: []byte("Ada")}, {Name: []byte("age"), Value: []byte("36")}},
+		backupfmt.Set:  {{Name: []byte("one")}, {Name: []byte("three")}, {Name: []byte("two")}},
+		backupfmt.ZSet: {{Name: []byte("one"), Score: 1}, {Name: []byte("two"), Score: 2.5}},
+		backupfmt.List: {{Name: []byte("first")}, {Name: []byte("last")}},
+	}
+	for i := range keys {
+		kind, facts := backupfmt.Types[i%len(backupfmt.Types)], &backupfmt.Facts{}
+		if i%2 == 0 {
+			facts = &expiring
+		}
+		err := m.Key(fmt.Sprint("t", i%4), kind, fmt.Appendf(nil, "%09d", i), facts)
+		if err == nil && kind == backupfmt.KV {
+			err = m.String(value)
+		} else if err == nil {
+			err = m.Elements(elements[kind])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err := m.Finish()
+	return err
+}
