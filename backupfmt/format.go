@@ -29,7 +29,7 @@ const (
 	Stream Type = 5
 )
 
-// types describes each type. A new one needs a line here, and a case in cli/internal/restore.
+// types describes each type. A new one needs a line here, and a case in cli/internal/backup/restore.
 var types = [...]struct {
 	name string // in file names and options
 	of   event.Type

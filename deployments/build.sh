@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 
 folder=$1
 shift
-commands=${COMMANDS:-$(go list -f '{{if eq .Name "main"}}{{.ImportPath}}{{end}}' ./cli/... | sed '/\/internal\//d')}
+commands=${COMMANDS:-$(go list -f '{{if eq .Name "main"}}{{.ImportPath}}{{end}}' ./cli/... | sed -E '/\/(internal|test)\//d')}
 [ -n "$commands" ] || { echo "no commands under cli/" >&2; exit 1; }
 
 # progress counts the names of packages, which go build -v prints as it comes to them, and lets everything else through.

@@ -15,8 +15,8 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/advance"
-	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/advance"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
-	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cli/internal/archiving"
-	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/archiving"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 func verifyCommand() *cli.Command {

@@ -12,18 +12,18 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/archiving"
-	"github.com/zankv/zankv/cli/internal/backup"
-	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/archiving"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client/lookup"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/lookup"
-	"github.com/zankv/zankv/cli/internal/options"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/progress"
-	"github.com/zankv/zankv/cli/internal/rdbfile"
-	"github.com/zankv/zankv/cli/internal/release"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program/release"
+	"github.com/zankv/zankv/cli/internal/term/progress"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 // version is set by the build.
@@ -114,7 +114,7 @@ func run(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var state backup.Progress
+	var state dump.Progress
 	display := progress.Show(c.App.ErrWriter, state.String)
 	defer display.End()
 	archive, err := openArchive(c, nodes, top.Cluster, display.Say)
@@ -124,14 +124,14 @@ func run(c *cli.Context) error {
 	defer archive.Close()
 	var applied []event.Position
 	if !c.Bool("stale") {
-		if applied, err = backup.Applied(c.Context, nodes, c.String("ns")); err != nil {
+		if applied, err = dump.Applied(c.Context, nodes, c.String("ns")); err != nil {
 			f := failure.Of(err)
 			f.Action = "--stale backs up what the remaining replicas have, without asking the leaders"
 			return f
 		}
 	}
 	began := time.Now()
-	manifest, m, err := backup.Run(c.Context, backup.Options{
+	manifest, m, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: applied,
 		Archive: archive.Noted(), Version: release.Version(version), Now: time.Now, Say: display.Say,

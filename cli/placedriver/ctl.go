@@ -13,8 +13,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/progress"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/term/progress"
+	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

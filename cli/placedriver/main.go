@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/release"
+	"github.com/zankv/zankv/cli/internal/program/release"
 )
 
 // version is set by the build.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/nsflags"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/program/nsflags"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )

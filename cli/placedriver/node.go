@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

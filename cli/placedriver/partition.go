@@ -11,8 +11,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/table"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/backup"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -35,8 +35,8 @@ func TestBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := backup.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: data, Now: time.Now, Say: func(string) {}}
-	if _, _, err := backup.Run(t.Context(), o, top, &backup.Progress{}); err != nil {
+	o := dump.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: data, Now: time.Now, Say: func(string) {}}
+	if _, _, err := dump.Run(t.Context(), o, top, &dump.Progress{}); err != nil {
 		t.Fatal(err)
 	}
 	pairtest.MustSet(t, s, "users:42", "Eve")

@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/command/rdb"
@@ -117,9 +117,9 @@ func save(t *testing.T, s *pairtest.Side, dir string, days int, archive *backupf
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := backup.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: dir, Say: func(string) {}, Archive: archive,
+	o := dump.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: dir, Say: func(string) {}, Archive: archive,
 		Now: func() time.Time { return time.Now().AddDate(0, 0, -days) }}
-	if _, _, err := backup.Run(t.Context(), o, top, &backup.Progress{}); err != nil {
+	if _, _, err := dump.Run(t.Context(), o, top, &dump.Progress{}); err != nil {
 		t.Fatal(err)
 	}
 }

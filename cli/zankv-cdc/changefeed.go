@@ -10,9 +10,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/options"
+	"github.com/zankv/zankv/cli/internal/program/options"
 )
 
 // answerWithin bounds a call to the cluster. Pausing takes the longest, because it waits until the

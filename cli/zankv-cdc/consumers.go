@@ -11,12 +11,12 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/table"
-	"github.com/zankv/zankv/cli/internal/tail"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func consumersCommand() *cli.Command {

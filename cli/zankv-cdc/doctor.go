@@ -7,9 +7,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/doctor"
+	"github.com/zankv/zankv/cli/internal/cdc/doctor"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
 )
 
 const doctorDescription = `Shows the cluster's problems as the nodes report them at GET /health: a node that is down, a partition without a leader, replicas that are silent

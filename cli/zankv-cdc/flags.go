@@ -10,8 +10,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/options"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func nodesFlag() cli.Flag {

@@ -11,10 +11,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/cdc/history"
+	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/history"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/peers"
+	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cluster/store"
 )
 

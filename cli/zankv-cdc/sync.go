@@ -19,7 +19,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/release"
+	"github.com/zankv/zankv/cli/internal/program/release"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
 )

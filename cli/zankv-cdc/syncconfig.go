@@ -14,7 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
+	"github.com/zankv/zankv/cluster/client/nodes"
 	"github.com/zankv/zankv/replay/syncer"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/replay/syncer"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/tail"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 const tailDescription = `Prints the committed changes of a namespace's partitions, one line for each mutation, each partition in order. Nothing is skipped

@@ -12,11 +12,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/verify"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/table"
-	"github.com/zankv/zankv/cli/internal/tail"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 const verifyDescription = `Checks that no event is missing, repeated, out of order or altered: each event names the one before it, and a hash chain covers all content. SOURCE is

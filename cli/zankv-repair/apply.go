@@ -10,11 +10,11 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/amend"
-	"github.com/zankv/zankv/cli/internal/conflictlog"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/peers"
+	"github.com/zankv/zankv/cli/internal/repair/amend"
+	"github.com/zankv/zankv/cli/internal/repair/conflictlog"
 )
 
 func applyCommand() *cli.Command {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/conflictlog"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/peers"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/repair/conflictlog"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other cluster didn't know. The receiving cluster logs it: "here" is the content

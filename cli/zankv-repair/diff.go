@@ -8,13 +8,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/contents"
-	"github.com/zankv/zankv/cli/internal/diff"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/plan"
-	"github.com/zankv/zankv/cli/internal/progress"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cli/internal/term/progress"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 func diffCommand() *cli.Command {

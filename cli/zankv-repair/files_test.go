@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/backup"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -40,8 +40,8 @@ func TestDiffFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := backup.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: data, Now: time.Now, Say: func(string) {}}
-	if _, _, err := backup.Run(t.Context(), o, top, &backup.Progress{}); err != nil {
+	o := dump.Options{Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: data, Now: time.Now, Say: func(string) {}}
+	if _, _, err := dump.Run(t.Context(), o, top, &dump.Progress{}); err != nil {
 		t.Fatal(err)
 	}
 	if r := command(t, "diff --a "+s.GRPC+" --b "+data); r.code != 0 || r.stdout != "" {

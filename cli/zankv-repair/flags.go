@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/peers"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cluster/client/nodes"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )

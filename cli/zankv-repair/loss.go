@@ -8,13 +8,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/contents"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/loss"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/table"
-	"github.com/zankv/zankv/cli/internal/tail"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/loss"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 func lossCommand() *cli.Command {

@@ -11,13 +11,13 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/contents"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/mend"
-	"github.com/zankv/zankv/cli/internal/options"
-	"github.com/zankv/zankv/cli/internal/plan"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/mend"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 func mendCommand() *cli.Command {

@@ -9,11 +9,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/feeds"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/switchover"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 // watchEvery is the time between two looks of status --watch.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {

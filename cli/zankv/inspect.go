@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/stopped"
-	"github.com/zankv/zankv/cli/internal/table"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/zankv/internal/offline"
 )
 
 func inspectCommand() *cli.Command {
@@ -49,8 +49,8 @@ Examples:
 
 // inspection is a stopped node's folder with the partitions that a command is about.
 type inspection struct {
-	*stopped.Folder
-	partitions []stopped.Partition
+	*offline.Folder
+	partitions []offline.Partition
 	one        bool // --partition is set
 }
 
@@ -59,7 +59,7 @@ func inspect(c *cli.Context, run func(*cli.Context, *inspection) error) (err err
 	if c.NArg() != 1 {
 		return fmt.Errorf("%s: got %d arguments, want the node's data folder, after the options", c.Command.HelpName, c.NArg())
 	}
-	f, err := stopped.Open(c.Args().First())
+	f, err := offline.Open(c.Args().First())
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func inspectLog(c *cli.Context, i *inspection) error {
 	}
 	all := []groupSummary{}
 	for _, g := range log.Groups() {
-		if g.ID() >= stopped.PseudoGroups {
+		if g.ID() >= offline.PseudoGroups {
 			continue
 		}
 		s, last := g.Stats(), event.Position{Index: g.LastIndex()}

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/stopped"
-	"github.com/zankv/zankv/cli/internal/table"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/zankv/internal/offline"
 )
 
 // storeSummary describes a partition's state, with everything that the log has.
@@ -159,7 +159,7 @@ func inspectPartitions(c *cli.Context, i *inspection) error {
 }
 
 // examine reads a partition's state. It returns what the partition needs to serve.
-func (i *inspection) examine(p stopped.Partition, one *partitionSummary) (string, error) {
+func (i *inspection) examine(p offline.Partition, one *partitionSummary) (string, error) {
 	s, err := i.OpenStore(p)
 	if err != nil {
 		return "", err

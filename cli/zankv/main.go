@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	_ "github.com/zankv/zankv/cli/internal/grpcbuffers"
-	"github.com/zankv/zankv/cli/internal/release"
+	_ "github.com/zankv/zankv/cli/internal/program/grpcbuffers"
+	"github.com/zankv/zankv/cli/internal/program/release"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/internal/nodes"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 // Failure is an error with its code.

@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/internal/nodes"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func TestOf(t *testing.T) {

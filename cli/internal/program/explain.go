@@ -7,8 +7,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/nodes"
-	"github.com/zankv/zankv/cli/internal/wrongport"
+	"github.com/zankv/zankv/cli/internal/program/wrongport"
+	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 // explained makes a command name the likely cause if no node answers: an address that isn't the gRPC

@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	_ "github.com/zankv/zankv/cli/internal/grpcbuffers"
+	_ "github.com/zankv/zankv/cli/internal/program/grpcbuffers"
 )
 
 // Main runs the command line of this process, and exits.

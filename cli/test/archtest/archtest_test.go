@@ -146,7 +146,7 @@ func TestImports(t *testing.T) {
 
 func TestPure(t *testing.T) {
 	for _, s := range tree(t) {
-		if s.test || !withinAny(s.folder, pure) || strings.HasSuffix(s.folder, "test") || within(s.folder, "conflict/repair") {
+		if s.test || !withinAny(s.folder, pure) || strings.HasSuffix(s.folder, "test") || withinAny(s.folder, exempt) {
 			continue
 		}
 		for _, p := range s.imports() {

@@ -7,9 +7,10 @@ const module = "github.com/zankv/zankv/"
 // names its folder or a folder above it. It may import packages of its own row and of later ones.
 // deployments/manual/architecture.md describes each folder, so add new ones there, too.
 var rows = [][]string{
-	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "cli/zankv-bench",
-		"deployments/examples"},
-	{"cli/internal", "cli/test/e2e", "cli/test/conformance", "cli/test/released", "cli/test/robustness"},
+	{"cli/zankv-bench"},
+	{"cli/test"},
+	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "deployments/examples"},
+	{"cli/internal"},
 	{"cluster/local", "cluster/sim"},
 	{"replay"},
 	{"cluster/datanode", "cluster/placedriver"},
@@ -18,7 +19,8 @@ var rows = [][]string{
 	{"cluster/resp/psync"},
 	{"cdc/sink/sinktest"},
 	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
-	{"cluster/peer", "cluster/peer/compare"},
+	{"cluster/peer"},
+	{"cluster/client"},
 	{"cluster/resp"},
 	{"cluster/resp/pubsub"},
 	{"cluster/partition"},
@@ -39,7 +41,7 @@ var rows = [][]string{
 	{"conflict"},
 	{"cluster/command/rdb", "cluster/keyevent"},
 	{"cluster/command/jsondoc"},
-	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base/direct", "cluster/health", "cdc/base/wait", "cdc/base/testkit", "cdc/base/testkit/freeport", "cdc/base/s3", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the
@@ -87,7 +89,10 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/command/rdb", "cluster/command/jsondoc", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "conflict", "backupfmt"}
+
+// exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
+var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}
 
 // impure lists the packages that they may not import, impureCalls the functions that they may not
 // use.

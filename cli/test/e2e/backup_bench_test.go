@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cli/internal/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 

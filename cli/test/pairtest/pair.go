@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cli/internal/peers"
+	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/equal"
 	"github.com/zankv/zankv/replay/syncer"

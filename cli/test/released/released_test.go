@@ -22,7 +22,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/stopped"
+	"github.com/zankv/zankv/cli/zankv/internal/offline"
 	"github.com/zankv/zankv/cluster/local"
 )
 
@@ -61,7 +61,7 @@ func TestReleasedDataOpens(t *testing.T) {
 // inspect counts the keys as zankv inspect does, and checks that every event in the log can be read.
 func inspect(t *testing.T, dir string, want int) {
 	t.Helper()
-	f, err := stopped.Open(dir)
+	f, err := offline.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,269 @@
+// Package advance makes the backup of a later moment: of a backup, and of the archive of a
+// changefeed that has the changes since.
+//
+// Model. A moment is a time on the partitions' hybrid clocks, or a position in each of their logs.
+// The new backup has every event up to it and none behind it. The archive is read first, and its mutations go to buckets, chosen by a
+// hash of their key. Then the base is read: keys that didn't change are copied, and the others go to
+// their buckets, too. At last each bucket is folded in memory (event.Fold): first the content in the
+// base, then the changes. So archive and base are read once, however large they are.
+//
+// Memory. A bucket that would take more than partBytes is folded in parts, each of which reads the
+// bucket again. A part needs the changes of its keys, and the content of the collections that they
+// belong to.
+//
+// Everything read is checked: files by the manifest's checksums before (Backup.Check), and events
+// by their chain, which begins with the chain in the manifest.
+package advance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/backup/archiving"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+const (
+	// partBytes is the memory for the keys that are folded at the same time.
+	partBytes = 64 << 20
+	// keyBytes and elementBytes are what a folded key and element take besides their content.
+	keyBytes, elementBytes = 250, 100
+)
+
+// Options say what to make.
+type Options struct {
+	// Base is the backup to begin with. It must have a manifest.
+	Base *backupdir.Backup
+	// Archive has the changes. Its URI may also be the path of a folder. Without an archive, the new
+	// backup has the base's own moment.
+	Archive *backupfmt.Archive
+	To      Moment
+	Only    Only
+	// Dir is the folder for the new backup.
+	Dir string
+	// PartBytes replaces partBytes if it isn't 0.
+	PartBytes int64
+}
+
+// Result says which moment was reached.
+type Result struct {
+	Manifest string
+	Changes  int64 // mutations since the base
+	// Last is the time of the last event.
+	Last time.Time
+	// Ended is set if the archive of a partition ended before the moment. Changes behind its end
+	// are missing if there were any.
+	Ended bool
+	// Streams is the number of streams at that moment, if the base was made without streams.
+	Streams int
+}
+
+type run struct {
+	*Options
+	cut     store.Partitioning
+	maker   *backupdir.Maker
+	types   []string
+	tables  map[string]bool // those with files of their own
+	result  Result
+	cuts    []backupfmt.Cut
+	keys    []int64 // by partition
+	touched touched
+	buckets [buckets]bucket
+}
+
+// Make makes the backup.
+func Make(ctx context.Context, o Options) (Result, error) {
+	m := o.Base.Manifest
+	if m == nil {
+		return Result{}, failure.New(failure.Invalid, "", "%s has no manifest, so nobody knows from which moment it is", o.Base.Dir)
+	}
+	if o.Archive != nil && len(o.Base.Files) != len(m.Files) {
+		return Result{}, failure.New(failure.Invalid, "name the manifest (.json), and choose a table with --only", "the changes belong to the whole backup, and not to one of its files")
+	}
+	if err := o.To.check(m); err != nil {
+		return Result{}, err
+	}
+	r := &run{Options: &o, cut: store.Partitioning{Hash: m.Hash, Partitions: uint32(max(1, m.Partitions))}, types: m.Types, cuts: slices.Clone(m.Cuts), tables: map[string]bool{}}
+	next := *m
+	next.Cuts = r.cuts
+	next.Clusters = slices.Clone(m.Clusters)
+	if o.Only.some {
+		next.Libraries = nil
+	}
+	r.maker = backupdir.NewMaker(o.Dir, next)
+	r.keys = make([]int64, r.cut.Partitions)
+	for i := range r.buckets {
+		r.buckets[i].base.path = filepath.Join(o.Dir, fmt.Sprintf("base-%d", i))
+		r.buckets[i].changes.path = filepath.Join(o.Dir, fmt.Sprintf("changes-%d", i))
+	}
+	err := r.all(ctx)
+	for i := range r.buckets {
+		err = errors.Join(err, r.buckets[i].base.remove(), r.buckets[i].changes.remove())
+	}
+	if err != nil {
+		return Result{}, errors.Join(err, r.maker.Abandon())
+	}
+	for i := range r.cuts {
+		r.cuts[i].Keys = r.keys[r.cuts[i].Partition]
+	}
+	r.result.Manifest, err = r.maker.Finish()
+	return r.result, err
+}
+
+func (r *run) all(ctx context.Context) error {
+	if r.Archive != nil {
+		for i := range r.cuts {
+			if err := r.events(ctx, &r.cuts[i]); err != nil {
+				return err
+			}
+		}
+	}
+	for i := range r.Base.Files {
+		if err := r.file(ctx, &r.Base.Files[i]); err != nil {
+			return err
+		}
+	}
+	limit := r.PartBytes
+	if limit == 0 {
+		limit = partBytes
+	}
+	for i := range r.buckets {
+		parts := uint64(1 + r.buckets[i].size/limit)
+		for part := range parts {
+			if err := errors.Join(r.fold(&r.buckets[i], part, parts), ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// wants reports whether a key belongs to the new backup.
+func (r *run) wants(key []byte) bool {
+	if only := r.Base.Manifest.Table; only != nil {
+		if table, ok := event.Table(key); !ok || backupfmt.Escape(string(table)) != *only {
+			return false
+		}
+	}
+	return r.Only.has(key)
+}
+
+// events puts the mutations of a partition into the buckets, from a cut up to the moment. The cut
+// moves to the last event.
+func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
+	in, err := archiving.Read(r.Archive, r.Base.Manifest.Cluster, r.Base.Manifest.Namespace, c.Partition)
+	if err != nil {
+		return err
+	}
+	stream, err := archiving.After(ctx, in, &backupfmt.Cut{Partition: c.Partition, Position: c.Position, Chain: c.Chain, History: c.History})
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	for {
+		item, err := stream.Next(ctx)
+		if errors.Is(err, io.EOF) {
+			ended, err := r.ended(in, c.Partition)
+			r.result.Ended = r.result.Ended || ended
+			return err
+		}
+		if err != nil {
+			return err
+		}
+		if r.To.before(c.Partition, item) {
+			return nil
+		}
+		if item.Event == nil {
+			continue
+		}
+		for i := range item.Event.Mutations {
+			if err := r.change(c.Partition, &item.Event.Mutations[i], item.Names); err != nil {
+				return err
+			}
+		}
+		c.Position, c.Chain, c.Clock = item.Stamp.Position, item.Stamp.Chain, item.Event.Time+int64(len(item.Event.Mutations))
+		c.Time = time.Unix(0, item.Event.Time).UTC()
+		if c.Time.After(r.result.Last) {
+			r.result.Last = c.Time
+		}
+	}
+}
+
+// change puts a mutation into its bucket. A range belongs to all.
+func (r *run) change(partition uint32, m *event.Mutation, names event.Names) error {
+	r.result.Changes++
+	if m.Op == event.OpRange {
+		r.touched.addRange(partition, m.Key, m.Value)
+		for i := range r.buckets {
+			if err := r.buckets[i].changes.add(partition, m, names); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if !r.wants(m.Key) {
+		return nil
+	}
+	h := hash(m.Key)
+	r.touched.add(h)
+	b := &r.buckets[h%buckets]
+	b.size += memory(m)
+	return b.changes.add(partition, m, names)
+}
+
+// memory returns what a mutation takes when it is folded.
+func memory(m *event.Mutation) int64 {
+	size := keyBytes + len(m.Key) + len(m.Value)
+	for i := range m.Elements {
+		size += elementBytes + len(m.Elements[i].Sub) + len(m.Elements[i].Value)
+	}
+	return int64(size)
+}
+
+// fold writes the keys of a part of a bucket.
+func (r *run) fold(b *bucket, part, parts uint64) error {
+	folds := make([]event.Fold, r.cut.Partitions)
+	var parser event.Parser
+	for _, s := range []*spill{&b.base, &b.changes} {
+		err := s.each(&parser, func(partition uint32, m *event.Mutation) error {
+			if m.Op == event.OpRange || hash(m.Key)/buckets%parts == part {
+				folds[partition].Apply(m)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i := range folds {
+		if err := folds[i].Err(); err != nil {
+			return fmt.Errorf("the backup and the archive of partition %d contradict each other: %w", i, err)
+		}
+		if err := r.emit(uint32(i), &folds[i], parser.Names); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ended reports whether an archive that has no event behind the moment ends before it.
+func (r *run) ended(in *archive.Reader, partition uint32) (bool, error) {
+	switch {
+	case r.To.Latest():
+		return true, nil
+	case r.To.Positions != nil:
+		return in.Newest().Compare(r.To.Positions[partition]) < 0, nil
+	}
+	until, _, err := in.End()
+	return !until.After(r.To.Time), err
+}

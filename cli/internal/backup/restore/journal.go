@@ -1,0 +1,175 @@
+package restore
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/term/table"
+)
+
+// place is a place between two keys of a backup. All keys before it are restored.
+type place struct {
+	File        int   `json:"file"` // number of the file in the backup
+	Offset      int64 `json:"offset"`
+	FactsOffset int64 `json:"facts_offset"`
+}
+
+// journal notes how far a restore has come, for a later run. It is a file beside the backup, named
+// after the backup and the target. A run removes it at its end.
+type journal struct {
+	path  string // "" if the folder can't be written to
+	say   func(string)
+	saved time.Time
+	noted
+}
+
+// noted is the content of the file.
+type noted struct {
+	place
+	Counts Counts `json:"counts"`
+	// Claimed is a large collection that --if-absent found missing, and began.
+	Claimed []byte `json:"claimed,omitempty"`
+	// Witnesses are some of the restored keys that don't expire. If none of them is there later,
+	// the target was emptied meanwhile.
+	Witnesses [][]byte `json:"witnesses,omitempty"`
+}
+
+const maxWitnesses = 8
+
+const journalStart = ".restore-"
+
+// Interrupted reports whether a run from a folder broke off and can continue.
+func Interrupted(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalStart) }), err
+}
+
+// openJournal continues with the journal of an interrupted run, or begins a new one.
+func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q %q %q %v", cluster, r.Namespace, r.Table, r.IfAbsent)
+	for _, f := range r.Backup.Files {
+		fmt.Fprintf(h, " %q", f.Name)
+		if f.Entry != nil {
+			fmt.Fprintf(h, " %s", f.Entry.SHA256)
+		}
+	}
+	dir, err := backupdir.Work(r.Backup.Dir)
+	if err != nil {
+		return nil, err
+	}
+	j := &journal{say: r.Say, path: filepath.Join(dir, journalStart+hex.EncodeToString(h.Sum(nil)[:8]))}
+	data, err := os.ReadFile(j.path)
+	if errors.Is(err, fs.ErrNotExist) || r.Anew {
+		return j, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var old noted
+	if err := json.Unmarshal(data, &old); err != nil || old.File > len(r.Backup.Files) {
+		return j, nil
+	}
+	there, err := r.anyExists(ctx, old.Witnesses)
+	if err != nil {
+		return nil, err
+	}
+	if !there {
+		r.Say("an earlier run broke off, but none of its keys is there any more: beginning anew")
+		return j, nil
+	}
+	r.Say(fmt.Sprintf("continuing the run that broke off after %s; --anew begins at the first key", table.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
+	j.noted = old
+	return j, nil
+}
+
+// anyExists reports whether one of the keys exists, or there are none.
+func (r *run) anyExists(ctx context.Context, keys [][]byte) (bool, error) {
+	if len(keys) == 0 {
+		return true, ctx.Err()
+	}
+	if err := r.connect(); err != nil {
+		return false, err
+	}
+	for _, key := range keys {
+		if there, err := r.conns[0].exists(key); there || err != nil {
+			return there, err
+		}
+	}
+	return false, ctx.Err()
+}
+
+// reach notes that all keys before a place are restored. The file may lag behind for windowTime,
+// because a backup of many tables has many small files. A later run then restores some keys again.
+func (j *journal) reach(at place, counts Counts, witness []byte) error {
+	j.place, j.Claimed = at, nil
+	j.Counts.add(counts)
+	if witness != nil {
+		if len(j.Witnesses) == maxWitnesses {
+			j.Witnesses = j.Witnesses[1:]
+		}
+		j.Witnesses = append(j.Witnesses, witness)
+	}
+	if time.Since(j.saved) < windowTime {
+		return nil
+	}
+	return j.save()
+}
+
+// claim notes that a collection is this run's own, before its first piece is written.
+func (j *journal) claim(key []byte) error {
+	j.Claimed = append([]byte{}, key...)
+	return j.save()
+}
+
+func (j *journal) claimed(key []byte) bool {
+	return j.Claimed != nil && string(j.Claimed) == string(key)
+}
+
+// leave saves what was reached by a run that breaks off.
+func (j *journal) leave() error {
+	if j.place == (place{}) {
+		return nil
+	}
+	return j.save()
+}
+
+func (j *journal) save() error {
+	if j.path == "" {
+		return nil
+	}
+	data, err := json.Marshal(&j.noted)
+	if err != nil {
+		return err
+	}
+	if err = backupdir.Write(j.path, data); err != nil {
+		j.say(fmt.Sprintf("if this run breaks off, the next one begins anew: %v", err))
+		j.path = ""
+	}
+	j.saved = time.Now()
+	return nil
+}
+
+func (j *journal) remove() error {
+	if j.path == "" {
+		return nil
+	}
+	if err := os.Remove(j.path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

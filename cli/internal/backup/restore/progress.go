@@ -1,0 +1,60 @@
+package restore
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/term/table"
+)
+
+// Progress counts what a run has done. Its methods may be called from any goroutine. The zero
+// Progress is ready for use.
+type Progress struct {
+	mu    sync.Mutex
+	began time.Time
+	read  int64 // bytes that were checked
+	// before has the size of all files before each file, and at the end the size of all.
+	before []int64
+	first  int64 // where this run began
+	done   int64
+}
+
+func (p *Progress) checked(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.read += bytes
+}
+
+func (p *Progress) begin(contents []backupdir.Content, j *journal) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.began, p.before = time.Now(), []int64{0}
+	for _, c := range contents {
+		p.before = append(p.before, p.before[len(p.before)-1]+c.Bytes)
+	}
+	p.first = p.before[j.File] + j.Offset
+	p.done = p.first
+}
+
+func (p *Progress) at(file int, offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.done = p.before[file] + offset
+}
+
+// String returns a line for the operator.
+func (p *Progress) String() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.before == nil {
+		return "checking the backup: " + table.Bytes(p.read)
+	}
+	all, seconds := p.before[len(p.before)-1], time.Since(p.began).Seconds()
+	line := fmt.Sprintf("%s of %s", table.Bytes(p.done), table.Bytes(all))
+	if rate := float64(p.done-p.first) / seconds; rate > 0 && seconds > 0 {
+		line += fmt.Sprintf(", %s/s, %s left", table.Bytes(rate), table.Seconds(float64(all-p.done)/rate))
+	}
+	return line
+}

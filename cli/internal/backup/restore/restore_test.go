@@ -1,0 +1,128 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
+	"github.com/zankv/zankv/cluster/local"
+)
+
+// load writes two keys of one partition in transactions, with the same value, until stop is
+// called.
+func load(t *testing.T, c *redis.Client) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	all.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+				p.Set(ctx, "load:a{1}", i, 0)
+				return p.Set(ctx, "load:b{1}", i, 0).Err()
+			})
+			if err != nil && ctx.Err() == nil {
+				t.Errorf("load: %v", err)
+				return
+			}
+		}
+	})
+	return func() { cancel(); all.Wait() }
+}
+
+func save(t *testing.T, s *pairtest.Side, dir string) {
+	t.Helper()
+	top, err := s.Peer.Topology(t.Context(), local.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	applied, err := dump.Applied(t.Context(), []string{s.GRPC}, local.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := dump.Options{AtLeast: applied, Nodes: []string{s.GRPC}, Namespace: local.Namespace, Types: backupfmt.Types, Dir: dir, Now: time.Now, Say: func(line string) { t.Log(line) }}
+	if _, _, err := dump.Run(t.Context(), o, top, &dump.Progress{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// bring restores the backup at a path. change may change the options.
+func bring(ctx context.Context, t *testing.T, s *pairtest.Side, path string, change func(o *Options)) (Counts, error) {
+	t.Helper()
+	top, err := s.Peer.Topology(t.Context(), local.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := backupdir.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var progress Progress
+	contents, err := Check(t.Context(), b, func(line string) { t.Log(line) }, &progress)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := Options{Backup: b, Namespace: local.Namespace, Now: time.Now, Say: func(line string) { t.Log(line) }}
+	if change != nil {
+		change(&o)
+	}
+	return Run(ctx, o, contents, top, &progress)
+}
+
+// A backup that was made while clients wrote is restored into a cluster with another number of
+// partitions, in several runs that break off.
+func TestAnotherCluster(t *testing.T) {
+	seed := testkit.Seed(t)
+	r := rand.New(rand.NewPCG(seed, 0))
+	a, b := pairtest.NewSide(t, "dc-a", 3), pairtest.NewSide(t, "dc-b", 5)
+	restoretest.Fill(t, r, a.Client)
+	dir := filepath.Join(t.TempDir(), "data")
+	stop := load(t, a.Client)
+	save(t, a, dir)
+	stop()
+	for a.Client.Exists(t.Context(), "short:1").Val() == 1 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	want := restoretest.Content(t, a.Client)
+
+	// The runs get longer, so that a slow machine gets past the largest key, too.
+	breaks := 0
+	for longest := 1500; ; longest += longest / 4 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(longest))*time.Millisecond)
+		counts, err := bring(ctx, t, b, dir, nil)
+		cancel()
+		if err == nil {
+			if counts.Expired != 1 || counts.Restored != int64(len(want))+2 {
+				t.Errorf("%+v, want %d keys and the load's", counts, len(want))
+			}
+			break
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+		breaks++
+	}
+	t.Logf("it broke off %d times", breaks)
+	restoretest.Same(t, "restored", restoretest.Content(t, b.Client), want)
+	if got, err := b.Client.FCall(t.Context(), "one", nil).Int(); err != nil || got != 1 {
+		t.Errorf("a function returns %d, %v", got, err)
+	}
+	if x, y := b.Client.Get(t.Context(), "load:a{1}").Val(), b.Client.Get(t.Context(), "load:b{1}").Val(); x != y || x == "" {
+		t.Errorf("a transaction was cut: %q and %q", x, y)
+	}
+	// Once more: every key is replaced by itself.
+	if _, err := bring(t.Context(), t, b, dir, nil); err != nil {
+		t.Fatal(err)
+	}
+	restoretest.Same(t, "restored twice", restoretest.Content(t, b.Client), want)
+}

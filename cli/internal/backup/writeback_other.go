@@ -1,8 +1,0 @@
-//go:build !linux
-
-package backup
-
-import "os"
-
-// startWriteback does nothing: only Linux can write a range of a file without a wait.
-func startWriteback(*os.File, int64, int64) {}

@@ -1,0 +1,184 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/health"
+)
+
+// Report is the result of all checks.
+type Report struct {
+	Well bool `json:"well"`
+	// Changefeeds is the number of changefeeds checked, Partitions the number of all their
+	// partitions.
+	Changefeeds int       `json:"changefeeds"`
+	Partitions  int       `json:"partitions"`
+	Findings    []Finding `json:"findings"`
+}
+
+// Run checks changefeeds and nodes. A failed request becomes a finding.
+func Run(ctx context.Context, addresses []string, all []feeds.Status, now func() time.Time) Report {
+	r := Report{Changefeeds: len(all), Findings: append([]Finding{}, missing(ctx, addresses)...)}
+	seen := map[string]map[uint32]Seen{}
+	for i := range all {
+		s := &all[i]
+		look, known := seen[s.Spec.Namespace]
+		if !known {
+			var err error
+			if look, err = Look(ctx, addresses, s.Spec.Namespace); err != nil {
+				r.Findings = append(r.Findings, Finding{Changefeed: s.Spec.ID, Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, State: s.State,
+					Reason: fmt.Sprintf("the partitions of %s can't be asked for: %v", s.Spec.Namespace, err), Action: "see that the namespace is there and that the nodes run"})
+			}
+			seen[s.Spec.Namespace] = look
+		}
+		r.Partitions += len(feeds.Standings(s, now()))
+		r.Findings = append(r.Findings, Examine(s, look, now())...)
+	}
+	r.add(nil)
+	return r
+}
+
+// add adds findings to the report. Problems come before notes.
+func (r *Report) add(more []Finding) {
+	r.Findings = append(r.Findings, more...)
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(weight(a), weight(b)) })
+	r.Well = Well(r.Findings)
+}
+
+func weight(f Finding) int {
+	switch {
+	case f.Note:
+		return 2
+	case f.State == changefeed.Failed || f.Severity == health.Critical:
+		return 0
+	}
+	return 1
+}
+
+// missing returns a note for each node that doesn't answer. It matters with several nodes: if a
+// single one is down, the requests before this have already failed.
+func missing(ctx context.Context, addresses []string) []Finding {
+	errs := make([]error, len(addresses))
+	var group sync.WaitGroup
+	for i, address := range addresses {
+		group.Go(func() { errs[i] = nodes.Ping(ctx, address) })
+	}
+	group.Wait()
+	var all []Finding
+	for i, err := range errs {
+		if err != nil {
+			all = append(all, Missing(addresses[i], err))
+		}
+	}
+	return all
+}
+
+// looksAtOnce bounds the number of partitions that are asked at the same time.
+const looksAtOnce = 16
+
+// Look asks the nodes for a namespace's partitions, and all replicas for the state of their logs.
+func Look(ctx context.Context, addresses []string, namespace string) (map[uint32]Seen, error) {
+	partitions, err := nodes.Partitions(ctx, addresses, namespace)
+	if err != nil {
+		return nil, err
+	}
+	seen := make([]Seen, len(partitions))
+	slots := make(chan struct{}, looksAtOnce)
+	var group sync.WaitGroup
+	for i, p := range partitions {
+		slots <- struct{}{}
+		group.Go(func() {
+			seen[i] = Seen{Leader: p.Leader, Logs: nodes.Logs(ctx, namespace, p)}
+			<-slots
+		})
+	}
+	group.Wait()
+	all := make(map[uint32]Seen, len(partitions))
+	for i, p := range partitions {
+		all[p.Number] = seen[i]
+	}
+	return all, nil
+}
+
+// Write writes the report as text.
+func (r *Report) Write(w io.Writer, now time.Time) error {
+	var b strings.Builder
+	alike := map[kind]int{}
+	for _, f := range r.Findings {
+		k := kind{f.Code, f.Node}
+		if f.Stage == stageCluster && f.Partition != nil {
+			alike[k]++
+		}
+		if alike[k] <= alikeShown {
+			f.write(&b, now)
+		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(alike), func(a, b kind) int { return cmp.Or(cmp.Compare(a.code, b.code), cmp.Compare(a.node, b.node)) }) {
+		if more := alike[k] - alikeShown; more > 0 {
+			fmt.Fprintf(&b, "%s: the same of %s more; --json names them\n\n", k.code, table.Count(more, "partition"))
+		}
+	}
+	verdict := "nothing holds them back"
+	if !r.Well {
+		verdict = "not all is well"
+	}
+	fmt.Fprintf(&b, "%s, %s: %s\n", table.Count(r.Changefeeds, "changefeed"), table.Count(r.Partitions, "partition"), verdict)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// alikeShown is how many findings with the same code and node the text shows. A node that is down
+// is missing in hundreds of partitions.
+const alikeShown = 3
+
+type kind struct {
+	code changefeed.Code
+	node uint64
+}
+
+// where names the changefeed, or the part of the cluster, that the finding is about.
+func (f *Finding) where() string {
+	where := "cluster"
+	switch {
+	case f.Changefeed != "":
+		where = f.Changefeed
+	case f.Namespace != "":
+		where = "namespace " + f.Namespace
+	}
+	if f.Partition != nil {
+		where += fmt.Sprintf(" partition %d", *f.Partition)
+	}
+	if f.Node != 0 {
+		where += fmt.Sprintf(" node %d", f.Node)
+	}
+	return where
+}
+
+func (f *Finding) write(b *strings.Builder, now time.Time) {
+	state := cmp.Or(string(f.State), string(f.Severity))
+	if f.Note {
+		state = "note"
+	}
+	since := ""
+	if f.Since != 0 {
+		since = " for " + table.Seconds(now.Sub(time.Unix(0, f.Since)).Seconds())
+	}
+	fmt.Fprintf(b, "%s: %s, %s (%s%s)\n", table.Plain(f.where()), f.Stage, f.Code, state, since)
+	fmt.Fprintf(b, "  what: %s\n", table.Plain(f.Reason))
+	if f.Action != "" {
+		fmt.Fprintf(b, "  do:   %s\n", table.Plain(f.Action))
+	}
+	b.WriteByte('\n')
+}

@@ -1,0 +1,203 @@
+package feeds
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cli/internal/term/table"
+)
+
+// Query writes all details of a changefeed: its definition, its state and its partitions.
+func Query(w io.Writer, s *Status, now time.Time) error {
+	all := Standings(s, now)
+	var b strings.Builder
+	definition(&b, s, State(s, all))
+	summary(&b, Total(all), now)
+	b.WriteByte('\n')
+	partitions(&b, all)
+	for _, p := range all {
+		if p.Trouble != nil {
+			b.WriteByte('\n')
+			trouble(&b, p, now)
+		}
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// line writes one of the lines at the top: a name and a text.
+func line(b *strings.Builder, name, format string, args ...any) {
+	fmt.Fprintf(b, "%-11s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
+}
+
+// meanings explains the states.
+var meanings = map[changefeed.State]string{
+	changefeed.Normal:   "it runs",
+	changefeed.Warning:  "something holds it back, and it tries again",
+	changefeed.Paused:   "it rests until it is resumed",
+	changefeed.Failed:   "it stopped, and trying again won't help before somebody acts",
+	changefeed.Finished: "it reached its end",
+}
+
+func definition(b *strings.Builder, s *Status, state changefeed.State) {
+	line(b, "changefeed", "%s", s.Spec.ID)
+	line(b, "state", "%s: %s", state, meanings[state])
+	line(b, "namespace", "%s, %s", s.Spec.Namespace, table.Count(s.Partitions, "partition"))
+	Definition(b, &s.Spec)
+	changed := ""
+	if s.Spec.Generation > 1 {
+		changed = ", changed " + table.Count(s.Spec.Generation-1, "time") + " since"
+	}
+	line(b, "created", "%s%s", table.Time(s.Spec.Created), changed)
+}
+
+// Definition writes what a changefeed carries, from where, to where and in which format.
+func Definition(w io.Writer, s *changefeed.Spec) {
+	b := &strings.Builder{}
+	line(b, "sink", "%s", s.SinkURI)
+	to := "without an end"
+	if s.To != "" {
+		to = "to " + s.To
+	}
+	line(b, "range", "from %s, %s", s.From, to)
+	line(b, "filter", "%s", filter(&s.Filter, s.Digests))
+	if s.Records == changefeed.States {
+		schemas := ""
+		if s.Schemas {
+			schemas = ", with schemas"
+		}
+		line(b, "format", "%s, records of the whole state of a key%s", s.Format, schemas)
+	} else if time.Duration(s.Heartbeat) == changefeed.NoHeartbeat {
+		line(b, "format", "%s, without heartbeats", s.Format)
+	} else {
+		line(b, "format", "%s, a heartbeat every %s", s.Format, time.Duration(s.Heartbeat))
+	}
+	options(b, s)
+	if runner(s) != "nodes" {
+		line(b, "run by", "%s", runner(s))
+	}
+	if s.BandwidthBytes > 0 {
+		line(b, "bandwidth", "at most %s a second for each partition", table.Bytes(s.BandwidthBytes))
+	}
+	if s.Archive != "" {
+		line(b, "archive", "%s", s.Archive)
+	}
+	io.WriteString(w, b.String())
+}
+
+// options writes the options that most changefeeds don't have.
+func options(b *strings.Builder, s *changefeed.Spec) {
+	if s.PlainKeys {
+		line(b, "keys", "plain: base64 only if the key itself isn't UTF-8")
+	}
+	if s.OldValue {
+		line(b, "old value", "each record also tells what the key held before")
+	}
+	if s.Large != "" {
+		line(b, "large", "%s: what becomes of a value that is too large for a message", s.Large)
+	}
+	if s.Partitioner != "" {
+		line(b, "partitioner", "%s: by the record's key, as Java clients of Kafka choose", s.Partitioner)
+	}
+	for _, m := range s.Masks {
+		switch {
+		case m.Drop:
+			line(b, "dropped", "%s", m.Path)
+		case m.Text != "":
+			line(b, "masked", "%s, by %q", m.Path, m.Text)
+		default:
+			line(b, "masked", "%s, by a hash", m.Path)
+		}
+	}
+}
+
+// runner names the processes that run the changefeed.
+func runner(s *changefeed.Spec) string {
+	switch {
+	case s.RunByDataNodes():
+		return "nodes"
+	case s.Runner == changefeed.RunBySyncer:
+		return "zankv-cdc sync"
+	}
+	return s.Runner
+}
+
+// filter describes a filter in words.
+func filter(f *changefeed.Filter, digests bool) string {
+	if f.IsZero() {
+		return "none: every change"
+	}
+	var parts []string
+	for _, p := range []struct {
+		name   string
+		values []string
+	}{{"tables", f.Tables}, {"keys", f.Keys}, {"ops", f.Ops}, {"origins", f.Origins}} {
+		if len(p.values) > 0 {
+			parts = append(parts, p.name+" "+strings.Join(p.values, ","))
+		}
+	}
+	left := "leaving digests, so that it can be verified"
+	if !digests {
+		left = "leaving no digests: it can't be verified"
+	}
+	return strings.Join(parts, "; ") + "; " + left
+}
+
+func summary(b *strings.Builder, t Totals, now time.Time) {
+	if t.Time == 0 {
+		line(b, "checkpoint", "none yet in some partition")
+	} else {
+		line(b, "checkpoint", "%s: everything before is in the sink", table.Time(t.Time))
+	}
+	line(b, "lag", "%s, %s, %s%s", table.Count(t.LagEntries, "entry"), table.Bytes(t.LagBytes), table.Seconds(t.LagSeconds), eta(t))
+	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", table.Rate(t.EventsPerSecond), table.Bytes(t.BytesPerSecond), table.Count(t.Retries, "retry"), table.Bytes(t.Buffered))
+}
+
+// eta says when the lag will be gone. It is "" for a lag under 1 s, because each batch causes one.
+func eta(t Totals) string {
+	switch {
+	case t.LagSeconds < 1:
+		return ""
+	case t.ETASeconds < 0:
+		return "; it isn't catching up"
+	case t.ETASeconds < 0.1:
+		return ""
+	}
+	return "; caught up in " + table.Seconds(t.ETASeconds)
+}
+
+func partitions(w io.Writer, all []Standing) {
+	t := table.New(">PARTITION", "STATE", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", ">ETA", ">EVENTS/S", ">BYTES/S", ">RETRIES", ">BUFFERED", "OWNER")
+	for i := range all {
+		s := &all[i]
+		f := &s.Progress.Figures
+		owner := s.Owner
+		if owner == "" {
+			owner = table.None
+		}
+		if !s.Begun {
+			t.Row(fmt.Sprint(s.Partition), string(s.State), table.None, table.None, table.None, table.None, table.None, table.None, table.None, table.None, table.None, owner)
+			continue
+		}
+		t.Row(fmt.Sprint(s.Partition), string(s.State), position(s.Progress.Position), fmt.Sprint(f.LagEntries), table.Bytes(f.LagBytes), table.Seconds(f.LagSeconds),
+			table.Seconds(f.ETASeconds), table.Rate(f.EventsPerSecond), table.Bytes(f.BytesPerSecond), fmt.Sprint(f.Retries), table.Bytes(f.Buffered), owner)
+	}
+	t.WriteTo(w)
+}
+
+// trouble writes what holds a partition back, the stage, and what to do.
+func trouble(b *strings.Builder, s Standing, now time.Time) {
+	t := s.Trouble
+	since := ""
+	if t.Since != 0 {
+		since = " for " + table.Seconds(now.Sub(time.Unix(0, t.Since)).Seconds())
+	}
+	fmt.Fprintf(b, "partition %d: %s, %s (%s%s)\n", s.Partition, t.Stage, t.Code, s.State, since)
+	fmt.Fprintf(b, "  what: %s\n", table.Plain(t.Reason))
+	if t.Action != "" {
+		fmt.Fprintf(b, "  do:   %s\n", table.Plain(t.Action))
+	}
+}

@@ -1,0 +1,229 @@
+// Package history prints the changes of one key. `zankv-cdc history` uses it.
+//
+// It reads the log of the key's partition, and before that an archive, if the log doesn't reach back
+// far enough. The output says where it begins and what is missing in between.
+//
+// Memory: one event, or one line of the archive, and the lines that wait while older ones may still
+// be left out: at most 64 MiB.
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/client/nodes"
+)
+
+// Config says what to print.
+type Config struct {
+	// Feed names the nodes and the key's partition.
+	Feed feed.Config
+	Key  []byte
+	// Archive is the URI of an archive of the namespace; "" for none. Cluster stands for {cluster} in it.
+	Archive, Cluster string
+	// Since leaves out earlier changes; the zero Since leaves out none.
+	Since time.Time
+	// Limit is the number of changes to print, the newest ones; 0 means all.
+	Limit int
+	// JSON prints lines as `zankv-cdc tail` does, and remarks to Remarks.
+	JSON    bool
+	Remarks io.Writer
+	// Full shows values of any length in text.
+	Full bool
+}
+
+// run is a history that is being printed.
+type run struct {
+	*Config
+	out *newest
+	// begun says that the output tells where it begins.
+	begun bool
+	// reached is the position up to which everything was read, and of is its history. next is the number
+	// of the next line of the event or snapshot there.
+	reached event.Position
+	next    uint32
+	of      event.History
+	found   int
+}
+
+// Run prints the history to out. A closed out is no error.
+func Run(ctx context.Context, out io.Writer, cfg Config) error {
+	r := &run{Config: &cfg, out: newNewest(out, cfg.Limit)}
+	err := r.read(ctx)
+	if ctx.Err() != nil {
+		return errors.New("history: it was stopped before the end of the log")
+	}
+	if err == nil && r.found == 0 {
+		r.remark("No change of %s is there. If the key exists, its last change is older.", event.AppendKeyText(nil, cfg.Key))
+	}
+	if n := r.out.dropped; n > 0 {
+		r.left(n)
+	}
+	if closed := r.out.close(); err == nil {
+		err = closed
+	}
+	if term.Closed(err) {
+		return nil
+	}
+	return err
+}
+
+// read reads the archive only if the log doesn't reach back to Since.
+func (r *run) read(ctx context.Context) error {
+	if !r.Since.IsZero() {
+		r.begun = true // where the output begins was asked for
+		err := r.log(ctx, feed.AtTime(r.Since))
+		if !lost(err) {
+			return err
+		}
+		r.begun = false
+	}
+	if r.Archive != "" {
+		if err := r.archive(ctx); err != nil {
+			return err
+		}
+	}
+	if r.reached.IsZero() {
+		return r.log(ctx, feed.Earliest())
+	}
+	err := r.log(ctx, feed.AfterPosition(r.reached).Of(r.of))
+	if lost(err) {
+		r.remark("What came after %s is missing: the archive ends there, and the log begins later.", r.reached)
+		r.begun = false
+		return r.log(ctx, feed.Earliest())
+	}
+	return err
+}
+
+// missing is the error of a log that can't be read from the wanted place, before anything was read.
+type missing struct{ error }
+
+func (m missing) Unwrap() error { return m.error }
+
+func lost(err error) bool {
+	_, ok := errors.AsType[missing](err)
+	return ok
+}
+
+// log reads the log from a place to its end.
+func (r *run) log(ctx context.Context, from feed.From) error {
+	r.Feed.From = from
+	reader, err := feed.Open(ctx, r.Feed)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	for first := true; ; first = false {
+		item, err := reader.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if problem, ok := errors.AsType[*feed.Error](err); ok && first && (problem.Kind == feed.Compacted || problem.Kind == feed.Mismatch) {
+			return missing{err}
+		}
+		if err != nil {
+			return nodes.Unserved(err)
+		}
+		if item.Event == nil {
+			continue
+		}
+		l := event.Line{Stamp: *item.Stamp, Of: uint32(len(item.Event.Mutations)), Time: item.Event.Time}
+		r.begins("log", &l)
+		for i := range item.Event.Mutations {
+			if m := &item.Event.Mutations[i]; r.concerns(m) {
+				l.Seq, l.Mutation = uint32(i), *m
+				if err := r.change(&l, item.Names, m.RemovesKey()); err != nil {
+					return err
+				}
+			}
+		}
+	}
+}
+
+// archive reads the archive to its end.
+func (r *run) archive(ctx context.Context) error {
+	in, err := archive.Open(r.Archive, r.Feed.Namespace, r.Feed.Partition, archive.ReadOptions{Cluster: r.Cluster})
+	if errors.Is(err, fs.ErrNotExist) {
+		r.remark("The archive has nothing of partition %d.", r.Feed.Partition)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	lines := in.Lines()
+	defer lines.Close()
+	var parser event.Parser
+	var l event.Line
+	for n := 0; ; n++ {
+		if n%1024 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		text, where, err := lines.Next()
+		if errors.Is(err, io.EOF) {
+			r.reached = in.Newest()
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := parser.Parse(text, &l); err != nil {
+			return fmt.Errorf("archive: %s: %w", where, err)
+		}
+		if err := r.archived(&l, parser.Names); err != nil {
+			return err
+		}
+	}
+}
+
+// archived handles a line of the archive. An archive may repeat events, and go on with a snapshot
+// where it lost its place in the log.
+func (r *run) archived(l *event.Line, names event.Names) error {
+	if l.Stamp.History.Differs(r.of) {
+		r.remark("The partition was made anew at %s: its positions begin again.", moment(l.Time))
+		r.reached, r.next = event.Position{}, 0
+	}
+	r.of = cmp.Or(l.Stamp.History, r.of)
+	if c := l.Stamp.Position.Compare(r.reached); c < 0 || c == 0 && l.Seq < r.next {
+		return nil
+	}
+	r.reached, r.next = l.Stamp.Position, l.Seq+1
+	if l.Kind == event.LineSnapshotBegin {
+		r.next = 0
+	}
+	if r.begins("archive", l); l.Time < r.since() {
+		return nil
+	}
+	if l.Kind == event.LineSnapshotBegin && !l.Stamp.Prev.IsZero() {
+		r.remark("Changes between %s and %s are missing in the archive, which has the state after them.", l.Stamp.Prev, l.Stamp.Position)
+	}
+	if (l.Kind == event.LineChange || l.Kind == event.LineSnapshotRow) && r.concerns(&l.Mutation) {
+		// Lines don't tell how many elements are left, so only some removals are known as such.
+		return r.change(l, names, !l.Mutation.Op.OnElements() && l.Mutation.RemovesKey())
+	}
+	return nil
+}
+
+func (r *run) since() int64 {
+	if r.Since.IsZero() {
+		return 0
+	}
+	return r.Since.UnixNano()
+}
+
+// concerns reports whether a mutation changes the key. A range removes keys without naming them.
+func (r *run) concerns(m *event.Mutation) bool {
+	if m.Op == event.OpRange {
+		return bytes.Compare(m.Key, r.Key) <= 0 && (len(m.Value) == 0 || bytes.Compare(r.Key, m.Value) < 0)
+	}
+	return bytes.Equal(m.Key, r.Key)
+}

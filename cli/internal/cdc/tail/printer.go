@@ -1,0 +1,110 @@
+package tail
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/client/nodes"
+)
+
+// printer reads one partition and prints its events into chunks.
+type printer struct {
+	ctx        context.Context
+	reader     *feed.Reader
+	format     Format
+	until      Until
+	heartbeats bool
+	validator  event.Validator
+	any        bool // an event came, shown or not
+
+	chunk *chunk
+	home  chan *chunk
+	out   chan<- *chunk
+}
+
+func newPrinter(ctx context.Context, cfg *Config, p Partition, out chan<- *chunk) (*printer, error) {
+	from := cfg.Feed
+	from.Partition, from.From = p.Number, p.From
+	reader, err := feed.Open(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	pr := &printer{ctx: ctx, reader: reader, format: cfg.Format(), until: p.Until, heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out}
+	pr.chunk = <-pr.home
+	return pr, nil
+}
+
+// run prints until the partition ends. The error that ended it goes with the last chunk, unless the
+// context ended.
+func (p *printer) run() {
+	defer p.reader.Close()
+	err := p.print()
+	if p.chunk == nil { // the merger has ended
+		return
+	}
+	p.chunk.err = err
+	p.send()
+}
+
+func (p *printer) send() error {
+	next, err := p.chunk.send(p.ctx, p.out, p.home)
+	p.chunk = next
+	return err
+}
+
+func (p *printer) print() error {
+	for {
+		if len(p.chunk.text) > 0 && (p.chunk.full() || !p.reader.Buffered()) {
+			if err := p.send(); err != nil {
+				return err
+			}
+		}
+		item, err := p.reader.Next()
+		if err != nil {
+			return nodes.Unserved(err)
+		}
+		if err := p.item(item); err != nil {
+			return err
+		}
+	}
+}
+
+// item prints an event or a bookmark. It returns io.EOF if nothing may follow.
+func (p *printer) item(item *feed.Item) error {
+	if end := p.until; end.History.Differs(item.Stamp.History) {
+		return &feed.Error{Kind: feed.Mismatch, History: item.Stamp.History, What: fmt.Sprintf("%s-%d: the end, position %s, is of history %s, and the partition's is %s",
+			item.Stamp.Namespace, item.Stamp.Partition, end.Position, end.History, item.Stamp.History)}
+	}
+	if item.Event == nil {
+		return p.bookmark(item)
+	}
+	if p.until.past(item.Bookmark, item.Event.Time) {
+		return io.EOF
+	}
+	p.any = true
+	if _, err := p.validator.Event(item.Stamp, item.Event, item.Names); err != nil {
+		return err
+	}
+	var shown bool
+	var err error
+	p.chunk.text, shown, err = p.format.Event(p.chunk.text, item.Stamp, item.Event, item.Names)
+	p.chunk.close(item.Event.Time, shown)
+	if err == nil && p.until.reached(item.Bookmark) {
+		err = io.EOF
+	}
+	return err
+}
+
+func (p *printer) bookmark(item *feed.Item) error {
+	if p.heartbeats {
+		p.chunk.text = p.format.Heartbeat(p.chunk.text, item.Stamp, item.Bookmark, item.ServerTime.UnixNano())
+		p.chunk.close(0, false)
+	}
+	if p.until.passed(item.Bookmark, item.ServerTime.UnixNano()) {
+		return io.EOF
+	}
+	return nil
+}

@@ -1,0 +1,342 @@
+// Package amend settles a row of the conflict log. It writes the content of one of the two sides as
+// a new change, with the Redis commands that a person would use.
+//
+// Model. A row about a single register (a string, a field, an expiry, or a member if the timestamp
+// rule decides it) is settled by the command for that register, with the content that the row
+// shows. A diverged key, and a change that was held back from one, is settled by writing the whole
+// key as it is in the chosen cluster. Nothing smaller makes the clusters equal again, because each
+// other change is decided by the key's earlier content.
+//
+// Invariants:
+//
+//  1. Nothing is written unless the key is still as the conflict left it, or Force is set. WATCH
+//     covers the time from reading the key to the write.
+//  2. A register that already has the chosen content isn't written again. For a whole key, that takes
+//     both clusters to have it.
+//  3. If the content was above the size limit, the row has only its digest. Then it is settled only
+//     with content of that digest, unless Force is set.
+package amend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/conflict"
+)
+
+// Side is one of the two sides of a conflict.
+type Side uint8
+
+const (
+	Here  Side = 1 // the content stored in the cluster of the conflict log
+	There Side = 2 // the content that arrived
+)
+
+// String returns the side's name on the command line.
+func (s Side) String() string {
+	if s == Here {
+		return "here"
+	}
+	return "there"
+}
+
+// Options say which row to settle, and how.
+type Options struct {
+	Row  *peers.Row
+	Side Side
+	// Here is a client of the cluster whose log has the row. Other returns a client of the cluster
+	// that the change came from; it is nil if the user didn't name that cluster. Apply closes
+	// neither client.
+	Here  *redis.Client
+	Other func(context.Context) (*redis.Client, error)
+	// Force writes even if the key has changed since the conflict.
+	Force bool
+	// DryRun reads and plans, but writes nothing.
+	DryRun bool
+}
+
+// Result is the outcome of Apply, or with DryRun the plan.
+type Result struct {
+	// Command is the write that settles the row; nil if none is needed. Made, if not nil, is
+	// written before it in the same transaction.
+	Made, Command *Command
+	Written       bool
+	// Elsewhere: it was written in the other cluster, because clients may not write to this one.
+	Elsewhere bool
+}
+
+// Apply settles a row. The caller has to remove the row itself. It fails with failure.Refused if
+// the key isn't as the conflict left it, or if the content isn't available. It fails with
+// failure.Conflict if the key was written during the call.
+//
+// A whole key is written in the other cluster if clients may not write to this one. The change then
+// comes back from there.
+func Apply(ctx context.Context, o Options) (*Result, error) {
+	result, err := applyIn(ctx, &o, o.Here, false)
+	if err != nil && strings.Contains(err.Error(), onlySyncer) && Whole(o.Row) && o.Other != nil {
+		var other *redis.Client
+		if other, err = o.Other(ctx); err == nil {
+			result, err = applyIn(ctx, &o, other, true)
+		}
+	}
+	if err != nil {
+		return nil, explain(err, o.Row)
+	}
+	return result, nil
+}
+
+// applyIn settles the row by a write in one of the clusters.
+func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) (result *Result, err error) {
+	err = in.Watch(ctx, func(tx *redis.Tx) error {
+		s := &settling{Options: *o, tx: tx, here: reader{tx}}
+		if elsewhere {
+			s.here = reader{o.Here}
+			s.Other = func(context.Context) (*redis.Client, error) { return in, nil }
+		}
+		cmd, err := s.plan(ctx)
+		if err != nil {
+			return err
+		}
+		result = &Result{Made: s.made, Command: cmd, Elsewhere: elsewhere}
+		if cmd == nil || o.DryRun {
+			return nil
+		}
+		_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
+			if s.made != nil {
+				p.Do(ctx, s.made.args()...)
+			}
+			return p.Do(ctx, cmd.args()...).Err()
+		})
+		result.Written = err == nil
+		return err
+	}, string(o.Row.Key()))
+	return result, err
+}
+
+// onlySyncer is the beginning of the error for a write while clients may not write.
+const onlySyncer = "The cluster is only allowing syncer write"
+
+func explain(err error, row *peers.Row) error {
+	if _, ok := errors.AsType[*failure.Failure](err); ok {
+		return err
+	}
+	what := fmt.Sprintf("key %q", clip(row.Key()))
+	switch {
+	case errors.Is(err, redis.TxFailedErr):
+		return failure.New(failure.Conflict, "look at it (conflicts show) and decide again", "%s was written by somebody else at this moment: nothing was changed", what)
+	case strings.Contains(err.Error(), onlySyncer):
+		return failure.New(failure.Refused, "settle it in the cluster that clients write to (its conflict log, or its keys), or let clients write here first: POST /synceronly?enable=false",
+			"%s: clients may not write to this cluster now", what)
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
+
+// settling is the state of one Apply.
+type settling struct {
+	Options
+	tx   *redis.Tx
+	here reader
+	made *Command // Result.Made
+}
+
+// Whole reports whether a row is settled by writing the whole key.
+func Whole(row *peers.Row) bool {
+	rec := row.Record
+	if rec == nil {
+		return true
+	}
+	timed := rec.Rule == conflict.RuleTimestamp && rec.Register != conflict.RegisterKey
+	return rec.Action == conflict.Diverge && !timed || rec.There.Type == event.TypeBitmap && rec.Register == conflict.RegisterElement
+}
+
+// plan returns the command that settles the row, or nil if none is needed.
+func (s *settling) plan(ctx context.Context) (*Command, error) {
+	if Whole(s.Row) {
+		return s.planWhole(ctx)
+	}
+	rec := s.Row.Record
+	chosen, stands, standing := &rec.Here, &rec.Here, Here
+	if s.Side == There {
+		chosen = &rec.There
+	}
+	if rec.Action == conflict.Overwrite {
+		stands, standing = &rec.There, There
+	}
+	now, err := s.here.register(ctx, rec)
+	switch {
+	case isWrongType(err) && !s.Force:
+		return nil, s.changed("it has another type now")
+	case err != nil && !isWrongType(err):
+		return nil, err
+	}
+	if rec.Register == conflict.RegisterExpiry && !now.exists {
+		return nil, failure.New(failure.Refused, "remove the row: conflicts purge "+rec.ID.String(), "key %q isn't there any more: it can't get an expiry", clip(rec.Key))
+	}
+	same := err == nil && now.is(stands, rec)
+	if !s.Force {
+		switch {
+		case err == nil && now.is(chosen, rec) && complete(chosen, rec) && now.expiryFits(chosen, rec):
+			return nil, nil
+		case !same && rec.Reason != conflict.Partly:
+			return nil, s.changed(fmt.Sprintf("%s is there now, where the conflict left %s", now.text(rec), sideText(stands, rec)))
+		case s.Side == standing && rec.Reason != conflict.Partly:
+			return nil, nil
+		}
+	}
+	content, err := s.content(ctx, chosen, now, same && s.Side == standing)
+	if err != nil {
+		return nil, err
+	}
+	return s.command(rec, content)
+}
+
+func (s *settling) changed(how string) error {
+	return failure.New(failure.Refused, "look at it, and add --force to write all the same; or remove the row: conflicts purge "+s.Row.ID().String(),
+		"key %q was changed since: %s", clip(s.Row.Key()), how)
+}
+
+// content returns the content of a side: from the row if it is complete there, else from the
+// cluster that has it.
+func (s *settling) content(ctx context.Context, side *conflict.Side, now content, standing bool) (content, error) {
+	rec := s.Row.Record
+	switch {
+	case complete(side, rec):
+		return contentOf(side), nil
+	case standing:
+		return now, nil
+	case s.Other == nil:
+		return content{}, failure.New(failure.Refused, "name the other cluster, --other HOST:GRPC: it is taken from there, if it is still the same",
+			"key %q: the row doesn't have what side %s had in full (%d bytes)", clip(rec.Key), s.Side, side.Size)
+	}
+	other, err := s.Other(ctx)
+	if err != nil {
+		return content{}, err
+	}
+	got, err := reader{other}.register(ctx, rec)
+	if err != nil {
+		return content{}, fmt.Errorf("the other cluster: %w", err)
+	}
+	if !got.is(side, rec) && !s.Force {
+		return content{}, failure.New(failure.Refused, "look at it there; --force takes what is there now",
+			"key %q: the other cluster doesn't have what side %s had, %s, but %s", clip(rec.Key), s.Side, sideText(side, rec), got.text(rec))
+	}
+	return got, nil
+}
+
+// command returns the command that writes content to the row's register.
+func (s *settling) command(rec *conflict.Record, c content) (*Command, error) {
+	key := rec.Key
+	switch {
+	case rec.Register == conflict.RegisterElement:
+		return elementCommand(rec, c), nil
+	case rec.Register == conflict.RegisterExpiry && c.expireAt == 0:
+		return commandOf("PERSIST", key), nil
+	case c.expired() && !s.Force:
+		return nil, failure.New(failure.Refused, "--force removes the key", "key %q: what side %s had has expired by now (at %s)", clip(key), s.Side, instant(c.expireAt))
+	case rec.Register == conflict.RegisterExpiry:
+		return commandOf("PEXPIREAT", key, decimal(c.expireAt)), nil
+	case !c.exists || c.expired():
+		return commandOf("DEL", key), nil
+	case c.kind == event.TypeString && rec.Op == event.OpValue:
+		return commandOf("SET", key, c.value, "KEEPTTL"), nil
+	case c.kind == event.TypeString && c.expireAt != 0:
+		return commandOf("SET", key, c.value, "PXAT", decimal(c.expireAt)), nil
+	case c.kind == event.TypeString:
+		return commandOf("SET", key, c.value), nil
+	}
+	return restore(key, c.payload(), c.expireAt), nil
+}
+
+func elementCommand(rec *conflict.Record, c content) *Command {
+	key, sub := rec.Key, rec.Sub
+	switch t := rec.There.Type; {
+	case t == event.TypeHash && c.exists && c.score != 0:
+		return commandOf("HSETEX", key, "PXAT", decimal(int64(c.score)), "FIELDS", "1", sub, c.value)
+	case t == event.TypeHash && c.exists:
+		return commandOf("HSET", key, sub, c.value)
+	case t == event.TypeHash:
+		return commandOf("HDEL", key, sub)
+	case t == event.TypeSet && c.exists:
+		return commandOf("SADD", key, sub)
+	case t == event.TypeSet:
+		return commandOf("SREM", key, sub)
+	case c.exists:
+		return commandOf("ZADD", key, score(c.score), sub)
+	}
+	return commandOf("ZREM", key, sub)
+}
+
+// planWhole returns the command that writes the whole key as it is in the chosen cluster. It returns
+// nil if both clusters are known to have the same.
+func (s *settling) planWhole(ctx context.Context) (*Command, error) {
+	if s.Other == nil && s.Side == There {
+		return nil, failure.New(failure.Refused, "name it: --other HOST:GRPC", "key %q has diverged: what side there has, all of it, is in the other cluster only", clip(s.Row.Key()))
+	}
+	chosen, err := s.here.whole(ctx, s.Row.Key())
+	if err != nil {
+		return nil, fmt.Errorf("reading the whole key on side here: %w", err)
+	}
+	if s.Other != nil {
+		other, err := s.Other(ctx)
+		if err != nil {
+			return nil, err
+		}
+		there, err := reader{other}.whole(ctx, s.Row.Key())
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("reading the whole key on side there: %w", err)
+		case there.equals(&chosen):
+			return nil, nil
+		case s.Side == There:
+			chosen = there
+		}
+	}
+	if !s.Force {
+		if err := s.untouched(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if chosen.payload == nil {
+		return s.removal(ctx)
+	}
+	return restore(s.Row.Key(), chosen.payload, chosen.expireAt), nil
+}
+
+// removal returns the command that removes the whole key. DEL of a missing key would be no change,
+// so nothing would be replayed and the other cluster would keep its key. Therefore a missing key is
+// first created in the same transaction.
+func (s *settling) removal(ctx context.Context) (*Command, error) {
+	key := s.Row.Key()
+	there, err := s.tx.Do(ctx, "EXISTS", key).Int64()
+	if err != nil {
+		return nil, fmt.Errorf("whether the key is there: %w", err)
+	}
+	if there == 0 {
+		s.made = commandOf("SET", key, "")
+	}
+	return commandOf("DEL", key), nil
+}
+
+// untouched refuses a key that was written after the last conflict. The time of the key's last
+// write is known only to the second.
+func (s *settling) untouched(ctx context.Context) error {
+	var since int64
+	if d := s.Row.Diverged; d != nil {
+		since = d.LastAt
+	} else {
+		since = s.Row.Record.DecidedAt
+	}
+	written, err := s.here.lastWritten(ctx, s.Row.Key())
+	if err == nil && written.After(time.Unix(0, since)) {
+		err = s.changed(fmt.Sprintf("it was written here at about %s, the conflict was at %s", written.UTC().Format(time.RFC3339), time.Unix(0, since).UTC().Format(time.RFC3339)))
+	}
+	return err
+}

@@ -1,0 +1,190 @@
+package conflictlog
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// Log is the conflict log of a namespace.
+type Log struct {
+	Cluster    *peers.Cluster
+	Namespace  string
+	Partitions []uint32 // those to read
+}
+
+// Each calls f with the rows that pass the filter, partition by partition. limit bounds their total
+// number; 0 means no limit.
+func (l *Log) Each(ctx context.Context, filter *replaypb.Filter, limit int, f func(*peers.Row) error) error {
+	given := 0
+	for _, number := range l.Partitions {
+		left := 0
+		if limit > 0 {
+			if left = limit - given; left == 0 {
+				return nil
+			}
+		}
+		err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, left, func(r *peers.Row) error {
+			given++
+			return f(r)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	idDigits = 32
+	// fewestDigits is the length of the shortest prefix accepted for an id.
+	fewestDigits = 6
+)
+
+// CheckID returns an error if id is neither an id nor a long enough prefix of one.
+func CheckID(id string) error {
+	if len(id) < fewestDigits || len(id) > idDigits || strings.Trim(id, "0123456789abcdef") != "" {
+		return fmt.Errorf("%.40q is no id: want %d hexadecimal digits, or the first %d or more of them", id, idDigits, fewestDigits)
+	}
+	return nil
+}
+
+// Find returns the rows with the given ids or prefixes of ids, in their order. It fails with
+// failure.NotFound if no row matches one of them, and with failure.Invalid if several do.
+func (l *Log) Find(ctx context.Context, ids []string) ([]*peers.Row, error) {
+	found := make([][]*peers.Row, len(ids))
+	err := l.Each(ctx, &replaypb.Filter{Ids: ids}, 0, func(r *peers.Row) error {
+		for i, id := range ids {
+			if strings.HasPrefix(r.ID().String(), id) {
+				found[i] = append(found[i], r)
+			}
+			if len(found[i]) > maxNamed {
+				return ambiguous(id, found[i])
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]*peers.Row, len(ids))
+	for i, id := range ids {
+		switch len(found[i]) {
+		case 0:
+			return nil, failure.New(failure.NotFound, "it was settled, purged or has expired; conflicts list shows what there is, and with --diverged the keys that have diverged",
+				"no row of the conflict log of namespace %s has the id %s", l.Namespace, id)
+		case 1:
+			rows[i] = found[i][0]
+		default:
+			return nil, ambiguous(id, found[i])
+		}
+	}
+	return rows, nil
+}
+
+// maxNamed bounds the rows that are collected for one prefix.
+const maxNamed = 8
+
+func ambiguous(id string, rows []*peers.Row) error {
+	var all []string
+	for _, r := range rows {
+		all = append(all, r.ID().String())
+	}
+	return failure.New(failure.Invalid, "give more of its digits", "%s is the beginning of several: %s", id, strings.Join(all, ", "))
+}
+
+// Purge removes rows and returns how many of them still existed.
+func (l *Log) Purge(ctx context.Context, rows []*peers.Row) (removed uint64, err error) {
+	ids := map[uint32][][]byte{}
+	for _, r := range rows {
+		ids[r.Partition] = append(ids[r.Partition], r.RowID)
+	}
+	for _, number := range l.Partitions {
+		n, err := l.Cluster.Purge(ctx, l.Namespace, number, ids[number])
+		removed += n
+		if err != nil {
+			return removed, err
+		}
+	}
+	return removed, nil
+}
+
+// PurgeAll removes the rows that pass the filter, and returns their number. Its memory is bounded.
+func (l *Log) PurgeAll(ctx context.Context, filter *replaypb.Filter) (removed uint64, err error) {
+	const batch = 1024
+	for _, number := range l.Partitions {
+		for {
+			var ids [][]byte
+			err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, batch, func(r *peers.Row) error {
+				ids = append(ids, r.RowID)
+				return nil
+			})
+			if err != nil {
+				return removed, err
+			}
+			n, err := l.Cluster.Purge(ctx, l.Namespace, number, ids)
+			if removed += n; err != nil {
+				return removed, err
+			}
+			if len(ids) < batch {
+				break
+			}
+		}
+	}
+	return removed, nil
+}
+
+// OfKeys calls f with all rows about the given keys that were decided up to a time (ns).
+func (l *Log) OfKeys(ctx context.Context, keys [][]byte, until int64, f func(*peers.Row) error) error {
+	wanted, patterns := make(map[string]bool, len(keys)), make([]string, 0, len(keys))
+	for _, key := range keys {
+		wanted[string(key)] = true
+		patterns = append(patterns, pattern(key))
+	}
+	for _, diverged := range []bool{false, true} {
+		err := l.Each(ctx, &replaypb.Filter{Keys: patterns, Until: until, Diverged: diverged}, 0, func(r *peers.Row) error {
+			if !wanted[string(r.Key())] {
+				return nil
+			}
+			return f(r)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pattern returns a glob-style pattern that matches a key. Patterns are text, so it has a question
+// mark for any other byte, and may match more.
+func pattern(key []byte) string {
+	var b strings.Builder
+	for _, c := range key {
+		switch {
+		case c < ' ' || c > '~':
+			c = '?'
+		case strings.IndexByte(`*?[]\`, c) >= 0:
+			b.WriteByte('\\')
+		}
+		b.WriteByte(c)
+	}
+	return b.String()
+}
+
+// PurgeKeys removes all rows about the given keys that were decided up to a time (ns), and returns
+// their number.
+func (l *Log) PurgeKeys(ctx context.Context, keys [][]byte, until int64) (removed uint64, err error) {
+	var rows []*peers.Row
+	err = l.OfKeys(ctx, keys, until, func(r *peers.Row) error {
+		rows = append(rows, &peers.Row{Partition: r.Partition, RowID: r.RowID}) // without the content
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return l.Purge(ctx, rows)
+}

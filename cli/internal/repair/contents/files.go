@@ -1,0 +1,116 @@
+package contents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/backup/advance"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/original"
+	"github.com/zankv/zankv/cli/internal/failure"
+)
+
+// OpenFiles opens the content of a backup (a folder, a manifest or a file), of the archive of a
+// file:// changefeed, or of both: then the archive's changes are added to the backup. Without a
+// backup the archive must have all changes from the first on.
+func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Stored, err error) {
+	dir, err := os.MkdirTemp("", "zankv-diff-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	var b *backupdir.Backup
+	if backup != "" {
+		b, err = backupdir.Open(backup)
+	} else {
+		b, err = nothing(changes, namespace)
+	}
+	if err == nil {
+		b, err = together(ctx, b, filepath.Join(dir, "together"))
+	}
+	if err == nil && changes != "" {
+		var made advance.Result
+		made, err = advance.Make(ctx, advance.Options{Base: b, Archive: &backupfmt.Archive{URI: changes}, Dir: filepath.Join(dir, "made")})
+		if err == nil {
+			b, err = backupdir.Open(made.Manifest)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return OpenBackup(ctx, b, namespace, "")
+}
+
+// together returns a backup in which the elements of each key follow each other. Files of the original
+// tool may have them in several places.
+func together(ctx context.Context, b *backupdir.Backup, dir string) (*backupdir.Backup, error) {
+	scattered, err := original.Is(b)
+	if err != nil || !scattered {
+		return b, err
+	}
+	return original.Convert(ctx, b, dir, func(string) {})
+}
+
+// nothing returns the backup of an empty namespace, to which an archive can be added.
+func nothing(changes, namespace string) (*backupdir.Backup, error) {
+	folder, err := archive.Folder(changes, archive.Names{Namespace: namespace})
+	if err != nil {
+		return nil, failure.New(failure.Invalid, "", "%w", err)
+	}
+	all, err := archive.Partitions(folder)
+	if err != nil {
+		return nil, failure.New(failure.NotFound, "", "%w", err)
+	}
+	m := &backupfmt.Manifest{Namespace: namespace, Hash: "crc16", Date: time.Now().UTC().Format(time.DateOnly)}
+	for _, t := range backupfmt.Types {
+		m.Types = append(m.Types, t.String())
+	}
+	for _, p := range all {
+		if p.Namespace != namespace {
+			continue
+		}
+		if m.Cluster, err = archivedCluster(changes, p); err != nil {
+			return nil, err
+		}
+		m.Partitions = max(m.Partitions, int(p.Number)+1)
+		m.Cuts = append(m.Cuts, backupfmt.Cut{Partition: p.Number})
+	}
+	if m.Partitions == 0 {
+		return nil, failure.New(failure.NotFound, "name the folder of a file:// changefeed, and check --namespace", "%s has no archive of namespace %s", folder, namespace)
+	}
+	return &backupdir.Backup{Dir: folder, Manifest: m}, nil
+}
+
+// archivedCluster returns the cluster id in an archive's first line.
+func archivedCluster(changes string, p archive.Partition) (string, error) {
+	in, err := archive.Open(changes, p.Namespace, p.Number, archive.ReadOptions{})
+	if err != nil {
+		return "", err
+	}
+	lines := in.Lines()
+	defer lines.Close()
+	text, where, err := lines.Next()
+	if err != nil {
+		return "", err
+	}
+	var parser event.Parser
+	var l event.Line
+	if err := parser.Parse(text, &l); err != nil {
+		return "", fmt.Errorf("%s: %w", where, err)
+	}
+	return l.Stamp.Cluster, nil
+}
+
+// IsFile reports whether the name of a side is that of a file or folder, and not of nodes.
+func IsFile(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil || strings.ContainsRune(name, filepath.Separator)
+}

@@ -1,0 +1,351 @@
+package contents
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+const (
+	// atOnce is how many partitions are asked at the same time.
+	atOnce = 16
+	// keysAtOnce is how many keys are looked up by one call.
+	keysAtOnce = 1000
+)
+
+// Live is a running cluster.
+type Live struct {
+	Peer      *peers.Cluster
+	Namespace string
+	cluster   string
+	cut       store.Partitioning
+	read      atomic.Int64
+}
+
+// Open returns a namespace of a running cluster.
+func Open(ctx context.Context, peer *peers.Cluster, namespace string) (*Live, error) {
+	top, err := peer.Topology(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	if len(top.Partitions) == 0 {
+		return nil, failure.New(failure.NotFound, "", "namespace %s of cluster %s has no partition", namespace, top.Cluster)
+	}
+	return &Live{Peer: peer, Namespace: namespace, cluster: top.Cluster, cut: store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}}, nil
+}
+
+// Name implements Side.
+func (l *Live) Name() string { return l.cluster }
+
+// Cluster implements Side.
+func (l *Live) Cluster() string { return l.cluster }
+
+// Partitions implements Side.
+func (l *Live) Partitions() int { return int(l.cut.Partitions) }
+
+// PartitionOf returns the partition of a key.
+func (l *Live) PartitionOf(key []byte) uint32 { return l.cut.PartitionOf(key) }
+
+// Read returns the size of all answers so far.
+func (l *Live) Read() int64 { return l.read.Load() }
+
+// each calls do for every partition with its leader's client. do may be called again after an
+// error.
+func (l *Live) each(ctx context.Context, do func(context.Context, comparepb.CompareClient, uint32) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for number := range l.cut.Partitions {
+		group.Go(func() error { return l.at(ctx, number, do) })
+	}
+	return group.Wait()
+}
+
+func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, comparepb.CompareClient, uint32) error) error {
+	err := l.Peer.AtLeader(ctx, l.Namespace, number, func(conn *grpc.ClientConn) error {
+		return do(ctx, comparepb.NewCompareClient(conn), number)
+	})
+	if status.Code(err) == codes.Unimplemented {
+		return failure.New(failure.NotSupported, "upgrade all nodes of that cluster first: deployments/manual/upgrading.md",
+			"the leader of %s-%d in cluster %s runs a version that can't compare contents", l.Namespace, number, l.cluster)
+	}
+	if _, ok := errors.AsType[*WatermarkError](err); ok {
+		return err
+	}
+	return peers.Wrong(fmt.Sprintf("reading %s-%d of cluster %s", l.Namespace, number, l.cluster), err)
+}
+
+func (l *Live) scope(of *Scope, number uint32) *comparepb.Scope {
+	return &comparepb.Scope{Namespace: l.Namespace, Partition: number, From: of.From, To: of.To, Watermark: of.Watermark, Wall: of.Wall, Since: of.Since, Content: of.Content}
+}
+
+// count adds an answer to Read, and checks that its partition still has the tombstones in question.
+func (l *Live) count(m proto.Message, own int64, of *Scope) error {
+	l.read.Add(int64(proto.Size(m)))
+	if own > of.Watermark {
+		return &WatermarkError{Own: own}
+	}
+	return nil
+}
+
+// Keys implements Side.
+func (l *Live) Keys(ctx context.Context) (uint64, error) {
+	var all atomic.Uint64
+	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {
+		resp, err := c.Digests(ctx, &comparepb.DigestsRequest{Scope: l.scope(&Scope{}, number)})
+		all.Add(resp.GetKeys())
+		return err
+	})
+	return all.Load(), err
+}
+
+// Ahead implements Side.
+func (l *Live) Ahead(ctx context.Context, from []byte, count uint32) ([]byte, error) {
+	first := least{}
+	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {
+		resp, err := c.Digests(ctx, &comparepb.DigestsRequest{Scope: l.scope(&Scope{From: from}, number), Ahead: count})
+		if err == nil {
+			first.add(resp.Ahead)
+		}
+		return err
+	})
+	return first.key, err
+}
+
+// least keeps the lowest key.
+type least struct {
+	sync.Mutex
+	key []byte
+}
+
+func (l *least) add(key []byte) {
+	l.Lock()
+	defer l.Unlock()
+	if key != nil && (l.key == nil || bytes.Compare(key, l.key) < 0) {
+		l.key = key
+	}
+}
+
+// Digests implements Side.
+func (l *Live) Digests(ctx context.Context, of Scope, buckets, count uint32) ([]store.Sum, []byte, error) {
+	var mu sync.Mutex
+	sums, first := make([]store.Sum, buckets), least{}
+	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {
+		resp, err := c.Digests(ctx, &comparepb.DigestsRequest{Scope: l.scope(&of, number), Buckets: buckets, Ahead: count})
+		if err != nil {
+			return err
+		}
+		if err := l.count(resp, resp.Watermark, &of); err != nil {
+			return err
+		}
+		if len(resp.Digests) != int(buckets)*sumSize {
+			return ErrSum
+		}
+		first.add(resp.Ahead)
+		mu.Lock()
+		defer mu.Unlock()
+		for i := range sums {
+			sums[i] = sums[i].Add(sumAt(resp.Digests, i))
+		}
+		return nil
+	})
+	return sums, first.key, err
+}
+
+// sumSize is the size of a digest in an answer.
+const sumSize = 16
+
+func sumAt(p []byte, i int) store.Sum {
+	p = p[i*sumSize:]
+	return store.Sum{Lo: binary.LittleEndian.Uint64(p), Hi: binary.LittleEndian.Uint64(p[8:])}
+}
+
+// List implements Side.
+func (l *Live) List(ctx context.Context, of Scope, buckets uint32, wanted []uint32) (map[string]store.Sum, error) {
+	var mu sync.Mutex
+	all := map[string]store.Sum{}
+	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stream, err := c.Keys(ctx, &comparepb.KeysRequest{Scope: l.scope(&of, number), Buckets: buckets, Wanted: wanted})
+		if err != nil {
+			return err
+		}
+		return receive(l, stream, func(resp *comparepb.KeysResponse) error {
+			if len(resp.Digests) != len(resp.Keys)*sumSize {
+				return ErrSum
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for i, key := range resp.Keys {
+				all[string(key)] = sumAt(resp.Digests, i)
+			}
+			return nil
+		})
+	})
+	return all, err
+}
+
+// receive calls do with each answer of a stream.
+func receive[T any, M interface {
+	*T
+	proto.Message
+}](l *Live, stream grpc.ServerStreamingClient[T], do func(M) error) error {
+	for {
+		resp, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		l.read.Add(int64(proto.Size(M(resp))))
+		if err := do(resp); err != nil {
+			return err
+		}
+	}
+}
+
+// States implements Side.
+func (l *Live) States(ctx context.Context, of Scope, keys [][]byte, preview uint32) ([]State, error) {
+	states := make([]State, len(keys))
+	return states, l.byPartition(ctx, len(keys), func(i int) []byte { return keys[i] }, func(ctx context.Context, number uint32, indexes []int) error {
+		return l.states(ctx, &of, number, keys, indexes, preview, states)
+	})
+}
+
+// byPartition divides n requests by the partition of their keys, and calls do with the indexes of at
+// most keysAtOnce of them.
+func (l *Live) byPartition(ctx context.Context, n int, key func(int) []byte, do func(context.Context, uint32, []int) error) error {
+	all := make(map[uint32][]int)
+	for i := range n {
+		number := l.cut.PartitionOf(key(i))
+		all[number] = append(all[number], i)
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for number, indexes := range all {
+		group.Go(func() error {
+			for some := range slices.Chunk(indexes, keysAtOnce) {
+				if err := do(ctx, number, some); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// states reads the keys with these indexes, which belong to one partition.
+func (l *Live) states(ctx context.Context, of *Scope, number uint32, keys [][]byte, indexes []int, preview uint32, into []State) error {
+	req := &comparepb.StatesRequest{Scope: l.scope(of, number), Preview: preview}
+	for _, i := range indexes {
+		req.Keys = append(req.Keys, keys[i])
+	}
+	return l.at(ctx, number, func(ctx context.Context, c comparepb.CompareClient, _ uint32) error {
+		resp, err := c.States(ctx, req)
+		if err != nil {
+			return err
+		}
+		if err := l.count(resp, resp.Watermark, of); err != nil {
+			return err
+		}
+		if len(resp.States) != len(indexes) {
+			return ErrSum
+		}
+		for n, i := range indexes {
+			if len(resp.States[n].Digest) != sumSize {
+				return ErrSum
+			}
+			into[i] = stateOf(resp.States[n])
+		}
+		return nil
+	})
+}
+
+func stateOf(s *comparepb.State) State {
+	return State{
+		Digest: sumAt(s.Digest, 0), Type: event.Type(s.Type), Version: versionOf(s.Version), Floor: versionOf(s.Floor), Expiry: versionOf(s.Expiry),
+		ExpireAt: s.ExpireAt, Count: s.Count, Preview: s.Preview,
+	}
+}
+
+func versionOf(v *comparepb.Version) Version { return Version{v.GetTime(), v.GetCluster()} }
+
+// Register is a register whose latest write is asked for: see comparepb.Register.
+type Register struct {
+	Key     []byte
+	Element []byte // nil for the whole key
+	Expiry  bool
+}
+
+// Registers returns the versions of registers, in their order; the zero Version if one was never
+// written.
+func (l *Live) Registers(ctx context.Context, registers []Register) ([]Version, error) {
+	versions := make([]Version, len(registers))
+	return versions, l.byPartition(ctx, len(registers), func(i int) []byte { return registers[i].Key }, func(ctx context.Context, number uint32, indexes []int) error {
+		req := &comparepb.RegistersRequest{Namespace: l.Namespace, Partition: number}
+		for _, i := range indexes {
+			r := &registers[i]
+			req.Registers = append(req.Registers, &comparepb.Register{Key: r.Key, Element: r.Element, Expiry: r.Expiry})
+		}
+		return l.at(ctx, number, func(ctx context.Context, c comparepb.CompareClient, _ uint32) error {
+			resp, err := c.Registers(ctx, req)
+			if err != nil {
+				return err
+			}
+			if len(resp.Versions) != len(indexes) {
+				return ErrSum
+			}
+			for n, i := range indexes {
+				versions[i] = versionOf(resp.Versions[n])
+			}
+			return nil
+		})
+	})
+}
+
+// Elements calls visit with the hash of each element's name, and a digest of its version and content,
+// which isn't 0.
+func (l *Live) Elements(ctx context.Context, key []byte, visit func(name, digest uint64)) error {
+	number := l.cut.PartitionOf(key)
+	var names, digests []uint64
+	err := l.at(ctx, number, func(ctx context.Context, c comparepb.CompareClient, _ uint32) error {
+		names, digests = names[:0], digests[:0]
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stream, err := c.Elements(ctx, &comparepb.ElementsRequest{Namespace: l.Namespace, Partition: number, Key: key})
+		if err != nil {
+			return err
+		}
+		return receive(l, stream, func(resp *comparepb.ElementsResponse) error {
+			if len(resp.Names) != len(resp.Digests) {
+				return ErrSum
+			}
+			names, digests = append(names, resp.Names...), append(digests, resp.Digests...)
+			return nil
+		})
+	})
+	for i, name := range names {
+		visit(name, max(digests[i], 1))
+	}
+	return err
+}

@@ -1,0 +1,172 @@
+package diff
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+)
+
+const (
+	// pause is the time between two looks at keys whose changes are on their way.
+	pause = 100 * time.Millisecond
+	// busyAfter is how long a key is looked at in the hope that nobody writes it.
+	busyAfter = 3 * time.Second
+)
+
+// suspect is a key that differed when it was read.
+type suspect struct {
+	key   []byte
+	since time.Time
+	was   [2]contents.State // when it was read first
+	// unsent tells for each side whether changes from there stand still on their way.
+	unsent [2]bool
+	// Of a busy collection: ask wants a comparison of its elements, elements has those that differed
+	// in the first one, and marked says that was has been read after it.
+	ask, marked bool
+	elements    map[uint64]pair
+}
+
+type verdict uint8
+
+const (
+	open    verdict = iota // its changes are on their way
+	same                   // no difference
+	differs                // a difference
+	busy                   // it is written all the time
+)
+
+// confirm reads keys again until it is certain which of them differ, and reports those.
+func (r *run) confirm(ctx context.Context, keys [][]byte) error {
+	found := map[string]*Difference{}
+	suspects := map[string]*suspect{}
+	for left := keys; len(left) > 0; {
+		if err := r.ways.look(ctx); err != nil {
+			return err
+		}
+		states, err := r.states(ctx, left)
+		if err != nil {
+			return err
+		}
+		var again [][]byte
+		for i, key := range left {
+			now := [2]contents.State{states[0][i], states[1][i]}
+			s := suspects[string(key)]
+			if s == nil {
+				s = &suspect{key: key, since: time.Now(), was: now}
+				suspects[string(key)] = s
+			}
+			v := r.judge(s, &now)
+			if s.ask {
+				if v, err = r.compareElements(ctx, s); err != nil {
+					return err
+				}
+			}
+			switch v {
+			case open:
+				again = append(again, key)
+			case differs:
+				found[string(key)] = &Difference{Key: key, A: now[0], B: now[1], Unsent: s.unsent}
+			case busy:
+				r.result.Busy++
+			}
+		}
+		if left = again; len(left) > 0 {
+			if err := wait.For(ctx, pause); err != nil {
+				return err
+			}
+		}
+	}
+	var all []*Difference
+	for _, key := range keys {
+		if d := found[string(key)]; d != nil {
+			all = append(all, d)
+		}
+	}
+	return r.report(ctx, all)
+}
+
+// annotated is how many differences are looked up at once in logs and conflict logs.
+const annotated = 200
+
+func (r *run) report(ctx context.Context, all []*Difference) error {
+	r.result.Differences += uint64(len(all))
+	for some := range slices.Chunk(all, annotated) {
+		if r.Details {
+			if err := r.annotate(ctx, some); err != nil {
+				return err
+			}
+		}
+		for _, d := range some {
+			if err := r.Found(d); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *run) states(ctx context.Context, keys [][]byte) (states [2][]contents.State, err error) {
+	err = r.settled(func() error {
+		return r.both(ctx, func(ctx context.Context, s contents.Side, i int) (err error) {
+			states[i], err = s.States(ctx, r.scope, keys, preview)
+			return err
+		})
+	})
+	return states, err
+}
+
+// judge decides about a key that was read after the last look at the streams. If all its writes had
+// arrived on both sides by then, its two states belong to the same moment.
+func (r *run) judge(s *suspect, now *[2]contents.State) verdict {
+	if now[0].Digest == now[1].Digest {
+		return same
+	}
+	waits := false
+	s.unsent = [2]bool{}
+	for i := range now {
+		for _, v := range []contents.Version{now[i].Version, now[i].Floor, now[i].Expiry} {
+			arrived, stuck := r.ways.arrived(s.key, v)
+			waits = waits || !arrived && !stuck
+			if stuck {
+				s.unsent[r.ways.from(v, i)] = true
+			}
+		}
+	}
+	if !waits {
+		return differs
+	}
+	if time.Since(s.since) < busyAfter {
+		return open
+	}
+	if inElements(now) {
+		switch {
+		case s.elements == nil:
+			s.ask = true
+		case !s.marked:
+			s.was, s.marked = *now, true
+		default:
+			s.ask = r.arrivedFirst(s)
+		}
+		return open
+	}
+	if !r.arrivedFirst(s) {
+		return open
+	}
+	if s.was[0].Version.Later(now[1].Version) || s.was[1].Version.Later(now[0].Version) {
+		return differs // a side doesn't follow
+	}
+	return busy
+}
+
+// arrivedFirst reports whether the writes that were there when the key was read first have arrived.
+func (r *run) arrivedFirst(s *suspect) bool {
+	for i := range s.was {
+		if arrived, _ := r.ways.arrived(s.key, s.was[i].Version); !arrived {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,235 @@
+// Package loss finds the writes that a cluster acknowledged and another one, the survivor, never
+// received.
+//
+// Model. The survivor stores, for each of its partitions, how far it has the changes of each of the
+// lost cluster's partitions. Everything behind that in the lost cluster's log is missing. The log is
+// read from the cluster, or from a file that Export has written while the cluster could be reached.
+// A missing write is covered if the survivor has a later write of the same register.
+//
+// Invariants:
+//
+//  1. Each write that clients made in the lost cluster and that is missing is reported once. Writes
+//     that it had from other clusters aren't its own, and come from these.
+//  2. A log that lacks a missing write is an error.
+//
+// Memory is bounded by a batch of writes.
+package loss
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+)
+
+// Write is a missing write.
+type Write struct {
+	// Text is its line for people and JSON its line as in the feed, both with a line feed.
+	Text, JSON []byte
+	Line       *event.Line
+	// Version is the write's own version, and Covered a later one of the same registers in the
+	// survivor; zero if there is none for one of them.
+	Version, Covered contents.Version
+	// Replays reports whether the write can be sent again.
+	Replays bool
+}
+
+const (
+	// batch is how many writes are compared with the survivor at once, and batchBytes their size.
+	batch      = 500
+	batchBytes = 4 << 20
+)
+
+// Source has the lost cluster's log.
+type Source interface {
+	// Cluster returns the lost cluster's id.
+	Cluster() string
+	// Open returns the events behind the survivor's places, as lines of JSON.
+	Open(ctx context.Context, survivor *contents.Reach) (io.ReadCloser, error)
+}
+
+// Find calls found with each write that is missing in the survivor. Its argument is valid during the
+// call.
+func Find(ctx context.Context, from Source, survivor *contents.Live, found func(*Write) error) error {
+	reach, err := survivor.Reach(ctx)
+	if err != nil {
+		return err
+	}
+	if !reach.Knows(from.Cluster()) {
+		return failure.New(failure.NotFound, "name the cluster that its changes went to", "cluster %s never received anything from %s", survivor.Cluster(), from.Cluster())
+	}
+	in, err := from.Open(ctx, reach)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	f := &finder{begun: map[uint32]bool{}, reach: reach, survivor: survivor, cluster: from.Cluster(), found: found}
+	lines := bufio.NewReaderSize(in, 64<<10)
+	for {
+		line, err := lines.ReadBytes('\n')
+		if errors.Is(err, io.EOF) && len(line) == 0 {
+			return f.flush(ctx)
+		}
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if err := f.add(line); err != nil {
+			return err
+		}
+		if len(f.writes) >= batch || f.size > batchBytes {
+			if err := f.flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// finder collects missing writes, and compares them with the survivor.
+type finder struct {
+	reach    *contents.Reach
+	survivor *contents.Live
+	cluster  string
+	found    func(*Write) error
+	parser   event.Parser
+	begun    map[uint32]bool // partitions of which a line was read
+	writes   []*Write
+	size     int
+}
+
+// add adds a line if it is a write that is missing.
+func (f *finder) add(line []byte) error {
+	l := &event.Line{}
+	if err := f.parser.Parse(line, l); err != nil {
+		return err
+	}
+	if l.Kind == event.LineFiltered {
+		return failure.New(failure.Invalid, "export it again, without a filter", "event %s was exported with a filter: it isn't known what is missing", l.Stamp.Position)
+	}
+	if err := f.begin(l); err != nil {
+		return err
+	}
+	m := &l.Mutation
+	if l.Kind != event.LineChange || m.Expires() || m.Origin != nil {
+		return nil
+	}
+	missing, err := f.missing(l)
+	if err != nil || !missing {
+		return err
+	}
+	w := &Write{
+		Line: l, JSON: bytes.Clone(line), Text: event.AppendLineText(nil, l, f.parser.Names), Replays: m.Op != event.OpRange,
+		Version: contents.Version{Time: m.Version.Time, Cluster: f.parser.Names.ID(m.Version.Cluster)},
+	}
+	own(l)
+	f.writes, f.size = append(f.writes, w), f.size+2*len(line)
+	return nil
+}
+
+// begin checks that the log of a partition begins before what is missing.
+func (f *finder) begin(l *event.Line) error {
+	number := l.Stamp.Partition
+	if f.begun[number] {
+		return nil
+	}
+	f.begun[number] = true
+	place, ok := f.reach.Least(f.cluster, number)
+	if !ok {
+		place = &contents.Place{}
+	}
+	if l.Stamp.Prev.Compare(place.Position) > 0 {
+		return failure.New(failure.Compacted, "compare the contents with diff instead", "the log of partition %d begins after %s, but writes are missing from %s on", number, l.Stamp.Prev, place.Position)
+	}
+	return nil
+}
+
+// missing reports whether the survivor lacks a change.
+func (f *finder) missing(l *event.Line) (bool, error) {
+	s, ok := f.reach.Way(f.cluster, l.Stamp.Partition, l.Mutation.Key)
+	if l.Mutation.Op == event.OpRange {
+		s, ok = f.reach.Least(f.cluster, l.Stamp.Partition)
+	}
+	if !ok {
+		return true, nil
+	}
+	if s.History.Differs(l.Stamp.History) {
+		return false, failure.New(failure.Mismatch, "compare the contents with diff instead", "%s was rebuilt since: its log has history %s, and %s knows %s",
+			f.cluster, l.Stamp.History, f.survivor.Cluster(), s.History)
+	}
+	return !s.Has(l.Stamp.Position, l.Seq), nil
+}
+
+// own copies a line's bytes out of the parser's memory.
+func own(l *event.Line) {
+	m := &l.Mutation
+	m.Key, m.Value = bytes.Clone(m.Key), bytes.Clone(m.Value)
+	elements := make([]event.Element, len(m.Elements))
+	for i, e := range m.Elements {
+		e.Sub, e.Value = bytes.Clone(e.Sub), bytes.Clone(e.Value)
+		elements[i] = e
+	}
+	m.Elements = elements
+}
+
+// flush compares the collected writes with the survivor, and reports them.
+func (f *finder) flush(ctx context.Context) error {
+	var registers []contents.Register
+	var ends []int
+	for _, w := range f.writes {
+		registers = append(registers, registersOf(&w.Line.Mutation)...)
+		ends = append(ends, len(registers))
+	}
+	versions, err := f.survivor.Registers(ctx, registers)
+	if err != nil {
+		return err
+	}
+	first := 0
+	for i, w := range f.writes {
+		w.Covered = covering(w.Version, versions[first:ends[i]])
+		first = ends[i]
+		if err := f.found(w); err != nil {
+			return err
+		}
+	}
+	f.writes, f.size = f.writes[:0], 0
+	return nil
+}
+
+// registersOf returns the registers that a mutation writes.
+func registersOf(m *event.Mutation) (all []contents.Register) {
+	switch {
+	case m.Op == event.OpRange:
+		return nil
+	case m.Op.ChangesExpiry():
+		return []contents.Register{{Key: m.Key, Expiry: true}}
+	case m.Type.Undivided() && !m.Whole:
+		return []contents.Register{{Key: m.Key, Element: []byte{}}}
+	case !m.Op.OnElements() || len(m.Elements) == 0:
+		return []contents.Register{{Key: m.Key}}
+	}
+	for i := range m.Elements {
+		all = append(all, contents.Register{Key: m.Key, Element: m.Elements[i].Sub})
+	}
+	return all
+}
+
+// covering returns the latest of the versions if all of them are later than v, else the zero
+// Version.
+func covering(v contents.Version, versions []contents.Version) (latest contents.Version) {
+	for _, stored := range versions {
+		if !stored.Later(v) {
+			return contents.Version{}
+		}
+		if stored.Later(latest) {
+			latest = stored
+		}
+	}
+	return latest
+}
+
+func clip(key []byte) string { return fmt.Sprintf("%.80q", key) }

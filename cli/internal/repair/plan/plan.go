@@ -1,0 +1,308 @@
+// Package plan reads and writes plans: text files that say, for each key that differs between two
+// clusters, which content it gets in both.
+//
+// Format. A plan has a line for each fact, and people may edit it. Spaces separate words. A quoted
+// word is a Go string, so any bytes fit on a line. Everything after a # outside quotes is for people.
+//
+//	zankv-plan 1                        the first line
+//	namespace "default"
+//	A "dc-a" "10.1.0.1:12382"           the ids of the two clusters, and nodes of theirs
+//	B "dc-b" "10.2.0.1:12382"
+//	take A "users:42" VERSION VERSION   both get the content of A
+//	take B "users:43" VERSION VERSION   both get the content of B
+//	leave "users:44" VERSION VERSION    nothing is done
+//	put "users:45" if=SUM at=MS dump=BASE64   both get this content; without dump they lose the key
+//	through "users:99"                  all keys below this one were compared
+//	end                                 all keys were compared
+//
+// The two versions are the latest of the key in A and in B, as TIME@CLUSTER, or "none" if there is no
+// such key. If a version has changed since, the line isn't carried out. A put line is in undo files: SUM is the digest of
+// the content that must be there, and MS is the expiry.
+package plan
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+)
+
+const first = "zankv-plan 1"
+
+// Choice is the first word of a line about a key.
+type Choice string
+
+const (
+	TakeA Choice = "take A"
+	TakeB Choice = "take B"
+	Leave Choice = "leave"
+	Put   Choice = "put"
+)
+
+// Head has the facts about a whole plan.
+type Head struct {
+	Namespace string
+	A, B      Party
+}
+
+// Party is one of the two clusters: its id, and the gRPC addresses of some of its nodes.
+type Party struct{ Cluster, Nodes string }
+
+// Entry is a line about a key.
+type Entry struct {
+	Choice Choice
+	Key    []byte
+	A, B   contents.Version // not of Put
+	// Sum, ExpireAt (ms) and Dump are of Put. Dump is nil if the key is to go.
+	Sum      string
+	ExpireAt int64
+	Dump     []byte
+	// Line is the number of the line, from 1. Read sets it.
+	Line int
+	// Note is for people. Append writes it, and Read leaves it out.
+	Note string
+}
+
+// AppendHead appends the first lines of a plan. notes are lines for people.
+func AppendHead(dst []byte, h Head, notes ...string) []byte {
+	dst = append(dst, first+"\n"...)
+	for _, note := range notes {
+		dst = append(append(append(dst, "# "...), note...), '\n')
+	}
+	return fmt.Appendf(dst, "namespace %q\nA %q %q\nB %q %q\n", h.Namespace, h.A.Cluster, h.A.Nodes, h.B.Cluster, h.B.Nodes)
+}
+
+// Append appends the line of an entry.
+func Append(dst []byte, e *Entry) []byte {
+	dst = append(append(dst, e.Choice...), ' ')
+	dst = strconv.AppendQuote(dst, string(e.Key))
+	if e.Choice == Put {
+		dst = fmt.Appendf(dst, " if=%s at=%d", e.Sum, e.ExpireAt)
+		if e.Dump != nil {
+			dst = base64.StdEncoding.AppendEncode(append(dst, " dump="...), e.Dump)
+		}
+	} else {
+		dst = fmt.Appendf(dst, " %s %s", versionText(e.A), versionText(e.B))
+	}
+	if e.Note != "" {
+		dst = append(append(dst, "  # "...), e.Note...)
+	}
+	return append(dst, '\n')
+}
+
+// AppendThrough appends the line that says how far the comparison is; nil is the end.
+func AppendThrough(dst, key []byte) []byte {
+	if key == nil {
+		return append(dst, "end\n"...)
+	}
+	return append(strconv.AppendQuote(append(dst, "through "...), string(key)), '\n')
+}
+
+func versionText(v contents.Version) string {
+	if v == (contents.Version{}) {
+		return "none"
+	}
+	return fmt.Sprintf("%d@%s", v.Time, v.Cluster)
+}
+
+func parseVersion(s string) (v contents.Version, err error) {
+	if s == "none" {
+		return v, nil
+	}
+	time, cluster, ok := strings.Cut(s, "@")
+	if v.Time, err = strconv.ParseInt(time, 10, 64); err != nil || !ok {
+		return v, fmt.Errorf("%.80q is no version: want TIME@CLUSTER or none", s)
+	}
+	v.Cluster = cluster
+	return v, nil
+}
+
+// maxLine bounds a line: the largest value in base64, and a key with all bytes escaped.
+const maxLine = 128 << 20
+
+// Reader reads a plan line by line.
+type Reader struct {
+	Head Head
+	// Through is the key in the last through line that was read, and Ended tells of an end line.
+	Through []byte
+	Ended   bool
+	lines   *bufio.Scanner
+	number  int
+}
+
+// NewReader reads the first lines of a plan.
+func NewReader(r io.Reader) (*Reader, error) {
+	p := &Reader{lines: bufio.NewScanner(r)}
+	p.lines.Buffer(nil, maxLine)
+	if !p.scan() || strings.TrimSpace(p.lines.Text()) != first {
+		return nil, errors.Join(p.lines.Err(), fmt.Errorf("it isn't a plan of this version: its first line isn't %q", first))
+	}
+	for _, want := range []struct {
+		word string
+		into []*string
+	}{
+		{"namespace", []*string{&p.Head.Namespace}},
+		{"A", []*string{&p.Head.A.Cluster, &p.Head.A.Nodes}},
+		{"B", []*string{&p.Head.B.Cluster, &p.Head.B.Nodes}},
+	} {
+		words, err := p.next()
+		if err == nil && (len(words) != len(want.into)+1 || words[0] != want.word) {
+			err = p.wrong("want %s and %d names in quotes", want.word, len(want.into))
+		}
+		if err != nil {
+			return nil, noEOF(err)
+		}
+		for i, into := range want.into {
+			*into = words[i+1]
+		}
+	}
+	return p, nil
+}
+
+func noEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+func (p *Reader) scan() bool {
+	p.number++
+	return p.lines.Scan()
+}
+
+func (p *Reader) wrong(format string, args ...any) error {
+	return fmt.Errorf("line %d: %s", p.number, fmt.Sprintf(format, args...))
+}
+
+// next returns the words of the next line that has any.
+func (p *Reader) next() ([]string, error) {
+	for p.scan() {
+		words, err := split(p.lines.Bytes())
+		if err != nil {
+			return nil, p.wrong("%v", err)
+		}
+		if len(words) > 0 {
+			return words, nil
+		}
+	}
+	if err := p.lines.Err(); err != nil {
+		return nil, p.wrong("%v", err)
+	}
+	return nil, io.EOF
+}
+
+// split returns a line's words, with the quotes removed.
+func split(line []byte) (words []string, err error) {
+	for {
+		line = bytes.TrimLeft(line, " \t\r")
+		if len(line) == 0 || line[0] == '#' {
+			return words, nil
+		}
+		if line[0] != '"' {
+			end := bytes.IndexAny(line, " \t\r")
+			if end < 0 {
+				end = len(line)
+			}
+			words, line = append(words, string(line[:end])), line[end:]
+			continue
+		}
+		quoted, err := strconv.QuotedPrefix(string(line))
+		if err != nil {
+			return nil, errors.New("a quote isn't closed, or has an unknown escape")
+		}
+		word, err := strconv.Unquote(quoted)
+		if err != nil {
+			return nil, err
+		}
+		words, line = append(words, word), line[len(quoted):]
+	}
+}
+
+// Next returns the next entry, or io.EOF after the last one.
+func (p *Reader) Next() (*Entry, error) {
+	for {
+		words, err := p.next()
+		if err != nil {
+			return nil, err
+		}
+		switch {
+		case len(words) == 1 && words[0] == "end":
+			p.Ended = true
+			continue
+		case len(words) == 2 && words[0] == "through":
+			p.Through = []byte(words[1])
+			continue
+		}
+		e, err := entry(words)
+		if err != nil {
+			return nil, p.wrong("%v", err)
+		}
+		e.Line = p.number
+		return e, nil
+	}
+}
+
+func entry(words []string) (e *Entry, err error) {
+	e = &Entry{Choice: Choice(words[0])}
+	rest := words[1:]
+	if words[0] == "take" && len(rest) > 0 {
+		e.Choice, rest = Choice("take "+rest[0]), rest[1:]
+	}
+	switch e.Choice {
+	case TakeA, TakeB, Leave:
+		if len(rest) != 3 {
+			return nil, fmt.Errorf("want %s, a key in quotes and two versions", e.Choice)
+		}
+		if e.A, err = parseVersion(rest[1]); err == nil {
+			e.B, err = parseVersion(rest[2])
+		}
+	case Put:
+		if len(rest) < 3 {
+			return nil, errors.New("want put, a key in quotes, if=, at= and perhaps dump=")
+		}
+		err = e.content(rest[1:])
+	default:
+		return nil, fmt.Errorf("%.40q is none of take A, take B, leave, put", e.Choice)
+	}
+	e.Key = []byte(rest[0])
+	return e, err
+}
+
+func (e *Entry) content(words []string) (err error) {
+	for _, word := range words {
+		name, value, _ := strings.Cut(word, "=")
+		switch name {
+		case "if":
+			e.Sum = value
+		case "at":
+			e.ExpireAt, err = strconv.ParseInt(value, 10, 64)
+		case "dump":
+			e.Dump, err = base64.StdEncoding.DecodeString(value)
+		default:
+			err = fmt.Errorf("what is %.40q?", word)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Parse reads the line of one entry.
+func Parse(line string) (*Entry, error) {
+	words, err := split([]byte(line))
+	if err != nil {
+		return nil, err
+	}
+	if len(words) == 0 {
+		return nil, errors.New("an empty line")
+	}
+	return entry(words)
+}

@@ -1,0 +1,221 @@
+package recheck
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+const (
+	// batch is how many changed keys are compared at once.
+	batch = 1 << 14
+	// maxUnequal limits the keys whose changes are on their way.
+	maxUnequal = 1 << 18
+	// margin is added to the present to decide which keys have expired. A cluster may have removed
+	// them already.
+	margin = 5 * time.Second
+	// nextEvery is how often All reads the logs, so that they needn't be kept for long.
+	nextEvery = 5 * time.Second
+)
+
+// Comparison compares a namespace of two clusters.
+type Comparison struct {
+	sides [2]*contents.Live
+	logs  [2][]place
+	scope contents.Scope
+	// unequal has the keys that were unequal when they were compared last, and since when they haven't
+	// changed.
+	unequal map[string]time.Time
+	// life is the time until Close, or until a call was interrupted.
+	life context.Context
+	stop context.CancelFunc
+}
+
+// New returns a Comparison of two clusters. Close it after use. It fails with failure.NotSupported
+// if a node runs a version that can't compare contents.
+func New(ctx context.Context, a, b *contents.Live) (*Comparison, error) {
+	for _, side := range []*contents.Live{a, b} {
+		if _, err := side.Keys(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c := &Comparison{sides: [2]*contents.Live{a, b}, unequal: map[string]time.Time{}}
+	c.life, c.stop = context.WithCancel(context.WithoutCancel(ctx))
+	return c, nil
+}
+
+// Close ends the connections to the logs.
+func (c *Comparison) Close() {
+	c.stop()
+	c.close()
+}
+
+// All compares all keys. It calls progress with the part of the keys that is compared, from 0 to 1.
+func (c *Comparison) All(ctx context.Context, progress func(float64)) error {
+	c.close()
+	// The positions come first: a key that changes while it is compared is compared again by Next.
+	if _, err := c.look(ctx, true); err != nil {
+		return err
+	}
+	clear(c.unequal)
+	keys, err := c.sides[0].Keys(ctx)
+	if err != nil {
+		return err
+	}
+	ranges, through, last := diff.Ranges(c.sides[0], c.sides[1], keys), 0, time.Now()
+	o := diff.Options{A: c.sides[0], B: c.sides[1], Unequal: func(keys [][]byte) error {
+		for _, key := range keys {
+			c.unequal[string(key)] = time.Now()
+		}
+		return c.limit()
+	}, Through: func([]byte) error {
+		through++
+		progress(min(float64(through)/float64(ranges), 1))
+		if time.Since(last) < nextEvery {
+			return nil
+		}
+		last = time.Now()
+		_, err := c.Next(ctx)
+		return err
+	}}
+	_, err = diff.Run(ctx, o)
+	return err
+}
+
+// Next compares the keys that changed since the last call, and those in Unequal. It returns their
+// number. After an error the Comparison can't be used.
+func (c *Comparison) Next(ctx context.Context) (compared int, err error) {
+	ends, err := c.look(ctx, false)
+	if err != nil {
+		return 0, err
+	}
+	changed := c.unequal
+	c.unequal = map[string]time.Time{}
+	err = c.read(ctx, ends, func(key string) error {
+		if changed[key] = time.Now(); len(changed) < batch {
+			return nil
+		}
+		compared += len(changed)
+		err := c.compare(ctx, changed)
+		clear(changed)
+		return err
+	})
+	if err == nil {
+		compared += len(changed)
+		err = c.compare(ctx, changed)
+	}
+	return compared, err
+}
+
+// Unequal returns the keys that were unequal when they were compared last, in byte order. It leaves
+// out those that changed a shorter time ago than unchanged.
+func (c *Comparison) Unequal(unchanged time.Duration) [][]byte {
+	var all [][]byte
+	for _, key := range slices.Sorted(maps.Keys(c.unequal)) {
+		if time.Since(c.unequal[key]) >= unchanged {
+			all = append(all, []byte(key))
+		}
+	}
+	return all
+}
+
+// Differing calls found with those of the keys, which are in byte order, that differ for good: their
+// changes aren't on their way.
+func (c *Comparison) Differing(ctx context.Context, keys [][]byte, found func(*diff.Difference) error) error {
+	k, err := diff.NewKeys(ctx, diff.Options{A: c.sides[0], B: c.sides[1]})
+	if err != nil {
+		return err
+	}
+	return k.Compare(ctx, keys, found)
+}
+
+// look asks both clusters for the ends of their logs. begin makes these the positions from which
+// Next reads.
+func (c *Comparison) look(ctx context.Context, begin bool) (ends [2][]place, err error) {
+	var places [2][]*replaypb.PlacesResponse
+	err = c.both(ctx, func(ctx context.Context, i int) (err error) {
+		places[i], err = c.sides[i].Peer.Places(ctx, c.sides[i].Namespace)
+		return err
+	})
+	if err != nil {
+		return ends, err
+	}
+	for i := range places {
+		for _, p := range places[i] {
+			ends[i] = append(ends[i], placeOf(p))
+			c.scope.Watermark = max(c.scope.Watermark, p.Watermark)
+			if !p.Replicates {
+				c.scope.Watermark = math.MaxInt64 // it keeps no tombstones
+			}
+		}
+		if begin {
+			c.logs[i] = ends[i]
+		} else if len(ends[i]) != len(c.logs[i]) {
+			return ends, failure.New(failure.Refused, "begin anew", "namespace %s of %s was made anew while it was compared", c.sides[i].Namespace, c.sides[i].Cluster())
+		}
+	}
+	return ends, nil
+}
+
+func (c *Comparison) both(ctx context.Context, f func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for i := range c.sides {
+		group.Go(func() error { return f(ctx, i) })
+	}
+	return group.Wait()
+}
+
+// compare adds those of the keys to unequal that are unequal now.
+func (c *Comparison) compare(ctx context.Context, changed map[string]time.Time) error {
+	keys := make([][]byte, 0, len(changed))
+	for key := range changed {
+		keys = append(keys, []byte(key))
+	}
+	for some := range slices.Chunk(keys, batch) {
+		states, err := c.states(ctx, some)
+		if err != nil {
+			return err
+		}
+		for i, key := range some {
+			if states[0][i].Digest != states[1][i].Digest {
+				c.unequal[string(key)] = changed[string(key)]
+			}
+		}
+	}
+	return c.limit()
+}
+
+func (c *Comparison) limit() error {
+	if len(c.unequal) <= maxUnequal {
+		return nil
+	}
+	return failure.New(failure.Refused, "wait until the syncer has caught up, or see what differs: zankv-repair diff",
+		"over %d keys of %s and %s differ, or their changes are on their way", maxUnequal, c.sides[0].Cluster(), c.sides[1].Cluster())
+}
+
+// states reads keys on both sides with the same watermark. A side whose own one has passed it
+// refuses, and both are read again.
+func (c *Comparison) states(ctx context.Context, keys [][]byte) (states [2][]contents.State, err error) {
+	for {
+		c.scope.Wall = time.Now().Add(margin).UnixMilli()
+		err = c.both(ctx, func(ctx context.Context, i int) (err error) {
+			states[i], err = c.sides[i].States(ctx, c.scope, keys, 0)
+			return err
+		})
+		passed, ok := errors.AsType[*contents.WatermarkError](err)
+		if !ok {
+			return states, err
+		}
+		c.scope.Watermark = max(c.scope.Watermark, passed.Own)
+	}
+}

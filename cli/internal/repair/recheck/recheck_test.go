@@ -1,0 +1,87 @@
+package recheck_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/recheck"
+	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cluster/local"
+)
+
+// Next finds the keys that changed on either side and became unequal, and compares nothing else.
+func TestNext(t *testing.T) {
+	t.Parallel()
+	w := pairtest.New(t)
+	stop := pairtest.Carry(t, w.A, w.B)
+	for _, key := range []string{"a", "b", "c", "d"} {
+		pairtest.MustSet(t, w.A, key, "1")
+	}
+	pairtest.Arrives(t, w.B, "d", "1")
+	c := open(t, w)
+	if err := c.All(t.Context(), func(float64) {}); err != nil {
+		t.Fatal(err)
+	}
+	// settles calls Next until it compares these keys only, and they are unequal. A log may show a
+	// change a moment after clients see it.
+	settles := func(unequal ...string) {
+		t.Helper()
+		for began := time.Now(); ; {
+			n, err := c.Next(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got []string
+			for _, key := range c.Unequal(0) {
+				got = append(got, string(key))
+			}
+			if n == len(unequal) && slices.Equal(got, unequal) {
+				return
+			}
+			if time.Since(began) > 10*time.Second {
+				t.Fatalf("%d compared, unequal: %q; want %q", n, got, unequal)
+			}
+		}
+	}
+	settles()
+	stop()
+	pairtest.MustSet(t, w.A, "a", "2")
+	pairtest.MustSet(t, w.A, "e", "2")
+	settles("a", "e")
+	stop = pairtest.Carry(t, w.A, w.B)
+	settles()
+	stop()
+	w.B.SetClosed(t, false)
+	pairtest.MustSet(t, w.B, "b", "only in b")
+	settles("b")
+	if err := w.B.Client.FlushDB(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	settles("a", "b", "c", "d", "e")
+	found := 0
+	err := c.Differing(t.Context(), c.Unequal(0), func(*diff.Difference) error { found++; return nil })
+	if err != nil || found != 5 {
+		t.Errorf("%d keys differ for good, want 5: %v", found, err)
+	}
+}
+
+func open(t *testing.T, w *pairtest.Pair) *recheck.Comparison {
+	t.Helper()
+	a, err := contents.Open(t.Context(), w.A.Peer, local.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := contents.Open(t.Context(), w.B.Peer, local.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := recheck.New(t.Context(), a, b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}

@@ -1,0 +1,345 @@
+package switchover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cluster/client/nodes"
+)
+
+// scheme is the URI scheme of sinks that are clusters.
+const scheme = "zankv://"
+
+// feeds returns the changefeeds of the switched namespaces that lead to the cluster id.
+func (r *Run) feeds(ctx context.Context, client *admin.Client, to *peers.Cluster, id string) ([]admin.Status, error) {
+	known := map[string]bool{}
+	if top, err := to.Topology(ctx, ""); err == nil {
+		for _, n := range top.Nodes {
+			known[n.Grpc] = true
+		}
+	}
+	var leading []admin.Status
+	for _, ns := range r.state.Namespaces {
+		all, err := client.List(ctx, ns)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range all {
+			if s.Spec.Namespace == ns && leads(ctx, s.Spec.SinkURI, known, id) {
+				leading = append(leading, s)
+			}
+		}
+	}
+	return leading, nil
+}
+
+// leads reports whether a sink's URI leads to the cluster id. It must name a known node of it, or a
+// node that answers with this id.
+func leads(ctx context.Context, uri string, known map[string]bool, id string) bool {
+	hosts, ok := strings.CutPrefix(uri, scheme)
+	if !ok {
+		return false
+	}
+	if i := strings.IndexAny(hosts, "/?"); i >= 0 {
+		hosts = hosts[:i]
+	}
+	all := nodes.Split(hosts)
+	if slices.ContainsFunc(all, func(host string) bool { return known[host] }) {
+		return true
+	}
+	if len(all) == 0 {
+		return false
+	}
+	c := peers.Dial(all)
+	defer c.Close()
+	top, err := c.Topology(ctx, "")
+	return err == nil && top.Cluster == id
+}
+
+// stopFeeds pauses the changefeeds from From to To.
+func stopFeeds(ctx context.Context, r *Run) (string, error) {
+	all := r.carrying // looked up before clients had to wait
+	if len(all) == 0 {
+		r.warn("cluster %s has no changefeed that leads to %s: stop whatever else carries changes there", r.state.From.Cluster, r.state.To.Cluster)
+		return "there is none", nil
+	}
+	// Save the list before pausing, so that an abort knows which ones to resume. Usually it is saved.
+	if r.willPause() {
+		if err := r.save(); err != nil {
+			return "", err
+		}
+	}
+	// Clients needn't wait until the syncer has let go: To has everything.
+	ids := slices.Clone(r.state.Paused)
+	r.pausing = make(chan error, 1)
+	go func() { r.pausing <- each(ctx, r.From, ids, (*admin.Client).Pause) }()
+	return "paused: " + names(all), nil
+}
+
+// willPause adds the changefeeds from From to To to the list of those that the switch pauses. It
+// returns false if they are there.
+func (r *Run) willPause() (added bool) {
+	for _, s := range r.carrying {
+		if !s.Spec.Paused && !slices.Contains(r.state.Paused, s.Spec.ID) {
+			r.state.Paused, added = append(r.state.Paused, s.Spec.ID), true
+		}
+	}
+	return added
+}
+
+// paused waits until the changefeeds from From to To are paused. It pauses them if an earlier run was
+// to do that.
+func (r *Run) paused(ctx context.Context) error {
+	if r.pausing == nil && len(r.state.Paused) == 0 {
+		return nil
+	}
+	if r.pausing == nil {
+		return each(ctx, r.From, r.state.Paused, (*admin.Client).Pause)
+	}
+	err := <-r.pausing
+	r.pausing = nil
+	return err
+}
+
+func names(all []admin.Status) string {
+	var ids []string
+	for _, s := range all {
+		ids = append(ids, s.Spec.ID)
+	}
+	return strings.Join(ids, ", ")
+}
+
+// carried checks that a process runs the changefeeds from From to To. If there is none, something
+// else carries the changes, and only the lag tells whether it runs.
+func (r *Run) carried(ctx context.Context) error {
+	client, err := admin.Dial(r.From.Nodes())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for began := time.Now(); ; {
+		all, err := r.feeds(ctx, client, r.To, r.state.To.Cluster)
+		if err != nil {
+			return err
+		}
+		r.carrying = all
+		problem := r.resting(all)
+		if problem == nil {
+			return nil
+		}
+		if time.Since(began) > settle { // a process may just be taking over
+			return r.refuseUnlessForced(problem)
+		}
+		if err := wait.For(ctx, poll); err != nil {
+			return err
+		}
+	}
+}
+
+// resting returns why changes don't go to To although there are changefeeds for it, or nil.
+func (r *Run) resting(all []admin.Status) *failure.Failure {
+	for _, ns := range r.state.Namespaces {
+		var problem *failure.Failure
+		for _, s := range all {
+			if s.Spec.Namespace != ns {
+				continue
+			}
+			if !s.Spec.Paused && owned(&s) {
+				problem = nil
+				break
+			}
+			if s.Spec.Paused {
+				problem = failure.New(failure.Refused, fmt.Sprintf("resume it: zankv-cdc changefeed resume --nodes %s -c %s", r.From, s.Spec.ID),
+					"changefeed %s, which leads from %s to %s, is paused", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
+				continue
+			}
+			problem = failure.New(failure.Refused, fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s --namespace %s", r.From, r.To, ns),
+				"no syncer runs changefeed %s, which leads from %s to %s", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
+		}
+		if problem != nil {
+			return problem
+		}
+	}
+	return nil
+}
+
+// restartFeeds resumes the changefeeds that stopFeeds paused.
+func restartFeeds(ctx context.Context, r *Run) (string, error) {
+	if r.pausing != nil {
+		_ = r.paused(ctx) // it may have failed, and is reverted anyway
+	}
+	err := each(ctx, r.From, r.state.Paused, (*admin.Client).Resume)
+	if err != nil || len(r.state.Paused) == 0 {
+		return "nothing was paused", err
+	}
+	said := "resumed: " + strings.Join(r.state.Paused, ", ")
+	r.state.Paused = nil
+	return said, nil
+}
+
+// stopReverse pauses the changefeeds that startReverse resumed.
+func stopReverse(ctx context.Context, r *Run) (string, error) {
+	err := each(ctx, r.To, r.state.Resumed, (*admin.Client).Pause)
+	if err != nil || len(r.state.Resumed) == 0 {
+		return fmt.Sprintf("nothing was resumed in %s; a syncer that was started for the way back may be stopped", r.state.To.Cluster), err
+	}
+	said := "paused again: " + strings.Join(r.state.Resumed, ", ")
+	r.state.Resumed = nil
+	return said, nil
+}
+
+func each(ctx context.Context, c *peers.Cluster, ids []string, do func(*admin.Client, context.Context, string) (admin.Status, error)) error {
+	client, err := admin.Dial(c.Nodes())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, id := range ids {
+		if _, err := do(client, ctx, id); err != nil {
+			return fmt.Errorf("changefeed %s of cluster %s: %w", id, c, err)
+		}
+	}
+	return nil
+}
+
+// syncCommand returns the command that replicates To to From.
+func (r *Run) syncCommand() string {
+	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, strings.Join(r.state.Namespaces, ","))
+}
+
+// startReverse makes sure that changes go from To to From. It resumes paused changefeeds, and waits
+// for a syncer where none runs.
+func startReverse(ctx context.Context, r *Run) (string, error) {
+	if r.flowsBack != "" {
+		return r.flowsBack, nil
+	}
+	if r.NoReverse {
+		return "left out (--no-reverse). Later: " + r.syncCommand(), nil
+	}
+	client, err := admin.Dial(r.To.Nodes())
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	told := time.Now().Add(tell - 10*tell) // a syncer needs a moment to begin
+	for {
+		all, err := r.feeds(ctx, client, r.From, r.state.From.Cluster)
+		if err != nil {
+			return "", err
+		}
+		if err := r.resume(ctx, client, all); err != nil {
+			return "", err
+		}
+		idle := r.idle(all)
+		if len(idle) == 0 {
+			return "run: " + names(all), nil
+		}
+		if time.Since(told) >= 10*tell {
+			told = time.Now()
+			r.progress("waiting for a syncer of %s. On two machines, for a hot standby, run: %s", strings.Join(idle, ", "), r.syncCommand())
+		}
+		if err := wait.For(ctx, poll); err != nil {
+			return "", fmt.Errorf("no syncer runs for %s: run %s, or leave it for later with --no-reverse: %w", strings.Join(idle, ", "), r.syncCommand(), err)
+		}
+	}
+}
+
+// wayBack warns if a namespace has no changefeed from To to From yet. The switch would wait for one
+// while clients can write to neither cluster.
+func (r *Run) wayBack(ctx context.Context) error {
+	if r.NoReverse {
+		return nil
+	}
+	client, err := admin.Dial(r.To.Nodes())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	all, err := r.feeds(ctx, client, r.From, r.state.From.Cluster)
+	if err != nil {
+		return err
+	}
+	for _, ns := range r.state.Namespaces {
+		if !slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns }) {
+			r.warn("no changefeed of %s leads back yet for namespace %s, and the switch waits for it. Have this ready, or add --no-reverse: %s",
+				r.state.To.Cluster, ns, r.syncCommand())
+		}
+	}
+	return nil
+}
+
+func (r *Run) resume(ctx context.Context, client *admin.Client, all []admin.Status) error {
+	for _, s := range all {
+		if !s.Spec.Paused {
+			continue
+		}
+		if !slices.Contains(r.state.Resumed, s.Spec.ID) {
+			r.state.Resumed = append(r.state.Resumed, s.Spec.ID)
+			if err := r.save(); err != nil {
+				return err
+			}
+		}
+		if _, err := client.Resume(ctx, s.Spec.ID); err != nil {
+			return fmt.Errorf("resuming changefeed %s of %s: %w", s.Spec.ID, r.state.To.Cluster, err)
+		}
+	}
+	return nil
+}
+
+// idle returns the namespaces that lack a changefeed with an owner for every partition.
+func (r *Run) idle(all []admin.Status) []string {
+	var without []string
+	for _, ns := range r.state.Namespaces {
+		i := slices.IndexFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns && !s.Spec.Paused && owned(&s) })
+		if i < 0 {
+			without = append(without, "namespace "+ns)
+		}
+	}
+	return without
+}
+
+func owned(s *admin.Status) bool {
+	for n := range s.Partitions {
+		if s.Owners[n].Process == "" {
+			return false
+		}
+	}
+	return s.Partitions > 0
+}
+
+// openTo lets clients write to To.
+func openTo(ctx context.Context, r *Run) (string, error) {
+	opened := map[string][]string{}
+	for _, ns := range r.state.Namespaces {
+		roles, err := r.To.SetRole(ctx, ns, false)
+		if err != nil {
+			return "", err
+		}
+		if opened[ns], err = positionsOf(roles); err != nil {
+			return "", err
+		}
+	}
+	r.state.Opened = opened
+	return fmt.Sprintf("clients can write to %s: %s", r.state.To.Cluster, describe(opened)), nil
+}
+
+// farewell returns the final message.
+func (r *Run) farewell() string {
+	if r.state.Kind == kindUnplanned {
+		return r.aftermath()
+	}
+	text := fmt.Sprintf("clients can write to %s, and no longer to %s. Point them there (%s); \"syncer_write_only\" in the nodes' configuration has no effect any more",
+		r.state.To.Cluster, r.state.From.Cluster, table.Count(len(r.state.Namespaces), "namespace"))
+	if r.NoReverse {
+		text += ". Nothing brings changes back yet: " + r.syncCommand()
+	}
+	return text
+}

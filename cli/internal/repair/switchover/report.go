@@ -1,0 +1,270 @@
+package switchover
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/event"
+	tables "github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// Report describes how much the surviving cluster has of a dead one. Later changes of the dead
+// cluster never arrived.
+type Report struct {
+	Format int    `json:"format"` // reportFormat
+	From   string `json:"from"`   // cluster ids
+	To     string `json:"to"`
+	At     string `json:"at"`
+	// Until: To has every change that was made in From up to this time.
+	Until string `json:"until"`
+	// Incomplete: a full sync was in progress.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Have lists To's checkpoints for From's partitions, and Own the positions of To's own
+	// partitions.
+	Have []Have `json:"have"`
+	Own  []Own  `json:"own"`
+	// Opened has, by namespace and partition, the positions from which clients could write to To.
+	// It is empty until To is opened.
+	Opened map[string][]string `json:"opened,omitempty"`
+
+	// For the advice: the addresses of both clusters' nodes, the namespaces, and To's paused
+	// changefeeds that lead to From.
+	fromNodes, toNodes string
+	namespaces, paused []string
+}
+
+const reportFormat = 1
+
+// Have describes how much To has of one of From's partitions.
+type Have struct {
+	Namespace string `json:"namespace"`
+	Partition uint32 `json:"partition"`
+	// From is the lowest checkpoint of To's partitions that share keys with it. Later events in
+	// From's log may be missing.
+	From string `json:"from"`
+	Time string `json:"time"`
+	// Places has an entry for each of those partitions.
+	Places []Checkpoint `json:"places"`
+}
+
+// Checkpoint is the checkpoint of one of To's partitions for one of From's.
+type Checkpoint struct {
+	Partition uint32 `json:"partition"`
+	Position  string `json:"position"`
+	// Done is the number of mutations of the event at Position that are applied; 4294967295 means
+	// all.
+	Done uint32 `json:"done"`
+	Time string `json:"time"`
+	// Base and Through describe a full sync that was in progress. Keys up to Through have the state
+	// at Base.
+	Base    string `json:"base,omitempty"`
+	Through []byte `json:"through,omitempty"`
+}
+
+// Own is the position of one of To's partitions.
+type Own struct {
+	Namespace string `json:"namespace"`
+	Partition uint32 `json:"partition"`
+	LastEvent string `json:"last_event"`
+	Applied   string `json:"applied"`
+}
+
+// report collects the report from To.
+func (r *Run) report(ctx context.Context) (*Report, error) {
+	report := &Report{Format: reportFormat, From: r.state.From.Cluster, To: r.state.To.Cluster, At: now()}
+	report.fromNodes, report.toNodes, report.namespaces = strings.Join(r.state.From.Nodes, ","), r.To.String(), r.state.Namespaces
+	var err error
+	if report.paused, err = r.pausedBack(ctx); err != nil {
+		return nil, err
+	}
+	least := int64(math.MaxInt64)
+	for _, ns := range r.state.Namespaces {
+		places, err := r.To.Places(ctx, ns)
+		if err != nil {
+			return nil, err
+		}
+		cut, err := cutOf(ctx, r.To, ns)
+		if err != nil {
+			return nil, err
+		}
+		least = min(least, report.add(ns, cut.Hash, places))
+	}
+	report.Until = tables.Time(least)
+	return report, nil
+}
+
+// pausedBack returns To's paused changefeeds to From. An earlier switch has left them so. From can't
+// be asked for its nodes, so a changefeed counts by its name, too.
+func (r *Run) pausedBack(ctx context.Context) (ids []string, err error) {
+	client, err := admin.Dial(r.To.Nodes())
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	for _, ns := range r.state.Namespaces {
+		all, err := client.List(ctx, ns)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range all {
+			hosts, cluster := strings.CutPrefix(s.Spec.SinkURI, scheme)
+			known := slices.ContainsFunc(r.state.From.Nodes, func(node string) bool { return strings.Contains(hosts, node) })
+			if s.Spec.Namespace == ns && s.Spec.Paused && cluster && (known || s.Spec.ID == "sync-"+ns+"-to-"+r.state.From.Cluster) {
+				ids = append(ids, s.Spec.ID)
+			}
+		}
+	}
+	return ids, nil
+}
+
+// add adds a namespace, whose partition hash in To is hash. It returns the time up to which To has
+// everything from From.
+func (report *Report) add(namespace, hash string, places []*replaypb.PlacesResponse) (least int64) {
+	have := map[uint32]*having{}
+	for n, p := range places {
+		report.Own = append(report.Own, Own{namespace, uint32(n), position(p.LastEvent).String(), position(p.Applied).String()})
+		for _, s := range p.Senders {
+			if s.Sender.GetCluster() != report.From || s.Sender.GetNamespace() != namespace {
+				continue
+			}
+			from := store.Partitioning{Hash: s.Sender.GetHash(), Partitions: s.Sender.GetPartitions()}
+			if !from.Shares(s.Sender.GetPartition(), store.Partitioning{Hash: hash, Partitions: uint32(len(places))}, uint32(n)) {
+				continue // the partitions share no keys
+			}
+			h := have[s.Sender.GetPartition()]
+			if h == nil {
+				h = &having{at: position(s.Reached.GetPosition()), time: math.MaxInt64}
+				have[s.Sender.GetPartition()] = h
+			}
+			report.Incomplete = report.Incomplete || s.Base != nil
+			h.add(uint32(n), s)
+		}
+	}
+	least = math.MaxInt64
+	for _, number := range slices.Sorted(maps.Keys(have)) {
+		h := have[number]
+		least = min(least, h.time)
+		report.Have = append(report.Have, Have{Namespace: namespace, Partition: number, From: h.at.String(), Time: tables.Time(h.time), Places: h.places})
+	}
+	return least
+}
+
+// having collects the checkpoints for one of From's partitions. at and time are the lowest.
+type having struct {
+	at     event.Position
+	time   int64
+	places []Checkpoint
+}
+
+func (h *having) add(n uint32, s *replaypb.SenderPlace) {
+	at := position(s.Reached.GetPosition())
+	if at.Compare(h.at) < 0 {
+		h.at = at
+	}
+	h.time = min(h.time, s.Time)
+	place := Checkpoint{Partition: n, Position: at.String(), Done: s.Reached.GetDone(), Time: tables.Time(s.Time)}
+	if s.Base != nil {
+		place.Base, place.Through = position(s.Base).String(), s.Through
+	}
+	h.places = append(h.places, place)
+}
+
+// write writes path.json and path.txt.
+func (report *Report) write(path string) error {
+	b, err := json.MarshalIndent(report, "", "  ")
+	if err != nil {
+		return err
+	}
+	return errors.Join(replaceFile(path+".json", append(b, '\n')), replaceFile(path+".txt", []byte(report.text())))
+}
+
+func (report *Report) text() string {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "Failover from %s to %s, %s\n\n", report.From, report.To, report.At)
+	fmt.Fprintf(&b, "%s has everything that was made in %s up to %s, and of each partition what stands in its log up to these positions:\n\n", report.To, report.From, report.Until)
+	t := tables.New("PARTITION OF "+report.From, "UP TO", "TIME", "IN "+report.To)
+	for _, h := range report.Have {
+		var at []string
+		for _, p := range h.Places {
+			at = append(at, fmt.Sprintf("%s-%d: %s%s", h.Namespace, p.Partition, p.Position, part(&p)))
+		}
+		t.Row(fmt.Sprintf("%s-%d", h.Namespace, h.Partition), h.From, h.Time, strings.Join(at, ", "))
+	}
+	_, _ = t.WriteTo(&b) // writing to memory can't fail
+	fmt.Fprintf(&b, "\nThe partitions of %s itself were at, and clients could write there after:\n\n", report.To)
+	t = tables.New("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
+	for _, o := range report.Own {
+		opened := tables.None
+		if at := report.Opened[o.Namespace]; int(o.Partition) < len(at) {
+			opened = at[o.Partition]
+		}
+		t.Row(fmt.Sprintf("%s-%d", o.Namespace, o.Partition), o.LastEvent, o.Applied, opened)
+	}
+	_, _ = t.WriteTo(&b)
+	report.advice(&b)
+	return b.String()
+}
+
+// part describes a checkpoint within an event, or a full sync.
+func part(p *Checkpoint) string {
+	switch {
+	case p.Base != "":
+		return fmt.Sprintf(" (a full sync at %s was under way, up to key %q)", p.Base, p.Through)
+	case p.Done != math.MaxUint32 && p.Position != (event.Position{}).String():
+		return fmt.Sprintf(".%d", p.Done)
+	}
+	return ""
+}
+
+// advice writes the commands with which the dead cluster joins in again.
+func (report *Report) advice(b *bytes.Buffer) {
+	from, to, all := nodesOf(report.From, report.fromNodes), report.toNodes, strings.Join(report.namespaces, ",")
+	say := func(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
+	say("\nWhen %s is back:\n", report.From)
+	say("1. Keep its clients out, before its network is open to them. POST /synceronly?enable=true on one of its nodes does the same:")
+	say("     zankv-repair close --cluster %s --namespace %s", from, all)
+	say("2. See what it acknowledged and %s never got:", report.To)
+	for _, ns := range report.namespaces {
+		say("     zankv-repair loss --cluster %s --survivor %s --namespace %s", from, to, ns)
+	}
+	say("   Save it, in case that %s dies again:", report.From)
+	for _, ns := range report.namespaces {
+		say("     zankv-repair export unsent-%s.jsonl --cluster %s --survivor %s --namespace %[1]s", ns, from, to)
+	}
+	say("3. Have syncers carry the changes in both directions. Leave out those that run already:")
+	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all)
+	say("     zankv-cdc sync --source %s --target %s --namespace %s", to, from, all)
+	for _, id := range report.paused {
+		say("     zankv-cdc changefeed resume --nodes %s -c %s", to, id)
+	}
+	say("4. When each has the other's changes, find the keys that were changed in both, and bring them into line:")
+	say("     zankv-repair status --clusters %s,%s", from, to)
+	for _, ns := range report.namespaces {
+		say("     zankv-repair diff --a %s --b %s --namespace %s --since last-switch --plan %[3]s.plan", from, to, ns)
+		say("     zankv-repair apply %s.plan", ns)
+	}
+	say("   Then nothing differs any more:")
+	for _, ns := range report.namespaces {
+		say("     zankv-repair diff --a %s --b %s --namespace %s", from, to, ns)
+	}
+	say("5. Switch back, if you want to:")
+	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all)
+}
+
+// nodesOf returns the addresses of a cluster's nodes, or a placeholder if they aren't known.
+func nodesOf(cluster, nodes string) string {
+	if nodes == "" {
+		return "NODE-OF-" + cluster + ":12382"
+	}
+	return nodes
+}

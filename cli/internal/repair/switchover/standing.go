@@ -1,0 +1,192 @@
+package switchover
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/failure"
+)
+
+// Standing describes clusters that replicate with each other at one moment.
+type Standing struct {
+	At       string    `json:"at"`
+	Clusters []Cluster `json:"clusters"`
+	Ways     []Way     `json:"ways"`
+	// Silent are the addresses of nodes that didn't answer, if no node of their cluster did.
+	Silent []string `json:"silent,omitempty"`
+}
+
+// Cluster describes one cluster.
+type Cluster struct {
+	Cluster string `json:"cluster"`
+	// Clients can write to all namespaces ("open"), to none ("closed"), or to some partitions
+	// ("partly").
+	Clients   string `json:"clients"`
+	Conflicts uint64 `json:"conflicts"` // rows of the conflict log, diverged keys included
+	Diverged  uint64 `json:"diverged"`
+	// Clock is how far the wall clocks are ahead of the local one, in seconds.
+	Clock float64 `json:"clock_seconds"`
+}
+
+// Ways of a Way's changes.
+const (
+	WayRuns   = "running"
+	WayPaused = "paused"
+	WayIdle   = "no syncer"
+	WayNone   = "no changefeed" // something else may carry the changes
+	WayDead   = "source silent"
+)
+
+// Way describes how the changes of a namespace get from one cluster to another.
+type Way struct {
+	From      string `json:"from"`
+	To        string `json:"to"`
+	Namespace string `json:"namespace"`
+	State     string `json:"state"`
+	// Entries and Seconds say how much To lacks, counted from the end of From's own log. That would be
+	// lost if From died now. Both are -1 if From doesn't answer, or To needs a full sync.
+	Entries int64   `json:"lag_entries"`
+	Seconds float64 `json:"lag_seconds"`
+	// Until: To has every change that was made in From up to this time (ns since 1970), or 0.
+	Until   int64  `json:"until"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// known is a cluster that answers.
+type known struct {
+	id         string
+	peer       *peers.Cluster
+	namespaces []string
+}
+
+// Look asks clusters how they stand to each other. nodes are gRPC addresses of one or more nodes of
+// each.
+func Look(ctx context.Context, nodes []string) (*Standing, error) {
+	s := &Standing{At: now()}
+	var all []known
+	for _, node := range nodes {
+		peer := peers.Dial([]string{node})
+		defer peer.Close()
+		top, err := peer.Topology(ctx, "")
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			s.Silent = append(s.Silent, node)
+		case !slices.ContainsFunc(all, func(k known) bool { return k.id == top.Cluster }):
+			all = append(all, known{top.Cluster, peer, top.Namespaces})
+		}
+	}
+	if len(all) == 0 {
+		return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their gRPC port (12382 by default) can be reached from here", "no node answers")
+	}
+	for _, k := range all {
+		if err := s.cluster(ctx, k, all); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// cluster adds a cluster and the ways into it.
+func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
+	c := Cluster{Cluster: to.id}
+	open, closed := false, false
+	for _, ns := range to.namespaces {
+		roles, err := to.peer.Roles(ctx, ns)
+		if err != nil {
+			return err
+		}
+		open, closed = open || !roles.Closed(), closed || !roles.Open()
+		places, err := to.peer.Places(ctx, ns)
+		if err != nil {
+			return err
+		}
+		until := map[string]int64{}
+		for _, p := range places {
+			c.Conflicts, c.Diverged = c.Conflicts+p.ConflictRows, c.Diverged+p.Diverged
+			for _, from := range p.Senders {
+				if from.Sender.GetNamespace() == ns {
+					id := from.Sender.GetCluster()
+					if before, ok := until[id]; !ok || from.Time < before {
+						until[id] = from.Time
+					}
+				}
+			}
+		}
+		for _, from := range all {
+			if from.id != to.id && slices.Contains(from.namespaces, ns) {
+				way, err := wayOf(ctx, from, to, ns)
+				if err != nil {
+					return err
+				}
+				s.Ways = append(s.Ways, way)
+				delete(until, from.id)
+			}
+		}
+		for id, time := range until { // of clusters that don't answer
+			s.Ways = append(s.Ways, Way{From: id, To: to.id, Namespace: ns, State: WayDead, Entries: -1, Seconds: -1, Until: time})
+		}
+	}
+	c.Clients = map[[2]bool]string{{true, false}: "open", {false, true}: "closed", {true, true}: "partly", {}: "open"}[[2]bool{open, closed}]
+	clocks, err := to.peer.Clocks(ctx)
+	for _, clock := range clocks {
+		if ahead := clock.Ahead.Seconds(); math.Abs(ahead) > math.Abs(c.Clock) {
+			c.Clock = ahead
+		}
+	}
+	s.Clusters = append(s.Clusters, c)
+	return err
+}
+
+func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
+	way := Way{From: from.id, To: to.id, Namespace: namespace}
+	r := &Run{Options: Options{From: from.peer, To: to.peer}, state: &State{From: Party{Cluster: from.id}, To: Party{Cluster: to.id}, Namespaces: []string{namespace}}}
+	client, err := admin.Dial(from.peer.Nodes())
+	if err != nil {
+		return way, err
+	}
+	defer client.Close()
+	feeds, err := r.feeds(ctx, client, to.peer, to.id)
+	if err != nil {
+		return way, err
+	}
+	way.State = stateOf(feeds)
+	ends, err := r.ends(ctx, namespace, nil)
+	if err != nil {
+		return way, err
+	}
+	l, err := r.lag(ctx, namespace, ends)
+	if err != nil {
+		if f := failure.Of(err); f.Code == failure.Refused { // it needs a full sync
+			way.Entries, way.Seconds, way.Problem = -1, -1, f.Message
+			return way, nil
+		}
+		return way, err
+	}
+	way.Entries, way.Until = int64(l.entries), l.time
+	if l.entries > 0 && l.time > 0 {
+		way.Seconds = max(0, time.Since(time.Unix(0, l.time)).Seconds())
+	}
+	return way, nil
+}
+
+func stateOf(feeds []admin.Status) string {
+	state := WayNone
+	for _, f := range feeds {
+		switch {
+		case f.Spec.Paused && state == WayNone:
+			state = WayPaused
+		case f.Spec.Paused:
+		case owned(&f):
+			return WayRuns
+		default:
+			state = WayIdle
+		}
+	}
+	return state
+}

@@ -1,0 +1,116 @@
+package switchover_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
+)
+
+// world is a pair of clusters, and a folder for state files.
+type world struct {
+	*pairtest.Pair
+	dir string
+}
+
+func newWorld(t *testing.T) *world { return &world{pairtest.New(t), t.TempDir()} }
+
+// options returns the options for a planned switch.
+func (w *world) options(t *testing.T, from, to *pairtest.Side, say func(switchover.Line)) switchover.Options {
+	t.Helper()
+	equality, err := switchover.Checksums([]string{from.GRPC}, []string{to.GRPC})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { equality.Close() })
+	return switchover.Options{
+		From: from.Peer, To: to.Peer, File: filepath.Join(w.dir, from.ID+"-"+to.ID+".json"), MaxLag: time.Minute, Equality: equality,
+		Say: func(l switchover.Line) {
+			t.Logf("%s %s %s (%d ms)", l.Step, l.State, l.Message, l.TookMS)
+			if say != nil {
+				say(l)
+			}
+		},
+	}
+}
+
+// died carries out a planned switch whose process dies when dies returns true.
+func (w *world) died(t *testing.T, from, to *pairtest.Side, dies func(switchover.Line) bool) {
+	t.Helper()
+	var err error
+	dead, ended := true, make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = planned(t.Context(), w.options(t, from, to, func(l switchover.Line) {
+			if dies(l) {
+				runtime.Goexit() // runs nothing but deferred calls, which free the lock file
+			}
+		}))
+		dead = false
+	}()
+	if <-ended; !dead {
+		t.Fatalf("it didn't die: %v", err)
+	}
+}
+
+// planned carries out a planned switch.
+func planned(ctx context.Context, o switchover.Options) error {
+	r, done, err := switchover.Plan(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if done {
+		return errors.New("it was done before")
+	}
+	return r.Do(ctx)
+}
+
+func abort(ctx context.Context, o switchover.Options) error {
+	r, _, err := switchover.Plan(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return r.Abort(ctx)
+}
+
+// load writes numbered keys to a cluster until a write fails, and sends the number of acknowledged
+// ones.
+func load(ctx context.Context, s *pairtest.Side, prefix string, counts chan<- int) {
+	n := 0
+	for ctx.Err() == nil && pairtest.Set(ctx, s, fmt.Sprintf("%s:%d", prefix, n), fmt.Sprint(n)) == nil {
+		n++
+	}
+	counts <- n
+}
+
+// roam adds numbers to a set until ctx ends, in whichever cluster is open to clients. It returns how
+// many were acknowledged.
+func (w *world) roam(ctx context.Context, t *testing.T, key string) (written int) {
+	at, other := w.A, w.B
+	last, longest := time.Now(), time.Duration(0)
+	for ctx.Err() == nil {
+		err := at.Client.SAdd(context.WithoutCancel(ctx), key, written).Err()
+		switch {
+		case err == nil:
+			written++
+			longest = max(longest, time.Since(last))
+			last = time.Now()
+		case strings.Contains(err.Error(), "only allowing syncer write"):
+			at, other = other, at
+		default:
+			t.Errorf("%s: %v", at.ID, err)
+			return written
+		}
+	}
+	t.Logf("%s: %d writes, the longest pause was %s", key, written, longest)
+	return written
+}
