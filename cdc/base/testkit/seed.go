@@ -1,5 +1,3 @@
-// Package testkit gives tests the seed of their random numbers. Runs repeat the same numbers, so that
-// a failure belongs to a change of the code. ZANKV_SEED=random explores others.
 package testkit
 
 import (
@@ -11,7 +9,7 @@ import (
 )
 
 // Seed returns ZANKV_SEED, a new seed if that is "random", or a fixed one for each test. It logs the
-// seed, so that a failure can be repeated.
+// seed, so that a failure can be repeated. Fixed seeds tie a failure to a change of the code.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	h := fnv.New32a()

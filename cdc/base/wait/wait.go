@@ -3,6 +3,7 @@ package wait
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -15,5 +16,19 @@ func For(ctx context.Context, d time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// Until calls ask until it returns nil, for a state that no event announces. The pauses between
+// calls grow from 1 ms to 50 ms. If ctx ends first, the error wraps ctx's and the last one of ask.
+func Until(ctx context.Context, ask func(context.Context) error) error {
+	for pause := time.Millisecond; ; pause = min(pause+pause/4, 50*time.Millisecond) {
+		err := ask(ctx)
+		if err == nil {
+			return nil
+		}
+		if ended := For(ctx, pause); ended != nil {
+			return fmt.Errorf("%w: last: %w", ended, err)
+		}
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
@@ -135,11 +135,11 @@ func (s *Server) Run(t *testing.T) error {
 }
 
 func program() (string, error) {
-	_, here, _, ok := runtime.Caller(0)
-	if !ok {
-		return "", errors.New("s3test: the source's folder is unknown")
+	root, err := testkit.Root()
+	if err != nil {
+		return "", err
 	}
-	install := filepath.Join(filepath.Dir(here), "..", "..", "..", "deployments", "s3", "install.sh")
+	install := filepath.Join(root, "deployments", "s3", "install.sh")
 	where, err := exec.Command(install, "--where").Output()
 	if err != nil {
 		return "", fmt.Errorf("s3test: no S3 server is installed (%w): `make deps-test` installs what tests need", err)

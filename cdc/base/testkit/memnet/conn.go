@@ -1,0 +1,184 @@
+package memnet
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// bufferBytes is how much a connection holds in each direction before Write blocks.
+const bufferBytes = 256 << 10
+
+// signal wakes goroutines that wait for a change. Its owner's lock guards it.
+type signal struct{ waiting chan struct{} }
+
+// next returns a channel that the next notify closes.
+func (s *signal) next() <-chan struct{} {
+	if s.waiting == nil {
+		s.waiting = make(chan struct{})
+	}
+	return s.waiting
+}
+
+func (s *signal) notify() {
+	if s.waiting != nil {
+		close(s.waiting)
+		s.waiting = nil
+	}
+}
+
+// pipe is one direction of a connection. Its lock comes before the network's.
+type pipe struct {
+	sync.Mutex
+	unread                      bytes.Buffer
+	writerClosed, readerClosed  bool
+	broken                      bool
+	writing                     bool // a Write waits for room; others must not get between its bytes
+	readDeadline, writeDeadline time.Time
+	changed                     signal
+}
+
+func (p *pipe) change(do func()) {
+	p.Lock()
+	defer p.Unlock()
+	do()
+	p.changed.notify()
+}
+
+// waitLocked releases the lock until the pipe changes, obstacle is closed or the deadline comes.
+func (p *pipe) waitLocked(deadline time.Time, obstacle <-chan struct{}) {
+	changed := p.changed.next()
+	p.Unlock()
+	defer p.Lock()
+	var late <-chan time.Time
+	if !deadline.IsZero() {
+		timer := time.NewTimer(time.Until(deadline))
+		defer timer.Stop()
+		late = timer.C
+	}
+	select {
+	case <-changed:
+	case <-obstacle:
+	case <-late:
+	}
+}
+
+func passed(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
+
+// conn is one end of a connection.
+type conn struct {
+	host, peer    *Host
+	local, remote *net.TCPAddr
+	in, out       *pipe
+}
+
+func pair(a *Host, aAddr *net.TCPAddr, b *Host, bAddr *net.TCPAddr) (atA, atB *conn) {
+	toA, toB := &pipe{}, &pipe{}
+	return &conn{a, b, aAddr, bAddr, toA, toB}, &conn{b, a, bAddr, aAddr, toB, toA}
+}
+
+func (c *conn) failure(op string, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	p := c.in
+	p.Lock()
+	defer p.Unlock()
+	for {
+		obstacle := c.host.network.obstacle(c.host, c.peer)
+		switch {
+		case p.readerClosed:
+			return 0, c.failure("read", net.ErrClosed)
+		case p.broken:
+			return 0, c.failure("read", syscall.ECONNRESET)
+		case passed(p.readDeadline):
+			return 0, c.failure("read", os.ErrDeadlineExceeded)
+		case obstacle != nil:
+		case p.unread.Len() > 0 || len(b) == 0:
+			p.changed.notify()
+			return p.unread.Read(b)
+		case p.writerClosed:
+			return 0, io.EOF
+		}
+		p.waitLocked(p.readDeadline, obstacle)
+	}
+}
+
+func (c *conn) Write(b []byte) (written int, err error) {
+	p := c.out
+	p.Lock()
+	defer p.Unlock()
+	for myTurn := false; ; {
+		obstacle := c.host.network.obstacle(c.host, c.peer)
+		switch {
+		case p.writerClosed:
+			return written, c.failure("write", net.ErrClosed)
+		case p.broken:
+			return written, c.failure("write", syscall.ECONNRESET)
+		case passed(p.writeDeadline):
+			return written, c.failure("write", os.ErrDeadlineExceeded)
+		case p.readerClosed && obstacle == nil:
+			return written, c.failure("write", syscall.EPIPE)
+		case !myTurn && !p.writing:
+			myTurn, p.writing = true, true
+			defer func() { p.writing = false; p.changed.notify() }()
+		}
+		if room := min(len(b)-written, bufferBytes-p.unread.Len()); myTurn && (room > 0 || len(b) == 0) {
+			p.unread.Write(b[written : written+room])
+			if written += room; written == len(b) {
+				return written, nil
+			}
+			p.changed.notify()
+		}
+		p.waitLocked(p.writeDeadline, obstacle)
+	}
+}
+
+// CloseWrite lets the other end read EOF after the bytes that were written.
+func (c *conn) CloseWrite() error {
+	c.out.change(func() { c.out.writerClosed = true })
+	return nil
+}
+
+func (c *conn) Close() (err error) {
+	c.in.change(func() {
+		if c.in.readerClosed {
+			err = c.failure("close", net.ErrClosed)
+		}
+		c.in.readerClosed = true
+	})
+	c.out.change(func() { c.out.writerClosed = true })
+	n := c.host.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.mu.conns, c)
+	return err
+}
+
+func (c *conn) reset() {
+	c.in.change(func() { c.in.broken = true })
+	c.out.change(func() { c.out.broken = true })
+}
+
+func (c *conn) LocalAddr() net.Addr  { return c.local }
+func (c *conn) RemoteAddr() net.Addr { return c.remote }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	_ = c.SetReadDeadline(t) // can't fail
+	return c.SetWriteDeadline(t)
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.in.change(func() { c.in.readDeadline = t })
+	return nil
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.out.change(func() { c.out.writeDeadline = t })
+	return nil
+}

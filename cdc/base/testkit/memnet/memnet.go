@@ -1,0 +1,222 @@
+// Package memnet is a network in memory that a test can cut.
+//
+// Its listeners and connections behave as TCP's do: addresses are *net.TCPAddr, writes are buffered,
+// deadlines work, and errors wrap the same errno. They block on channels only, so they don't keep the
+// clock of a testing/synctest bubble from advancing. Make the Network inside the bubble.
+//
+// A cut is silent, like a pulled cable: dials hang, and bytes stay in the sender's buffer until the
+// cut heals. [Host.Reset] is the loud failure.
+//
+// All methods may be called concurrently.
+package memnet
+
+import (
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+)
+
+const (
+	backlog       = 1024
+	firstFreePort = 40000
+)
+
+// Network connects hosts. They share one range of ports, as processes on loopback do.
+type Network struct {
+	mu struct {
+		sync.Mutex
+		listeners map[int]*listener // by port
+		conns     map[*conn]bool
+		cut       map[[2]*Host]bool
+		isolated  map[*Host]bool
+		lastPort  int
+		changed   signal // of cut and isolated
+	}
+}
+
+// New returns a network without hosts.
+func New() *Network {
+	n := &Network{}
+	n.mu.listeners, n.mu.conns = map[int]*listener{}, map[*conn]bool{}
+	n.mu.cut, n.mu.isolated = map[[2]*Host]bool{}, map[*Host]bool{}
+	n.mu.lastPort = firstFreePort
+	return n
+}
+
+// Host is one machine of a Network: the unit that can be cut off.
+type Host struct{ network *Network }
+
+// Host adds a host.
+func (n *Network) Host() *Host { return &Host{n} }
+
+// Cut stops or restores all traffic between two hosts.
+func (n *Network) Cut(a, b *Host, cut bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.cut[[2]*Host{a, b}], n.mu.cut[[2]*Host{b, a}] = cut, cut
+	n.mu.changed.notify()
+}
+
+// Isolate stops or restores all traffic between h and other hosts.
+func (h *Host) Isolate(isolated bool) {
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.isolated[h] = isolated
+	n.mu.changed.notify()
+}
+
+// Reset breaks all connections of h. Both ends get ECONNRESET, and unread bytes are lost.
+func (h *Host) Reset() {
+	n := h.network
+	n.mu.Lock()
+	conns := slices.Collect(maps.Keys(n.mu.conns))
+	n.mu.Unlock()
+	for _, c := range conns {
+		if c.host == h {
+			c.reset()
+		}
+	}
+}
+
+// obstacle returns nil if a reaches b. Otherwise it returns a channel that is closed when that may
+// have changed.
+func (n *Network) obstacle(a, b *Host) <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.obstacleLocked(a, b)
+}
+
+func (n *Network) obstacleLocked(a, b *Host) <-chan struct{} {
+	if a != b && (n.mu.cut[[2]*Host{a, b}] || n.mu.isolated[a] || n.mu.isolated[b]) {
+		return n.mu.changed.next()
+	}
+	return nil
+}
+
+func (n *Network) freePortLocked() int {
+	for n.mu.lastPort++; n.mu.listeners[n.mu.lastPort] != nil; {
+		n.mu.lastPort++
+	}
+	return n.mu.lastPort
+}
+
+func portOf(addr string) (int, error) {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(port)
+}
+
+func loopback(port int) *net.TCPAddr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port} }
+
+// Listen listens on the port of addr, or on a free one if that is 0. The listener's address is on
+// 127.0.0.1, whichever host addr names.
+func (h *Host) Listen(addr string) (net.Listener, error) {
+	port, err := portOf(addr)
+	if err != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
+	}
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if port == 0 {
+		port = n.freePortLocked()
+	}
+	if n.mu.listeners[port] != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: loopback(port), Err: syscall.EADDRINUSE}
+	}
+	l := &listener{host: h, addr: loopback(port), waiting: make(chan *conn, backlog), closed: make(chan struct{})}
+	n.mu.listeners[port] = l
+	return l, nil
+}
+
+// Dial connects to the listener on the port of addr. While that listener's host is cut off, Dial
+// waits until the cut heals or ctx ends.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	port, err := portOf(addr)
+	for err == nil && ctx.Err() == nil {
+		var c *conn
+		var obstacle <-chan struct{}
+		if c, obstacle, err = h.connect(port); c != nil {
+			return c, nil
+		}
+		if obstacle != nil {
+			select {
+			case <-obstacle:
+			case <-ctx.Done():
+			}
+		}
+	}
+	if err == nil {
+		err = ctx.Err()
+	}
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: loopback(port), Err: err}
+}
+
+// connect returns one of three: a connection, the obstacle to wait for, or an error.
+func (h *Host) connect(port int) (*conn, <-chan struct{}, error) {
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.mu.listeners[port]
+	if l == nil {
+		return nil, nil, syscall.ECONNREFUSED
+	}
+	if obstacle := n.obstacleLocked(h, l.host); obstacle != nil {
+		return nil, obstacle, nil
+	}
+	near, far := pair(h, loopback(n.freePortLocked()), l.host, l.addr)
+	select {
+	case l.waiting <- far:
+		n.mu.conns[near], n.mu.conns[far] = true, true
+		return near, nil, nil
+	default:
+		return nil, nil, syscall.ECONNREFUSED
+	}
+}
+
+type listener struct {
+	host    *Host
+	addr    *net.TCPAddr
+	waiting chan *conn
+	closed  chan struct{}
+}
+
+func (l *listener) Addr() net.Addr { return l.addr }
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.waiting:
+		return c, nil
+	case <-l.closed:
+		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.addr, Err: net.ErrClosed}
+	}
+}
+
+// Close frees the port, and resets the connections that nobody has accepted.
+func (l *listener) Close() error {
+	n := l.host.network
+	n.mu.Lock()
+	if n.mu.listeners[l.addr.Port] != l {
+		n.mu.Unlock()
+		return &net.OpError{Op: "close", Net: "tcp", Addr: l.addr, Err: net.ErrClosed}
+	}
+	delete(n.mu.listeners, l.addr.Port)
+	close(l.closed)
+	n.mu.Unlock()
+	for {
+		select {
+		case c := <-l.waiting:
+			c.reset()
+			_ = c.Close() // the first Close can't fail
+		default:
+			return nil
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package memnet
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+)
+
+func expect(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func connect(t *testing.T, from, to *Host) (near, far net.Conn, l net.Listener) {
+	t.Helper()
+	l, err := to.Listen(":0")
+	expect(t, "listen", err, nil)
+	near, err = from.Dial(t.Context(), l.Addr().String())
+	expect(t, "dial", err, nil)
+	far, err = l.Accept()
+	expect(t, "accept", err, nil)
+	return near, far, l
+}
+
+func TestBytesArriveWholeAndBeforeTheEnd(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := New()
+		near, far, _ := connect(t, n.Host(), n.Host())
+		a, b := bytes.Repeat([]byte("a"), 3*bufferBytes), bytes.Repeat([]byte("b"), 3*bufferBytes)
+		done := make(chan error)
+		for _, data := range [][]byte{a, b} {
+			go func() { _, err := near.Write(data); done <- err }()
+		}
+		go func() { _ = errors.Join(<-done, <-done, near.Close()) }()
+		got, err := io.ReadAll(far)
+		expect(t, "read", err, nil)
+		if !bytes.Equal(got, append(a, b...)) && !bytes.Equal(got, append(b, a...)) {
+			t.Errorf("got %d bytes, want two whole writes of %d", len(got), len(a))
+		}
+		_, err = far.Write(a)
+		expect(t, "write to a closed end", err, syscall.EPIPE)
+	})
+}
+
+func TestCutIsSilentUntilItHeals(t *testing.T) {
+	for name, cut := range map[string]func(n *Network, a, b *Host, cut bool){
+		"cut":      func(n *Network, a, b *Host, cut bool) { n.Cut(b, a, cut) },
+		"isolated": func(_ *Network, a, _ *Host, cut bool) { a.Isolate(cut) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				n := New()
+				a, b := n.Host(), n.Host()
+				near, far, l := connect(t, a, b)
+				cut(n, a, b, true)
+
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				_, err := a.Dial(ctx, l.Addr().String())
+				expect(t, "dial", err, context.DeadlineExceeded)
+				_, err = n.Host().Dial(t.Context(), l.Addr().String())
+				expect(t, "dial from a third host", err, nil)
+
+				expect(t, "deadline", near.SetDeadline(time.Now().Add(time.Hour)), nil)
+				written, err := near.Write(make([]byte, bufferBytes+1))
+				expect(t, "write", err, os.ErrDeadlineExceeded)
+				expect(t, "close", near.Close(), nil)
+				expect(t, "deadline", far.SetDeadline(time.Now().Add(time.Hour)), nil)
+				_, err = far.Read(make([]byte, 1))
+				expect(t, "read", err, os.ErrDeadlineExceeded)
+
+				expect(t, "deadline", far.SetDeadline(time.Time{}), nil)
+				time.AfterFunc(time.Hour, func() { cut(n, a, b, false) })
+				if got, err := io.ReadAll(far); err != nil || len(got) != written || written != bufferBytes {
+					t.Errorf("read %d of %d bytes: %v", len(got), written, err)
+				}
+			})
+		})
+	}
+}
+
+func TestResetBreaksBothEnds(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := New()
+		a := n.Host()
+		near, far, _ := connect(t, a, n.Host())
+		time.AfterFunc(time.Hour, a.Reset)
+		_, err := far.Read(make([]byte, 1))
+		expect(t, "read", err, syscall.ECONNRESET)
+		_, err = near.Write([]byte("x"))
+		expect(t, "write", err, syscall.ECONNRESET)
+	})
+}
+
+func TestPortIsFreeAfterClose(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		h := New().Host()
+		_, _, l := connect(t, h, h)
+		addr := l.Addr().String()
+		_, err := h.Listen(addr)
+		expect(t, "second listener", err, syscall.EADDRINUSE)
+		waiting, err := h.Dial(t.Context(), addr)
+		expect(t, "dial", err, nil)
+
+		expect(t, "close", l.Close(), nil)
+		_, err = waiting.Read(make([]byte, 1))
+		expect(t, "read before accept", err, syscall.ECONNRESET)
+		_, err = h.Dial(t.Context(), addr)
+		expect(t, "dial after close", err, syscall.ECONNREFUSED)
+		_, err = h.Listen(addr)
+		expect(t, "listen again", err, nil)
+	})
+}
