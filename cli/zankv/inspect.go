@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cli/zankv/internal/offline"
 )
 
 func inspectCommand() *cli.Command {

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cli/zankv/internal/offline"
 )
 
 // storeSummary describes a partition's state, with everything that the log has.

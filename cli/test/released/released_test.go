@@ -22,7 +22,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/zankv/internal/offline"
+	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cluster/local"
 )
 
