@@ -16,8 +16,8 @@ export C_INCLUDE_PATH := $(ROCKSDB)/include
 export LIBRARY_PATH := $(ROCKSDB)/lib
 export LD_RUN_PATH := $(ROCKSDB)/lib
 
-# Not every source comes with its repository.
-export GOFLAGS := $(filter-out -buildvcs=%,$(GOFLAGS)) -buildvcs=false
+# Not every source comes with its repository. Without paths in the programs, all clones share the build cache.
+export GOFLAGS := $(filter-out -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath
 
 .PHONY: help run build dist test test-race check fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
 
