@@ -43,7 +43,7 @@ func driversOf(c *cli.Context) (*drivers, error) {
 		}
 		addresses = append(addresses, address)
 	}
-	return &drivers{addresses: addresses, http: direct.HTTP(1)}, nil
+	return &drivers{addresses: addresses, http: direct.HTTP(1, nil)}, nil
 }
 
 // refused is a placement driver's answer with another status than 200.

@@ -139,7 +139,7 @@ func nodeOf(t *testing.T, driver string, i int) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	d := &drivers{addresses: []string{driver}, http: direct.HTTP(1)}
+	d := &drivers{addresses: []string{driver}, http: direct.HTTP(1, nil)}
 	for ctx.Err() == nil {
 		if h, err := health(ctx, d); err == nil && len(h.Nodes) == 4 {
 			return fmt.Sprint(h.Nodes[i].ID)

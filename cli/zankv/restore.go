@@ -102,7 +102,7 @@ func askNode(ctx context.Context, method string, n *meta.NodeView, path string, 
 	if err != nil {
 		return err
 	}
-	client := direct.HTTP(1)
+	client := direct.HTTP(1, nil)
 	client.Timeout = 10 * time.Second
 	defer client.CloseIdleConnections()
 	resp, err := client.Do(req)

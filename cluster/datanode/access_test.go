@@ -173,7 +173,7 @@ func TestForeignPages(t *testing.T) {
 		{http.DefaultClient, "127.0.0.1", nil, 200},
 		{http.DefaultClient, "127.0.0.1", page, 403},
 		{http.DefaultClient, "127.0.0.1", page[2:], 403},
-		{direct.HTTP(0), "127.0.0.1", page, 200},
+		{direct.HTTP(0, nil), "127.0.0.1", page, 200},
 		{byName, "page.example", append([]string{direct.Header, "1"}, page...), 403}, // its name leads here
 		{byName, "node.example", nil, 200},
 	} {

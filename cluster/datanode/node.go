@@ -230,7 +230,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
-	n.peers = direct.HTTP(rolesAtOnce)
+	n.peers = direct.HTTP(rolesAtOnce, nil)
 	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.routes()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
 	n.grpc = n.services()
 	return n, nil

@@ -67,7 +67,7 @@ func New(opts Options) *Driver {
 	if opts.Limits == (placement.Limits{}) {
 		opts.Limits = placement.DefaultLimits()
 	}
-	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2)}}
+	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, nil)}}
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
 }

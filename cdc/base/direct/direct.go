@@ -41,13 +41,28 @@ type byEnvironment struct{ grpc.EmptyDialOption }
 // ByEnvironment makes GRPC use the environment's proxy for an address, as gRPC does by default.
 func ByEnvironment() grpc.DialOption { return byEnvironment{} }
 
+// Dial connects to a node's address. nil stands for TCP; tests use a network in memory.
+type Dial func(ctx context.Context, address string) (net.Conn, error)
+
+// Option makes GRPC connect with d.
+func (d Dial) Option() grpc.DialOption {
+	if d == nil {
+		return grpc.EmptyDialOption{}
+	}
+	return grpc.WithContextDialer(d)
+}
+
 // HTTP returns a client for nodes' HTTP APIs, which keeps up to idle connections to each node. It
 // follows no redirection, because a node answers for itself. Requests must bring their own time
 // limit in their context.
-func HTTP(idle int) *http.Client {
+func HTTP(idle int, dial Dial) *http.Client {
+	connect := (&net.Dialer{Timeout: 2 * time.Second}).DialContext
+	if dial != nil {
+		connect = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	}
 	return &http.Client{
 		Transport: transport{&http.Transport{
-			DialContext:         (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
+			DialContext:         connect,
 			MaxIdleConnsPerHost: idle, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10,
 		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

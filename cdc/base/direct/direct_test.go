@@ -59,7 +59,7 @@ func TestNoProxyIsAsked(t *testing.T) {
 	}
 
 	go func() { _ = http.Serve(api, http.NotFoundHandler()) }()
-	client := HTTP(1)
+	client := HTTP(1, nil)
 	client.Timeout = 10 * time.Second
 	resp, err := client.Get("http://" + byName(api))
 	if err != nil {

@@ -27,7 +27,7 @@ func DataNodes(ctx context.Context, driver string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := HTTP(1)
+	client := HTTP(1, nil)
 	defer client.CloseIdleConnections()
 	resp, err := client.Do(req)
 	var unreachable *net.OpError

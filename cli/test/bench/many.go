@@ -70,7 +70,7 @@ func many(ctx context.Context, o *Options) (Samples, error) {
 
 // allLed waits until the nodes lead all partitions together.
 func allLed(ctx context.Context, c *processes.Cluster) error {
-	api := direct.HTTP(1)
+	api := direct.HTTP(1, nil)
 	for {
 		led := 0
 		for _, n := range c.Nodes {

@@ -27,7 +27,7 @@ import (
 // moveSection measures how long a placement driver needs to move a partition, and what clients
 // that write to it meanwhile notice.
 func moveSection(o *Options) Section {
-	m := &moving{o: o, api: direct.HTTP(1)}
+	m := &moving{o: o, api: direct.HTTP(1, nil)}
 	return Section{
 		Name: "move", About: "a partition of 2 GiB (--keys 1000000) moves to another node, not throttled", Systems: []System{m}, Prepare: m.fill,
 		Measurements: []Measurement{{Name: "move", Turn: turnMove, Run: m.idle}, {Name: "move while clients write", Turn: turnMove, Run: m.busy}},

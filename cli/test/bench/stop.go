@@ -90,7 +90,7 @@ func (s *stopping) client(first int) *redis.Client {
 
 // ready waits until all nodes serve.
 func (s *stopping) ready(ctx context.Context) error {
-	api := direct.HTTP(0)
+	api := direct.HTTP(0, nil)
 	for _, n := range s.c.Nodes {
 		for {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP()+"/health", nil)

@@ -122,7 +122,7 @@ func (z *zankvLocal) counters() (Samples, error) {
 
 // metric returns the value of a node's metric that has no labels.
 func metric(address, name string) (float64, error) {
-	c := direct.HTTP(0)
+	c := direct.HTTP(0, nil)
 	c.Timeout = 30 * time.Second
 	resp, err := c.Get("http://" + address + "/metrics")
 	if err != nil {

@@ -120,7 +120,7 @@ func (z *zankvLocal) args() []string {
 
 // examine writes the stacks of the process's goroutines to a file that outlives the run.
 func (z *zankvLocal) examine() (path string, err error) {
-	c := direct.HTTP(0)
+	c := direct.HTTP(0, nil)
 	c.Timeout = 30 * time.Second
 	resp, err := c.Get(fmt.Sprintf("http://%s/debug/pprof/goroutine?debug=2", z.local(portPprof)))
 	if err != nil {

@@ -73,7 +73,7 @@ func (c *Cluster) LeadingDriver(ctx context.Context) (*Driver, error) {
 }
 
 // driverAPI sends HTTP requests to placement drivers.
-var driverAPI = direct.HTTP(1)
+var driverAPI = direct.HTTP(1, nil)
 
 func (d *Driver) get(ctx context.Context, path string, to any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Address+path, nil)

@@ -133,7 +133,7 @@ func CompareFold(folds []*event.Fold, content map[string]Entry, now time.Time) e
 }
 
 // nodeAPI sends HTTP requests to nodes.
-var nodeAPI = direct.HTTP(1)
+var nodeAPI = direct.HTTP(1, nil)
 
 // errPast means that the replica has passed the requested position.
 var errPast = errors.New("robustness: the position has passed")

@@ -52,7 +52,7 @@ func Dial(nodes []string, opts ...grpc.DialOption) (*Cluster, error) {
 			return nil, fmt.Errorf("equal: address %q: want host:port of a node's gRPC: %w", node, err)
 		}
 	}
-	c := &Cluster{given: slices.Clone(nodes), opts: opts, http: direct.HTTP(sumsAtOnce)}
+	c := &Cluster{given: slices.Clone(nodes), opts: opts, http: direct.HTTP(sumsAtOnce, nil)}
 	c.mu.conns = map[string]*grpc.ClientConn{}
 	return c, nil
 }

@@ -19,7 +19,7 @@ import (
 const httpWithin = 20 * time.Second
 
 // nodeAPI is the client for the nodes' HTTP API. It keeps one idle connection to each node.
-var nodeAPI = direct.HTTP(1)
+var nodeAPI = direct.HTTP(1, nil)
 
 // maxBody bounds the size of an answer.
 const maxBody = 16 << 20

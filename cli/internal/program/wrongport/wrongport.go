@@ -68,7 +68,7 @@ func identify(ctx context.Context, address string, drivers bool) Cause {
 }
 
 func identifyHTTP(ctx context.Context, address string, drivers bool) string {
-	client := direct.HTTP(1)
+	client := direct.HTTP(1, nil)
 	defer client.CloseIdleConnections()
 	var answer struct {
 		NodeID uint64 `json:"node_id"`
