@@ -1,4 +1,5 @@
-// Package wait pauses a goroutine for a time that a context can cut short.
+// Package wait pauses goroutines: for a time, between attempts, until a condition holds, or to keep a
+// rate. A context cuts each pause short.
 package wait
 
 import (
