@@ -271,34 +271,22 @@ func signal(c chan struct{}) {
 	}
 }
 
-// limiter limits the bytes sent per second.
+// limiter limits the bytes sent per second, and measures how long that makes the sender wait.
 type limiter struct {
-	rate int64 // bytes per second; 0: no limit
-	// free is the time at which the bytes sent so far comply with the rate. Sending may run ahead
-	// of it by limiterAhead.
-	free time.Time
+	rate wait.Rate
 	// waited is the total duration of finished waits, in ns. begun is the start of the current
 	// wait, ns since 1970, or 0.
 	waited atomic.Int64
 	begun  atomic.Int64
 }
 
-const limiterAhead = time.Second / 4
-
 // wait waits until n more bytes may be sent.
 func (l *limiter) wait(ctx context.Context, n int) error {
-	if l.rate <= 0 {
+	ahead := l.rate.Delay(int64(n))
+	if ahead == 0 {
 		return nil
 	}
 	now := time.Now()
-	if l.free.Before(now) {
-		l.free = now
-	}
-	ahead := l.free.Sub(now) - limiterAhead
-	l.free = l.free.Add(time.Duration(float64(n) / float64(l.rate) * float64(time.Second)))
-	if ahead <= 0 {
-		return nil
-	}
 	l.begun.Store(now.UnixNano())
 	defer func() {
 		l.begun.Store(0)

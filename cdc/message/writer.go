@@ -161,7 +161,7 @@ func newWriter(o Options) (*Writer, error) {
 	w.mu.durable = w.reached
 	w.setDefaults()
 	w.share = w.target.Budget.Join()
-	w.limit, w.lingers = limiter{rate: spec.BandwidthBytes}, o.Linger
+	w.limit.rate.PerSecond, w.lingers = spec.BandwidthBytes, o.Linger
 	w.meter.Linger.Store(int64(o.Linger))
 	w.elementBytes = 60 + 6*len(o.Target.Cluster)
 	w.fixed = 900 + 6*(4*len(o.Target.Cluster)+len(spec.Namespace))

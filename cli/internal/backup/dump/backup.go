@@ -39,7 +39,6 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/backup/pace"
 	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -132,7 +131,8 @@ func readAll(ctx context.Context, o *Options, top *replaypb.TopologyResponse, w 
 			parallel = int(min(4, 1+o.KeysPerSecond/keysForOne))
 		}
 	}
-	r := &reading{Options: o, work: w, progress: progress, keys: pace.New(o.KeysPerSecond), bytes: pace.New(o.BytesPerSecond)}
+	r := &reading{Options: o, work: w, progress: progress}
+	r.keys.PerSecond, r.bytes.PerSecond = o.KeysPerSecond, o.BytesPerSecond
 	progress.begin(len(top.Partitions), w.state.Cuts)
 	complete := map[uint32]bool{}
 	for _, c := range w.state.Cuts {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/internal/backup/pace"
 )
 
 // giveUp is how long a partition may have no replica that serves a snapshot.
@@ -24,7 +24,7 @@ type reading struct {
 	*Options
 	work        *work
 	progress    *Progress
-	keys, bytes *pace.Pace
+	keys, bytes wait.Rate
 }
 
 // read writes a partition's state at one position to its parts.
@@ -71,7 +71,7 @@ func (r *reading) read(ctx context.Context, number uint32, p *parts) (cut backup
 			}
 		}
 		r.progress.add(number, t.keys-keys, t.size-size)
-		if err := errors.Join(r.keys.Wait(ctx, t.keys-keys), r.bytes.Wait(ctx, t.size-size)); err != nil {
+		if err := errors.Join(r.keys.Pay(ctx, t.keys-keys), r.bytes.Pay(ctx, t.size-size)); err != nil {
 			return cut, err
 		}
 	}

@@ -147,7 +147,7 @@ func (p *pass) before(ctx context.Context, rec *backupfmt.Record) error {
 			c.flush()
 		}
 		p.allowed = max(1, p.KeysPerSecond/pacesPerSecond)
-		if err := p.pace.Wait(ctx, p.allowed); err != nil {
+		if err := p.pace.Pay(ctx, p.allowed); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,6 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/backup/pace"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -108,7 +107,7 @@ type run struct {
 	admitted bool     // the password was right
 	conns    []*conn
 	journal  *journal
-	pace     *pace.Pace
+	pace     wait.Rate
 	progress *Progress
 }
 
@@ -117,7 +116,7 @@ func Run(ctx context.Context, o Options, contents []backupdir.Content, top *repl
 	if err := check(&o, contents); err != nil {
 		return Counts{}, err
 	}
-	r := &run{Options: &o, pace: pace.New(o.KeysPerSecond), progress: progress}
+	r := &run{Options: &o, pace: wait.Rate{PerSecond: o.KeysPerSecond}, progress: progress}
 	for _, n := range top.Nodes {
 		if n.Alive && n.Redis != "" {
 			r.nodes = append(r.nodes, n.Redis)
