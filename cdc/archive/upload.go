@@ -83,7 +83,8 @@ func (u *uploader) upload(ctx context.Context, next, prev key, content []byte) e
 // create writes an object, and repeats that while the server or the way to it fails. Meanwhile the
 // meter shows the reason.
 func (u *uploader) create(ctx context.Context, name string, data []byte) error {
-	for pause := 500 * time.Millisecond; ; pause = min(2*pause, 10*time.Second) {
+	backoff := wait.Backoff{First: 500 * time.Millisecond, Longest: 10 * time.Second}
+	for {
 		err := u.bucket.Create(ctx, name, data)
 		problem, ok := errors.AsType[*s3.Error](err)
 		if u.meter == nil || !ok || problem.Final || errors.Is(err, fs.ErrExist) {
@@ -95,7 +96,7 @@ func (u *uploader) create(ctx context.Context, name string, data []byte) error {
 		u.meter.Retries.Add(1)
 		trying, _ := errors.AsType[*changefeed.Error](storage(err, "an upload is repeated"))
 		u.meter.Trying.Store(trying)
-		if err := wait.For(ctx, pause); err != nil {
+		if err := backoff.Wait(ctx); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -106,7 +107,7 @@ func (s *stream) write(ctx context.Context, messages []message.Message) error {
 		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Action: actionBug,
 			What: fmt.Sprintf("kafka: a message of %d bytes, for a record batch of at most %d", len(batch), s.limit)}
 	}
-	if wait := time.Until(s.holdUntil); wait > 0 && !sleep(ctx, wait) {
+	if hold := time.Until(s.holdUntil); hold > 0 && wait.For(ctx, hold) != nil {
 		return s.refused(ctx.Err(), len(batch))
 	}
 	offset, err := s.send(ctx, batch)

@@ -3,8 +3,9 @@ package kafka
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 func persist(ctx context.Context, onRetry func(error), do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	pause := firstPause
+	backoff := wait.Backoff{First: firstPause, Longest: maxPause, Jitter: true}
 	var last error
 	for {
 		err := do(ctx)
@@ -36,21 +37,8 @@ func persist(ctx context.Context, onRetry func(error), do func(context.Context) 
 		if onRetry != nil {
 			onRetry(err)
 		}
-		if !sleep(ctx, pause/2+rand.N(pause/2+1)) {
+		if backoff.Wait(ctx) != nil {
 			return err
 		}
-		pause = min(2*pause, maxPause)
-	}
-}
-
-// sleep waits for d. It returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

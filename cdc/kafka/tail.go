@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -157,7 +158,7 @@ func (s *stream) unshown(ctx context.Context, since *time.Time, at, to int64) er
 		*since = time.Now()
 	}
 	if time.Since(*since) < patience {
-		sleep(ctx, firstPause)
+		_ = wait.For(ctx, firstPause) // the next request reports the context's end
 		return ctx.Err()
 	}
 	return &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown, Action: actionDown,

@@ -249,7 +249,7 @@ func (s *spreadWait) await(runs []keyRun) *waitingPart {
 			s.k.Reply.Buf = append(s.k.Reply.Buf, reply...)
 			return nil
 		case s.reachedLeader(s.c.srv.now()) || s.again.srv == nil:
-			s.again = retries{srv: s.c.srv, backoff: firstBackoff}
+			s.again = retries{srv: s.c.srv, backoff: leaderBackoff}
 		}
 		if !s.again.next(&part.lane, true) {
 			s.k.Reply.Error(noLeader)

@@ -3,12 +3,9 @@ package resp
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/zankv/zankv/cluster/command"
 )
-
-const firstBackoff = 2 * time.Millisecond
 
 // lane holds one round's commands for one partition, in the order in which they were sent.
 type lane struct {
@@ -115,7 +112,7 @@ func (ls *lanes) run() {
 	if ls.open == 0 {
 		return
 	}
-	again := retries{srv: ls.srv, backoff: firstBackoff}
+	again := retries{srv: ls.srv, backoff: leaderBackoff}
 	for {
 		if ls.wait != nil {
 			ls.wait.prepareAttempt()
@@ -132,7 +129,7 @@ func (ls *lanes) run() {
 			return
 		}
 		if ls.wait != nil && ls.wait.reachedLeader(ls.srv.now()) {
-			again = retries{srv: ls.srv, backoff: firstBackoff}
+			again = retries{srv: ls.srv, backoff: leaderBackoff}
 		}
 		if ls.wait != nil && ls.wait.over() || !again.next(l, started) {
 			ls.giveUp()

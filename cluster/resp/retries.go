@@ -1,11 +1,18 @@
 package resp
 
-import "time"
+import (
+	"time"
+
+	pauses "github.com/zankv/zankv/cdc/base/wait"
+)
+
+// leaderBackoff is copied by each search for a leader.
+var leaderBackoff = pauses.Backoff{First: 2 * time.Millisecond, Longest: 250 * time.Millisecond}
 
 // retries times the attempts to find a leader for lanes that none has answered.
 type retries struct {
 	srv      *Server
-	backoff  time.Duration
+	backoff  pauses.Backoff
 	deadline time.Time       // zero before the first attempt
 	elected  <-chan struct{} // closed if a new leader was found since before the last attempt
 	last     bool            // the server closes, and the deadline allows for that
@@ -31,13 +38,12 @@ func (r *retries) next(l *lane, started bool) bool {
 	if !now.Before(r.deadline) {
 		return false
 	}
-	t := time.NewTimer(r.backoff)
+	t := time.NewTimer(r.backoff.Next())
 	defer t.Stop()
 	select {
 	case <-t.C:
-		r.backoff = min(2*r.backoff, 250*time.Millisecond)
 	case <-elected: // it will serve in a moment
-		r.backoff = firstBackoff
+		r.backoff.Reset()
 	}
 	return true
 }

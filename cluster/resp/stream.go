@@ -93,11 +93,11 @@ func (rd *round) direct(exec Executor, r *command.Request, wanted bool) bool {
 func (rd *round) stream(k *call) {
 	rd.out.flush()
 	deadline := rd.srv.now().Add(rd.srv.opt.RetryFor)
-	for backoff := firstBackoff; rd.out.broken == nil; backoff = min(2*backoff, 250*time.Millisecond) {
+	for backoff := leaderBackoff; rd.out.broken == nil; {
 		if rd.streamOnce(k) {
 			return
 		}
-		if !rd.srv.now().Before(deadline) || !rd.srv.pause(backoff) {
+		if !rd.srv.now().Before(deadline) || !rd.srv.pause(backoff.Next()) {
 			r := command.Reply{Buf: rd.out.buf}
 			r.Error(noLeader)
 			rd.out.buf = r.Buf

@@ -42,11 +42,11 @@ func newInbound(t *Transport) *inbound {
 
 // accept accepts connections until the listener is closed.
 func (in *inbound) accept() error {
-	var backoff time.Duration
+	backoff := wait.Backoff{First: 5 * time.Millisecond, Longest: time.Second}
 	for {
 		conn, err := in.t.opts.Listener.Accept()
 		if err == nil {
-			backoff = 0
+			backoff.Reset()
 			in.start(conn)
 			continue
 		}
@@ -59,8 +59,7 @@ func (in *inbound) accept() error {
 		// The process has too many open files, or a connection broke before it was accepted. Both
 		// are temporary, so the node must carry on.
 		in.t.log.Warn("accept failed", "err", err)
-		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-		if wait.For(in.t.ctx, backoff) != nil {
+		if backoff.Wait(in.t.ctx) != nil {
 			return nil
 		}
 	}

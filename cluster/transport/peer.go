@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"time"
 
@@ -22,13 +21,16 @@ type outbound struct {
 	queue *queue
 
 	// Only the goroutine uses the fields below.
-	backoff   time.Duration
+	backoff   wait.Backoff
 	lastError string
 	buffers   net.Buffers
 }
 
 func newOutbound(t *Transport, to NodeID) *outbound {
-	return &outbound{t: t, to: to, queue: newQueue(t.opts.QueueBytes, t.opts.MaxMessageBytes)}
+	return &outbound{
+		t: t, to: to, queue: newQueue(t.opts.QueueBytes, t.opts.MaxMessageBytes),
+		backoff: wait.Backoff{First: t.opts.MinBackoff, Longest: t.opts.MaxBackoff, Jitter: true},
+	}
 }
 
 func (p *outbound) run() {
@@ -83,10 +85,11 @@ func (p *outbound) failed(ctx context.Context, err error) {
 	p.t.reports.add(p.to)
 	var remote *RemoteError
 	if errors.As(err, &remote) && remote.Status.mismatch() {
-		_ = wait.For(ctx, jitter(10*p.t.opts.MaxBackoff))
+		long := wait.Backoff{First: 10 * p.t.opts.MaxBackoff, Longest: 10 * p.t.opts.MaxBackoff, Jitter: true}
+		_ = long.Wait(ctx)
 		return
 	}
-	p.waitLonger(ctx)
+	_ = p.backoff.Wait(ctx) // run looks at the context
 }
 
 // lost handles a broken connection. Queued messages stay for the next connection. If this one had
@@ -96,21 +99,10 @@ func (p *outbound) lost(ctx context.Context, err error, lasted time.Duration) {
 	p.t.log.Warn("connection to peer lost", "peer", uint64(p.to), "err", err)
 	p.t.reports.add(p.to)
 	if lasted >= p.t.opts.MaxBackoff {
-		p.backoff = 0
+		p.backoff.Reset()
 		return
 	}
-	p.waitLonger(ctx)
-}
-
-func (p *outbound) waitLonger(ctx context.Context) {
-	p.backoff = min(max(2*p.backoff, p.t.opts.MinBackoff), p.t.opts.MaxBackoff)
-	_ = wait.For(ctx, jitter(p.backoff))
-}
-
-// jitter returns a random duration between d/2 and d, so that nodes that lost each other at the
-// same time don't all reconnect at the same time.
-func jitter(d time.Duration) time.Duration {
-	return d/2 + rand.N(d/2+1)
+	_ = p.backoff.Wait(ctx) // run looks at the context
 }
 
 func (p *outbound) dropQueued() {

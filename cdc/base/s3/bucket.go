@@ -125,9 +125,11 @@ func (b *Bucket) List(ctx context.Context, folder string) (all []Entry, err erro
 func (b *Bucket) Create(ctx context.Context, name string, content []byte) error {
 	// A server also refuses while another write of the name is under way, such as that of an owner
 	// that has just died. That one may still fail, so there is no answer until it has ended.
-	for pause := 10 * time.Millisecond; ; pause *= 2 {
+	backoff := wait.Backoff{First: 10 * time.Millisecond, Longest: longestConflict}
+	for {
+		pause := backoff.Next()
 		err := b.tryCreate(ctx, name, content)
-		if !errors.Is(err, fs.ErrNotExist) || pause > longestConflict {
+		if !errors.Is(err, fs.ErrNotExist) || pause == longestConflict {
 			return err
 		}
 		if err := wait.For(ctx, pause); err != nil {

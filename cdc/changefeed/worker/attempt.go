@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -244,9 +245,9 @@ func poll(ctx context.Context, writer changefeed.Writer, ok func() bool) error {
 	if writer != nil {
 		failed = writer.Failed()
 	}
-	const most = 50 * time.Millisecond
-	for pause := time.Millisecond; !ok(); pause = min(2*pause, most) {
-		timer := time.NewTimer(pause)
+	backoff := wait.Backoff{First: time.Millisecond, Longest: 50 * time.Millisecond}
+	for !ok() {
+		timer := time.NewTimer(backoff.Next())
 		select {
 		case <-timer.C:
 		case <-failed:

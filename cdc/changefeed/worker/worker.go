@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -242,11 +241,9 @@ func (w *worker) pause(ctx context.Context) error {
 	return nil
 }
 
-// backoff doubles with each failure in a row. Half of it is random, so that workers that failed
-// together don't retry together.
+// backoff returns the pause after so many failures in a row.
 func backoff(tries int) time.Duration {
-	d := min(backoffLeast<<min(max(tries-1, 0), 10), backoffMost)
-	return d/2 + rand.N(d/2)
+	return wait.Backoff{First: backoffLeast, Longest: backoffMost, Jitter: true}.Pause(tries - 1)
 }
 
 // wake has the keeper run a round at once.

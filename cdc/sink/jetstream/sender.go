@@ -171,12 +171,13 @@ func (s *sender) send(ctx context.Context, of *message.Message, final bool) erro
 func (s *sender) publish(ctx context.Context, m *nats.Msg, options ...jetstream.PublishOpt) (*jetstream.PubAck, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	for pause := time.Millisecond; ; pause *= 2 {
+	backoff := wait.Backoff{First: time.Millisecond, Longest: answerWithin}
+	for {
 		ack, err := s.link.js.PublishMsg(ctx, m, options...)
 		if !isUnderWay(err) {
 			return ack, err
 		}
-		if err := wait.For(ctx, pause); err != nil {
+		if err := backoff.Wait(ctx); err != nil {
 			return nil, fmt.Errorf("an earlier message is still being stored: %w", err)
 		}
 	}

@@ -38,7 +38,8 @@ func (s *sender) Close() error { return nil }
 func (s *sender) Append(ctx context.Context, b *message.Batch) error {
 	first, last := name(&b.Messages[0]), name(&b.Messages[len(b.Messages)-1])
 	r := request{id: s.partition + "_" + first + "_" + last, headers: s.headers, first: first, last: last, body: s.sink.body(b.Messages)}
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	backoff := wait.Backoff{First: firstPause, Longest: longestPause}
+	for {
 		wish, problem := s.sink.post(ctx, &r)
 		if problem == nil {
 			s.meter.Trying.Store(nil)
@@ -49,7 +50,7 @@ func (s *sender) Append(ctx context.Context, b *message.Batch) error {
 		}
 		s.meter.Retries.Add(1)
 		s.meter.Trying.Store(problem)
-		if err := wait.For(ctx, max(pause, min(wish, longestWish))); err != nil {
+		if err := wait.For(ctx, max(backoff.Next(), min(wish, longestWish))); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -139,7 +138,7 @@ func (r *Registry) Nodes() []string {
 
 // run keeps one session after the other.
 func (r *Registry) run() {
-	rest, told := restLeast, false
+	backoff, told := wait.Backoff{First: restLeast, Longest: restMost, Jitter: true}, false
 	for tried := 1; r.ctx.Err() == nil; tried++ {
 		began := time.Now()
 		node := r.candidate()
@@ -150,7 +149,8 @@ func (r *Registry) run() {
 		}
 		if s.welcomed.Load() {
 			r.o.Logger.Warn("the session with a node for changefeeds is over; another one is looked for", "node", node, "lasted", time.Since(began).Round(time.Millisecond), "err", err)
-			rest, tried, told = restLeast, 0, false
+			backoff.Reset()
+			tried, told = 0, false
 		}
 		r.failed(err)
 		if tried%len(r.Nodes()) == 0 { // every node was tried, or a session broke
@@ -158,8 +158,7 @@ func (r *Registry) run() {
 				r.o.Logger.Warn("no node answers for changefeeds; they are asked again and again", "nodes", strings.Join(r.Nodes(), ","), "err", err)
 				told = true
 			}
-			_ = wait.For(r.ctx, rest/2+rand.N(rest/2)) // the loop looks at the context
-			rest = min(2*rest, restMost)
+			_ = backoff.Wait(r.ctx) // the loop looks at the context
 		}
 	}
 }
