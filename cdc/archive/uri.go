@@ -5,11 +5,11 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Compression is the compression of finished segments.
@@ -93,7 +93,7 @@ func ParseURI(uri string) (Config, error) {
 	case u.Fragment != "":
 		return Config{}, fmt.Errorf("archive: %q: write # in a folder's name as %%23", uri)
 	}
-	c := Config{Folder: filepath.Clean(u.Path), Compression: None, SegmentBytes: DefaultSegmentBytes, SegmentAge: DefaultSegmentAge}
+	c := Config{Folder: filepath.Clean(u.Path), Compression: None, SegmentBytes: DefaultSegmentBytes}
 	if !filepath.IsAbs(c.Folder) || c.Folder == "/" {
 		return Config{}, fmt.Errorf("archive: folder %q: want a path from the root, and not the root itself", c.Folder)
 	}
@@ -109,7 +109,7 @@ func parseBucket(uri string) (Config, error) {
 	if err != nil {
 		return Config{}, fmt.Errorf("archive: %w", err)
 	}
-	c := Config{Bucket: at, Compression: Zstd, SegmentBytes: DefaultBucketSegmentBytes, SegmentAge: DefaultSegmentAge, UploadEvery: DefaultUploadEvery}
+	c := Config{Bucket: at, Compression: Zstd, SegmentBytes: DefaultBucketSegmentBytes}
 	return c, c.take(options)
 }
 
@@ -123,79 +123,28 @@ func (c *Config) take(options url.Values) error {
 			return fmt.Errorf("archive: %s in %s: want {cluster}, {namespace} or {changefeed}", name, c.Folder+c.Bucket.Prefix)
 		}
 	}
-	for name, values := range options {
-		if len(values) != 1 {
-			return fmt.Errorf("archive: %s is given %d times", name, len(values))
-		}
-		if err := c.set(name, values[0]); err != nil {
-			return fmt.Errorf("archive: %s=%s: %w", name, values[0], err)
-		}
+	o := sinkuri.NewOptions("archive", options)
+	o.Strict = true
+	compression := Compression(o.OneOf("compression", string(None), string(Zstd)))
+	if o.Has("compression") {
+		c.Compression = compression
 	}
-	return c.check()
-}
-
-func (c *Config) set(name, value string) (err error) {
-	switch name {
-	case "compression":
-		c.Compression = Compression(value)
-		if c.Compression != None && c.Compression != Zstd {
-			return fmt.Errorf("want %s or %s", None, Zstd)
-		}
-	case "segment-bytes":
-		c.SegmentBytes, err = parseBytes(value)
-	case "segment-age":
-		c.SegmentAge, err = time.ParseDuration(value)
-	case "keep-bytes":
-		c.KeepBytes, err = parseBytes(value)
-	case "keep-age":
-		c.KeepAge, err = time.ParseDuration(value)
-	case "upload-every":
-		if !c.inBucket() {
-			return fmt.Errorf("that is for s3:// only: a folder gets every change at once")
-		}
-		c.UploadEvery, err = time.ParseDuration(value)
-	default:
-		return fmt.Errorf("there is no such option: want compression, segment-bytes, segment-age, keep-bytes, keep-age")
+	largest := int64(maxSegmentBytes)
+	if c.inBucket() {
+		largest = maxBucketSegmentBytes
+		c.UploadEvery = o.Duration("upload-every", DefaultUploadEvery, minUploadEvery, maxUploadEvery)
+	} else if o.Has("upload-every") {
+		o.Fail("upload-every is for s3:// only: a folder gets every change at once")
 	}
-	return err
-}
-
-func (c *Config) check() error {
-	switch {
-	case c.inBucket() && c.SegmentBytes > maxBucketSegmentBytes:
-		return fmt.Errorf("archive: segment-bytes of %d: want at most 64MiB in a bucket", c.SegmentBytes)
-	case c.inBucket() && (c.UploadEvery < minUploadEvery || c.UploadEvery > maxUploadEvery):
-		return fmt.Errorf("archive: upload-every %s: want %s to %s", c.UploadEvery, minUploadEvery, maxUploadEvery)
-	case c.SegmentBytes < minSegmentBytes || c.SegmentBytes > maxSegmentBytes:
-		return fmt.Errorf("archive: segment-bytes of %d: want 4KiB to 16GiB", c.SegmentBytes)
-	case c.SegmentAge < minSegmentAge:
-		return fmt.Errorf("archive: segment-age %s: want at least %s", c.SegmentAge, minSegmentAge)
-	case c.KeepBytes < 0 || c.KeepBytes > 0 && c.KeepBytes < c.SegmentBytes:
-		return fmt.Errorf("archive: keep-bytes of %d: want 0 (keep all) or at least a segment's %d", c.KeepBytes, c.SegmentBytes)
-	case c.KeepAge < 0 || c.KeepAge > 0 && c.KeepAge < c.SegmentAge:
-		return fmt.Errorf("archive: keep-age %s: want 0 (keep all) or at least a segment's %s", c.KeepAge, c.SegmentAge)
+	c.SegmentBytes = o.Bytes("segment-bytes", c.SegmentBytes, minSegmentBytes, largest)
+	c.SegmentAge = o.Duration("segment-age", DefaultSegmentAge, minSegmentAge, sinkuri.Forever)
+	if c.KeepBytes = o.Bytes("keep-bytes", 0, 0, 1<<62); c.KeepBytes != 0 && c.KeepBytes < c.SegmentBytes {
+		o.Fail("keep-bytes of %d: want 0 (keep all) or at least a segment's %d", c.KeepBytes, c.SegmentBytes)
 	}
-	return nil
-}
-
-var units = []struct {
-	suffix string
-	shift  uint
-}{{"KiB", 10}, {"MiB", 20}, {"GiB", 30}, {"TiB", 40}}
-
-// parseBytes reads a size such as 67108864 or 64MiB.
-func parseBytes(s string) (int64, error) {
-	digits, shift := s, uint(0)
-	for _, u := range units {
-		if rest, ok := strings.CutSuffix(s, u.suffix); ok {
-			digits, shift = rest, u.shift
-		}
+	if c.KeepAge = o.Duration("keep-age", 0, 0, sinkuri.Forever); c.KeepAge != 0 && c.KeepAge < c.SegmentAge {
+		o.Fail("keep-age %s: want 0 (keep all) or at least a segment's %s", c.KeepAge, c.SegmentAge)
 	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || n < 0 || n > (1<<62)>>shift {
-		return 0, fmt.Errorf("want a number of bytes, as 67108864, 64MiB or 2GiB")
-	}
-	return n << shift, nil
+	return o.Err()
 }
 
 // Place fills in the placeholders. It returns a path, or the s3:// URI of a location in a bucket. It

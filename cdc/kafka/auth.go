@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"github.com/segmentio/kafka-go/sasl"
 	"github.com/segmentio/kafka-go/sasl/plain"
 	"github.com/segmentio/kafka-go/sasl/scram"
+
+	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Names of SASL mechanisms in the URI.
@@ -26,26 +27,9 @@ const maxSecretFile = 64 << 10
 
 // tlsConfig reads the files that the URI names. It returns nil if connections aren't encrypted.
 func (t TLS) tlsConfig() (*tls.Config, error) {
-	if !t.On {
-		return nil, nil
-	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName}
-	if t.CA != "" {
-		pem, err := os.ReadFile(t.CA)
-		if err != nil {
-			return nil, fmt.Errorf("kafka: option ca: %w", err)
-		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("kafka: option ca: %s has no certificate in PEM form", t.CA)
-		}
-	}
-	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, fmt.Errorf("kafka: options cert and key: %w", err)
-		}
-		c.Certificates = []tls.Certificate{pair}
+	c, err := sinkuri.TLS(t).Config()
+	if err != nil {
+		return nil, fmt.Errorf("kafka: %w", err)
 	}
 	return c, nil
 }

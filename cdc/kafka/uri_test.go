@@ -55,6 +55,7 @@ func TestParseURIRefuses(t *testing.T) {
 		"kafka://a:9092/" + strings.Repeat("x", 250):                      "249",
 		"kafka://a:9092?nonsense=1":                                       "nonsense",
 		"kafka://a:9092?acks=1":                                           "acks",
+		"kafka://a:9092?tls=":                                             "tls",
 		"kafka://a:9092?tls=yes":                                          "tls",
 		"kafka://a:9092?tls=true&tls=false":                               "once",
 		"kafka://a:9092?ca=/x":                                            "tls=true",

@@ -3,6 +3,7 @@ package sinkuri
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -13,6 +14,9 @@ import (
 // Options are the options of one URI. A sink asks for every option that it knows, and then for Err,
 // which reports the first wrong value and every option that nobody asked for.
 type Options struct {
+	// Strict makes an empty value an error where it would otherwise stand for the default.
+	Strict bool
+
 	scheme string
 	values url.Values
 	known  []string
@@ -24,13 +28,14 @@ func NewOptions(scheme string, values url.Values) *Options {
 	o := &Options{scheme: scheme, values: values}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if n := len(values[name]); n != 1 {
-			o.fail("option %.40q is given %d times: want it once", name, n)
+			o.Fail("option %.40q is given %d times: want it once", name, n)
 		}
 	}
 	return o
 }
 
-func (o *Options) fail(format string, args ...any) {
+// Fail records an error, unless there is one already.
+func (o *Options) Fail(format string, args ...any) {
 	if o.err == nil {
 		o.err = fmt.Errorf(o.scheme+": "+format, args...)
 	}
@@ -42,14 +47,36 @@ func (o *Options) Text(name string) string {
 	return o.values.Get(name)
 }
 
+// Has reports whether the URI has an option, even an empty one. It doesn't make the option known.
+func (o *Options) Has(name string) bool { return o.values.Has(name) }
+
+// value returns an option's value, and false if the default applies.
+func (o *Options) value(name string) (string, bool) {
+	value := o.Text(name)
+	return value, value != "" || o.Strict && o.Has(name)
+}
+
+// Family returns the options whose names begin with prefix, by the rest of their names.
+func (o *Options) Family(prefix string) map[string]string {
+	family := map[string]string{}
+	for name := range o.values {
+		if rest, ok := strings.CutPrefix(name, prefix); ok && rest != "" {
+			family[rest] = o.values.Get(name)
+			delete(o.values, name)
+		}
+	}
+	o.known = append(o.known, prefix+"NAME")
+	return family
+}
+
 // OneOf returns an option's value, which must be one of those given. The first one is the default.
 func (o *Options) OneOf(name string, values ...string) string {
-	value := o.Text(name)
-	if value == "" {
+	value, given := o.value(name)
+	if !given {
 		return values[0]
 	}
 	if !slices.Contains(values, value) {
-		o.fail("option %s=%.40q: want %s", name, value, strings.Join(values, " or "))
+		o.Fail("option %s=%.40q: want %s", name, value, strings.Join(values, " or "))
 	}
 	return value
 }
@@ -59,26 +86,55 @@ func (o *Options) Bool(name string) bool { return o.OneOf(name, "false", "true")
 
 // Int returns a number from least to most.
 func (o *Options) Int(name string, byDefault, least, most int64) int64 {
-	value := o.Text(name)
-	if value == "" {
+	value, given := o.value(name)
+	if !given {
 		return byDefault
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil || n < least || n > most {
-		o.fail("option %s=%.40q: want a number from %d to %d", name, value, least, most)
+		o.Fail("option %s=%.40q: want a number from %d to %d", name, value, least, most)
 	}
 	return n
 }
 
+// units are the suffixes of sizes, each 1024 times the one before.
+var units = []string{"KiB", "MiB", "GiB", "TiB"}
+
+// Bytes returns a size such as 1048576 or 1MiB. least is 0 or more.
+func (o *Options) Bytes(name string, byDefault, least, most int64) int64 {
+	value, given := o.value(name)
+	if !given {
+		return byDefault
+	}
+	digits, shift := value, 0
+	for i, unit := range units {
+		if rest, ok := strings.CutSuffix(value, unit); ok {
+			digits, shift = rest, 10*(i+1)
+		}
+	}
+	n, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || n < 0 || n > most>>shift || n<<shift < least {
+		o.Fail("option %s=%.40q: want a number of bytes from %d to %d, as 4096, 4KiB or 64MiB", name, value, least, most)
+	}
+	return n << shift
+}
+
+// Forever is the bound of a Duration that has none.
+const Forever time.Duration = math.MaxInt64
+
 // Duration returns a time such as 5s.
 func (o *Options) Duration(name string, byDefault, least, most time.Duration) time.Duration {
-	value := o.Text(name)
-	if value == "" {
+	value, given := o.value(name)
+	if !given {
 		return byDefault
 	}
 	d, err := time.ParseDuration(value)
-	if err != nil || d < least || d > most {
-		o.fail("option %s=%.40q: want a time from %s to %s", name, value, least, most)
+	switch {
+	case err == nil && least <= d && d <= most:
+	case most == Forever:
+		o.Fail("option %s=%.40q: want a duration of at least %s", name, value, least)
+	default:
+		o.Fail("option %s=%.40q: want a time from %s to %s", name, value, least, most)
 	}
 	return d
 }
@@ -87,7 +143,7 @@ func (o *Options) Duration(name string, byDefault, least, most time.Duration) ti
 func (o *Options) Err() error {
 	for _, name := range slices.Sorted(maps.Keys(o.values)) {
 		if !slices.Contains(o.known, name) {
-			o.fail("unknown option %.40q: want one of %s", name, strings.Join(o.known, ", "))
+			o.Fail("unknown option %.40q: want one of %s", name, strings.Join(o.known, ", "))
 		}
 	}
 	return o.err

@@ -18,7 +18,7 @@ type Secret struct{ file, variable string }
 func (o *Options) Secret(name string) Secret {
 	s := Secret{file: o.Text(name + "-file"), variable: o.Text(name + "-env")}
 	if s.file != "" && s.variable != "" {
-		o.fail("options %s-file and %[1]s-env: want only one of them", name)
+		o.Fail("options %s-file and %[1]s-env: want only one of them", name)
 	}
 	return s
 }
@@ -59,20 +59,20 @@ func (s Secret) Read() (string, error) {
 
 // TLS names the files for encrypted connections.
 type TLS struct {
-	On                          bool
-	authority, certificate, key string
-	serverName                  string
+	On            bool
+	CA, Cert, Key string
+	ServerName    string
 }
 
 // TLS reads the options ca, cert, key (PEM files on each node) and server-name. They need encrypted
 // connections, which on says.
 func (o *Options) TLS(on bool) TLS {
-	t := TLS{On: on, authority: o.Text("ca"), certificate: o.Text("cert"), key: o.Text("key"), serverName: o.Text("server-name")}
+	t := TLS{On: on, CA: o.Text("ca"), Cert: o.Text("cert"), Key: o.Text("key"), ServerName: o.Text("server-name")}
 	if !on && t != (TLS{}) {
-		o.fail("options ca, cert, key and server-name need an encrypted connection")
+		o.Fail("options ca, cert, key and server-name need an encrypted connection (tls=true, or a scheme with TLS)")
 	}
-	if (t.certificate == "") != (t.key == "") {
-		o.fail("a client's certificate needs both cert=FILE and key=FILE")
+	if (t.Cert == "") != (t.Key == "") {
+		o.Fail("a client's certificate needs both cert=FILE and key=FILE")
 	}
 	return t
 }
@@ -82,19 +82,19 @@ func (t TLS) Config() (*tls.Config, error) {
 	if !t.On {
 		return nil, nil
 	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.serverName}
-	if t.authority != "" {
-		pem, err := os.ReadFile(t.authority)
+	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName}
+	if t.CA != "" {
+		pem, err := os.ReadFile(t.CA)
 		if err != nil {
 			return nil, fmt.Errorf("option ca: %w", err)
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("option ca: %s has no certificate in PEM form", t.authority)
+			return nil, fmt.Errorf("option ca: %s has no certificate in PEM form", t.CA)
 		}
 	}
-	if t.certificate != "" {
-		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
+	if t.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
 		if err != nil {
 			return nil, fmt.Errorf("options cert and key: %w", err)
 		}

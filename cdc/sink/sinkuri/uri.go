@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,7 +20,7 @@ type URI struct {
 }
 
 // Parse cuts a URI by hand, because net/url refuses some lists of hosts. port is that of hosts without
-// one. Errors show nothing that may be a password.
+// one; if it is "", each host needs a port's number. Errors show nothing that may be a password.
 func Parse(uri, port string, schemes ...string) (*URI, error) {
 	scheme, rest, ok := strings.Cut(uri, "://")
 	if !ok || !slices.Contains(schemes, scheme) {
@@ -28,7 +29,8 @@ func Parse(uri, port string, schemes ...string) (*URI, error) {
 	rest, query, _ := strings.Cut(rest, "?")
 	hosts, name, _ := strings.Cut(rest, "/")
 	if strings.Contains(rest, "@") {
-		return nil, fmt.Errorf("%s: the URI has a login before its hosts, which everybody who lists changefeeds would see: say user=NAME&password-file=FILE (or password-env=VARIABLE)", scheme)
+		return nil, fmt.Errorf("%s: the URI has a user before its hosts, and everybody who lists changefeeds would see the login: "+
+			"if the sink needs one, say user=NAME&password-file=FILE (or password-env=VARIABLE)", scheme)
 	}
 	if strings.Contains(rest+query, "#") {
 		return nil, fmt.Errorf("%s: the URI has a fragment (#…): write %%23 for the sign itself", scheme)
@@ -39,11 +41,8 @@ func Parse(uri, port string, schemes ...string) (*URI, error) {
 		return nil, fmt.Errorf("%s: %w", scheme, err)
 	}
 	for host := range strings.SplitSeq(hosts, ",") {
-		if _, _, err := net.SplitHostPort(host); err != nil {
-			host = net.JoinHostPort(strings.Trim(host, "[]"), port)
-		}
-		if name, number, err := net.SplitHostPort(host); err != nil || name == "" || number == "" {
-			return nil, fmt.Errorf("%s: host %.60q: want host:port", scheme, host)
+		if host, err = withPort(host, port); err != nil {
+			return nil, fmt.Errorf("%s: %w", scheme, err)
 		}
 		u.Hosts = append(u.Hosts, host)
 	}
@@ -53,4 +52,18 @@ func Parse(uri, port string, schemes ...string) (*URI, error) {
 	}
 	u.Options = NewOptions(scheme, values)
 	return u, nil
+}
+
+func withPort(host, usual string) (string, error) {
+	if _, _, err := net.SplitHostPort(host); err != nil && usual != "" {
+		host = net.JoinHostPort(strings.Trim(host, "[]"), usual)
+	}
+	name, port, err := net.SplitHostPort(host)
+	if err != nil || name == "" || port == "" {
+		return "", fmt.Errorf("host %.60q: want host:port", host)
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); usual == "" && (err != nil || n == 0) {
+		return "", fmt.Errorf("host %.60q: port %.20q: want 1 to 65535", host, port)
+	}
+	return host, nil
 }
