@@ -45,6 +45,12 @@ type RemoteSink interface {
 	Check(ctx context.Context, cluster, namespace string, partitions uint32) error
 }
 
+// BrokerSink is a Sink whose slowness and losses are reported with StageBroker instead of StageSink.
+type BrokerSink interface {
+	// IsBroker only marks the type.
+	IsBroker()
+}
+
 // Resume describes where a sink's stream of a partition ends.
 type Resume struct {
 	// Known is false if the sink holds nothing of this partition. The start then comes from the

@@ -92,6 +92,9 @@ func (s *Sink) least(partitions uint32) uint32 {
 	return partitions
 }
 
+// IsBroker implements changefeed.BrokerSink.
+func (s *Sink) IsBroker() {}
+
 // Close closes the connections. Open streams fail after that.
 func (s *Sink) Close() error { return s.cluster.Close() }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/kafka"
 )
 
 // ErrSource is wrapped if a source's name can't be parsed.
@@ -39,28 +40,33 @@ func Run(ctx context.Context, source string, o Options) (*Report, error) {
 }
 
 func (r *run) source(source string) error {
-	switch scheme, _, _ := strings.Cut(source, "://"); {
-	case source == "-":
+	if source == "-" {
 		if r.o.Stdin == nil {
 			return errors.New("verify: there is no standard input")
 		}
 		return r.lines(r.o.Stdin, "standard input")
-	case scheme == source:
+	}
+	scheme, _, isURI := strings.Cut(source, "://")
+	if !isURI {
 		return r.path(source, source)
-	case scheme == "file":
-		return r.files(source)
-	case scheme == "s3":
-		folder, err := r.folder(source)
-		if err != nil {
-			return err
-		}
-		return r.archives(folder, source)
-	case scheme == "kafka":
-		return r.topic(source)
-	case scheme == "zankv":
-		return r.live(source)
+	}
+	if check, ok := sources[scheme]; ok {
+		return check(r, source)
 	}
 	return fmt.Errorf("verify: %q: %w", source, ErrSource)
+}
+
+// sources has the check for each scheme of a URI.
+var sources = map[string]func(r *run, uri string) error{
+	"file": (*run).files, "s3": (*run).bucket, kafka.Scheme: (*run).topic, "zankv": (*run).live,
+}
+
+func (r *run) bucket(source string) error {
+	folder, err := r.folder(source)
+	if err != nil {
+		return err
+	}
+	return r.archives(folder, source)
 }
 
 // files checks the source of a file:// URI. An archive's URI may have options and names in braces.

@@ -55,6 +55,8 @@ func (w *worker) attempt() error {
 	if err != nil {
 		return err
 	}
+	_, broker := sink.(changefeed.BrokerSink)
+	w.broker.Store(broker)
 	partitions, err := w.o.Source.Partitions(read, w.spec.Namespace)
 	if err != nil {
 		return ended(read, w.sourceError(err))

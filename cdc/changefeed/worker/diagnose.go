@@ -31,8 +31,8 @@ type Signs struct {
 	Lost, Behind string
 	// FullSync says that Lost describes a full sync that the sink asked for, and no loss.
 	FullSync bool
-	// Scheme is that of the sink's URI.
-	Scheme string
+	// Broker says that the sink is a changefeed.BrokerSink.
+	Broker bool
 	// BudgetUsed and BudgetTotal describe the process's byte budget. Bandwidth is the definition's
 	// limit in bytes a second.
 	BudgetUsed, BudgetTotal, Bandwidth int64
@@ -231,7 +231,7 @@ func slowSink(s *Signs) *changefeed.Trouble {
 }
 
 func sinkStage(s *Signs) changefeed.Stage {
-	if s.Scheme == "kafka" {
+	if s.Broker {
 		return changefeed.StageBroker
 	}
 	return changefeed.StageSink

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/url"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -155,7 +154,7 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	health, head, headAt := *h, w.mu.head, w.mu.headAt
 	w.mu.Unlock()
 
-	signs := Signs{Changefeed: w.spec.ID, Scheme: schemeOf(w.spec.SinkURI), Bandwidth: w.spec.BandwidthBytes, BudgetUsed: w.o.Budget.Used(), BudgetTotal: w.o.Budget.Total(),
+	signs := Signs{Changefeed: w.spec.ID, Broker: w.broker.Load(), Bandwidth: w.spec.BandwidthBytes, BudgetUsed: w.o.Budget.Used(), BudgetTotal: w.o.Budget.Total(),
 		Failure: health.warned(now), Tries: health.tries, Lost: health.lost, FullSync: health.full, Behind: health.behind, Registry: health.registry,
 		Doubt: w.meter.Doubt.Load()}
 	signs.Trying, signs.TryingFor = w.trying(now)
@@ -251,12 +250,4 @@ func headroom(h *changefeed.Head, consumer string) int64 {
 		return max(own, 0)
 	}
 	return h.HeadroomBytes
-}
-
-func schemeOf(uri string) string {
-	u, err := url.Parse(uri)
-	if err != nil {
-		return ""
-	}
-	return u.Scheme
 }

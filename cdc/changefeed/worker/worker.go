@@ -37,6 +37,8 @@ type worker struct {
 	meter changefeed.Meter
 	track track
 	live  atomic.Pointer[changefeed.Progress] // the progress as of the keeper's last round
+	// broker says that the sink is a changefeed.BrokerSink.
+	broker atomic.Bool
 	// waiting is when the current wait for the feed began, in ns since 1970; 0 if there is none.
 	waiting atomic.Int64
 	// asked counts the calls of owns. confirmed is the last one that a save has answered.
