@@ -15,7 +15,6 @@ import (
 	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -317,9 +316,7 @@ func TestBucketResume(t *testing.T) {
 		if err = errors.Join(err, w.Flush(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		for w.Durable().Time < s.Units[last].Reached.Time && w.Err() == nil {
-			_ = wait.For(t.Context(), time.Millisecond)
-		}
+		streamtest.AwaitTime(t, w, s.Units[last].Reached.Time)
 		if err := errors.Join(w.Err(), w.Close()); err != nil {
 			t.Fatal(err)
 		}

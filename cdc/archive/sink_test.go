@@ -11,10 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -63,8 +61,8 @@ func TestEmptyFolder(t *testing.T) {
 		if err = errors.Join(err, w.Flush(t.Context())); err != nil {
 			t.Fatal(err)
 		}
-		for epoch == 1 && w.Durable().Position != s.Last().Position {
-			_ = wait.For(t.Context(), time.Millisecond)
+		if epoch == 1 {
+			streamtest.AwaitDurable(t, w, s.Last().Position)
 		}
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
@@ -133,12 +131,7 @@ func TestResumeAfterEveryUnit(t *testing.T) {
 		if err = errors.Join(err, w.Flush(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		for w.Durable().Time < u.Reached.Time {
-			_ = wait.For(t.Context(), time.Millisecond)
-			if w.Err() != nil {
-				t.Fatal(w.Err())
-			}
-		}
+		streamtest.AwaitTime(t, w, u.Reached.Time)
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}

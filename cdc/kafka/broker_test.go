@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -17,6 +16,7 @@ import (
 	kafkago "github.com/segmentio/kafka-go"
 
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // broker is a real Kafka broker, started by deployments/kafka/broker.sh, which execs it. It keeps
@@ -113,16 +113,18 @@ func (b *broker) serving(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	for {
+	err = wait.Until(ctx, func(ctx context.Context) error {
 		m, err := cl.metadata(ctx, "none")
-		if err == nil && len(m.Brokers) == 1 {
-			return nil
+		if err == nil && len(m.Brokers) != 1 {
+			return fmt.Errorf("%d brokers", len(m.Brokers))
 		}
-		if !sleep(ctx, 50*time.Millisecond) {
-			text, _ := os.ReadFile(b.log)
-			return errors.Join(fmt.Errorf("no broker: %w", err), errors.New(string(text)))
-		}
+		return err
+	})
+	if err != nil {
+		text, _ := os.ReadFile(b.log)
+		return fmt.Errorf("no broker: %w\n%s", err, text)
 	}
+	return nil
 }
 
 // kill ends the broker like a power failure.

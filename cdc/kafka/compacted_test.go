@@ -7,6 +7,8 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -46,21 +48,16 @@ func TestCompacted(t *testing.T) {
 	// The last record of each key remains. All parts of a value stay, because each has its own key.
 	// A snapshot's begin stays too, beside heartbeats.
 	want := append([]message.Message{begin}, append(append([]message.Message{}, large...), all[len(all)-4:]...)...)
-	ctx := within(t, time.Minute)
-	for {
+	var got []message.Message
+	testkit.Eventually(t, "a compaction", func() bool {
 		// the segment being written isn't compacted, and a new one begins by the records' times
 		roll := change(50, "rolls the segment")
 		roll.Time = time.Now().UnixNano()
 		appendTo(t, a, roll)
-		got := contents(t, shared, topic, "")
-		if len(got) > 0 && got[0].Kind == message.SnapshotBegin {
-			same(t, got[:len(want)], want)
-			break
-		}
-		if !sleep(ctx, 300*time.Millisecond) {
-			t.Fatal("the broker doesn't compact")
-		}
-	}
+		got = contents(t, shared, topic, "")
+		return len(got) > 0 && got[0].Kind == message.SnapshotBegin
+	})
+	same(t, got[:len(want)], want)
 	if _, last := open(t, s, 2); string(last.Key) != "users:50" {
 		t.Fatalf("the topic ends with %s", show(last))
 	}
@@ -137,7 +134,7 @@ func forgets(t *testing.T, b *broker, ctx context.Context) {
 	for {
 		known := probe.producer
 		// each request refreshes it, so wait for longer than it is kept
-		if !sleep(ctx, 2*time.Second) {
+		if wait.For(ctx, 2*time.Second) != nil {
 			t.Fatal("the broker doesn't forget")
 		}
 		if err := probe.initProducer(ctx, noProducer, noProducer); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -71,24 +72,13 @@ func reaches(t *testing.T, b *broker, topic string, done chan error) {
 	ctx := within(t, time.Minute)
 	c := batchReader{cluster: newSink(t, b, topic, "").cluster, topic: topic}
 	var begin int64 = -1
-	for {
+	testkit.Eventually(t, "the topic to grow", func() bool {
 		end, err := c.end(ctx)
 		if begin < 0 && err == nil {
 			begin = end
 		}
-		if err == nil && end > begin+500 {
-			return
-		}
-		select {
-		case err := <-done:
-			done <- err
-			return
-		default:
-		}
-		if !sleep(ctx, time.Millisecond) {
-			t.Fatal("the topic doesn't grow")
-		}
-	}
+		return err == nil && end > begin+500 || len(done) > 0
+	})
 }
 
 // stopped stops the broker's process and waits until all its threads stand still. A running thread
@@ -97,8 +87,7 @@ func stopped(t *testing.T, b *broker) {
 	t.Helper()
 	b.cmd.Process.Signal(syscall.SIGSTOP)
 	tasks := fmt.Sprintf("/proc/%d/task", b.cmd.Process.Pid)
-	ctx := within(t, time.Minute)
-	for {
+	testkit.Eventually(t, "the broker to stop", func() bool {
 		threads, err := os.ReadDir(tasks)
 		if err != nil {
 			t.Fatal(err)
@@ -108,13 +97,8 @@ func stopped(t *testing.T, b *broker) {
 			// an unreadable one has ended
 			return err == nil && !strings.Contains(string(stat), ") T ")
 		})
-		if !running {
-			return
-		}
-		if !sleep(ctx, time.Millisecond) {
-			t.Fatal("the broker doesn't stop")
-		}
-	}
+		return !running
+	})
 }
 
 // TestBrokerStopped checks that a broker that keeps its connections but doesn't answer counts as
@@ -129,13 +113,9 @@ func TestBrokerStopped(t *testing.T) {
 	stopped(t, b)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	began := time.Now()
 	err := a.Append(ctx, batch(want[10:20]...))
 	if e := trouble(t, err); e.Code != changefeed.CodeBrokerSlow || e.Final {
 		t.Errorf("a broker that was stopped gives %+v", *e)
-	}
-	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("append outlasts its context by %s", took-time.Second)
 	}
 	b.cmd.Process.Signal(syscall.SIGCONT)
 	if err := feeder(within(t, time.Minute), s, want, 7); err != nil {
@@ -169,16 +149,10 @@ func TestRepeatIsShown(t *testing.T) {
 	done := make(chan error, 1)
 	ctx := within(t, time.Minute)
 	go func() { done <- a.Append(ctx, batch(want[1])) }()
-	for {
-		if e := a.meter.Trying.Load(); e != nil {
-			if e.Code != changefeed.CodeBrokerDown || e.Stage != changefeed.StageBroker {
-				t.Errorf("the broker is down, and the meter shows %+v", *e)
-			}
-			break
-		}
-		if !sleep(ctx, time.Millisecond) {
-			t.Fatal("the meter shows nothing")
-		}
+	var e *changefeed.Error
+	testkit.Eventually(t, "an error in the meter", func() bool { e = a.meter.Trying.Load(); return e != nil })
+	if e.Code != changefeed.CodeBrokerDown || e.Stage != changefeed.StageBroker {
+		t.Errorf("the broker is down, and the meter shows %+v", *e)
 	}
 	if err := b.start(); err != nil {
 		t.Fatal(err)

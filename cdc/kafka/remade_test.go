@@ -6,6 +6,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -17,18 +18,16 @@ func remake(t *testing.T, b *broker, topic string) {
 	if err == nil {
 		err = r.Errors[topic]
 	}
-	for err == nil {
-		var c *kafkago.CreateTopicsResponse
-		if c, err = admin.CreateTopics(ctx, &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}}); err == nil {
-			if err = c.Errors[topic]; err == nil {
-				return
-			}
-			if sleep(ctx, 50*time.Millisecond) { // it is still being deleted
-				err = nil
-			}
-		}
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal(err)
+	testkit.Await(t, "the end of the deletion", func() error {
+		c, err := admin.CreateTopics(ctx, &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Errors[topic]
+	})
 }
 
 // TestRemadeTopic recreates a topic under its writer. The new topic must not be taken for the old
@@ -72,12 +71,13 @@ func TestEmptyTopic(t *testing.T) {
 	a, _ := open(t, s, 2)
 	appendTo(t, a, changes(1, 3)...)
 	c := batchReader{cluster: s.cluster, topic: topic}
-	for first := int64(0); first < a.next; {
-		var err error
-		if first, err = c.first(ctx); err != nil || !sleep(ctx, 20*time.Millisecond) {
-			t.Fatalf("the topic begins at offset %d, not at %d: %v", first, a.next, err)
+	testkit.Eventually(t, "the topic to be emptied", func() bool {
+		first, err := c.first(ctx)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		return first >= a.next
+	})
 	if r := resume(3); r.Known || !r.Expired || r.Store != a.topicID {
 		t.Errorf("a topic that was emptied: %+v", r)
 	}

@@ -39,6 +39,8 @@ type script struct {
 	raw []byte
 	// offset, if it isn't 0, is the reported offset of every batch.
 	offset int64
+	// stopped makes the broker read Produce requests without answering them.
+	stopped bool
 
 	mu       sync.Mutex
 	produced [][]byte
@@ -69,6 +71,9 @@ func (sc *script) serve(c net.Conn) {
 		version, id, _, message, err := protocol.ReadRequest(bytes.NewReader(request))
 		if err != nil {
 			return
+		}
+		if _, ok := message.(*produce.Request); ok && sc.stopped {
+			continue
 		}
 		if _, ok := message.(*fetch.Request); ok {
 			c.Write(sc.nothing(id))
@@ -359,6 +364,18 @@ func TestLargeBatchesBesideTheBudget(t *testing.T) {
 		m.release(first)
 		if _, err := m.acquire(t.Context(), budget, 128<<20); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestAppendEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := (&script{stopped: true}).stream()
+		defer s.sink.Close()
+		began := time.Now()
+		err := s.Append(within(t, time.Second), batch(changes(1, 3)...))
+		if e, took := trouble(t, err), time.Since(began); e.Code != changefeed.CodeBrokerSlow || took != time.Second {
+			t.Errorf("after %s: %+v", took, *e)
 		}
 	})
 }

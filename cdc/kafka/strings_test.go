@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -148,11 +149,7 @@ func TestStringsSurviveCompaction(t *testing.T) {
 		if err := w.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		for ctx := within(t, time.Minute); w.Durable().Position != st.Position; {
-			if !sleep(ctx, time.Millisecond) {
-				t.Fatal("the writer doesn't settle")
-			}
-		}
+		testkit.Eventually(t, "the writer to settle", func() bool { return w.Durable().Position == st.Position })
 		w.Close()
 		for n := range len(sink.all) + 1 {
 			got := foldOf(t, compact(sink.all, n))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -95,11 +96,7 @@ func settle(t *testing.T, w changefeed.Writer, at event.Position) {
 	if err := w.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for w.Durable().Position.Compare(at) < 0 {
-		if !sleep(ctx, 5*time.Millisecond) || w.Err() != nil {
-			t.Fatal("the writer doesn't settle: ", w.Err())
-		}
-	}
+	streamtest.AwaitDurable(t, w, at)
 }
 
 // isLog compares a topic's messages with a log.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -67,16 +67,15 @@ func openKafka(ctx context.Context, t *testing.T, uri string, epoch uint64, rewi
 	t.Cleanup(func() { sink.Close() })
 	spec := &changefeed.Spec{ID: "a", Namespace: "default", SinkURI: uri, Format: changefeed.JSON}
 	target := changefeed.Target{Spec: spec, Cluster: "dc-a", Partition: 3, Partitions: 4, Epoch: epoch, Rewind: rewind, Budget: changefeed.NewBudget(64 << 20), Meter: new(changefeed.Meter)}
-	for {
-		w, err := sink.Open(ctx, target)
-		if err == nil {
-			return w
-		}
-		if problem, ok := errors.AsType[*changefeed.Error](err); !ok || problem.Final || ctx.Err() != nil {
+	var w changefeed.Writer
+	testkit.Await(t, "the broker", func() (err error) {
+		w, err = sink.Open(ctx, target)
+		if problem, ok := errors.AsType[*changefeed.Error](err); err != nil && (!ok || problem.Final) {
 			t.Fatal(err)
 		}
-		_ = wait.For(ctx, 50*time.Millisecond) // the broker needs the processor to start
-	}
+		return err
+	})
+	return w
 }
 
 // publish writes events and heartbeats, and waits until all are durable.
@@ -97,12 +96,7 @@ func publish(ctx context.Context, t *testing.T, w changefeed.Writer, units []str
 	if err := w.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for last := units[len(units)-1].Reached.Position; w.Durable().Position.Compare(last) < 0; {
-		if err := errors.Join(ctx.Err(), w.Err()); err != nil {
-			t.Fatal(err)
-		}
-		_ = wait.For(t.Context(), time.Millisecond)
-	}
+	streamtest.AwaitDurable(t, w, units[len(units)-1].Reached.Position)
 }
 
 // TestTopics checks messages that the real sink wrote into a real broker, including values in

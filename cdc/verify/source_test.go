@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
@@ -263,11 +262,8 @@ func archived(t *testing.T, uri string, partition uint32, s *streamtest.Stream) 
 		if err = errors.Join(err, w.Flush(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		for i%10 == 9 && w.Durable().Position.Compare(u.Reached.Position) < 0 {
-			_ = wait.For(t.Context(), time.Millisecond)
-			if err := errors.Join(ctx.Err(), w.Err()); err != nil {
-				t.Fatal(err)
-			}
+		if i%10 == 9 {
+			streamtest.AwaitDurable(t, w, u.Reached.Position)
 		}
 	}
 	if err := errors.Join(w.Close(), sink.Close()); err != nil {

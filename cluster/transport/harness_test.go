@@ -13,17 +13,38 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 )
 
-const testTimeout = 20 * time.Second
+const testTimeout = testkit.Patience
 
 // testNet holds the addresses of one test's nodes.
 type testNet struct {
 	mu    sync.Mutex
 	addrs map[NodeID]string
+
+	listen func() (net.Listener, error)
+	dial   func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-func newTestNet() *testNet { return &testNet{addrs: map[NodeID]string{}} }
+// newTestNet returns a network over TCP on loopback.
+func newTestNet() *testNet {
+	return &testNet{
+		addrs:  map[NodeID]string{},
+		listen: func() (net.Listener, error) { return net.Listen("tcp", "127.0.0.1:0") },
+		dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		},
+	}
+}
+
+// newBubbleNet returns a network in memory, for tests of timeouts and rates.
+func newBubbleNet() *testNet {
+	host := memnet.New().Host()
+	return &testNet{addrs: map[NodeID]string{}, listen: func() (net.Listener, error) { return host.Listen(":0") }, dial: host.Dial}
+}
 
 func (n *testNet) resolve(id NodeID) (string, bool) {
 	n.mu.Lock()
@@ -61,10 +82,10 @@ type received struct {
 	index uint64
 }
 
-// startNode starts a node on a free port of the loopback interface and stops it when the test ends.
+// startNode starts a node on a free port and stops it when the test ends.
 func startNode(t testing.TB, n *testNet, id NodeID, change func(*Options, *testNode)) *testNode {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := n.listen()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +95,7 @@ func startNode(t testing.TB, n *testNet, id NodeID, change func(*Options, *testN
 		aborted: make(chan error, 1024), finished: make(chan string, 1024),
 	}
 	opts := Options{
-		Self: id, Cluster: "test", Listener: l, Resolve: n.resolve,
+		Self: id, Cluster: "test", Listener: l, Resolve: n.resolve, Dial: n.dial,
 		MinBackoff: time.Millisecond, MaxBackoff: 10 * time.Millisecond,
 		Logger: slog.New(slog.NewTextHandler(node.logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}

@@ -18,7 +18,7 @@ type rawPeer struct {
 func dialRaw(t *testing.T, n *testNet, to NodeID, h hello) *rawPeer {
 	t.Helper()
 	addr, _ := n.resolve(to)
-	conn, err := net.Dial("tcp", addr)
+	conn, err := n.dial(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}

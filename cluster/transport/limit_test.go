@@ -3,6 +3,8 @@ package transport
 import (
 	"testing"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // TestSnapshotRate checks that either side's limit holds back a transfer that would take hours,
@@ -22,12 +24,9 @@ func TestSnapshotRate(t *testing.T) {
 			began, ended := time.Now(), make(chan error, 1)
 			go func() { ended <- a.SendSnapshot(t.Context(), 2, testHeader, writeFiles(t, 32<<20)) }()
 			const some = burst + perSecond/2 // a burst may come at once
-			for b.Metrics().SnapshotReceivedBytes < some {
-				select {
-				case err := <-ended:
-					t.Fatalf("ended under the limit: %v", err)
-				case <-time.After(time.Millisecond):
-				}
+			testkit.Eventually(t, "bytes over the burst", func() bool { return b.Metrics().SnapshotReceivedBytes >= some || len(ended) > 0 })
+			if len(ended) > 0 {
+				t.Fatalf("ended under the limit: %v", <-ended)
 			}
 			if took := time.Since(began); took < 400*time.Millisecond {
 				t.Errorf("%d bytes over the burst took %s, want half a second", perSecond/2, took)

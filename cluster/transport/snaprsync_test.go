@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/transport/rsynctest"
 )
 
@@ -104,12 +104,9 @@ func TestRsyncGoesOn(t *testing.T) {
 	a := startNode(t, n, 1, rsyncing(port, "files", root))
 	ended := make(chan error, 1)
 	go func() { ended <- a.SendSnapshot(t.Context(), 2, testHeader, dir) }()
-	for bytesIn(filepath.Join(parent, "receiving-1")) == 0 {
-		select {
-		case err := <-ended:
-			t.Fatalf("ended under the limit: %v", err)
-		case <-time.After(time.Millisecond):
-		}
+	testkit.Eventually(t, "the first bytes", func() bool { return bytesIn(filepath.Join(parent, "receiving-1")) > 0 || len(ended) > 0 })
+	if len(ended) > 0 {
+		t.Fatalf("ended under the limit: %v", <-ended)
 	}
 	b.SetSnapshotRate(0)
 	if err := await(t, ended, "end of the transfer"); err != nil {

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 var oddSizes = []int{0, 1, 4095, 4096, 4097, 65536, dataStep - 1, dataStep, dataStep + 1, 0, 3*dataStep + 17}
@@ -379,34 +381,36 @@ func TestSnapshotLimitAndCancel(t *testing.T) {
 // TestSnapshotIdle checks that a sender or a receiver without progress is given up, while a
 // receiver that works for long isn't.
 func TestSnapshotIdle(t *testing.T) {
-	const idle = 500 * time.Millisecond // a busy machine delays threads that move snapshots
-	n, parent := newTestNet(), t.TempDir()
-	b := startNode(t, n, 2, func(o *Options, node *testNode) {
-		o.SnapshotIdle = idle
-		receiving(parent)(o, node)
-		node.finish = func(SnapshotHeader, string) error { <-time.After(2 * idle); return nil }
-	})
-	a := startNode(t, n, 1, func(o *Options, _ *testNode) { o.SnapshotIdle = idle })
-	if err := a.SendSnapshot(t.Context(), 2, testHeader, writeFiles(t, 10)); err != nil {
-		t.Errorf("a receiver that works long: %v", err)
-	}
-	rawSnapshot(t, n, manifestOf(t, file{name: "a", size: 10}))
-	if err := await(t, b.aborted, "abort"); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a sender that stands still: %v", err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	go func() {
-		conn, err := l.Accept()
-		if err == nil {
-			_, _ = conn.Write(appendWelcome(nil, welcome{status: StatusOK, node: 3}))
+	testkit.Bubble(t, func(t *testing.T) {
+		const idle = 500 * time.Millisecond
+		n, parent := newBubbleNet(), t.TempDir()
+		b := startNode(t, n, 2, func(o *Options, node *testNode) {
+			o.SnapshotIdle = idle
+			receiving(parent)(o, node)
+			node.finish = func(SnapshotHeader, string) error { <-time.After(2 * idle); return nil }
+		})
+		a := startNode(t, n, 1, func(o *Options, _ *testNode) { o.SnapshotIdle = idle })
+		if err := a.SendSnapshot(t.Context(), 2, testHeader, writeFiles(t, 10)); err != nil {
+			t.Errorf("a receiver that works long: %v", err)
 		}
-	}()
-	n.set(3, l.Addr().String())
-	if err := a.SendSnapshot(t.Context(), 3, testHeader, writeFiles(t, 10)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a receiver that stands still: %v", err)
-	}
+		rawSnapshot(t, n, manifestOf(t, file{name: "a", size: 10}))
+		if err := await(t, b.aborted, "abort"); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a sender that stands still: %v", err)
+		}
+		l, err := n.listen()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = l.Close() }()
+		go func() {
+			conn, err := l.Accept()
+			if err == nil {
+				_, _ = conn.Write(appendWelcome(nil, welcome{status: StatusOK, node: 3}))
+			}
+		}()
+		n.set(3, l.Addr().String())
+		if err := a.SendSnapshot(t.Context(), 3, testHeader, writeFiles(t, 10)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a receiver that stands still: %v", err)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event/limits"
 )
 
@@ -121,10 +122,9 @@ func TestHeartbeatsShareWrites(t *testing.T) {
 			t.Fatalf("message %d: group %d from %d", i, r.group, r.from)
 		}
 	}
-	m := a.Metrics()
-	for deadline := time.Now().Add(testTimeout); m.SentMessages < 1000 && time.Now().Before(deadline); m = a.Metrics() {
-		time.Sleep(time.Millisecond) // the messages can arrive before their write is counted
-	}
+	var m Metrics
+	// the messages can arrive before their write is counted
+	testkit.Eventually(t, "the count", func() bool { m = a.Metrics(); return m.SentMessages >= 1000 })
 	if m.Writes != 1 || m.SentMessages != 1000 {
 		t.Errorf("%d writes for %d messages, want 1 for 1000", m.Writes, m.SentMessages)
 	}

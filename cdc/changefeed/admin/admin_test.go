@@ -154,11 +154,11 @@ func wantCode(t *testing.T, err error, code Code, mention string) {
 // Every request shows a new changefeed in the same way, with its defaults. It can be created only
 // once.
 func TestCreateListGet(t *testing.T) {
-	b := newBench(t)
+	b, before := newBench(t), time.Now().UnixNano()
 	s := b.create(t)
 	want := metatest.Changefeed("f")
 	want.Created, want.Generation = s.Spec.Created, 1
-	if !reflect.DeepEqual(s.Spec, want) || s.Partitions != 4 || time.Since(time.Unix(0, s.Spec.Created)) > time.Minute {
+	if !reflect.DeepEqual(s.Spec, want) || s.Partitions != 4 || s.Spec.Created < before || s.Spec.Created > time.Now().UnixNano() {
 		t.Fatalf("got %+v, want %+v", s, want)
 	}
 	_, err := b.Create(t.Context(), want)

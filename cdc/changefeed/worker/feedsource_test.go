@@ -3,10 +3,12 @@ package worker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -205,16 +207,12 @@ func TestManagerOverTheFeed(t *testing.T) {
 // waitFor waits in real time until cond returns true.
 func (w *world) waitFor(cond func() bool) {
 	w.t.Helper()
-	ctx := limited(w.t)
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for !cond() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			w.t.Fatalf("it didn't happen; progress %+v", w.reg.View().Feeds["f"].Progress)
+	testkit.Await(w.t, "the changefeed", func() error {
+		if cond() {
+			return nil
 		}
-	}
+		return fmt.Errorf("progress %+v", w.reg.View().Feeds["f"].Progress)
+	})
 }
 
 // TestFeedSourceStateWithoutEvents checks that a snapshot has a position to continue from even if

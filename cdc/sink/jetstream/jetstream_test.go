@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -167,11 +168,9 @@ func TestReplicated(t *testing.T) {
 		nodes = append(nodes, start(t, o))
 	}
 	// only the leader knows the others
-	for !slices.ContainsFunc(nodes, func(s *server.Server) bool { return len(s.JetStreamClusterPeers()) == len(ports) }) {
-		if err := wait.For(t.Context(), 10*time.Millisecond); err != nil {
-			t.Fatal(err)
-		}
-	}
+	testkit.Eventually(t, "a leader", func() bool {
+		return slices.ContainsFunc(nodes, func(s *server.Server) bool { return len(s.JetStreamClusterPeers()) == len(ports) })
+	})
 	sinktest.Run(t, kind(nodes[0].ClientURL(), "?replicas=3"))
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/message/label"
@@ -60,15 +60,13 @@ func (s *server) run() {
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
-	for c := s.client(); ; {
-		err := c.Ping(ctx).Err()
-		if err == nil || strings.HasPrefix(err.Error(), "NOAUTH") {
-			return
+	c := s.client()
+	testkit.Await(s.t, "redis-server", func() error {
+		if err := c.Ping(ctx).Err(); err != nil && !strings.HasPrefix(err.Error(), "NOAUTH") {
+			return err
 		}
-		if wait.For(ctx, 10*time.Millisecond) != nil {
-			s.t.Fatal(err)
-		}
-	}
+		return nil
+	})
 }
 
 func (s *server) kill() {
@@ -224,11 +222,7 @@ func fill(t *testing.T, uri string, epoch uint64, events int) changefeed.Resume 
 	if err := w.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for w.Durable().Position != stream.Last().Position {
-		if wait.For(t.Context(), time.Millisecond) != nil || w.Err() != nil {
-			t.Fatal(w.Err())
-		}
-	}
+	streamtest.AwaitDurable(t, w, stream.Last().Position)
 	return w.Resume()
 }
 
@@ -279,11 +273,7 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []*redis.Client{a, b} {
-		for !strings.Contains(c.ClusterInfo(ctx).Val(), "cluster_state:ok") {
-			if err := wait.For(ctx, 10*time.Millisecond); err != nil {
-				t.Fatal(err)
-			}
-		}
+		testkit.Eventually(t, "the cluster", func() bool { return strings.Contains(c.ClusterInfo(ctx).Val(), "cluster_state:ok") })
 	}
 	for _, name := range []string{"a", "b", "c", "d"} {
 		fill(t, "redis://"+nodes[0].address+"/"+name, 1, 5)

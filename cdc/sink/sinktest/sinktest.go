@@ -11,7 +11,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -130,9 +129,11 @@ func (o *owner) settle() {
 	if err := o.Flush(o.s.ctx); err != nil {
 		o.s.t.Fatal(err)
 	}
-	for o.next > o.unknown && o.Durable().Position != o.s.stream.Units[o.next-1].Stamp.Position {
-		if err := wait.For(o.s.ctx, time.Millisecond); err != nil || o.Err() != nil {
-			o.s.t.Fatalf("durable up to %s of %s: %v", o.Durable().Position, o.s.stream.Units[o.next-1].Stamp.Position, o.Err())
+	if o.next > o.unknown {
+		want := o.s.stream.Units[o.next-1].Stamp.Position
+		streamtest.AwaitDurable(o.s.t, o.Writer, want)
+		if got := o.Durable().Position; got != want {
+			o.s.t.Fatalf("durable up to %s, but the last change is at %s", got, want)
 		}
 	}
 }
@@ -255,11 +256,7 @@ func (k *Kind) snapshot(t *testing.T) {
 	base := changefeed.Base{Stamp: s.stream.Snapshot(0).Stamp, Time: time.Now().UnixNano()}
 	before := len(s.lines())
 	o.snapshot(&base, 1)
-	for len(s.lines()) < before+2 { // the begin and a row
-		if err := wait.For(s.ctx, time.Millisecond); err != nil {
-			t.Fatal(err, o.Err())
-		}
-	}
+	testkit.Eventually(t, "the begin and a row", func() bool { return len(s.lines()) >= before+2 })
 	o.end()
 	o = s.own()
 	if !k.Forgets && !o.Resume().InSnapshot {

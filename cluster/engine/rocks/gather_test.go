@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
@@ -189,13 +188,7 @@ func TestPilesAreBounded(t *testing.T) {
 	}
 	s.piles[small].Add(-most)
 	putOne(t, second, "b", "")
-	ticker := time.NewTicker(pileAge / 20)
-	defer ticker.Stop()
-	for end := time.Now().Add(time.Minute); s.piles[small].Load() > 0; <-ticker.C {
-		if time.Now().After(end) {
-			t.Fatal("a quiet database keeps its pile")
-		}
-	}
+	testkit.Eventually(t, "a quiet database to give up its pile", func() bool { return s.piles[small].Load() == 0 })
 	if !inserted(t, second.Engine, "b") {
 		t.Error("the pile is back, and RocksDB lacks its row")
 	}

@@ -11,11 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
 // limit bounds the wait for anything that happens without a further call.
-const limit = 20 * time.Second
+const limit = testkit.Patience
 
 // Run checks an implementation. cluster creates an empty cluster and returns a function that
 // connects to it. Two connections are two stores with the same content; an implementation within

@@ -11,6 +11,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -18,13 +21,19 @@ import (
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 )
 
-// patience is the test servers' Patience. It is long enough for a busy machine.
+// patience is the test servers' Patience.
 const patience = 2 * time.Second
 
 // limit bounds every wait in the tests.
 const limit = 20 * time.Second
 
-// node is a server on its own socket. Several nodes share one store.
+// host has the ports of all tests. They never cut it off, so bubbles can share it.
+var (
+	host     = memnet.New().Host()
+	inMemory = []grpc.DialOption{direct.Dial(host.Dial).Option()}
+)
+
+// node is a server on its own port. Several nodes share one store.
 type node struct {
 	t       testing.TB
 	address string
@@ -35,7 +44,7 @@ type node struct {
 
 func newNode(t testing.TB, r changefeed.Registry, cluster string, named ...string) *node {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := host.Listen(":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +79,7 @@ func newStore(t testing.TB) *memmeta.Store {
 
 func open(t testing.TB, process string, nodes ...string) *Registry {
 	t.Helper()
-	r, err := Open(Options{Nodes: nodes, Process: process})
+	r, err := Open(Options{Dial: inMemory, Nodes: nodes, Process: process})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +87,7 @@ func open(t testing.TB, process string, nodes ...string) *Registry {
 	return r
 }
 
-// TestConformance runs the registry suite over real connections. There are two nodes of one
+// TestConformance runs the registry suite over gRPC. There are two nodes of one
 // cluster, and processes that list them in different orders.
 func TestConformance(t *testing.T) {
 	metatest.RunChangefeeds(t, func(t *testing.T) func(*testing.T, string) metatest.FeedProcess {
@@ -109,7 +118,7 @@ type proxy struct {
 
 func newProxy(t testing.TB, target string) *proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := host.Listen(":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +143,7 @@ func newProxy(t testing.TB, target string) *proxy {
 }
 
 func (p *proxy) serve(near net.Conn) {
-	far, err := net.Dial("tcp", p.target)
+	far, err := host.Dial(context.Background(), p.target)
 	if err != nil {
 		_ = near.Close()
 		return
@@ -194,22 +203,14 @@ func feedOf(t testing.TB, r changefeed.Registry, partition uint32, process strin
 // claimOf claims a partition and retries while another process still owns it.
 func claimOf(t testing.TB, r changefeed.Registry, partition uint32, process string) changefeed.Claim {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	for tick := time.NewTicker(10 * time.Millisecond); ; {
-		c, err := r.Claim(ctx, "f", partition, process)
-		if err == nil {
-			return c
-		}
-		if !errors.Is(err, changefeed.ErrTaken) {
+	var c changefeed.Claim
+	testkit.Await(t, "a free partition", func() (err error) {
+		if c, err = r.Claim(t.Context(), "f", partition, process); err != nil && !errors.Is(err, changefeed.ErrTaken) {
 			t.Fatal(err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatal("never free")
-		}
-	}
+		return err
+	})
+	return c
 }
 
 func lost(t testing.TB, c changefeed.Claim, within time.Duration) {
@@ -224,32 +225,47 @@ func lost(t testing.TB, c changefeed.Claim, within time.Duration) {
 // If a node dies, its claims are lost and the process continues at another node, even at one that
 // only the first node named. Its view doesn't go back.
 func TestDeadNode(t *testing.T) {
-	store := newStore(t)
-	b := newNode(t, store.Changefeeds(), "dc-a")
-	a := newNode(t, store.Changefeeds(), "dc-a", b.address)
-	r := open(t, "s", a.address)
-	c := feedOf(t, r, 0, "s")
-	if err := c.Save(t.Context(), metatest.Progress(4)); err != nil {
-		t.Fatal(err)
-	}
-	a.kill()
-	lost(t, c, limit)
-	again := claimOf(t, r, 0, "s")
-	if again.Epoch() <= c.Epoch() || again.Progress().Position.Index != 4 {
-		t.Fatalf("epoch %d after %d, progress %+v", again.Epoch(), c.Epoch(), again.Progress())
-	}
-	if err := c.Save(t.Context(), metatest.Progress(5)); !errors.Is(err, changefeed.ErrFenced) {
-		t.Fatalf("saved under a lost claim: %v", err)
-	}
-	if err := c.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := again.Save(t.Context(), metatest.Progress(6)); err != nil {
-		t.Fatalf("the old claim's release ended the new one: %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		b := newNode(t, store.Changefeeds(), "dc-a")
+		a := newNode(t, store.Changefeeds(), "dc-a", b.address)
+		r := open(t, "s", a.address)
+		c := feedOf(t, r, 0, "s")
+		if err := c.Save(t.Context(), metatest.Progress(4)); err != nil {
+			t.Fatal(err)
+		}
+		a.kill()
+		lost(t, c, limit)
+		again := claimOf(t, r, 0, "s")
+		if again.Epoch() <= c.Epoch() || again.Progress().Position.Index != 4 {
+			t.Fatalf("epoch %d after %d, progress %+v", again.Epoch(), c.Epoch(), again.Progress())
+		}
+		if err := c.Save(t.Context(), metatest.Progress(5)); !errors.Is(err, changefeed.ErrFenced) {
+			t.Fatalf("saved under a lost claim: %v", err)
+		}
+		if err := c.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := again.Save(t.Context(), metatest.Progress(6)); err != nil {
+			t.Fatalf("the old claim's release ended the new one: %v", err)
+		}
+	})
 }
 
-// A node that shuts down gives up claims only when the processes know.
+func TestNodeEndsAtOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		a := newNode(t, newStore(t).Changefeeds(), "dc-a")
+		feedOf(t, open(t, "s", a.address), 0, "s")
+		began := time.Now()
+		a.server.Close()
+		if took := time.Since(began); took > 0 {
+			t.Errorf("it took %s, although the process was there", took)
+		}
+	})
+}
+
+// A node that shuts down gives up claims only when the processes know. The test holds a mutex for a
+// while, which would stop a bubble's clock.
 func TestNodeEnds(t *testing.T) {
 	store := newStore(t)
 	a := newNode(t, store.Changefeeds(), "dc-a")
@@ -257,15 +273,11 @@ func TestNodeEnds(t *testing.T) {
 	slow := &c.(*claim).session.mu // the process needs a moment to mark its claims as lost
 	slow.Lock()
 	time.AfterFunc(20*time.Millisecond, slow.Unlock)
-	began := time.Now()
 	a.server.Close()
 	select {
 	case <-c.Lost():
 	default:
 		t.Fatal("the node has ended, and the process doesn't know it")
-	}
-	if took := time.Since(began); took > farewellWithin {
-		t.Errorf("it took %s, although the process was there", took)
 	}
 	other := newNode(t, store.Changefeeds(), "dc-a")
 	if _, err := open(t, "o", other.address).Claim(t.Context(), "f", 0, "o"); err != nil {
@@ -276,57 +288,61 @@ func TestNodeEnds(t *testing.T) {
 // If a process hears nothing, it considers its claims lost before the node gives them to another
 // one.
 func TestSilentLine(t *testing.T) {
-	store := newStore(t)
-	n := newNode(t, store.Changefeeds(), "dc-a")
-	line := newProxy(t, n.address)
-	cut, other := open(t, "cut", line.address), open(t, "other", n.address)
-	c := feedOf(t, cut, 0, "cut")
-	line.silence(true)
-	next := claimOf(t, other, 0, "other")
-	select {
-	case <-c.Lost():
-	default:
-		t.Fatal("another process has the partition, and its owner doesn't know it")
-	}
-	if err := c.Save(t.Context(), metatest.Progress(1)); !errors.Is(err, changefeed.ErrFenced) {
-		t.Fatalf("saved under a lost claim: %v", err)
-	}
-	line.silence(false)
-	if _, err := cut.Claim(t.Context(), "f", 1, "cut"); err != nil {
-		t.Fatalf("when the line is back: %v", err)
-	}
-	if err := next.Save(t.Context(), metatest.Progress(2)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		n := newNode(t, store.Changefeeds(), "dc-a")
+		line := newProxy(t, n.address)
+		cut, other := open(t, "cut", line.address), open(t, "other", n.address)
+		c := feedOf(t, cut, 0, "cut")
+		line.silence(true)
+		next := claimOf(t, other, 0, "other")
+		select {
+		case <-c.Lost():
+		default:
+			t.Fatal("another process has the partition, and its owner doesn't know it")
+		}
+		if err := c.Save(t.Context(), metatest.Progress(1)); !errors.Is(err, changefeed.ErrFenced) {
+			t.Fatalf("saved under a lost claim: %v", err)
+		}
+		line.silence(false)
+		if _, err := cut.Claim(t.Context(), "f", 1, "cut"); err != nil {
+			t.Fatalf("when the line is back: %v", err)
+		}
+		if err := next.Save(t.Context(), metatest.Progress(2)); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // A process that hangs loses its claims, although its connection stays open and it reads nothing.
 // That holds however much the node has to send.
 func TestPausedProcess(t *testing.T) {
-	store := newStore(t)
-	n := newNode(t, store.Changefeeds(), "dc-a")
-	other := store.Changefeeds() // a session would have to take all that is sent, too
-	if err := other.Create(t.Context(), metatest.Changefeed("f")); err != nil {
-		t.Fatal(err)
-	}
-	stream := rawSession(t, n.address)
-	claim := &remotepb.Claim{Changefeed: "f", Partition: 0, Process: "paused"}
-	if err := stream.Send(&remotepb.ClientMessage{What: &remotepb.ClientMessage_Request{Request: &remotepb.Request{Id: 1, What: &remotepb.Request_Claim{Claim: claim}}}}); err != nil {
-		t.Fatal(err)
-	}
-	metatest.UntilFeeds(t, other, "the owner", func(v *changefeed.View) bool {
-		return v.Feeds["f"] != nil && v.Feeds["f"].Owners[0].Process == "paused"
-	})
-	large := metatest.Progress(1) // more than a connection buffers, so that sends block
-	large.Trouble.Reason = string(make([]byte, 8<<10))
-	for i := range uint32(200) {
-		if err := other.SetProgress(t.Context(), "f", i+1, large); err != nil {
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		n := newNode(t, store.Changefeeds(), "dc-a")
+		other := store.Changefeeds() // a session would have to take all that is sent, too
+		if err := other.Create(t.Context(), metatest.Changefeed("f")); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if c := claimOf(t, other, 0, "other"); c.Epoch() != 2 {
-		t.Fatalf("epoch %d, want 2", c.Epoch())
-	}
+		stream := rawSession(t, n.address)
+		claim := &remotepb.Claim{Changefeed: "f", Partition: 0, Process: "paused"}
+		if err := stream.Send(&remotepb.ClientMessage{What: &remotepb.ClientMessage_Request{Request: &remotepb.Request{Id: 1, What: &remotepb.Request_Claim{Claim: claim}}}}); err != nil {
+			t.Fatal(err)
+		}
+		metatest.UntilFeeds(t, other, "the owner", func(v *changefeed.View) bool {
+			return v.Feeds["f"] != nil && v.Feeds["f"].Owners[0].Process == "paused"
+		})
+		large := metatest.Progress(1) // more than a connection buffers, so that sends block
+		large.Trouble.Reason = string(make([]byte, 8<<10))
+		for i := range uint32(200) {
+			if err := other.SetProgress(t.Context(), "f", i+1, large); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if c := claimOf(t, other, 0, "other"); c.Epoch() != 2 {
+			t.Fatalf("epoch %d, want 2", c.Epoch())
+		}
+	})
 }
 
 // rawSession says hello and leaves the rest of the session to the test.
@@ -344,30 +360,32 @@ func rawSession(t testing.TB, address string) remotepb.Registry_SessionClient {
 
 // A claim isn't kept if the process stopped waiting for it.
 func TestAbandonedClaim(t *testing.T) {
-	store := newStore(t)
-	slow := &slowRegistry{Registry: store.Changefeeds(), asked: make(chan struct{}), goOn: make(chan struct{}), claimed: make(chan struct{})}
-	n := newNode(t, slow, "dc-a")
-	r := open(t, "s", n.address)
-	if err := r.Create(t.Context(), metatest.Changefeed("f")); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		<-slow.asked
-		cancel()
-	}()
-	if _, err := r.Claim(ctx, "f", 0, "s"); !errors.Is(err, meta.ErrUnavailable) {
-		t.Fatalf("got %v, want %v", err, meta.ErrUnavailable)
-	}
-	close(slow.goOn)
-	<-slow.claimed
-	c := claimOf(t, store.Changefeeds(), 0, "other")
-	if c.Epoch() != 2 {
-		t.Fatalf("epoch %d: the first claim didn't come about, which proves nothing", c.Epoch())
-	}
-	if len(r.current2(t).slots) != 0 {
-		t.Fatal("a slot is lost")
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		slow := &slowRegistry{Registry: store.Changefeeds(), asked: make(chan struct{}), goOn: make(chan struct{}), claimed: make(chan struct{})}
+		n := newNode(t, slow, "dc-a")
+		r := open(t, "s", n.address)
+		if err := r.Create(t.Context(), metatest.Changefeed("f")); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			<-slow.asked
+			cancel()
+		}()
+		if _, err := r.Claim(ctx, "f", 0, "s"); !errors.Is(err, meta.ErrUnavailable) {
+			t.Fatalf("got %v, want %v", err, meta.ErrUnavailable)
+		}
+		close(slow.goOn)
+		<-slow.claimed
+		c := claimOf(t, store.Changefeeds(), 0, "other")
+		if c.Epoch() != 2 {
+			t.Fatalf("epoch %d: the first claim didn't come about, which proves nothing", c.Epoch())
+		}
+		if len(r.current2(t).slots) != 0 {
+			t.Fatal("a slot is lost")
+		}
+	})
 }
 
 func (r *Registry) current2(t testing.TB) *session {
@@ -393,66 +411,72 @@ func (s *slowRegistry) Claim(ctx context.Context, id string, partition uint32, p
 
 // A claim isn't kept if the process died before it was granted.
 func TestClaimOfDeadProcess(t *testing.T) {
-	store := newStore(t)
-	slow := &slowRegistry{Registry: store.Changefeeds(), asked: make(chan struct{}), goOn: make(chan struct{}), claimed: make(chan struct{})}
-	n := newNode(t, slow, "dc-a")
-	r := open(t, "s", n.address)
-	if err := r.Create(t.Context(), metatest.Changefeed("f")); err != nil {
-		t.Fatal(err)
-	}
-	over := make(chan error)
-	go func() {
-		_, err := r.Claim(t.Context(), "f", 0, "s")
-		over <- err
-	}()
-	<-slow.asked
-	r.close()
-	if err := <-over; err == nil {
-		t.Fatal("claimed by a process that is closed")
-	}
-	n.grpc.Stop() // the session is over
-	close(slow.goOn)
-	<-slow.claimed
-	if c := claimOf(t, store.Changefeeds(), 0, "other"); c.Epoch() != 2 {
-		t.Fatalf("epoch %d: the first claim didn't come about, which proves nothing", c.Epoch())
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		slow := &slowRegistry{Registry: store.Changefeeds(), asked: make(chan struct{}), goOn: make(chan struct{}), claimed: make(chan struct{})}
+		n := newNode(t, slow, "dc-a")
+		r := open(t, "s", n.address)
+		if err := r.Create(t.Context(), metatest.Changefeed("f")); err != nil {
+			t.Fatal(err)
+		}
+		over := make(chan error)
+		go func() {
+			_, err := r.Claim(t.Context(), "f", 0, "s")
+			over <- err
+		}()
+		<-slow.asked
+		r.close()
+		if err := <-over; err == nil {
+			t.Fatal("claimed by a process that is closed")
+		}
+		n.grpc.Stop() // the session is over
+		close(slow.goOn)
+		<-slow.claimed
+		if c := claimOf(t, store.Changefeeds(), 0, "other"); c.Epoch() != 2 {
+			t.Fatalf("epoch %d: the first claim didn't come about, which proves nothing", c.Epoch())
+		}
+	})
 }
 
 // Nodes of another cluster, and servers that aren't nodes, are ignored.
 func TestOtherCluster(t *testing.T) {
-	mine, theirs := newNode(t, newStore(t).Changefeeds(), "dc-a"), newNode(t, newStore(t).Changefeeds(), "dc-b")
-	r, err := Open(Options{Nodes: []string{theirs.address, "127.0.0.1:1", mine.address}, Cluster: "dc-a", Process: "s"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	if cluster, err := r.Ready(t.Context()); cluster != "dc-a" || err != nil {
-		t.Fatalf("%q, %v", cluster, err)
-	}
-	if s := r.current2(t); s.node != mine.address {
-		t.Fatalf("the session is with %s", s.node)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		mine, theirs := newNode(t, newStore(t).Changefeeds(), "dc-a"), newNode(t, newStore(t).Changefeeds(), "dc-b")
+		r, err := Open(Options{Dial: inMemory, Nodes: []string{theirs.address, "127.0.0.1:1", mine.address}, Cluster: "dc-a", Process: "s"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if cluster, err := r.Ready(t.Context()); cluster != "dc-a" || err != nil {
+			t.Fatalf("%q, %v", cluster, err)
+		}
+		if s := r.current2(t); s.node != mine.address {
+			t.Fatalf("the session is with %s", s.node)
+		}
+	})
 }
 
 // A caller that waits for a session learns why there is none.
 func TestNoNode(t *testing.T) {
-	theirs := newNode(t, newStore(t).Changefeeds(), "dc-b")
-	r, err := Open(Options{Nodes: []string{theirs.address}, Cluster: "dc-a", Process: "s"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	if _, err := r.Ready(ctx); !errors.Is(err, meta.ErrUnavailable) || !errors.Is(err, errStranger) {
-		t.Fatalf("got %v", err)
-	}
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := r.Ready(t.Context()); !errors.Is(err, meta.ErrClosed) {
-		t.Fatalf("got %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		theirs := newNode(t, newStore(t).Changefeeds(), "dc-b")
+		r, err := Open(Options{Dial: inMemory, Nodes: []string{theirs.address}, Cluster: "dc-a", Process: "s"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		if _, err := r.Ready(ctx); !errors.Is(err, meta.ErrUnavailable) || !errors.Is(err, errStranger) {
+			t.Fatalf("got %v", err)
+		}
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.Ready(t.Context()); !errors.Is(err, meta.ErrClosed) {
+			t.Fatalf("got %v", err)
+		}
+	})
 }
 
 // frozen is a registry whose view never changes.
@@ -470,20 +494,22 @@ func (f frozen) Watch(ctx context.Context) <-chan *changefeed.View {
 
 // If the next node lags behind the one before, its older view isn't shown.
 func TestLaggingNode(t *testing.T) {
-	store := newStore(t)
-	old := store.Changefeeds().View()
-	a := newNode(t, store.Changefeeds(), "dc-a")
-	late := newNode(t, frozen{store.Changefeeds(), old}, "dc-a")
-	r := open(t, "s", a.address, late.address)
-	c := feedOf(t, r, 0, "s")
-	metatest.UntilFeeds(t, r, "the changefeed", func(v *changefeed.View) bool { return v.Feeds["f"] != nil })
-	a.kill()
-	lost(t, c, limit)
-	// the other node sends its old view before it answers this
-	if _, err := r.Claim(t.Context(), "f", 1, "s"); err != nil {
-		t.Fatal(err)
-	}
-	if v := r.View(); v.Feeds["f"] == nil {
-		t.Fatalf("revision %d is shown after a later one", v.Revision)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		store := newStore(t)
+		old := store.Changefeeds().View()
+		a := newNode(t, store.Changefeeds(), "dc-a")
+		late := newNode(t, frozen{store.Changefeeds(), old}, "dc-a")
+		r := open(t, "s", a.address, late.address)
+		c := feedOf(t, r, 0, "s")
+		metatest.UntilFeeds(t, r, "the changefeed", func(v *changefeed.View) bool { return v.Feeds["f"] != nil })
+		a.kill()
+		lost(t, c, limit)
+		// the other node sends its old view before it answers this
+		if _, err := r.Claim(t.Context(), "f", 1, "s"); err != nil {
+			t.Fatal(err)
+		}
+		if v := r.View(); v.Feeds["f"] == nil {
+			t.Fatalf("revision %d is shown after a later one", v.Revision)
+		}
+	})
 }
