@@ -21,6 +21,7 @@ type testName struct{ pkg, test string }
 // summary is the state after the events so far.
 type summary struct {
 	out      io.Writer
+	short    bool
 	output   map[testName]*strings.Builder // of running tests
 	skipped  []testName
 	failures []failure
@@ -40,9 +41,9 @@ const beginningLines, beginningWidth = 12, 600
 
 // report reads events from in and writes what matters to out at once. At the end it repeats how the
 // output of each failed test begins, because the whole output is often too long to find the reason.
-// It returns true if tests ran and none failed or was skipped.
-func report(in io.Reader, out io.Writer) (bool, error) {
-	s := summary{out: out, output: map[testName]*strings.Builder{}}
+// It returns true if tests ran and none failed. Unless short is set, none may have been skipped.
+func report(in io.Reader, out io.Writer, short bool) (bool, error) {
+	s := summary{out: out, short: short, output: map[testName]*strings.Builder{}}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
@@ -58,6 +59,10 @@ func report(in io.Reader, out io.Writer) (bool, error) {
 	}
 	for _, f := range s.failures {
 		fmt.Fprintf(out, "failed: %s %s\n%s", f.pkg, f.test, f.beginning)
+	}
+	if short {
+		fmt.Fprintf(out, "%d tests passed; %d that need another process are left to make test\n", s.passed, len(s.skipped))
+		s.skipped = nil
 	}
 	for _, t := range s.skipped {
 		fmt.Fprintf(out, "skipped: %s %s\n", t.pkg, t.test)
@@ -87,7 +92,9 @@ func (s *summary) add(e event) {
 	case "skip":
 		if e.Test != "" { // a package without tests isn't a skipped test
 			s.skipped = append(s.skipped, t)
-			s.tell(t)
+			if !s.short {
+				s.tell(t)
+			}
 		}
 	case "pass":
 		if e.Test != "" {

@@ -13,6 +13,18 @@ func TestBeginning(t *testing.T) {
 	}
 }
 
+func TestShortCountsSkippedTests(t *testing.T) {
+	const in = `{"Action":"pass","Package":"p","Test":"TestA"}
+{"Action":"output","Package":"p","Test":"TestB","Output":"it needs another process\n"}
+{"Action":"skip","Package":"p","Test":"TestB"}
+`
+	var out strings.Builder
+	ok, err := report(strings.NewReader(in), &out, true)
+	if want := "1 tests passed; 1 that need another process are left to make test\n"; err != nil || !ok || out.String() != want {
+		t.Errorf("got %t, %v and %q, want %q", ok, err, out.String(), want)
+	}
+}
+
 func TestReport(t *testing.T) {
 	const passing = `{"Action":"output","Package":"p","Test":"TestA","Output":"noise\n"}
 {"Action":"pass","Package":"p","Test":"TestA"}
@@ -48,7 +60,7 @@ func TestReport(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out strings.Builder
-			ok, err := report(strings.NewReader(c.in), &out)
+			ok, err := report(strings.NewReader(c.in), &out, false)
 			if err != nil {
 				t.Fatal(err)
 			}
