@@ -19,7 +19,7 @@ import (
 
 func TestFacts(t *testing.T) {
 	seed := testkit.Seed(t)
-	for i := range uint64(200) {
+	for i := range uint64(testkit.Rounds(t, 200)) {
 		r := rand.New(rand.NewPCG(seed, i))
 		h := Header{Namespace: "ns", Table: string(randomBytes(r, 3)), Type: Types[r.IntN(len(Types))]}
 		file := AppendFactsHeader(nil, &h)

@@ -137,7 +137,7 @@ func read(in io.Reader, name string) (h Header, got content, err error) {
 
 func TestReadWhatWasWritten(t *testing.T) {
 	seed := testkit.Seed(t)
-	for i := range uint64(300) {
+	for i := range uint64(testkit.Rounds(t, 300)) {
 		r := rand.New(rand.NewPCG(seed, i))
 		h, file, ends, want := randomFile(r)
 		in := io.Reader(bytes.NewReader(file))

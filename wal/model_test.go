@@ -332,7 +332,7 @@ func (r *modelRun) crash(killed bool) error {
 // TestModel runs random operations, restarts and crashes. The log must always match the model.
 func TestModel(t *testing.T) {
 	seed := testkit.Seed(t)
-	for round := range uint64(30) {
+	for round := range uint64(testkit.Rounds(t, 30)) {
 		r := newModelRun(seed+round, newCrashFS())
 		r.l = mustOpen(t, r.o)
 		for i := range 400 {

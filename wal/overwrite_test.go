@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // TestReaderAcrossOverwrites replaces uncommitted entries again and again, as changing leaders do,
 // while a reader follows the committed ones. The reader must see the committed entries, not the
 // ones that happen to lie next in the file.
 func TestReaderAcrossOverwrites(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(testkit.Rounds(t, 40)) {
 		o := &overwriting{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), term: 2}
 		o.open()
 		for range 60 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -197,7 +198,7 @@ func failOnce(t *testing.T, units []streamtest.Unit, failAt int, keep bool) (fai
 // data of the current owners.
 func TestOwnersAtOnce(t *testing.T) {
 	units := streamtest.New(2).Fill(200, true).Units
-	for seed := range uint64(60) {
+	for seed := range uint64(testkit.Rounds(t, 60)) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		disk := newCrashFS()
 		lives := map[uint64]*life{}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -300,7 +301,7 @@ func formats(t *testing.T, test func(t *testing.T, format changefeed.Format)) {
 
 func TestWhatIsWrittenFoldsToTheSameState(t *testing.T) {
 	formats(t, func(t *testing.T, format changefeed.Format) {
-		for seed := range uint64(8) {
+		for seed := range uint64(testkit.Rounds(t, 8)) {
 			h := newHistory(seed)
 			h.fill(200, 3000)
 			sink := &memory{max: 1 << 10}

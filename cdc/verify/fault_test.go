@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -106,7 +107,7 @@ func unitsOf(units []streamtest.Unit) (unit []int, last []int) {
 // TestEverySingleFaultIsFound removes, repeats, swaps or alters each line of a stream. The fault
 // must be found there or in the next unit.
 func TestEverySingleFaultIsFound(t *testing.T) {
-	for seed := range uint64(2) {
+	for seed := range uint64(testkit.Rounds(t, 2)) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		s := streamtest.New(seed).Fill(90, true)
 		s.Event()

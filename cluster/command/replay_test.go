@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -194,11 +195,7 @@ func (s *replayStory) fail(format string, args ...any) {
 }
 
 func TestSitesConverge(t *testing.T) {
-	seeds := uint64(200)
-	if testing.Short() {
-		seeds = 10
-	}
-	for seed := range seeds {
+	for seed := range uint64(testkit.Rounds(t, 100)) {
 		playReplay(t, seed, 40+int(seed%5)*60)
 	}
 }

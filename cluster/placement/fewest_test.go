@@ -1,17 +1,15 @@
 package placement
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 )
-
-var fewestSeeds = flag.Uint64("fewest-seeds", 8, "number of clusters that TestFewestCopies tries")
 
 // TestFewestCopies compares the number of copied replicas with the lowest possible one, in small
 // clusters after a change. A minimum-cost flow finds the lowest number. Next may need 3 % more.
@@ -41,7 +39,7 @@ func TestFewestCopies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			copiesBefore, fewestBefore := copies, fewest
-			for seed := range *fewestSeeds {
+			for seed := range uint64(testkit.Rounds(t, 8)) {
 				rng := rand.New(rand.NewPCG(seed, 3))
 				w := smallWorld(rng)
 				if err := w.settle(10000); err != nil {

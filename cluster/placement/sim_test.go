@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
 var (
 	simSeed   = flag.Uint64("sim-seed", 1, "seed of TestSimulation's first cluster")
-	simSeeds  = flag.Uint64("sim-seeds", 1, "number of clusters that TestSimulation runs; for a long run: -run TestSimulation -sim-seeds 1000 -timeout 0")
 	simRounds = flag.Int("sim-rounds", 4, "how often each cluster goes through trouble and calms down")
 )
 
@@ -33,11 +33,11 @@ type sim struct {
 // calms down. Then it checks that the plans end, that everything is as wanted, and that not many
 // more replicas were copied than necessary.
 func TestSimulation(t *testing.T) {
-	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
+	for seed := *simSeed; seed < *simSeed+uint64(testkit.Rounds(t, 1)); seed++ {
 		s := newSim(seed)
 		for round := range *simRounds {
 			if err := s.round(); err != nil {
-				t.Fatalf("seed %d, round %d: %v (run again: -run TestSimulation -sim-seed %d -sim-seeds 1)", seed, round, err, seed)
+				t.Fatalf("seed %d, round %d: %v (run again: -run TestSimulation -sim-seed %d)", seed, round, err, seed)
 			}
 		}
 		t.Logf("seed %d: %d events, %d steps, %d replicas copied in recovery, %d at least", seed, s.events, s.done, s.recovered, s.bound)

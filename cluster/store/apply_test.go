@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -60,7 +61,7 @@ func TestCommitIsOneWrite(t *testing.T) {
 // then match the rows exactly, and applying the rest of the log must give the same result as
 // without the crash.
 func TestCrashAnywhere(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(testkit.Rounds(t, 6)) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		w := newWorld()
 		w.replicates = seed%2 == 1

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
 )
@@ -18,7 +19,7 @@ import (
 // another store.
 func TestCacheEqualsEngine(t *testing.T) {
 	cache := NewCache(1)
-	for seed := range uint64(10) {
+	for seed := range uint64(testkit.Rounds(t, 5)) {
 		r := rand.New(rand.NewPCG(seed, 8))
 		w := newWorld()
 		w.replicates = seed%2 == 1

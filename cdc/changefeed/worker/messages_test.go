@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -157,7 +158,7 @@ func (s *topic) last(partition uint32) (p event.Position) {
 // log is truncated. In the end the sink's lines must be valid one by one, without repeats.
 func TestRandomDeathsWithMessages(t *testing.T) {
 	first := rand.Uint64N(1 << 32)
-	for i := range uint64(10) {
+	for i := range uint64(testkit.Rounds(t, 10)) {
 		seed := first + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runMessages(t, seed) })

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -27,7 +28,7 @@ type chaos struct {
 // may ever be ahead of it.
 func TestRandomDeaths(t *testing.T) {
 	first := rand.Uint64N(1 << 32)
-	for i := range uint64(20) {
+	for i := range uint64(testkit.Rounds(t, 20)) {
 		seed := first + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runChaos(t, seed) })
