@@ -30,7 +30,7 @@ type broker struct {
 	probe *Config
 }
 
-// shared is the broker of all tests that do it no harm.
+// shared is the broker of all tests that neither kill nor reconfigure it.
 var shared *broker
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }

@@ -66,7 +66,7 @@ func TestCompacted(t *testing.T) {
 // TestQuota checks that throttling is counted and obeyed.
 func TestQuota(t *testing.T) {
 	b := startBroker(t, "", "quota.window.num=2\n")
-	r, err := b.admin().AlterClientQuotas(within(t, time.Minute), &kafkago.AlterClientQuotasRequest{Entries: []kafkago.AlterClientQuotaEntry{{
+	r, err := b.admin().AlterClientQuotas(within(t, testkit.Patience), &kafkago.AlterClientQuotasRequest{Entries: []kafkago.AlterClientQuotaEntry{{
 		Entities: []kafkago.AlterClientQuotaEntity{{EntityType: "client-id", EntityName: clientID}},
 		Ops:      []kafkago.AlterClientQuotaOps{{Key: "producer_byte_rate", Value: 100_000}}}}})
 	if err == nil {
@@ -77,7 +77,7 @@ func TestQuota(t *testing.T) {
 	}
 	topic := topicOf(t)
 	g := target(1)
-	a, _, err := newSink(t, b, topic, "compression=none").open(within(t, time.Minute), g)
+	a, _, err := newSink(t, b, topic, "compression=none").open(within(t, testkit.Patience), g)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestForgottenProducer(t *testing.T) {
 	before, _ := open(t, newSink(t, b, topic, ""), 1)
 	want := changes(1, 6)
 	appendTo(t, before, want[:1]...)
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	forgets(t, b, ctx)
 	appendTo(t, before, want[1:3]...)
 	after, last := open(t, newSink(t, b, topic, ""), 2)
@@ -166,7 +166,7 @@ func TestRenewedEpoch(t *testing.T) {
 	}
 	b, _ := open(t, s, 2)
 	a.renewed = a.renewed.Add(-2 * renewAfter)
-	err := a.Append(within(t, time.Minute), batch(change(99, "overtaken")))
+	err := a.Append(within(t, testkit.Patience), batch(change(99, "overtaken")))
 	if e := trouble(t, err); e.Code != "fenced" || e.Final {
 		t.Fatalf("renewing an epoch that was overtaken gives %+v", *e)
 	}

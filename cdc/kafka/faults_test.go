@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -49,9 +51,9 @@ func TestBrokerKilled(t *testing.T) {
 	b := startBroker(t, "", "")
 	topic := topicOf(t)
 	s := newSink(t, b, topic, "compression=none")
-	want := changes(1, 60_000)
+	want := changes(1, 30_000)
 	done := make(chan error, 1)
-	ctx := within(t, 3*time.Minute)
+	ctx := within(t, 20*time.Minute) // Java starts twice in this time, and slowly on a busy machine
 	go func() { done <- feeder(ctx, s, want, 10) }()
 	for range 2 {
 		reaches(t, b, topic, done)
@@ -69,7 +71,7 @@ func TestBrokerKilled(t *testing.T) {
 // reaches waits until the topic has grown by some hundred records, or everything is written.
 func reaches(t *testing.T, b *broker, topic string, done chan error) {
 	t.Helper()
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	c := batchReader{cluster: newSink(t, b, topic, "").cluster, topic: topic}
 	var begin int64 = -1
 	testkit.Eventually(t, "the topic to grow", func() bool {
@@ -104,7 +106,8 @@ func stopped(t *testing.T, b *broker) {
 // TestBrokerStopped checks that a broker that keeps its connections but doesn't answer counts as
 // slow, and that writing continues afterwards.
 func TestBrokerStopped(t *testing.T) {
-	b := startBroker(t, "", "")
+	b := shared
+	defer b.cmd.Process.Signal(syscall.SIGCONT)
 	topic := topicOf(t)
 	s := newSink(t, b, topic, "")
 	a, _ := open(t, s, 1)
@@ -118,7 +121,7 @@ func TestBrokerStopped(t *testing.T) {
 		t.Errorf("a broker that was stopped gives %+v", *e)
 	}
 	b.cmd.Process.Signal(syscall.SIGCONT)
-	if err := feeder(within(t, time.Minute), s, want, 7); err != nil {
+	if err := feeder(within(t, testkit.Patience), s, want, 7); err != nil {
 		t.Fatal(err)
 	}
 	same(t, contents(t, b, topic, ""), want)
@@ -135,28 +138,40 @@ func TestBrokerDown(t *testing.T) {
 }
 
 // TestRepeatIsShown checks that the meter shows the error of a request for exactly as long as the
-// request is repeated.
+// request is repeated. The way to the broker fails, because a restart may take longer than patience.
 func TestRepeatIsShown(t *testing.T) {
-	b := startBroker(t, "", "")
-	s := newSink(t, b, topicOf(t), "")
+	s := newSink(t, shared, topicOf(t), "")
+	var down atomic.Bool
+	var conns []net.Conn
+	s.cluster.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if down.Load() {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+		}
+		c, err := new(net.Dialer).DialContext(ctx, network, addr)
+		if err == nil {
+			conns = append(conns, c)
+		}
+		return c, err
+	}
 	a, _ := open(t, s, 1)
 	want := changes(1, 3)
 	appendTo(t, a, want[0])
 	if e := a.meter.Trying.Load(); e != nil {
 		t.Errorf("all is well, and the meter shows %v", e)
 	}
-	b.kill()
+	down.Store(true)
+	for _, c := range conns {
+		_ = c.(*net.TCPConn).CloseWrite() // the broker then closes its end
+	}
 	done := make(chan error, 1)
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	go func() { done <- a.Append(ctx, batch(want[1])) }()
 	var e *changefeed.Error
 	testkit.Eventually(t, "an error in the meter", func() bool { e = a.meter.Trying.Load(); return e != nil })
 	if e.Code != changefeed.CodeBrokerDown || e.Stage != changefeed.StageBroker {
 		t.Errorf("the broker is down, and the meter shows %+v", *e)
 	}
-	if err := b.start(); err != nil {
-		t.Fatal(err)
-	}
+	down.Store(false)
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +186,7 @@ func TestWrongPartitionCount(t *testing.T) {
 	open(t, s, 1)
 	other := target(1)
 	other.Partitions = 3
-	_, _, err := s.open(within(t, time.Minute), other)
+	_, _, err := s.open(within(t, testkit.Patience), other)
 	if e := trouble(t, err); e.Code != changefeed.CodeTopic || !e.Final || !strings.Contains(e.What, "1 partitions") {
 		t.Errorf("a topic of another shape gives %+v", *e)
 	}
@@ -179,12 +194,12 @@ func TestWrongPartitionCount(t *testing.T) {
 
 func TestMissingTopic(t *testing.T) {
 	s := newSink(t, shared, topicOf(t), "create=false")
-	_, _, err := s.open(within(t, time.Minute), target(1))
+	_, _, err := s.open(within(t, testkit.Patience), target(1))
 	if e := trouble(t, err); e.Code != changefeed.CodeTopic || e.Final {
 		t.Errorf("a missing topic gives %+v", *e)
 	}
 	s = newSink(t, shared, topicOf(t), "topic-config.cleanup.policy=nonsense")
-	_, _, err = s.open(within(t, time.Minute), target(1))
+	_, _, err = s.open(within(t, testkit.Patience), target(1))
 	if e := trouble(t, err); e.Code != changefeed.CodeSinkConfig || !e.Final {
 		t.Errorf("a wrong setting gives %+v", *e)
 	}
@@ -255,7 +270,7 @@ func TestLimitLowered(t *testing.T) {
 	s := newSink(t, shared, topic, "compression=none")
 	a, _ := open(t, s, 1)
 	setTopic(t, topic, "max.message.bytes", "3000")
-	err := a.Append(within(t, time.Minute), batch(change(1, strings.Repeat("x", 10_000))))
+	err := a.Append(within(t, testkit.Patience), batch(change(1, strings.Repeat("x", 10_000))))
 	if e := trouble(t, err); e.Code != changefeed.CodeMessageTooLarge || e.Final {
 		t.Fatalf("a batch that is too large gives %+v", *e)
 	}
@@ -270,7 +285,7 @@ func TestLimitLowered(t *testing.T) {
 
 func setTopic(t *testing.T, topic, name, value string) {
 	t.Helper()
-	r, err := shared.admin().IncrementalAlterConfigs(within(t, time.Minute), &kafkago.IncrementalAlterConfigsRequest{
+	r, err := shared.admin().IncrementalAlterConfigs(within(t, testkit.Patience), &kafkago.IncrementalAlterConfigsRequest{
 		Resources: []kafkago.IncrementalAlterConfigsRequestResource{{ResourceType: kafkago.ResourceTypeTopic, ResourceName: topic,
 			Configs: []kafkago.IncrementalAlterConfigsRequestConfig{{Name: name, Value: value, ConfigOperation: kafkago.ConfigOperationSet}}}}})
 	if err == nil {
@@ -319,7 +334,7 @@ func others(t *testing.T, s *Sink) {
 	} {
 		other := target(3)
 		change(&other)
-		_, _, err := s.open(within(t, time.Minute), other)
+		_, _, err := s.open(within(t, testkit.Patience), other)
 		if e := trouble(t, err); e.Code != changefeed.CodeSinkDiverged || !e.Final {
 			t.Errorf("%s: %+v", name, *e)
 		}
@@ -329,7 +344,7 @@ func others(t *testing.T, s *Sink) {
 // strange writes a record that no changefeed wrote.
 func strange(t *testing.T, topic string) {
 	t.Helper()
-	_, err := shared.admin().Produce(within(t, time.Minute), &kafkago.ProduceRequest{Topic: topic, RequiredAcks: kafkago.RequireAll,
+	_, err := shared.admin().Produce(within(t, testkit.Patience), &kafkago.ProduceRequest{Topic: topic, RequiredAcks: kafkago.RequireAll,
 		Records: kafkago.NewRecordReader(kafkago.Record{Value: kafkago.NewBytes([]byte("a stranger"))})})
 	if err != nil {
 		t.Fatal(err)

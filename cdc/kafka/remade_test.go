@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"testing"
-	"time"
 
 	kafkago "github.com/segmentio/kafka-go"
 
@@ -13,7 +12,7 @@ import (
 // remake deletes and recreates a topic, as a broker does that creates topics on demand.
 func remake(t *testing.T, b *broker, topic string) {
 	t.Helper()
-	admin, ctx := b.admin(), within(t, time.Minute)
+	admin, ctx := b.admin(), within(t, testkit.Patience)
 	r, err := admin.DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{topic}})
 	if err == nil {
 		err = r.Errors[topic]
@@ -33,7 +32,7 @@ func remake(t *testing.T, b *broker, topic string) {
 // TestRemadeTopic recreates a topic under its writer. The new topic must not be taken for the old
 // one, whatever it contains.
 func TestRemadeTopic(t *testing.T) {
-	topic, ctx := topicOf(t), within(t, time.Minute)
+	topic, ctx := topicOf(t), within(t, testkit.Patience)
 	s := newSink(t, shared, topic, "")
 	a, _ := open(t, s, 1)
 	appendTo(t, a, changes(1, 9)...)
@@ -54,7 +53,7 @@ func TestRemadeTopic(t *testing.T) {
 // TestEmptyTopic checks that a topic emptied by retention is told apart from one that never had a
 // record.
 func TestEmptyTopic(t *testing.T) {
-	topic, ctx := topicOf(t), within(t, time.Minute)
+	topic, ctx := topicOf(t), within(t, testkit.Patience)
 	s := newSink(t, shared, topic, "topic-config.retention.ms=500")
 	resume := func(epoch uint64) changefeed.Resume {
 		t.Helper()

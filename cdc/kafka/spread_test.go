@@ -10,6 +10,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -30,7 +31,7 @@ func spreadOwner(t *testing.T, uri string, partition uint32, epoch uint64, owned
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Close() })
-	a, _, err := s.newSpread(within(t, time.Minute), to)
+	a, _, err := s.newSpread(within(t, testkit.Patience), to)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +57,7 @@ var javaHashes = map[string]int32{
 func TestRecordsSpreadByKey(t *testing.T) {
 	const partitions = 7
 	topic := topicOf(t)
-	r, err := shared.admin().CreateTopics(within(t, time.Minute), &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}}})
+	r, err := shared.admin().CreateTopics(within(t, testkit.Patience), &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}}})
 	if err = errors.Join(err, r.Errors[topic]); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +68,7 @@ func TestRecordsSpreadByKey(t *testing.T) {
 		for key := range javaHashes {
 			all = append(all, state(fmt.Sprint(key), value))
 		}
-		return a.Append(within(t, time.Minute), batch(all...))
+		return a.Append(within(t, testkit.Patience), batch(all...))
 	}
 	if err := errors.Join(write(before, "1"), write(other, "x"), write(before, "2"), write(other, "y")); err != nil {
 		t.Fatal(err)
@@ -111,7 +112,7 @@ func TestTopicForEachTable(t *testing.T) {
 	topic := topicOf(t)
 	uri := shared.uri(topic+"-{table}", "")
 	a := spreadOwner(t, uri, 1, 1, nil)
-	if err := a.Append(within(t, time.Minute), batch(state("users:1", "a"), state("a.b:1", "b"), state("a_b:1", "c"), state("plain", "d"), state("users:1", "e"))); err != nil {
+	if err := a.Append(within(t, testkit.Patience), batch(state("users:1", "a"), state("a.b:1", "b"), state("a_b:1", "c"), state("plain", "d"), state("users:1", "e"))); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"users": "ae", "a_b": "bc", "_": "d"} {
@@ -125,13 +126,13 @@ func TestTopicForEachTable(t *testing.T) {
 	}
 	foreign := spreadOwner(t, uri, 1, 1, nil)
 	foreign.target.Spec.ID = "others"
-	if e := trouble(t, foreign.Append(within(t, time.Minute), batch(state("users:1", "f")))); e.Code != changefeed.CodeSinkDiverged || !e.Final {
+	if e := trouble(t, foreign.Append(within(t, testkit.Patience), batch(state("users:1", "f")))); e.Code != changefeed.CodeSinkDiverged || !e.Final {
 		t.Errorf("another changefeed: %+v", *e)
 	}
 	for i := range mostTopics {
 		a.topics[fmt.Sprint(i)] = nil
 	}
-	if e := trouble(t, a.Append(within(t, time.Minute), batch(state("17:1", "g")))); !e.Final || !strings.Contains(e.What, "tables") {
+	if e := trouble(t, a.Append(within(t, testkit.Patience), batch(state("17:1", "g")))); !e.Final || !strings.Contains(e.What, "tables") {
 		t.Errorf("too many tables: %+v", *e)
 	}
 }

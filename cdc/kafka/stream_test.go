@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -49,7 +50,7 @@ func newSink(t *testing.T, b *broker, topic, query string) *Sink {
 // open takes over partition 0 and returns its last message.
 func open(t *testing.T, s *Sink, epoch uint64) (*stream, message.Message) {
 	t.Helper()
-	a, end, err := s.open(within(t, time.Minute), target(epoch))
+	a, end, err := s.open(within(t, testkit.Patience), target(epoch))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +76,7 @@ func batch(messages ...message.Message) *message.Batch { return &message.Batch{M
 
 func appendTo(t *testing.T, a *stream, messages ...message.Message) {
 	t.Helper()
-	if err := a.Append(within(t, time.Minute), batch(messages...)); err != nil {
+	if err := a.Append(within(t, testkit.Patience), batch(messages...)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -88,7 +89,7 @@ func contents(t *testing.T, b *broker, topic, query string) []message.Message {
 
 func partitionOf(t *testing.T, b *broker, topic, query string, partition uint32) []message.Message {
 	t.Helper()
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	c, err := ParseURI(b.uri(topic, query))
 	if err != nil {
 		t.Fatal(err)
@@ -192,11 +193,11 @@ func TestFencedOwner(t *testing.T) {
 	appendTo(t, before, want[:5]...)
 	after, last := open(t, newSink(t, shared, topic, ""), 2)
 	same(t, []message.Message{last}, want[4:5])
-	err := before.Append(within(t, time.Minute), batch(change(99, "overtaken")))
+	err := before.Append(within(t, testkit.Patience), batch(change(99, "overtaken")))
 	if e := trouble(t, err); e.Code != changefeed.CodeFenced || e.Final {
 		t.Fatalf("an owner that was overtaken gets %+v", *e)
 	}
-	if again := before.Append(within(t, time.Minute), batch(change(99, "overtaken"))); again != err {
+	if again := before.Append(within(t, testkit.Patience), batch(change(99, "overtaken"))); again != err {
 		t.Fatalf("a stream that failed goes on with %v", again)
 	}
 	appendTo(t, after, want[5:]...)
@@ -262,7 +263,7 @@ func TestLateOwner(t *testing.T) {
 			if written > 0 {
 				appendTo(t, a, changes(1, uint64(1+written))...)
 			}
-			_, _, err := s.open(within(t, time.Minute), target(6))
+			_, _, err := s.open(within(t, testkit.Patience), target(6))
 			if e := trouble(t, err); e.Code != changefeed.CodeFenced || e.Final {
 				t.Fatalf("an owner of an earlier claim gets %+v", *e)
 			}
@@ -279,7 +280,7 @@ func TestReader(t *testing.T) {
 	a, _ := open(t, s, 1)
 	want := changes(1, 30)
 	appendTo(t, a, want[:20]...)
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	tp, err := OpenTopic(ctx, s.config, "", "")
 	if err != nil {
 		t.Fatal(err)

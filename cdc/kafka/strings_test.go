@@ -174,7 +174,7 @@ func TestStringsSurviveCompaction(t *testing.T) {
 // topic. An existing one continues with a warning, and so does one whose topic's policy was
 // changed.
 func TestCompactedTopicWantsStrings(t *testing.T) {
-	topic, ctx := topicOf(t), within(t, time.Minute)
+	topic, ctx := topicOf(t), within(t, testkit.Patience)
 	s := newSink(t, shared, topic, "topic-config.cleanup.policy=compact")
 	g := target(1)
 	_, err := s.Open(ctx, g)

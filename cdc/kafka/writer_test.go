@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive/streamtest"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -51,7 +52,7 @@ func TestWriter(t *testing.T) {
 			stamps, events, names := log(120, seed)
 			topic := topicOf(t)
 			s := newSink(t, shared, topic, "compression=none&topic-config.max.message.bytes=2600&tombstones=true")
-			ctx := within(t, time.Minute)
+			ctx := within(t, testkit.Patience)
 			for epoch, done := uint64(1), false; !done; epoch++ {
 				g := target(epoch)
 				g.Spec.Format = format
@@ -92,7 +93,7 @@ func TestWriter(t *testing.T) {
 // settle waits until a writer has written everything up to a position.
 func settle(t *testing.T, w changefeed.Writer, at event.Position) {
 	t.Helper()
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	if err := w.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
