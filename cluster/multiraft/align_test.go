@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -61,18 +62,20 @@ func TestLogIsAlignedWithTheState(t *testing.T) {
 		"the state is at the base, the log isn't": {index: 1, term: 1, truncated: 3, terms: []uint64{2, 2, 2, 2}, fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			first, last, err := aligned(t, test.index, test.term, test.truncated, test.terms...)
-			if test.fails {
-				if err == nil {
-					t.Fatalf("the log is now %d to %d, want an error", first, last)
+			testkit.Bubble(t, func(t *testing.T) {
+				first, last, err := aligned(t, test.index, test.term, test.truncated, test.terms...)
+				if test.fails {
+					if err == nil {
+						t.Fatalf("the log is now %d to %d, want an error", first, last)
+					}
+					t.Log(err)
+					return
 				}
-				t.Log(err)
-				return
-			}
-			must(t, err)
-			if first != test.first || last != test.last {
-				t.Errorf("the log is %d to %d, want %d to %d", first, last, test.first, test.last)
-			}
+				must(t, err)
+				if first != test.first || last != test.last {
+					t.Errorf("the log is %d to %d, want %d to %d", first, last, test.first, test.last)
+				}
+			})
 		})
 	}
 }
@@ -81,18 +84,20 @@ func TestLogIsAlignedWithTheState(t *testing.T) {
 // a log with a term and a vote, so the replica must refuse to start, unless it is to rejoin its
 // group.
 func TestStateWithoutItsLog(t *testing.T) {
-	for _, lost := range []bool{false, true} {
-		c := &cluster{t: t}
-		h := &host{t: t, c: c, id: 1, dir: t.TempDir(), lost: lost}
-		c.hosts = []*host{h, {t: t, c: c, id: 2}, {t: t, c: c, id: 3}}
-		h.open()
-		h.machine = &machine{t: t, host: h, dir: h.dir}
-		h.machine.mu.applied = raftpb.SnapshotMetadata{Index: 9, Term: 2}
-		h.machine.mu.entries = make(map[uint64]string)
-		err := h.add()
-		must(t, h.stop())
-		if lost && err != nil || !lost && !errors.Is(err, ErrLogLost) {
-			t.Errorf("with LostHistory %v: %v", lost, err)
+	testkit.Bubble(t, func(t *testing.T) {
+		for _, lost := range []bool{false, true} {
+			c := &cluster{t: t}
+			h := &host{t: t, c: c, id: 1, dir: t.TempDir(), lost: lost}
+			c.hosts = []*host{h, {t: t, c: c, id: 2}, {t: t, c: c, id: 3}}
+			h.open()
+			h.machine = &machine{t: t, host: h, dir: h.dir}
+			h.machine.mu.applied = raftpb.SnapshotMetadata{Index: 9, Term: 2}
+			h.machine.mu.entries = make(map[uint64]string)
+			err := h.add()
+			must(t, h.stop())
+			if lost && err != nil || !lost && !errors.Is(err, ErrLogLost) {
+				t.Errorf("with LostHistory %v: %v", lost, err)
+			}
 		}
-	}
+	})
 }

@@ -41,7 +41,7 @@ func (n *Node) write(updates []wal.Update) error {
 			return err
 		case <-n.acked:
 			seen = n.commitBeside(seen)
-		case <-n.clock:
+		case <-n.ticker:
 			n.ticked = true // raft counts it in the next round
 			n.beat()
 			n.answerBeats()
@@ -75,7 +75,8 @@ func (n *Node) beat() {
 		for id, node := range g.cfg.Nodes {
 			if id != g.cfg.Replica && g.belongs(id) {
 				g.node.queue(node, transport.Message{Group: g.cfg.ID, Message: raftpb.Message{
-					Type: raftpb.MsgHeartbeat, To: id, From: g.cfg.Replica, Term: g.known.Term, Context: heartbeatContext(monotonic(), 0),
+					Type: raftpb.MsgHeartbeat, To: id, From: g.cfg.Replica, Term: g.known.Term,
+					Context: n.clock.heartbeatContext(0),
 				}})
 			}
 		}
@@ -109,7 +110,7 @@ func (n *Node) answerBeats() {
 
 // noteAnswer renews the lease with the answer to a heartbeat.
 func (g *Group) noteAnswer(m *raftpb.Message) {
-	if sent, ok := sentAt(m.Context); ok && g.known.Leading && m.Term == g.known.Term {
+	if sent, ok := g.node.clock.sentAt(m.Context); ok && g.known.Leading && m.Term == g.known.Term {
 		g.lease.answered(m.Term, g.cfg.Replica, m.From, sent, g.voters)
 	}
 }

@@ -3,11 +3,11 @@ package multiraft
 import (
 	"context"
 	"slices"
-	"sync"
 	"testing"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/transport"
 )
 
@@ -33,7 +33,7 @@ func stall(t *testing.T, size int, first func(leader *host, term uint64)) *stall
 	s := newStalled(h)
 	for _, other := range c.hosts[:size] {
 		if other != h {
-			eventually(t, "the follower is up to date", func() bool { return other.machine.has("before") })
+			testkit.Eventually(t, "the follower is up to date", func() bool { return other.machine.has("before") })
 			s.followers = append(s.followers, other)
 		}
 	}
@@ -41,14 +41,16 @@ func stall(t *testing.T, size int, first func(leader *host, term uint64)) *stall
 		s.hold(other)
 	}
 	first(h, s.term)
-	eventually(t, "the leader has written it", func() bool { return h.log.Group(testGroup).LastIndex() == s.index })
+	testkit.Eventually(t, "the leader has written it", func() bool {
+		return h.log.Group(testGroup).LastIndex() == s.index
+	})
 	s.block()
 	return s
 }
 
 func (s *stalled) hold(h *host) (entered <-chan struct{}) {
 	entered, open := h.fs.holdSyncs()
-	s.resume[h] = sync.OnceFunc(open)
+	s.resume[h] = open
 	s.t.Cleanup(s.resume[h])
 	return entered
 }
@@ -82,7 +84,7 @@ func proposeFirst(leader *host, term uint64) { leader.offer(term, 1<<40, "first"
 func (s *stalled) acknowledge(follower *host) {
 	s.resume[follower]()
 	n := s.node.Load()
-	eventually(s.t, "the follower has answered", func() bool {
+	testkit.Eventually(s.t, "the follower has answered", func() bool {
 		n.inbox.Lock()
 		defer n.inbox.Unlock()
 		return slices.ContainsFunc(n.inbox.msgs, func(in inbound) bool {
@@ -108,103 +110,113 @@ func (s *stalled) finish() {
 	}
 	s.c.commit("after")
 	for h := range s.resume {
-		eventually(s.t, "all have the last entry", func() bool { return h.machine.has("after") })
+		testkit.Eventually(s.t, "all have the last entry", func() bool { return h.machine.has("after") })
 	}
 }
 
 // TestCommittedBesideTheLog has five voters, so an entry needs two followers.
 func TestCommittedBesideTheLog(t *testing.T) {
-	t.Parallel()
-	s := stall(t, 5, proposeFirst)
-	s.acknowledge(s.followers[0])
-	s.staysAt(s.index-1, "with one follower")
-	s.acknowledge(s.followers[1])
-	eventually(t, "the leader commits it", func() bool { return s.machine.has("first") })
-	eventually(t, "a follower hears of it", func() bool { return s.followers[0].machine.has("first") })
-	s.acknowledge(s.followers[2])
-	s.staysAt(s.index, "before the leader has synced the second entry")
-	if got := s.group.Load().Reported(); got != s.index-1 {
-		t.Errorf("raft has reported %d, want %d", got, s.index-1)
-	}
-	s.finish()
-	if got := s.group.Load().Reported(); got <= s.index {
-		t.Errorf("raft has reported %d at the end, want more than %d", got, s.index)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		s := stall(t, 5, proposeFirst)
+		s.acknowledge(s.followers[0])
+		s.staysAt(s.index-1, "with one follower")
+		s.acknowledge(s.followers[1])
+		testkit.Eventually(t, "the leader commits it", func() bool { return s.machine.has("first") })
+		testkit.Eventually(t, "a follower hears of it", func() bool { return s.followers[0].machine.has("first") })
+		s.acknowledge(s.followers[2])
+		s.staysAt(s.index, "before the leader has synced the second entry")
+		if got := s.group.Load().Reported(); got != s.index-1 {
+			t.Errorf("raft has reported %d, want %d", got, s.index-1)
+		}
+		s.finish()
+		if got := s.group.Load().Reported(); got <= s.index {
+			t.Errorf("raft has reported %d at the end, want more than %d", got, s.index)
+		}
+	})
 }
 
 // TestOnlyAcknowledgementsCommit gives the leader answers that say nothing about a voter's disk in its term.
 func TestOnlyAcknowledgementsCommit(t *testing.T) {
-	t.Parallel()
-	s := stall(t, 3, proposeFirst)
-	from := s.followers[0]
-	for what, spoil := range map[string]func(*raftpb.Message){
-		"a refusal":           func(m *raftpb.Message) { m.Reject = true },
-		"an earlier term":     func(m *raftpb.Message) { m.Term-- },
-		"no member":           func(m *raftpb.Message) { m.From = 4 },
-		"for another replica": func(m *raftpb.Message) { m.To = 4 },
-	} {
-		m := s.answer(from)
-		spoil(&m)
-		s.node.Load().Deliver(from.id, []transport.Message{{Group: testGroup, Message: m}})
-		s.staysAt(s.index-1, what)
-	}
-	s.finish()
+	testkit.Bubble(t, func(t *testing.T) {
+		s := stall(t, 3, proposeFirst)
+		from := s.followers[0]
+		for what, spoil := range map[string]func(*raftpb.Message){
+			"a refusal":           func(m *raftpb.Message) { m.Reject = true },
+			"an earlier term":     func(m *raftpb.Message) { m.Term-- },
+			"no member":           func(m *raftpb.Message) { m.From = 4 },
+			"for another replica": func(m *raftpb.Message) { m.To = 4 },
+		} {
+			m := s.answer(from)
+			spoil(&m)
+			s.node.Load().Deliver(from.id, []transport.Message{{Group: testGroup, Message: m}})
+			s.staysAt(s.index-1, what)
+		}
+		s.finish()
+	})
 }
 
 func TestNoChangeOfMembersBesideTheLog(t *testing.T) {
-	t.Parallel()
-	changed := make(chan error, 1)
-	s := stall(t, 3, func(leader *host, term uint64) {
-		g := leader.group.Load()
-		status, _ := g.Status()
-		go func() {
-			_, err := g.Change(context.Background(), Change{Kind: AddLearner, Replica: 4, Term: term, Conf: status.ConfIndex})
-			changed <- err
-		}()
+	testkit.Bubble(t, func(t *testing.T) {
+		changed := make(chan error, 1)
+		s := stall(t, 3, func(leader *host, term uint64) {
+			g := leader.group.Load()
+			status, _ := g.Status()
+			go func() {
+				_, err := g.Change(context.Background(), Change{Kind: AddLearner, Replica: 4, Term: term, Conf: status.ConfIndex})
+				changed <- err
+			}()
+		})
+		s.acknowledge(s.followers[0])
+		s.staysAt(s.index-1, "with a quorum for the change")
+		s.finish()
+		must(t, <-changed)
 	})
-	s.acknowledge(s.followers[0])
-	s.staysAt(s.index-1, "with a quorum for the change")
-	s.finish()
-	must(t, <-changed)
 }
 
 // TestDeposedAfterACommitBesideTheLog lets raft see a later term before it sees the answers that have
 // committed an entry.
 func TestDeposedAfterACommitBesideTheLog(t *testing.T) {
-	t.Parallel()
-	s := stall(t, 3, proposeFirst)
-	s.depose(s.followers[1])
-	s.acknowledge(s.followers[0])
-	eventually(t, "the leader commits it", func() bool { return s.machine.has("first") })
-	s.resume[s.host]()
-	eventually(t, "it is deposed", func() bool { return s.machine.leadership().Term > s.term })
-	s.finish()
-	for h := range s.resume {
-		if !h.machine.has("first") {
-			t.Errorf("node %d lacks the committed entry", h.id)
+	testkit.Bubble(t, func(t *testing.T) {
+		s := stall(t, 3, proposeFirst)
+		s.depose(s.followers[1])
+		s.acknowledge(s.followers[0])
+		testkit.Eventually(t, "the leader commits it", func() bool { return s.machine.has("first") })
+		s.resume[s.host]()
+		testkit.Eventually(t, "it is deposed", func() bool { return s.machine.leadership().Term > s.term })
+		s.finish()
+		for h := range s.resume {
+			if !h.machine.has("first") {
+				t.Errorf("node %d lacks the committed entry", h.id)
+			}
 		}
-	}
+	})
 }
 
 // TestNoEntryOfAnEarlierTermBesideTheLog has a quorum for an entry that the leader has kept from an earlier
 // term. A replica with a later entry at that index could still be elected.
 func TestNoEntryOfAnEarlierTermBesideTheLog(t *testing.T) {
-	t.Parallel()
-	c := newClusterWith(t, 3, func(o *Options) { o.ElectionTicks = 150 })
-	c.commit("before")
-	c.confirmed()
-	h := c.leader()
-	s := newStalled(h)
-	follower := c.hosts[h.id%3]
-	eventually(t, "the follower is up to date", func() bool { return follower.machine.has("before") })
-	follower.machine.stall.Store(1 << 40) // it takes no entries
-	c.isolate(c.hosts[(h.id+1)%3], true)
-	proposeFirst(h, s.term)
-	eventually(t, "the leader has written it", func() bool { return h.log.Group(testGroup).LastIndex() == s.index })
-	s.depose(follower)
-	eventually(t, "it leads again", func() bool { now := h.machine.leadership(); return now.Leading && now.Term > s.term })
-	s.term = h.machine.leadership().Term
-	s.block()
-	h.node.Load().Deliver(follower.id, []transport.Message{{Group: testGroup, Message: s.answer(follower)}})
-	s.staysAt(s.index-1, "without a quorum for an entry of its own term")
+	testkit.Bubble(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(o *Options) { o.ElectionTicks = 150 })
+		c.commit("before")
+		c.confirmed()
+		h := c.leader()
+		s := newStalled(h)
+		follower := c.hosts[h.id%3]
+		testkit.Eventually(t, "the follower is up to date", func() bool { return follower.machine.has("before") })
+		follower.machine.stall.Store(1 << 40) // it takes no entries
+		c.isolate(c.hosts[(h.id+1)%3], true)
+		proposeFirst(h, s.term)
+		testkit.Eventually(t, "the leader has written it", func() bool {
+			return h.log.Group(testGroup).LastIndex() == s.index
+		})
+		s.depose(follower)
+		testkit.Eventually(t, "it leads again", func() bool {
+			now := h.machine.leadership()
+			return now.Leading && now.Term > s.term
+		})
+		s.term = h.machine.leadership().Term
+		s.block()
+		h.node.Load().Deliver(follower.id, []transport.Message{{Group: testGroup, Message: s.answer(follower)}})
+		s.staysAt(s.index-1, "without a quorum for an entry of its own term")
+	})
 }

@@ -39,7 +39,7 @@ func (g *Group) misdirected(in *inbound) {
 // askIfGivenUp asks the nodes of the other replicas whether this one was given up. It asks at the first
 // tick even if the node has stood still until the end of the grace.
 func (g *Group) askIfGivenUp() {
-	if g.placed || g.voteGrace == 0 || g.asked && (monotonic() >= g.voteGrace || g.node.ticks%askEvery != 0) {
+	if g.placed || g.voteGrace == 0 || g.asked && (!g.inGrace() || g.node.ticks%askEvery != 0) {
 		return
 	}
 	g.asked = true

@@ -58,7 +58,7 @@ type Group struct {
 	generation uint64             // proposals of older generations are dropped
 	turn       turn
 	rest       rest
-	voteGrace  int64 // no vote is granted before this monotonic time
+	voteGrace  int64 // no vote is granted before this time of the Node's clock
 	asked      bool  // askIfGivenUp has asked once
 	reads      readIndexes
 	held       *raft.Ready // the Ready that waits for its snapshot to be installed
@@ -97,10 +97,10 @@ var discard = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandler,
 
 func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 	g := &Group{node: n, cfg: cfg, log: n.opts.Log.Group(cfg.ID), arrears: make(map[uint64]*catchUpShare)}
-	g.lease.duration = leaseDuration(n.opts.Tick, n.opts.ElectionTicks)
+	g.lease.clock, g.lease.duration = n.clock, leaseDuration(n.opts.Tick, n.opts.ElectionTicks)
 	g.lease.acks, g.lease.pending = make(map[uint64]int64), make(map[uint64]bool)
 	if n.lost || !raft.IsEmptyHardState(g.log.HardState()) {
-		g.voteGrace = monotonic() + int64(n.opts.Tick)*int64(n.opts.ElectionTicks)
+		g.voteGrace = n.clock.now() + int64(n.opts.Tick)*int64(n.opts.ElectionTicks)
 	}
 	if err := g.alignLog(); err != nil {
 		return nil, err
@@ -175,6 +175,9 @@ func (g *Group) alignLog() error {
 	}
 	return nil
 }
+
+// inGrace reports whether the replica may still owe a leader a promise that it has forgotten.
+func (g *Group) inGrace() bool { return g.node.clock.now() < g.voteGrace }
 
 // LeaseValid reports whether this replica, as leader of the term, may serve reads from its own
 // state at this moment. The state must have applied an entry of that term.
@@ -296,7 +299,8 @@ func (g *Group) admits(m *raftpb.Message) bool {
 	switch m.Type {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		const campaignTransfer = "CampaignTransfer" // raft's constant, from raft.go
-		return !g.members.gone[m.From] && g.node.confirmed(g.cfg.Nodes[m.From]) && (monotonic() >= g.voteGrace || string(m.Context) == campaignTransfer)
+		return !g.members.gone[m.From] && g.node.confirmed(g.cfg.Nodes[m.From]) &&
+			(!g.inGrace() || string(m.Context) == campaignTransfer)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 		return m.Reject || g.node.confirmed(g.cfg.Nodes[m.From])
 	case raftpb.MsgApp:
@@ -456,7 +460,7 @@ func (g *Group) votesChanged(h raftpb.HardState) bool {
 func (g *Group) finish() {
 	g.sendMessages(sendLast)
 	g.announcements.needless = g.announcements.needless[:0]
-	g.reads.ready(g.ready.ReadStates)
+	g.reads.ready(g.ready.ReadStates, g.node.clock)
 	g.hand(g.ready.CommittedEntries)
 	g.raft.Advance(g.ready)
 	g.ready = raft.Ready{}

@@ -13,11 +13,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
@@ -37,8 +39,8 @@ type machine struct {
 	dir   string
 	stall atomic.Int64 // the value that Backlog returns
 
-	// Entries count as applied a moment after they were handed over, and not while busy is locked.
-	busy    sync.RWMutex
+	// Entries count as applied a moment after they were handed over, and not during a pause.
+	paused  atomic.Pointer[chan struct{}] // closed when the pause ends
 	reached atomic.Uint64
 
 	mu struct {
@@ -103,13 +105,23 @@ func (m *machine) Committed(c Committed) {
 
 // reach counts the entries up to index as applied.
 func (m *machine) reach(index uint64) {
-	m.busy.RLock()
-	defer m.busy.RUnlock()
+	if paused := m.paused.Load(); paused != nil {
+		<-*paused
+	}
 	for old := m.reached.Load(); old < index && !m.reached.CompareAndSwap(old, index); old = m.reached.Load() {
 	}
 	if g := m.host.group.Load(); g != nil {
 		g.Applied()
 	}
+}
+
+// pause keeps further entries from counting as applied until resume is called.
+func (m *machine) pause() (resume func()) {
+	paused := make(chan struct{})
+	m.paused.Store(&paused)
+	resume = sync.OnceFunc(func() { close(paused) })
+	m.t.Cleanup(resume)
+	return resume
 }
 
 func (m *machine) Applied() uint64 { return m.reached.Load() }
@@ -123,7 +135,7 @@ func (m *machine) LeadershipChanged(l Leadership) {
 		for _, other := range m.host.c.hosts {
 			if g := other.group.Load(); g != nil && other != m.host {
 				if at := g.lease.current.Load(); at != nil && at.term < l.Term && g.lease.valid(at.term) {
-					m.t.Errorf("node %d leads term %d, and node %d has a lease of term %d for %v more", m.host.id, l.Term, other.id, at.term, time.Duration(at.until-monotonic()))
+					m.t.Errorf("node %d leads term %d, and node %d has a lease of term %d for %v more", m.host.id, l.Term, other.id, at.term, time.Until(g.lease.clock.timeOf(at.until)))
 				}
 			}
 		}
@@ -445,7 +457,7 @@ func (h *host) SendSnapshot(_ context.Context, to transport.NodeID, header trans
 // confirmed waits until all hosts have confirmed each other's logs. Until then they don't vote.
 func (c *cluster) confirmed() {
 	c.t.Helper()
-	eventually(c.t, "the hosts have confirmed each other's logs", func() bool {
+	testkit.Eventually(c.t, "the hosts have confirmed each other's logs", func() bool {
 		all := true
 		for _, h := range c.hosts {
 			n := h.node.Load()
@@ -481,11 +493,12 @@ func (c *cluster) see(f func(from, to transport.NodeID, m *raftpb.Message)) {
 }
 
 // leader waits until a host leads the latest term and has applied an entry of that term. It returns
-// that host.
+// that host, once all messages have arrived and were processed.
 func (c *cluster) leader(except ...*host) *host {
 	c.t.Helper()
 	var found *host
-	eventually(c.t, "a leader", func() bool {
+	testkit.Eventually(c.t, "a leader", func() bool {
+		synctest.Wait()
 		found = nil
 		term := uint64(0)
 		for _, h := range c.hosts {
@@ -528,7 +541,10 @@ func (c *cluster) commit(data string) {
 		}
 		now := h.machine.leadership()
 		h.offer(now.Term, 1000+c.generation.Add(1), data)
-		eventually(c.t, data+" is committed", func() bool { return h.machine.has(data) || h.machine.leadership() != now })
+		testkit.Eventually(c.t, data+" is committed", func() bool {
+			synctest.Wait()
+			return h.machine.has(data) || h.machine.leadership() != now
+		})
 		if h.machine.has(data) {
 			return
 		}
@@ -542,33 +558,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// eventually polls a condition for up to a minute. Use it only where there is no event to wait
-// for.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(time.Millisecond)
-	defer ticker.Stop()
-	timeout := time.After(time.Minute)
-	for !ok() {
-		select {
-		case <-ticker.C:
-		case <-timeout:
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
-}
-
 // during calls check once per tick, for the given number of ticks.
 func during(ticks int, check func()) {
-	ticker := time.NewTicker(testTick)
-	defer ticker.Stop()
 	for range ticks {
-		<-ticker.C
+		time.Sleep(testTick)
 		check()
 	}
 }
 
-// faultFS is the operating system's file system with syncs that can fail or block.
+// faultFS is the operating system's file system with syncs that can fail or block. They don't reach the
+// disk: the files only have to outlast a Node, not the machine.
 type faultFS struct {
 	wal.FS
 	mu struct {
@@ -577,7 +576,7 @@ type faultFS struct {
 		lose    bool          // writes have no effect
 		entered chan struct{} // receives when a sync blocks
 		gate    chan struct{} // blocks syncs until it is closed
-		takes   time.Duration // how long a sync takes at least
+		takes   time.Duration // how long a sync takes
 	}
 }
 
@@ -609,9 +608,7 @@ func (f *faultFile) Sync() error {
 	f.fs.mu.Lock()
 	fail, entered, gate, takes := f.fs.mu.fail, f.fs.mu.entered, f.fs.mu.gate, f.fs.mu.takes
 	f.fs.mu.Unlock()
-	if takes > 0 {
-		<-time.After(takes)
-	}
+	time.Sleep(takes)
 	if fail == nil && gate != nil {
 		select {
 		case entered <- struct{}{}:
@@ -622,11 +619,10 @@ func (f *faultFile) Sync() error {
 		fail = f.fs.mu.fail
 		f.fs.mu.Unlock()
 	}
-	if fail != nil {
-		return fail
-	}
-	return f.File.Sync()
+	return fail
 }
+
+func (*faultFS) SyncDir(string) error { return nil }
 
 // failSyncs makes every later sync fail.
 func (f *faultFS) failSyncs(err error) {
@@ -656,10 +652,10 @@ func (f *faultFS) holdSyncs() (entered <-chan struct{}, open func()) {
 	defer f.mu.Unlock()
 	f.mu.entered, f.mu.gate = make(chan struct{}, 1), make(chan struct{})
 	gate := f.mu.gate
-	return f.mu.entered, func() {
+	return f.mu.entered, sync.OnceFunc(func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.mu.gate = nil
 		close(gate)
-	}
+	})
 }

@@ -1,8 +1,6 @@
 package multiraft
 
 import (
-	"encoding/binary"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -48,10 +46,9 @@ import (
 // A replica that was asked to take over isn't removed in the same term: it couldn't answer another
 // heartbeat, but could still campaign (makeWay).
 //
-// Times are monotonic nanoseconds since the process started. The send time travels in the
-// heartbeat's context, which followers echo. The context also holds a number drawn at process
-// start, so that answers to an earlier process don't count.
+// Times are those of the Node's clock.
 type lease struct {
+	clock    clock
 	current  atomic.Pointer[leaseTime]
 	duration int64
 
@@ -70,45 +67,17 @@ type leaseTime struct {
 	until int64
 }
 
-var (
-	processStart = time.Now()
-	incarnation  = rand.Uint64()
-)
-
-// monotonic returns the nanoseconds since the process started plus one, so that it is never 0.
-func monotonic() int64 { return int64(time.Since(processStart)) + 1 }
-
-const contextLen = 24
-
-// heartbeatContext returns the context of a heartbeat: incarnation, send time and a number that
-// makes it unique.
-func heartbeatContext(sent int64, number uint64) []byte {
-	c := make([]byte, contextLen)
-	binary.LittleEndian.PutUint64(c, incarnation)
-	binary.LittleEndian.PutUint64(c[8:], uint64(sent))
-	binary.LittleEndian.PutUint64(c[16:], number)
-	return c
-}
-
-// sentAt returns the send time in a context, or false if another process created the context.
-func sentAt(context []byte) (int64, bool) {
-	if len(context) != contextLen || binary.LittleEndian.Uint64(context) != incarnation {
-		return 0, false
-	}
-	return int64(binary.LittleEndian.Uint64(context[8:])), true
-}
-
 // valid reports whether a lease of this term holds at this moment. It may be called from any
 // goroutine.
 func (l *lease) valid(term uint64) bool {
 	t := l.current.Load()
-	return t != nil && t.term == term && monotonic() < t.until
+	return t != nil && t.term == term && l.clock.now() < t.until
 }
 
 // fresh reports whether a quorum has answered lately, so that half of the lease is left.
 func (l *lease) fresh(term uint64) bool {
 	t := l.current.Load()
-	return t != nil && t.term == term && t.until-monotonic() > l.duration/2
+	return t != nil && t.term == term && t.until-l.clock.now() > l.duration/2
 }
 
 // drop ends the lease and forgets all answers, because the term or the role has changed.
@@ -130,7 +99,7 @@ func (l *lease) block(transferee uint64) {
 // term.
 func (l *lease) unblock() {
 	l.blocked = false
-	l.notBefore = monotonic()
+	l.notBefore = l.clock.now()
 	clear(l.acks)
 }
 
@@ -152,7 +121,7 @@ func (l *lease) extend(term, self uint64, voters quorum.JointConfig) {
 	if l.blocked || len(l.pending) > 0 {
 		return
 	}
-	l.acks[self] = monotonic()
+	l.acks[self] = l.clock.now()
 	start := quorumTime(l.acks, voters)
 	if start == 0 {
 		return

@@ -53,7 +53,7 @@ func TestQuorumTime(t *testing.T) {
 func TestQuorumTimeByCounting(t *testing.T) {
 	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
-	for range 3000 {
+	for range testkit.Rounds(t, 3000) {
 		var halves [2][]uint64
 		for id := uint64(1); id <= 6; id++ {
 			for h := range halves {
@@ -94,109 +94,108 @@ func TestQuorumTimeByCounting(t *testing.T) {
 }
 
 func newLease() *lease {
-	return &lease{duration: int64(time.Hour), acks: map[uint64]int64{}, pending: map[uint64]bool{}}
+	return &lease{clock: newClock(), duration: int64(time.Hour), acks: map[uint64]int64{}, pending: map[uint64]bool{}}
 }
 
 var three = config([]uint64{1, 2, 3}, nil)
 
 func TestLeaseNeedsAQuorumOfAnswers(t *testing.T) {
-	l := newLease()
-	if l.valid(5) {
-		t.Error("a lease that nobody gave")
-	}
-	sent := monotonic()
-	l.answered(5, 1, 2, sent, three)
-	if !l.valid(5) {
-		t.Error("a quorum answered, and there is no lease")
-	}
-	if l.valid(4) || l.valid(6) {
-		t.Error("a lease of one term is taken for another's")
-	}
-	if got := l.current.Load().until; got != sent+l.duration {
-		t.Errorf("it ends at %d, want %d: counted from when the heartbeat was sent", got, sent+l.duration)
-	}
-	l.answered(5, 1, 2, sent-1000, three)
-	if got := l.current.Load().until; got != sent+l.duration {
-		t.Errorf("it ends at %d after a late answer, want %d", got, sent+l.duration)
-	}
-	l.drop()
-	if l.valid(5) {
-		t.Error("a lease that was dropped")
-	}
-	l.answered(6, 1, 9, monotonic(), three)
-	if l.valid(6) {
-		t.Error("a lease by the answer of somebody who doesn't vote")
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		l := newLease()
+		if l.valid(5) {
+			t.Error("a lease that nobody gave")
+		}
+		sent := l.clock.now()
+		l.answered(5, 1, 2, sent, three)
+		if !l.valid(5) {
+			t.Error("a quorum answered, and there is no lease")
+		}
+		if l.valid(4) || l.valid(6) {
+			t.Error("a lease of one term is taken for another's")
+		}
+		if got := l.current.Load().until; got != sent+l.duration {
+			t.Errorf("it ends at %d, want %d: counted from when the heartbeat was sent", got, sent+l.duration)
+		}
+		l.answered(5, 1, 2, sent-1000, three)
+		if got := l.current.Load().until; got != sent+l.duration {
+			t.Errorf("it ends at %d after a late answer, want %d", got, sent+l.duration)
+		}
+		l.drop()
+		if l.valid(5) {
+			t.Error("a lease that was dropped")
+		}
+		l.answered(6, 1, 9, l.clock.now(), three)
+		if l.valid(6) {
+			t.Error("a lease by the answer of somebody who doesn't vote")
+		}
+	})
 }
 
 // TestLeaseOfALaterTerm checks that a lease of an earlier term doesn't block that of a later one,
 // even if it would have lasted longer.
 func TestLeaseOfALaterTerm(t *testing.T) {
-	l := newLease()
-	l.answered(5, 1, 2, monotonic(), three)
-	l.duration = int64(time.Minute)
-	clear(l.acks)
-	l.answered(6, 1, 2, monotonic(), three)
-	if !l.valid(6) || l.valid(5) {
-		t.Errorf("lease of term %d, want 6", l.current.Load().term)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		l := newLease()
+		l.answered(5, 1, 2, l.clock.now(), three)
+		l.duration = int64(time.Minute)
+		clear(l.acks)
+		l.answered(6, 1, 2, l.clock.now(), three)
+		if !l.valid(6) || l.valid(5) {
+			t.Errorf("lease of term %d, want 6", l.current.Load().term)
+		}
+	})
 }
 
 func TestLeaseEnds(t *testing.T) {
-	l := newLease()
-	l.duration = 1
-	l.answered(5, 1, 2, monotonic()-10, three)
-	if l.valid(5) {
-		t.Error("a lease whose time is over")
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		l := newLease()
+		l.answered(5, 1, 2, l.clock.now(), three)
+		time.Sleep(time.Duration(l.duration) - time.Nanosecond)
+		if !l.valid(5) {
+			t.Error("no lease in its last nanosecond")
+		}
+		time.Sleep(time.Nanosecond)
+		if l.valid(5) {
+			t.Error("a lease whose time is over")
+		}
+	})
 }
 
 // TestTransferBlocksTheLease checks that there is no lease during a transfer, nor after it until
 // every transferee has answered a heartbeat that was sent later.
 func TestTransferBlocksTheLease(t *testing.T) {
-	l := newLease()
-	l.answered(5, 1, 2, monotonic(), three)
-	l.block(2)
-	check := func(want bool, what string) {
-		t.Helper()
-		if l.valid(5) != want {
-			t.Errorf("%s: a lease is %v, want %v", what, l.valid(5), want)
+	testkit.Bubble(t, func(t *testing.T) {
+		l := newLease()
+		l.answered(5, 1, 2, l.clock.now(), three)
+		l.block(2)
+		check := func(want bool, what string) {
+			t.Helper()
+			if l.valid(5) != want {
+				t.Errorf("%s: a lease is %v, want %v", what, l.valid(5), want)
+			}
+			time.Sleep(testTick)
 		}
-	}
-	check(false, "asked 2 to take over")
-	l.answered(5, 1, 3, monotonic(), three)
-	check(false, "3 answers during the transfer")
-	before := monotonic()
-	l.answered(5, 1, 2, before, three)
-	check(false, "2 answers during the transfer")
-	l.block(3)
-	l.unblock()
-	l.answered(5, 1, 2, before, three)
-	check(false, "2 answers what was sent during the transfer")
-	l.answered(5, 1, 3, monotonic(), three)
-	check(false, "3 answers after it: 2 may still take over")
-	l.answered(5, 1, 2, monotonic(), three)
-	check(true, "both have answered")
-	l.block(2)
-	l.drop()
-	l.answered(6, 1, 3, monotonic(), three)
-	if !l.valid(6) {
-		t.Error("a transfer of an earlier term holds up the lease of a later one")
-	}
-}
-
-func TestHeartbeatContext(t *testing.T) {
-	c := heartbeatContext(77, 8)
-	if sent, ok := sentAt(c); !ok || sent != 77 {
-		t.Errorf("sent at %d (%v), want 77", sent, ok)
-	}
-	other := heartbeatContext(77, 8)
-	other[0]++
-	for _, c := range [][]byte{nil, c[:23], append(c, 0), other} {
-		if sent, ok := sentAt(c); ok {
-			t.Errorf("% x is taken for a context of this process, sent at %d", c, sent)
+		check(false, "asked 2 to take over")
+		l.answered(5, 1, 3, l.clock.now(), three)
+		check(false, "3 answers during the transfer")
+		before := l.clock.now()
+		l.answered(5, 1, 2, before, three)
+		check(false, "2 answers during the transfer")
+		l.block(3)
+		l.unblock()
+		l.answered(5, 1, 2, before, three)
+		check(false, "2 answers what was sent during the transfer")
+		l.answered(5, 1, 3, l.clock.now(), three)
+		check(false, "3 answers after it: 2 may still take over")
+		l.answered(5, 1, 2, l.clock.now(), three)
+		check(true, "both have answered")
+		l.block(2)
+		l.drop()
+		l.answered(6, 1, 3, l.clock.now(), three)
+		if !l.valid(6) {
+			t.Error("a transfer of an earlier term holds up the lease of a later one")
 		}
-	}
+	})
 }
 
 func TestLeaseDuration(t *testing.T) {

@@ -109,6 +109,7 @@ func (a *arrivals) reset() {
 // Node drives the raft groups of one data node.
 type Node struct {
 	opts    Options
+	clock   clock
 	ctx     context.Context // ends when Run returns
 	stop    context.CancelFunc
 	wake    chan struct{}
@@ -139,7 +140,7 @@ type Node struct {
 	others  map[transport.NodeID]*witness
 	ticks   int
 	writes  uint64 // counts the writes to the log
-	clock   <-chan time.Time
+	ticker  <-chan time.Time
 	ticked  bool // a tick came while the log was written
 	room    int  // bytes of proposals that this round may still take
 	// extentUpdates are the extents of other nodes' logs, to be written in the next round (witness.go).
@@ -156,6 +157,7 @@ func New(opts Options) *Node {
 		others:  make(map[transport.NodeID]*witness),
 		windows: make(map[transport.NodeID]*window),
 	}
+	n.clock = newClock()
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.groups.byID = make(map[uint64]*Group)
 	return n
@@ -335,7 +337,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// A ticker drops the ticks that the loop misses, so they aren't made up for (invariant 4).
 	ticker := time.NewTicker(n.opts.Tick)
 	defer ticker.Stop()
-	n.clock = ticker.C
+	n.ticker = ticker.C
 	for {
 		tick := n.ticked
 		n.ticked = false
@@ -373,7 +375,7 @@ func (n *Node) runRound(tick bool) error {
 		if g.removed {
 			continue
 		}
-		g.reads.ask(g.raft)
+		g.reads.ask(g.raft, n.clock)
 		g.propose()
 	}
 	n.working = n.working[:0]
@@ -412,7 +414,7 @@ func (n *Node) tick() {
 	n.tickWindows()
 	n.groups.RLock()
 	defer n.groups.RUnlock()
-	context := heartbeatContext(monotonic(), 0)
+	context := n.clock.heartbeatContext(0)
 	for _, g := range n.groups.byID {
 		if !g.rests(context) {
 			g.tick()

@@ -33,7 +33,7 @@ func (g *Group) ReadIndex(term uint64, done func(ok bool)) {
 func (r *readIndexes) busy() bool { return len(r.asked)+len(r.waiting) > 0 }
 
 // ask starts one confirmation for all reads since the last one.
-func (r *readIndexes) ask(node *raft.RawNode) {
+func (r *readIndexes) ask(node *raft.RawNode, c clock) {
 	if len(r.asked) == 0 {
 		return
 	}
@@ -43,12 +43,12 @@ func (r *readIndexes) ask(node *raft.RawNode) {
 	r.number++
 	r.waiting[r.number] = r.asked
 	r.asked = nil
-	node.ReadIndex(heartbeatContext(monotonic(), r.number))
+	node.ReadIndex(c.heartbeatContext(r.number))
 }
 
-func (r *readIndexes) ready(states []raft.ReadState) {
+func (r *readIndexes) ready(states []raft.ReadState, c clock) {
 	for _, s := range states {
-		if _, ok := sentAt(s.RequestCtx); !ok {
+		if _, ok := c.sentAt(s.RequestCtx); !ok {
 			continue
 		}
 		number := binary.LittleEndian.Uint64(s.RequestCtx[16:])

@@ -1,14 +1,15 @@
 package multiraft
 
 import (
-	"go.etcd.io/etcd/raft/v3/raftpb"
-
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
@@ -47,19 +48,21 @@ func older(t *testing.T) (c *cluster, leader, restored, third *host) {
 	c.commit("before")
 	leader = c.leader()
 	restored, third = c.hosts[leader.id%3], c.hosts[(leader.id+1)%3]
-	eventually(t, "the followers have it", func() bool { return restored.machine.has("before") && third.machine.has("before") })
+	testkit.Eventually(t, "the followers have it", func() bool {
+		return restored.machine.has("before") && third.machine.has("before")
+	})
 	restore := restored.backup()
 	restored.start()
 	c.write("since the copy")
-	eventually(t, "the follower has it", func() bool { return restored.machine.has("since the copy") })
+	testkit.Eventually(t, "the follower has it", func() bool { return restored.machine.has("since the copy") })
 	reached := restored.log.Extent().Synced
-	eventually(t, "the third member has heard how far its log reaches", func() (heard bool) {
+	testkit.Eventually(t, "the third member has heard how far its log reaches", func() (heard bool) {
 		must(t, third.node.Load().wait(func() error { heard = third.node.Load().others[restored.id].saved >= reached; return nil }))
 		return heard
 	})
 	c.isolate(third, true)
 	c.write("acknowledged")
-	eventually(t, "the follower has it", func() bool { return restored.machine.has("acknowledged") })
+	testkit.Eventually(t, "the follower has it", func() bool { return restored.machine.has("acknowledged") })
 	restored.halt()
 	restore()
 	return c, leader, restored, third
@@ -82,53 +85,59 @@ func neverLeads(t *testing.T, hosts ...*host) {
 // restored log reached. After the leader is back, all replicas get the write, and the restored one
 // becomes a normal replica again.
 func TestOlderCopyElectsNobody(t *testing.T) {
-	c, leader, restored, third := older(t)
-	leader.halt()
-	c.isolate(third, false)
-	third.halt() // it must remember across a restart
-	third.start()
-	restored.start()
-	neverLeads(t, restored, third)
-	if !restored.node.Load().Rejoining() {
-		t.Error("it doesn't know that it lost history")
-	}
-	leader.start()
-	eventually(t, "all have the write", func() bool { return restored.machine.has("acknowledged") && third.machine.has("acknowledged") })
-	eventually(t, "it has rejoined", func() bool { return !restored.node.Load().Rejoining() })
-	first := c.leader()
-	first.halt()
-	c.write("after") // needs the restored replica's vote
-	first.start()
-	eventually(t, "all have that too", func() bool {
-		return first.machine.has("after") && restored.machine.has("after") && third.machine.has("after")
+	testkit.Bubble(t, func(t *testing.T) {
+		c, leader, restored, third := older(t)
+		leader.halt()
+		c.isolate(third, false)
+		third.halt() // it must remember across a restart
+		third.start()
+		restored.start()
+		neverLeads(t, restored, third)
+		if !restored.node.Load().Rejoining() {
+			t.Error("it doesn't know that it lost history")
+		}
+		leader.start()
+		testkit.Eventually(t, "all have the write", func() bool {
+			return restored.machine.has("acknowledged") && third.machine.has("acknowledged")
+		})
+		testkit.Eventually(t, "it has rejoined", func() bool { return !restored.node.Load().Rejoining() })
+		first := c.leader()
+		first.halt()
+		c.write("after") // needs the restored replica's vote
+		first.start()
+		testkit.Eventually(t, "all have that too", func() bool {
+			return first.machine.has("after") && restored.machine.has("after") && third.machine.has("after")
+		})
 	})
 }
 
 // TestLeaderTellsOfLostHistory checks that a follower learns of its loss from the leader if no
 // other node reports it.
 func TestLeaderTellsOfLostHistory(t *testing.T) {
-	c := newCluster(t, 3)
-	c.commit("before")
-	leader := c.leader()
-	h := c.hosts[leader.id%3]
-	eventually(t, "it has it", func() bool { return h.machine.has("before") })
-	must(t, h.node.Load().wait(func() error {
-		h.group.Load().step(raftpb.Message{
-			Type: raftpb.MsgHeartbeat, From: uint64(leader.id), To: uint64(h.id), Term: leader.machine.leadership().Term, Commit: 1000,
-		}, "")
-		return nil
-	}))
-	if !h.group.Load().Rejoining() {
-		t.Fatal("it goes on as if it had everything")
-	}
-	eventually(t, "it has rejoined", func() bool { return !h.group.Load().Rejoining() })
-	c.write("after")
+	testkit.Bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.commit("before")
+		leader := c.leader()
+		h := c.hosts[leader.id%3]
+		testkit.Eventually(t, "it has it", func() bool { return h.machine.has("before") })
+		must(t, h.node.Load().wait(func() error {
+			h.group.Load().step(raftpb.Message{
+				Type: raftpb.MsgHeartbeat, From: uint64(leader.id), To: uint64(h.id), Term: leader.machine.leadership().Term, Commit: 1000,
+			}, "")
+			return nil
+		}))
+		if !h.group.Load().Rejoining() {
+			t.Fatal("it goes on as if it had everything")
+		}
+		testkit.Eventually(t, "it has rejoined", func() bool { return !h.group.Load().Rejoining() })
+		c.write("after")
+	})
 }
 
 // write proposes data until it is committed, through any leader.
 func (c *cluster) write(data string) {
 	c.t.Helper()
-	eventually(c.t, data+" is committed", func() bool {
+	testkit.Eventually(c.t, data+" is committed", func() bool {
 		for _, h := range c.hosts {
 			if h.group.Load() == nil {
 				continue
@@ -163,20 +172,22 @@ func (h *host) wipe() {
 func TestLostDisk(t *testing.T) {
 	for _, size := range []int{2, 3, 4, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			c := newCluster(t, size)
-			c.commit("before")
-			h := c.leader() // the leader is the worst node to lose
-			for _, other := range c.hosts {
-				eventually(t, "all have it", func() bool { return other.machine.has("before") })
-			}
-			h.halt()
-			h.wipe()
-			h.campaign = true
-			h.start()
-			eventually(t, "it has all", func() bool { return h.machine.has("before") })
-			eventually(t, "it has rejoined", func() bool { return !h.node.Load().Rejoining() })
-			c.write("after")
-			eventually(t, "it has that too", func() bool { return h.machine.has("after") })
+			testkit.Bubble(t, func(t *testing.T) {
+				c := newCluster(t, size)
+				c.commit("before")
+				h := c.leader() // the leader is the worst node to lose
+				for _, other := range c.hosts {
+					testkit.Eventually(t, "all have it", func() bool { return other.machine.has("before") })
+				}
+				h.halt()
+				h.wipe()
+				h.campaign = true
+				h.start()
+				testkit.Eventually(t, "it has all", func() bool { return h.machine.has("before") })
+				testkit.Eventually(t, "it has rejoined", func() bool { return !h.node.Load().Rejoining() })
+				c.write("after")
+				testkit.Eventually(t, "it has that too", func() bool { return h.machine.has("after") })
+			})
 		})
 	}
 }
@@ -184,81 +195,89 @@ func TestLostDisk(t *testing.T) {
 // TestLostDiskBesideALearner loses a disk of a group that also has a dead learner. Nobody waits
 // for a replica that never votes.
 func TestLostDiskBesideALearner(t *testing.T) {
-	for _, size := range []int{2, 3} {
-		c := newGrowingCluster(t, size, size+1, nil)
-		c.commit("before")
-		h := c.leader()
-		for _, other := range c.hosts[:size] {
-			eventually(t, "all have it", func() bool { return other.machine.has("before") })
+	testkit.Bubble(t, func(t *testing.T) {
+		for _, size := range []int{2, 3} {
+			c := newGrowingCluster(t, size, size+1, nil)
+			c.commit("before")
+			h := c.leader()
+			for _, other := range c.hosts[:size] {
+				testkit.Eventually(t, "all have it", func() bool { return other.machine.has("before") })
+			}
+			h.halt()
+			h.wipe()
+			h.start()
+			must(t, h.node.Load().wait(func() error {
+				g := h.group.Load()
+				g.cfg.NeverVotes = func(id uint64) bool { return id == uint64(size+1) }
+				g.maybeMoveOn()
+				return nil
+			}))
+			testkit.Eventually(t, "it has rejoined", func() bool {
+				return h.machine.has("before") && !h.node.Load().Rejoining()
+			})
+			c.write("after")
 		}
-		h.halt()
-		h.wipe()
-		h.start()
-		must(t, h.node.Load().wait(func() error {
-			g := h.group.Load()
-			g.cfg.NeverVotes = func(id uint64) bool { return id == uint64(size+1) }
-			g.maybeMoveOn()
-			return nil
-		}))
-		eventually(t, "it has rejoined", func() bool { return h.machine.has("before") && !h.node.Load().Rejoining() })
-		c.write("after")
-	}
+	})
 }
 
 // TestDisksAreLostOneByOne loses one disk after the other while leaders change. Acknowledged writes
 // must survive.
 func TestDisksAreLostOneByOne(t *testing.T) {
-	seed := testkit.Seed(t)
-	r := rand.New(rand.NewPCG(seed, 0))
-	for _, size := range []int{3, 5} {
-		c := newCluster(t, size)
-		written := 0
-		write := func(n int) {
-			for range n {
-				c.write(fmt.Sprint("write ", written))
-				written++
+	testkit.Bubble(t, func(t *testing.T) {
+		seed := testkit.Seed(t)
+		r := rand.New(rand.NewPCG(seed, 0))
+		for _, size := range []int{3, 5} {
+			c := newCluster(t, size)
+			written := 0
+			write := func(n int) {
+				for range n {
+					c.write(fmt.Sprint("write ", written))
+					written++
+				}
 			}
-		}
-		write(3)
-		for range 10 {
-			lost, other := c.hosts[r.IntN(size)], c.hosts[r.IntN(size)]
-			var restore func()
-			if r.IntN(2) == 0 {
-				restore = lost.backup()
+			write(3)
+			for range 10 {
+				lost, other := c.hosts[r.IntN(size)], c.hosts[r.IntN(size)]
+				var restore func()
+				if r.IntN(2) == 0 {
+					restore = lost.backup()
+					lost.start()
+				}
+				if other != lost && r.IntN(2) == 0 {
+					c.isolate(other, true) // keep the last writes on as few replicas as possible
+				}
+				write(r.IntN(4))
+				lost.halt()
+				if restore != nil {
+					restore()
+					lost.lost = true
+				} else {
+					lost.wipe()
+				}
 				lost.start()
+				time.Sleep(time.Duration(r.IntN(20)) * testTick)
+				c.isolate(other, false)
+				if third := c.hosts[r.IntN(size)]; third != lost && r.IntN(2) == 0 {
+					third.halt()
+					third.start()
+				}
+				write(r.IntN(3))
+				testkit.Eventually(t, "it has rejoined", func() bool { return !lost.node.Load().Rejoining() })
+				lost.lost = false
 			}
-			if other != lost && r.IntN(2) == 0 {
-				c.isolate(other, true) // keep the last writes on as few replicas as possible
+			write(1)
+			for _, h := range c.hosts {
+				for i := range written {
+					testkit.Eventually(t, fmt.Sprintf("node %d of %d has write %d", h.id, size, i), func() bool {
+						return h.machine.has(fmt.Sprint("write ", i))
+					})
+				}
 			}
-			write(r.IntN(4))
-			lost.halt()
-			if restore != nil {
-				restore()
-				lost.lost = true
-			} else {
-				lost.wipe()
-			}
-			lost.start()
-			during(r.IntN(20), func() {})
-			c.isolate(other, false)
-			if third := c.hosts[r.IntN(size)]; third != lost && r.IntN(2) == 0 {
-				third.halt()
-				third.start()
-			}
-			write(r.IntN(3))
-			eventually(t, "it has rejoined", func() bool { return !lost.node.Load().Rejoining() })
-			lost.lost = false
-		}
-		write(1)
-		for _, h := range c.hosts {
-			for i := range written {
-				eventually(t, fmt.Sprintf("node %d of %d has write %d", h.id, size, i), func() bool { return h.machine.has(fmt.Sprint("write ", i)) })
+			for _, h := range c.hosts {
+				h.halt()
 			}
 		}
-		for _, h := range c.hosts {
-			h.halt()
-		}
-	}
+	})
 }
 
 // remember notes the state of the host's state machine. back makes it the state again, as a crash

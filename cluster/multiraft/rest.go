@@ -48,7 +48,7 @@ const keepTicks = 2
 
 // rests handles a tick if raft doesn't need it. context is that of the tick's heartbeats.
 func (g *Group) rests(context []byte) bool {
-	if g.inRound || g.held != nil || g.rejoin != nil || g.givenUp || !g.placed && monotonic() < g.voteGrace {
+	if g.inRound || g.held != nil || g.rejoin != nil || g.givenUp || !g.placed && g.inGrace() {
 		return false
 	}
 	if g.known.Leading {

@@ -56,7 +56,7 @@ func (g *Group) sendMessages(first bool) {
 			g.sendSnapshot(to, *m)
 			continue
 		case m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0:
-			m.Context = heartbeatContext(monotonic(), 0)
+			m.Context = g.node.clock.heartbeatContext(0)
 		}
 		g.node.queue(to, transport.Message{Group: g.cfg.ID, Message: *m})
 	}

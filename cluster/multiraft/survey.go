@@ -73,7 +73,7 @@ func (g *Group) state() GroupState {
 		}
 		f := FollowerState{Node: g.cfg.Nodes[id], Match: p.Match}
 		if sent := g.lease.acks[id]; sent > 0 {
-			f.Heard = processStart.Add(time.Duration(sent))
+			f.Heard = g.node.clock.timeOf(sent)
 		}
 		if w := g.node.others[f.Node]; w != nil {
 			f.Space = w.space
@@ -91,5 +91,6 @@ func (n *Node) ElectionTimeout() time.Duration {
 
 // answers reports whether a replica has answered this leader within an election timeout.
 func (g *Group) answers(replica uint64) bool {
-	return g.lease.acks[replica] > monotonic()-int64(g.node.ElectionTimeout())
+	sent := g.lease.acks[replica]
+	return sent > 0 && sent > g.node.clock.now()-int64(g.node.ElectionTimeout())
 }
