@@ -54,10 +54,10 @@ type lease struct {
 
 	// Only the loop uses the fields below.
 	// replica → send time of the newest heartbeat that it answered in this term
-	acks      map[uint64]int64
-	blocked   bool            // a transfer is in progress
-	pending   map[uint64]bool // transferees of this term that haven't answered a heartbeat since
-	notBefore int64           // answers to heartbeats sent before this time don't count
+	acks    map[uint64]int64
+	blocked bool            // a transfer is in progress
+	pending map[uint64]bool // transferees of this term that haven't answered a heartbeat since
+	endedAt int64           // when the last transfer ended; only heartbeats sent later count
 }
 
 // leaseTime is the term of a lease and its end. Readers load both together. Otherwise a reader that
@@ -85,7 +85,7 @@ func (l *lease) drop() {
 	l.current.Store(nil)
 	clear(l.acks)
 	clear(l.pending)
-	l.blocked, l.notBefore = false, 0
+	l.blocked, l.endedAt = false, 0
 }
 
 // block ends the lease before the transferee is asked to take over.
@@ -99,14 +99,14 @@ func (l *lease) block(transferee uint64) {
 // term.
 func (l *lease) unblock() {
 	l.blocked = false
-	l.notBefore = l.clock.now()
+	l.endedAt = l.clock.now()
 	clear(l.acks)
 }
 
 // answered records that a replica answered a heartbeat that was sent at the given time. It extends
 // the lease if a quorum has answered.
 func (l *lease) answered(term, self, from uint64, sent int64, voters quorum.JointConfig) {
-	if sent < l.notBefore || sent <= l.acks[from] {
+	if sent <= l.endedAt || sent <= l.acks[from] {
 		return
 	}
 	l.acks[from] = sent

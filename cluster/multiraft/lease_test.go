@@ -198,6 +198,21 @@ func TestTransferBlocksTheLease(t *testing.T) {
 	})
 }
 
+// TestHeartbeatAtTheEndOfATransfer has a clock that shows one time for a heartbeat, the request to take
+// over that follows it, and the end of the transfer. The answer says nothing about that request.
+func TestHeartbeatAtTheEndOfATransfer(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		l := newLease()
+		l.block(2)
+		sent := l.clock.now()
+		l.unblock()
+		l.answered(5, 1, 2, sent, three)
+		if l.valid(5) {
+			t.Error("a lease while the request to take over may be on its way")
+		}
+	})
+}
+
 func TestLeaseDuration(t *testing.T) {
 	if got, most := leaseDuration(100*time.Millisecond, 10), int64(800*time.Millisecond)*9/10; got != most {
 		t.Errorf("%d, want %d: eight ticks, less a tenth", got, most)
