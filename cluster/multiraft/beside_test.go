@@ -21,6 +21,7 @@ func TestHeartbeatsBesideTheLog(t *testing.T) {
 		c.commit("before")
 		leader := c.leader()
 		led := leader.machine.leadership()
+		testkit.Eventually(t, "the first lease", func() bool { return leader.group.Load().LeaseValid(led.Term) })
 		var entered []<-chan struct{}
 		var release []func()
 		for _, h := range c.hosts {
