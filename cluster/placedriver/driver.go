@@ -43,6 +43,8 @@ type Options struct {
 	LearnerRole string
 	// Limits: placement.DefaultLimits if it is zero.
 	Limits placement.Limits
+	// Dial connects to data nodes and other drivers; nil means TCP.
+	Dial direct.Dial
 }
 
 // Driver is a placement driver. Create it with New.
@@ -67,7 +69,7 @@ func New(opts Options) *Driver {
 	if opts.Limits == (placement.Limits{}) {
 		opts.Limits = placement.DefaultLimits()
 	}
-	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, nil)}}
+	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, opts.Dial)}}
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
 }
