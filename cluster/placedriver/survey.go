@@ -53,11 +53,14 @@ type surveyor struct {
 	meta     meta.Watcher
 	interval time.Duration
 	last     atomic.Pointer[survey]
-	making   sync.Mutex
+	// making holds a token while a survey is made. That may take a request's timeout, and a goroutine
+	// that waits for a mutex would stop the virtual clock of a test.
+	making chan struct{}
 }
 
 func (s *surveyor) init(c *client, m meta.Watcher, interval time.Duration) {
 	s.client, s.meta, s.interval = c, m, interval
+	s.making = make(chan struct{}, 1)
 	s.last.Store(&survey{view: m.View()})
 }
 
@@ -66,8 +69,8 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 	if last := s.last.Load(); time.Since(last.at) < s.interval {
 		return last
 	}
-	s.making.Lock()
-	defer s.making.Unlock()
+	s.making <- struct{}{}
+	defer func() { <-s.making }()
 	if last := s.last.Load(); time.Since(last.at) < s.interval {
 		return last
 	}
@@ -76,8 +79,8 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 
 // fresh makes a survey.
 func (s *surveyor) fresh(ctx context.Context) *survey {
-	s.making.Lock()
-	defer s.making.Unlock()
+	s.making <- struct{}{}
+	defer func() { <-s.making }()
 	return s.makeLocked(ctx)
 }
 
