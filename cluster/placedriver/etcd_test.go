@@ -8,14 +8,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
 )
 
+// The tests of this file keep the real clock, because etcd and its clients use sockets. They wait for
+// states and assert no duration.
+
 func startEtcd(t *testing.T, o etcdserver.Options) *etcdserver.Server {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	s, err := etcdserver.Start(ctx, o)
 	if err != nil {
@@ -83,11 +87,11 @@ func TestEtcdAway(t *testing.T) {
 	address, _ := w.drive(s.Drivers(), s, nil)
 	w.command("POST", "/cluster/upgrade/begin", address)
 	etcd.Close()
-	await(t, func() bool {
-		return call(t, "POST", address, "/cluster/upgrade/done", nil) == http.StatusBadRequest && w.drivers[0].leading.Load() == nil
+	testkit.Eventually(t, "the end of the office", func() bool {
+		return w.call("POST", address, "/cluster/upgrade/done", nil) == http.StatusBadRequest && w.drivers[0].leading.Load() == nil
 	})
 	for _, path := range []string{"/ping", "/namespaces", "/datanodes", "/listpd", "/query/default", "/cluster/stats", "/cluster/steps", "/cluster/health"} {
-		if status := call(t, "GET", address, path, nil); status != http.StatusOK {
+		if status := w.call("GET", address, path, nil); status != http.StatusOK {
 			t.Errorf("%s: status %d", path, status)
 		}
 	}

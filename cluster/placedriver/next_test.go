@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placement"
 )
@@ -64,7 +65,7 @@ func (m *model) do(a action) error {
 // TestNextAfterAnything carries out random steps, and gives each up after a random number of
 // actions. The last one must always come to its end.
 func TestNextAfterAnything(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range uint64(testkit.Rounds(t, 3000)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		m := newModel()
 		for n := range 6 {

@@ -3,12 +3,12 @@ package placedriver
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strconv"
@@ -17,13 +17,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
 )
-
-// limit bounds the wait for anything that has to happen.
-const limit = time.Minute
 
 // world is a model of data nodes and their raft groups behind the data nodes' HTTP API. It checks
 // that no request endangers a group. Nodes open and delete replicas as metadata says.
@@ -32,6 +32,10 @@ type world struct {
 	store   meta.Store
 	depose  func() // ends the leading driver's office behind its back
 	drivers []*Driver
+	network *memnet.Network
+	client  *http.Client // the operator's
+	// delay returns how long a request to a node, or its answer, is on its way. nil means no time.
+	delay func() time.Duration
 
 	mu      sync.Mutex
 	session map[meta.NodeID]meta.Session
@@ -59,6 +63,11 @@ const committed = 5000
 // newWorld creates nodes 1 to n and a namespace with its replicas on the first nodes.
 func newWorld(t *testing.T, store meta.Store, depose func(), nodes, partitions, replicas int) *world {
 	w := &world{t: t, store: store, depose: depose, session: map[meta.NodeID]meta.Session{}, groups: map[meta.PartitionID]*raftGroup{}, silent: map[meta.NodeID]bool{}}
+	w.network = memnet.New()
+	operator := w.network.Host()
+	w.client = &http.Client{Transport: &http.Transport{ // without the header that direct.HTTP adds
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return operator.Dial(ctx, addr) },
+	}}
 	for id := meta.NodeID(1); id <= meta.NodeID(nodes); id++ {
 		w.addNode(id, id)
 	}
@@ -83,18 +92,38 @@ func (w *world) addNode(id, as meta.NodeID) { w.addNodeOf("", id, as) }
 // addNodeOf is addNode for a node with a learner role.
 func (w *world) addNodeOf(role string, id, as meta.NodeID) {
 	w.t.Helper()
-	s := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { w.serve(id, rw, r) }))
-	w.t.Cleanup(s.Close)
+	l, port := w.listen(w.network.Host())
+	s := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		w.travel()
+		w.serve(id, rw, r)
+		w.travel()
+	})}
+	go s.Serve(l)
+	w.t.Cleanup(func() { _ = s.Close() })
 	n := metatest.Node(as)
 	n.ID, n.Role = id, role
-	host, port, _ := net.SplitHostPort(s.Listener.Addr().String())
-	n.BroadcastAddr = host
-	n.HTTPPort, _ = strconv.Atoi(port)
+	n.BroadcastAddr, n.HTTPPort = "127.0.0.1", port
 	session, err := w.store.RegisterNode(w.t.Context(), n)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.session[id] = session
+}
+
+func (w *world) listen(host *memnet.Host) (l net.Listener, port int) {
+	w.t.Helper()
+	l, err := host.Listen("127.0.0.1:0")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return l, l.Addr().(*net.TCPAddr).Port
+}
+
+// travel lets a request or an answer take its time.
+func (w *world) travel() {
+	if w.delay != nil {
+		_ = wait.For(w.t.Context(), w.delay()) // the clock stops when the test has ended
+	}
 }
 
 // kill ends a node for good.
@@ -109,14 +138,12 @@ func (w *world) kill(id meta.NodeID) {
 // drive runs a placement driver until the test ends, and returns its API's address.
 func (w *world) drive(drivers meta.Drivers, watcher meta.Watcher, change func(*Options)) (address string, stop func()) {
 	w.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	self := meta.Driver{ID: l.Addr().String(), BroadcastAddr: "127.0.0.1", HTTPPort: l.Addr().(*net.TCPAddr).Port, Version: "test"}
+	host := w.network.Host()
+	l, port := w.listen(host)
+	self := meta.Driver{ID: l.Addr().String(), BroadcastAddr: "127.0.0.1", HTTPPort: port, Version: "test"}
 	o := Options{
 		ClusterID: "test", Self: self, Meta: watcher, Drivers: drivers, Listener: l, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
-		Window: Window{0, 23}, Interval: 20 * time.Millisecond,
+		Window: Window{0, 23}, Interval: 20 * time.Millisecond, Dial: host.Dial,
 	}
 	if change != nil {
 		change(&o)
@@ -318,31 +345,37 @@ func (w *world) settled(v *meta.View, nodes ...meta.NodeID) bool {
 // await waits until the cluster is settled on these nodes.
 func (w *world) await(nodes ...meta.NodeID) {
 	w.t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for end := time.Now().Add(limit); !w.settled(w.store.View(), nodes...); <-ticker.C {
-		if time.Now().After(end) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			for id, g := range w.groups {
-				w.t.Logf("%s: %+v, group %+v", id, w.store.View().Partition(id).Placement, *g)
-			}
-			for _, d := range w.drivers {
-				w.t.Logf("driver %s leads: %t", d.opts.Self.ID, d.leading.Load() != nil)
-			}
-			w.t.Fatalf("the replicas aren't on nodes %v", nodes)
+	testkit.Await(w.t, fmt.Sprint("replicas on nodes ", nodes), func() error {
+		if view := w.store.View(); !w.settled(view, nodes...) {
+			return errors.New(w.describe(view))
 		}
+		return nil
+	})
+}
+
+// describe returns the state of metadata, groups and drivers.
+func (w *world) describe(v *meta.View) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var b strings.Builder
+	for id, g := range w.groups {
+		fmt.Fprintf(&b, "\n%s: %+v, group %+v", id, v.Partition(id).Placement, *g)
 	}
+	for _, d := range w.drivers {
+		fmt.Fprintf(&b, "\ndriver %s leads: %t", d.opts.Self.ID, d.leading.Load() != nil)
+	}
+	return b.String()
 }
 
 // call sends a request to a driver and decodes the answer.
-func call(t *testing.T, method, address, path string, answer any) int {
+func (w *world) call(method, address, path string, answer any) int {
+	t := w.t
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := w.client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -362,22 +395,20 @@ func call(t *testing.T, method, address, path string, answer any) int {
 // command sends a change to the driver that leads, as soon as one does.
 func (w *world) command(method, path string, addresses ...string) {
 	w.t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for end := time.Now().Add(limit); time.Now().Before(end); <-ticker.C {
+	testkit.Eventually(w.t, "a driver that takes "+path, func() bool {
 		for _, address := range addresses {
 			var answer map[string]any
-			status := call(w.t, method, address, path, &answer)
+			status := w.call(method, address, path, &answer)
 			if status == http.StatusOK {
-				return
+				return true
 			}
 			starting := status == http.StatusServiceUnavailable && strings.Contains(fmt.Sprint(answer["message"]), "isn't known yet")
 			if !starting && (status != http.StatusBadRequest || answer["message"] != NotLeader) {
 				w.t.Fatalf("%s: %d: %v", path, status, answer)
 			}
 		}
-	}
-	w.t.Fatalf("%s: no driver leads", path)
+		return false
+	})
 }
 
 func newMemWorld(t *testing.T, nodes, partitions, replicas int) (*world, *memmeta.Store) {
