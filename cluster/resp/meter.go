@@ -61,7 +61,8 @@ func (m *meter) account() {
 	m.counts = connCounts{}
 }
 
-func (s *Server) sinceStart() int64 { return int64(time.Since(s.started)) }
+// sinceStart is never 0, which in call.begun stands for a call that the meter hasn't seen.
+func (s *Server) sinceStart() int64 { return int64(time.Since(s.started)) + 1 }
 
 // restart lets the next command's time begin now.
 func (m *meter) restart() { m.began = m.srv.sinceStart() }
