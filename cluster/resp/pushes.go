@@ -21,9 +21,11 @@ const (
 // its reply. While it waits for the client, the goroutine of run may write. A client that is too slow
 // is cut off. So nobody ever waits for it.
 type pushes struct {
-	c          *conn
-	turn       sync.Mutex // held by the goroutine that may write to the connection
-	inRound    bool       // the connection's goroutine holds turn
+	c *conn
+	// turn is full while a goroutine may write to the connection. That lasts as long as a round or a
+	// client takes, and a goroutine that waits for a mutex would stop the virtual clock of a test.
+	turn       chan struct{}
+	inRound    bool // the connection's goroutine holds turn
 	wake, stop chan struct{}
 	done       chan struct{}
 	mu         struct {
@@ -40,7 +42,8 @@ type pushes struct {
 // openPushes returns the connection's pushes. The first call starts them.
 func (c *conn) openPushes() *pushes {
 	if c.pushes == nil {
-		p := &pushes{c: c, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
+		p := &pushes{c: c, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+		p.stop, p.done = make(chan struct{}), make(chan struct{})
 		c.pushes = p
 		c.reach.Store(p)
 		c.round.putPushes = c.putPushes
@@ -67,13 +70,13 @@ func (c *conn) flush() {
 func (c *conn) rest() {
 	if p := c.pushes; p != nil && p.inRound {
 		p.inRound = false
-		p.turn.Unlock()
+		<-p.turn
 	}
 }
 
 func (c *conn) resume() {
 	if p := c.pushes; p != nil && !p.inRound {
-		p.turn.Lock()
+		p.turn <- struct{}{}
 		p.inRound = true
 	}
 }
@@ -105,13 +108,13 @@ func (p *pushes) run() {
 		}
 		// Let the publishers go on first, so that one write takes several messages.
 		runtime.Gosched()
-		p.turn.Lock()
+		p.turn <- struct{}{}
 		p.write(p.takeFirst())
 		for b := p.take(); len(b) > 0; b = p.take() {
 			p.write(b)
 			p.giveBack(b)
 		}
-		p.turn.Unlock()
+		<-p.turn
 	}
 }
 
