@@ -20,10 +20,10 @@ func BenchmarkConnSet(b *testing.B) {
 }
 
 func benchPipelines(b *testing.B, cmd string) {
-	cl := newCluster(b, 1, nil, oneNamespace(4))
+	node := startOurs(b, nil, oneNamespace(4))
 	for _, pipeline := range []int{1, 16} {
 		b.Run(strconv.Itoa(pipeline), func(b *testing.B) {
-			c := dial(b, cl.nodes[0].addr[NamespacePort])
+			c := dial(b, loopback{}, node.addr[NamespacePort])
 			c.do("SET", "key:000000001", string(make([]byte, 128)))
 			batch := ""
 			for range pipeline {
@@ -56,7 +56,7 @@ func benchPipelines(b *testing.B, cmd string) {
 // clients, GET and SET, pipelines of 1 and 16. It runs each five times, whatever b.N, and reports
 // requests per second and the ratio.
 func BenchmarkRedisBenchmark(b *testing.B) {
-	ours := newCluster(b, 1, nil, oneNamespace(4)).nodes[0].addr[NamespacePort]
+	ours := startOurs(b, nil, oneNamespace(4)).addr[NamespacePort]
 	theirs := startRedis(b)
 	for _, test := range []string{"get", "set"} {
 		for _, pipeline := range []string{"1", "16"} {

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
@@ -23,7 +25,7 @@ import (
 type fakePartition struct {
 	command.View // nil: it would provide collections, which this state doesn't have
 
-	mu     sync.Mutex
+	mu     lock
 	keys   map[string]*event.Meta
 	leader atomic.Uint64 // node id; 0 for none
 	// points makes the leader give read points. late makes the other replicas miss them.
@@ -38,6 +40,13 @@ type fakePartition struct {
 	reading atomic.Int64 // running reads of many rows
 	context command.Context
 }
+
+// lock is a mutex that tests may hold while time passes. A goroutine that waits for a sync.Mutex would
+// stop the bubble's clock.
+type lock chan struct{}
+
+func (l lock) Lock()   { l <- struct{}{} }
+func (l lock) Unlock() { <-l }
 
 // transaction runs a queue atomically, unless a watched key has changed.
 func (p *fakePartition) transaction(req *command.Request) {
@@ -234,6 +243,7 @@ func (r *fakeReplica) batch(b fakeBatch) bool {
 // at any time.
 type fakeCluster struct {
 	t          testing.TB
+	network    network
 	namespaces map[string]*Namespace
 	parts      map[string][]*fakePartition
 	nodes      []*fakeNode
@@ -307,14 +317,19 @@ func (n *fakeNode) Info(ns *Namespace, section string) []InfoField {
 	return nil
 }
 
-// newCluster starts nodes that all hold replicas of every partition. Node p mod n leads partition
-// p. The first namespace gets a bound port and a cluster port on each node.
+// newCluster starts nodes on a network in memory. All hold replicas of every partition. Node p mod n
+// leads partition p. The first namespace gets a bound port and a cluster port on each node.
 func newCluster(t testing.TB, nodes int, change func(*Options), namespaces ...*Namespace) *fakeCluster {
-	c := &fakeCluster{t: t, namespaces: make(map[string]*Namespace), parts: make(map[string][]*fakePartition)}
+	return newClusterOn(t, memnet.New().Host(), nodes, change, namespaces...)
+}
+
+func newClusterOn(t testing.TB, on network, nodes int, change func(*Options), namespaces ...*Namespace) *fakeCluster {
+	c := &fakeCluster{t: t, network: on}
+	c.namespaces, c.parts = make(map[string]*Namespace), make(map[string][]*fakePartition)
 	for _, ns := range namespaces {
 		c.namespaces[ns.Name] = ns
 		for p := range ns.Partitions {
-			part := &fakePartition{keys: make(map[string]*event.Meta)}
+			part := &fakePartition{mu: make(lock, 1), keys: make(map[string]*event.Meta)}
 			part.waits.ended = make(map[*command.Request]command.UnblockHow)
 			part.leader.Store(uint64(p%nodes) + 1)
 			c.parts[ns.Name] = append(c.parts[ns.Name], part)
@@ -354,6 +369,7 @@ func (c *fakeCluster) newNode(id uint64) *fakeNode {
 
 func (n *fakeNode) start(t testing.TB, change func(*Options), first *Namespace) {
 	opt := Options{Backend: n, NodeID: n.node.ID, OpenLine: n.cluster.openLine}
+	opt.DialOptions = []grpc.DialOption{direct.Dial(n.cluster.network.Dial).Option()}
 	if change != nil {
 		change(&opt)
 	}
@@ -366,7 +382,7 @@ func (n *fakeNode) start(t testing.TB, change func(*Options), first *Namespace) 
 	ctx, cancel := context.WithCancel(context.Background())
 	group.Go(func() { srv.Run(ctx) })
 	listen := func() (net.Listener, int) {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		ln, err := n.cluster.network.Listen("127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -38,7 +39,7 @@ func TestRepliesAsRedis(t *testing.T) { compareSessions(t, sessions) }
 func compareSessions(t *testing.T, sessions []string) {
 	t.Helper()
 	theirs := startRedis(t, "--databases", "1")
-	ours := newCluster(t, 1, nil, &Namespace{Name: "default", Partitions: 1, Hash: store.HashMurmur3, Forward: true}).nodes[0].addr[NamespacePort]
+	ours := startOurs(t, nil, &Namespace{Name: "default", Partitions: 1, Hash: store.HashMurmur3, Forward: true}).addr[NamespacePort]
 	for _, s := range sessions {
 		var in strings.Builder
 		for _, line := range strings.Split(s, "|") {
@@ -71,68 +72,74 @@ func TestEveryCommandHasAHandler(t *testing.T) {
 }
 
 func TestAuthBindsToANamespace(t *testing.T) {
-	locked := &Namespace{Name: "locked", Partitions: 2, Hash: store.HashCRC16, Forward: true, Password: "secret"}
-	cl := newCluster(t, 1, nil, locked, oneNamespace(2))
-	shared := dial(t, cl.nodes[0].addr[SharedPort])
-	shared.want("-NOAUTH Authentication required.\r\n", "GET", "locked:t:k")
-	shared.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "locked", "guess")
-	shared.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "nosuch", "secret")
-	shared.want("+OK\r\n", "AUTH", "locked", "secret")
-	shared.want("+OK\r\n", "SET", "any key", "v")
-	shared.want("$1\r\nv\r\n", "GET", "any key")
-	shared.want("+RESET\r\n", "RESET")
-	shared.want("-invalid redis key : ERR handle command GET\r\n", "GET", "any key")
-	shared.want("+OK\r\n", "AUTH", "default", "any")
-	shared.want("$-1\r\n", "GET", "any key")
+	testkit.Bubble(t, func(t *testing.T) {
+		locked := &Namespace{Name: "locked", Partitions: 2, Hash: store.HashCRC16, Forward: true, Password: "secret"}
+		cl := newCluster(t, 1, nil, locked, oneNamespace(2))
+		shared := cl.nodes[0].dial(SharedPort)
+		shared.want("-NOAUTH Authentication required.\r\n", "GET", "locked:t:k")
+		shared.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "locked", "guess")
+		shared.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "nosuch", "secret")
+		shared.want("+OK\r\n", "AUTH", "locked", "secret")
+		shared.want("+OK\r\n", "SET", "any key", "v")
+		shared.want("$1\r\nv\r\n", "GET", "any key")
+		shared.want("+RESET\r\n", "RESET")
+		shared.want("-invalid redis key : ERR handle command GET\r\n", "GET", "any key")
+		shared.want("+OK\r\n", "AUTH", "default", "any")
+		shared.want("$-1\r\n", "GET", "any key")
 
-	bound := dial(t, cl.nodes[0].addr[NamespacePort])
-	bound.want("-NOAUTH Authentication required.\r\n", "GET", "any key")
-	bound.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "default", "any")
-	bound.want("+OK\r\n", "AUTH", "secret")
-	bound.want("$1\r\nv\r\n", "GET", "any key")
-	bound.want("+RESET\r\n", "RESET")
-	bound.want("-NOAUTH Authentication required.\r\n", "PING")
-	if got := bound.do("HELLO", "3", "AUTH", "locked", "secret", "SETNAME", "me"); !strings.HasPrefix(got, "%7\r\n") {
-		t.Errorf("HELLO 3 AUTH: %q", got)
-	}
-	bound.want("$1\r\nv\r\n", "GET", "any key")
-	bound.want("_\r\n", "GET", "no key")
+		bound := cl.nodes[0].dial(NamespacePort)
+		bound.want("-NOAUTH Authentication required.\r\n", "GET", "any key")
+		bound.want("-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "default", "any")
+		bound.want("+OK\r\n", "AUTH", "secret")
+		bound.want("$1\r\nv\r\n", "GET", "any key")
+		bound.want("+RESET\r\n", "RESET")
+		bound.want("-NOAUTH Authentication required.\r\n", "PING")
+		if got := bound.do("HELLO", "3", "AUTH", "locked", "secret", "SETNAME", "me"); !strings.HasPrefix(got, "%7\r\n") {
+			t.Errorf("HELLO 3 AUTH: %q", got)
+		}
+		bound.want("$1\r\nv\r\n", "GET", "any key")
+		bound.want("_\r\n", "GET", "no key")
+	})
 }
 
 // TestClientReplyAmongWrites checks that CLIENT REPLY also suppresses replies that wait behind
 // writes, and only those that it should.
 func TestClientReplyAmongWrites(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(4))
-	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	c.send(encode("SET", "a", "1") + encode("CLIENT", "REPLY", "SKIP") + encode("SET", "b", "2") + encode("GET", "b") +
-		encode("CLIENT", "REPLY", "OFF") + encode("INCR", "a") + encode("GET", "a") + encode("CLIENT", "REPLY", "ON") + encode("GET", "a"))
-	want := []string{"+OK\r\n", "$1\r\n2\r\n", "+OK\r\n", "$1\r\n2\r\n"}
-	var got []string
-	for range want {
-		got = append(got, c.reply())
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(4))
+		c := cl.nodes[0].dial(NamespacePort)
+		c.send(encode("SET", "a", "1") + encode("CLIENT", "REPLY", "SKIP") + encode("SET", "b", "2") + encode("GET", "b") +
+			encode("CLIENT", "REPLY", "OFF") + encode("INCR", "a") + encode("GET", "a") + encode("CLIENT", "REPLY", "ON") + encode("GET", "a"))
+		want := []string{"+OK\r\n", "$1\r\n2\r\n", "+OK\r\n", "$1\r\n2\r\n"}
+		var got []string
+		for range want {
+			got = append(got, c.reply())
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }
 
 func TestInfoAndClientList(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(4))
-	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	c.do("CLIENT", "SETINFO", "LIB-NAME", "tester")
-	info := c.do("INFO")
-	for _, want := range []string{"# Server\r\n", "redis_version:7.2", "# Clients\r\nconnected_clients:1", "# Memory", "# Persistence", "# Stats", "# Replication", "# Raft", "# Cluster\r\ncluster_enabled:0", "# Keyspace\r\ndb0:keys="} {
-		if !strings.Contains(info, want) {
-			t.Errorf("INFO lacks %q:\n%s", want, info)
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(4))
+		c := cl.nodes[0].dial(NamespacePort)
+		c.do("CLIENT", "SETINFO", "LIB-NAME", "tester")
+		info := c.do("INFO")
+		for _, want := range []string{"# Server\r\n", "redis_version:7.2", "# Clients\r\nconnected_clients:1", "# Memory", "# Persistence", "# Stats", "# Replication", "# Raft", "# Cluster\r\ncluster_enabled:0", "# Keyspace\r\ndb0:keys="} {
+			if !strings.Contains(info, want) {
+				t.Errorf("INFO lacks %q:\n%s", want, info)
+			}
 		}
-	}
-	if strings.Contains(info, "# Commandstats") || !strings.Contains(c.do("INFO", "everything"), "cmdstat_client|setinfo:calls=1") {
-		t.Error("commandstats belongs to everything only")
-	}
-	if got := c.do("INFO", "clients", "server"); strings.Count(got, "# ") != 2 || strings.Contains(got, "# Memory") {
-		t.Errorf("INFO clients server: %q", got)
-	}
-	if got := c.do("CLIENT", "LIST"); !strings.Contains(got, "lib-name=tester") || !strings.Contains(got, "cmd=client|list") {
-		t.Errorf("CLIENT LIST: %q", got)
-	}
+		if strings.Contains(info, "# Commandstats") || !strings.Contains(c.do("INFO", "everything"), "cmdstat_client|setinfo:calls=1") {
+			t.Error("commandstats belongs to everything only")
+		}
+		if got := c.do("INFO", "clients", "server"); strings.Count(got, "# ") != 2 || strings.Contains(got, "# Memory") {
+			t.Errorf("INFO clients server: %q", got)
+		}
+		if got := c.do("CLIENT", "LIST"); !strings.Contains(got, "lib-name=tester") || !strings.Contains(got, "cmd=client|list") {
+			t.Errorf("CLIENT LIST: %q", got)
+		}
+	})
 }

@@ -11,6 +11,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // slowLine is a connection that takes limit bytes, and the rest when free is closed.
@@ -34,44 +37,51 @@ func slowLines(t *testing.T, o *Options, limit int) (free func()) {
 	free = sync.OnceFunc(func() { close(gate) })
 	t.Cleanup(free)
 	alive := grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour})
-	o.DialOptions = append(o.DialOptions, alive, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	connect := direct.Dial(func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := o.Backend.(*fakeNode).cluster.network.Dial(ctx, addr)
 		return &slowLine{Conn: conn, limit: limit, free: gate}, err
-	}))
+	})
+	o.DialOptions = []grpc.DialOption{alive, connect.Option()}
 	return free
 }
 
 // TestSmallBesideLarge checks that a small command reaches its leader while large ones before it
 // are being sent. A large one whose turn doesn't come is refused, and changes nothing.
 func TestSmallBesideLarge(t *testing.T) {
-	ns := oneNamespace(1)
-	var free func()
-	cl := newCluster(t, 2, func(o *Options) {
-		o.ForwardTimeout, o.RetryFor = time.Hour, 2*time.Second
-		if o.NodeID == 1 {
-			free = slowLines(t, o, 1<<20)
+	testkit.Bubble(t, func(t *testing.T) {
+		ns := oneNamespace(1)
+		var free func()
+		cl := newCluster(t, 2, func(o *Options) {
+			o.ForwardTimeout, o.RetryFor = time.Hour, 2*time.Second
+			if o.NodeID == 1 {
+				free = slowLines(t, o, 1<<20)
+			}
+		}, ns)
+		cl.parts[ns.Name][0].leader.Store(2)
+		node := cl.nodes[0]
+		value := strings.Repeat("x", 2<<20)
+		var sent []*client // the first one fills the line, and gRPC has taken the second one
+		for i := range 2 {
+			c := node.dial(NamespacePort)
+			c.send(encode("SET", fmt.Sprint("large", i), value))
+			testkit.Eventually(t, "the large command is forwarded", func() bool {
+				return node.srv.Stats().Forwarded == uint64(i+1)
+			})
+			sent = append(sent, c)
 		}
-	}, ns)
-	cl.parts[ns.Name][0].leader.Store(2)
-	node := cl.nodes[0]
-	value := strings.Repeat("x", 2<<20)
-	var sent []*client // the first one fills the line, and gRPC has taken the second one
-	for i := range 2 {
-		c := dial(t, node.addr[NamespacePort])
-		c.send(encode("SET", fmt.Sprint("large", i), value))
-		eventually(t, "the large command is forwarded", func() bool { return node.srv.Stats().Forwarded == uint64(i+1) })
-		sent = append(sent, c)
-	}
-	small := dial(t, node.addr[NamespacePort])
-	eventually(t, "a small command passes", func() bool { return small.do("SET", "small", "1") == "+OK\r\n" })
-	if got := dial(t, node.addr[NamespacePort]).do("SET", "large2", value); got != "-"+lineBusy+"\r\n" {
-		t.Errorf("the last large command: %q", got)
-	}
-	free()
-	for i, c := range sent {
-		if got := c.reply(); got != "+OK\r\n" {
-			t.Errorf("large command %d: %q", i, got)
+		small := node.dial(NamespacePort)
+		testkit.Eventually(t, "a small command passes", func() bool {
+			return small.do("SET", "small", "1") == "+OK\r\n"
+		})
+		if got := node.dial(NamespacePort).do("SET", "large2", value); got != "-"+lineBusy+"\r\n" {
+			t.Errorf("the last large command: %q", got)
 		}
-	}
-	small.want(":3\r\n", "EXISTS", "small", "large0", "large1", "large2")
+		free()
+		for i, c := range sent {
+			if got := c.reply(); got != "+OK\r\n" {
+				t.Errorf("large command %d: %q", i, got)
+			}
+		}
+		small.want(":3\r\n", "EXISTS", "small", "large0", "large1", "large2")
+	})
 }

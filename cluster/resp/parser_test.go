@@ -8,9 +8,10 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tidwall/redcon"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // malformed holds inputs that Redis refuses, ignores or treats in a special way.
@@ -30,10 +31,10 @@ var malformed = []string{
 	encode("CLIENT"), encode("CLIENT", "NOPE"), encode("CLIENT", "ID", "x"), encode("get", strings.Repeat("k", 200), "x"),
 }
 
-// TestRedisTakesTheSame sends the same bytes to the real server and compares the complete output.
-func TestRedisTakesTheSame(t *testing.T) {
+// TestMalformedInputAsRedis sends the same bytes to the real server and compares the complete output.
+func TestMalformedInputAsRedis(t *testing.T) {
 	theirs := startRedis(t)
-	ours := newCluster(t, 1, func(o *Options) { o.MaxBulk = 512 << 20; o.MaxQuery = 1 << 30 }, oneNamespace(1)).nodes[0].addr[NamespacePort]
+	ours := startOurs(t, func(o *Options) { o.MaxBulk = 512 << 20; o.MaxQuery = 1 << 30 }, oneNamespace(1)).addr[NamespacePort]
 	for _, in := range malformed {
 		got, want := exchange(t, ours, in), exchange(t, theirs, in)
 		if got != want {
@@ -44,12 +45,8 @@ func TestRedisTakesTheSame(t *testing.T) {
 
 // exchange sends bytes and an end of stream, and returns everything it receives.
 func exchange(t testing.TB, addr, in string) string {
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := dial(t, loopback{}, addr).nc
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(time.Minute))
 	io.WriteString(nc, in)
 	nc.(*net.TCPConn).CloseWrite()
 	out, _ := io.ReadAll(nc) // a reset is as good as an end of stream
@@ -80,7 +77,9 @@ func parseAll(in []byte, pieces func(left int) int, strict bool) string {
 			out.WriteByte('\n')
 		}
 		from := p.keep()
-		buf = append([]byte(nil), buf[from:]...)
+		if from > 0 { // a copy for each piece of a long line would take quadratic time
+			buf = bytes.Clone(buf[from:])
+		}
 		p.moved(from)
 	}
 	return out.String()
@@ -190,13 +189,15 @@ func BenchmarkParse(b *testing.B) {
 // TestMoreArgumentsThanFormerRedis sends more arguments than Redis accepted before release 7. The command refuses them, and the
 // connection stays usable.
 func TestMoreArgumentsThanFormerRedis(t *testing.T) {
-	n := newCluster(t, 1, nil, oneNamespace(1)).nodes[0]
-	c := dial(t, n.addr[NamespacePort])
-	const args = 1<<20 + 1
-	go c.send(fmt.Sprintf("*%d\r\n$3\r\nDEL\r\n", args) + strings.Repeat("$1\r\nk\r\n", args-1) + encode("PING"))
-	for _, want := range []string{"-" + n.srv.opt.Limits.BatchError(args-1) + "\r\n", "+PONG\r\n"} {
-		if got := c.reply(); got != want {
-			t.Errorf("got %q, want %q", got, want)
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil, oneNamespace(1)).nodes[0]
+		c := n.dial(NamespacePort)
+		const args = 1<<20 + 1
+		go c.send(fmt.Sprintf("*%d\r\n$3\r\nDEL\r\n", args) + strings.Repeat("$1\r\nk\r\n", args-1) + encode("PING"))
+		for _, want := range []string{"-" + n.srv.opt.Limits.BatchError(args-1) + "\r\n", "+PONG\r\n"} {
+			if got := c.reply(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
 		}
-	}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -45,123 +46,135 @@ func (c *client) expect(replies ...string) {
 // TestPublishAcrossNodes checks that a client that knows of its subscription gets what is published
 // through any node from then on, once and in order, and that the publisher learns the number.
 func TestPublishAcrossNodes(t *testing.T) {
-	cl := newCluster(t, 3, nil, oneNamespace(4), &Namespace{Name: "other", Partitions: 1, Hash: store.HashCRC16, Forward: true})
-	cl.connectNodes()
-	sub := dial(t, cl.nodes[0].addr[NamespacePort])
-	sub.want(confirmed("subscribe", "news", 1), "SUBSCRIBE", "news")
-	sub.want(confirmed("psubscribe", "n*s", 2), "PSUBSCRIBE", "n*s")
-	sub.want(confirmed("ssubscribe", "news", 1), "SSUBSCRIBE", "news")
-	stranger := dial(t, cl.nodes[1].addr[SharedPort])
-	stranger.want("+OK\r\n", "AUTH", "other", "")
-	for i, n := range cl.nodes {
-		from := dial(t, n.addr[NamespacePort])
-		stranger.want(":0\r\n", "PUBLISH", "news", "of another namespace")
-		from.want(":0\r\n", "PUBLISH", "olds", "x")
-		var all strings.Builder
-		for j := range 100 {
-			all.WriteString(encode("PUBLISH", "news", fmt.Sprint(i, j)))
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 3, nil, oneNamespace(4), &Namespace{Name: "other", Partitions: 1, Hash: store.HashCRC16, Forward: true})
+		cl.connectNodes()
+		sub := cl.nodes[0].dial(NamespacePort)
+		sub.want(confirmed("subscribe", "news", 1), "SUBSCRIBE", "news")
+		sub.want(confirmed("psubscribe", "n*s", 2), "PSUBSCRIBE", "n*s")
+		sub.want(confirmed("ssubscribe", "news", 1), "SSUBSCRIBE", "news")
+		stranger := cl.nodes[1].dial(SharedPort)
+		stranger.want("+OK\r\n", "AUTH", "other", "")
+		for i, n := range cl.nodes {
+			from := n.dial(NamespacePort)
+			stranger.want(":0\r\n", "PUBLISH", "news", "of another namespace")
+			from.want(":0\r\n", "PUBLISH", "olds", "x")
+			var all strings.Builder
+			for j := range 100 {
+				all.WriteString(encode("PUBLISH", "news", fmt.Sprint(i, j)))
+			}
+			from.send(all.String())
+			for j := range 100 {
+				from.expect(":2\r\n")
+				sub.expect(message("message", "news", fmt.Sprint(i, j)), message("pmessage", "n*s", "news", fmt.Sprint(i, j)))
+			}
+			from.want(":1\r\n", "SPUBLISH", "news", "s")
+			sub.expect(message("smessage", "news", "s"))
+			from.want("*4\r\n$4\r\nnews\r\n:1\r\n$1\r\nx\r\n:0\r\n", "PUBSUB", "NUMSUB", "news", "x")
+			from.want(message("news"), "PUBSUB", "CHANNELS")
+			from.want(":1\r\n", "PUBSUB", "NUMPAT")
 		}
-		from.send(all.String())
-		for j := range 100 {
-			from.expect(":2\r\n")
-			sub.expect(message("message", "news", fmt.Sprint(i, j)), message("pmessage", "n*s", "news", fmt.Sprint(i, j)))
-		}
-		from.want(":1\r\n", "SPUBLISH", "news", "s")
-		sub.expect(message("smessage", "news", "s"))
-		from.want("*4\r\n$4\r\nnews\r\n:1\r\n$1\r\nx\r\n:0\r\n", "PUBSUB", "NUMSUB", "news", "x")
-		from.want(message("news"), "PUBSUB", "CHANNELS")
-		from.want(":1\r\n", "PUBSUB", "NUMPAT")
-	}
+	})
 }
 
 // TestPublishAfterWrites checks that the receiver of a message sees the effects of the commands that
 // the publisher sent before it.
 func TestPublishAfterWrites(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(1))
-	addr := cl.nodes[0].addr[NamespacePort]
-	sub, from, reader := dial(t, addr), dial(t, addr), dial(t, addr)
-	sub.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
-	for i := range 50 {
-		n := fmt.Sprint(i)
-		from.send(encode("SET", "k", n) + encode("PUBLISH", "c", n) + encode("MULTI") + encode("SET", "l", n) + encode("PUBLISH", "c", "x") + encode("EXEC"))
-		sub.expect(message("message", "c", n))
-		reader.want(fmt.Sprintf("$%d\r\n%s\r\n", len(n), n), "GET", "k")
-		sub.expect(message("message", "c", "x"))
-		reader.want(fmt.Sprintf("$%d\r\n%s\r\n", len(n), n), "GET", "l")
-		from.expect("+OK\r\n", ":1\r\n", "+OK\r\n", "+QUEUED\r\n", "+QUEUED\r\n", "*2\r\n+OK\r\n:1\r\n")
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		n := cl.nodes[0]
+		sub, from, reader := n.dial(NamespacePort), n.dial(NamespacePort), n.dial(NamespacePort)
+		sub.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
+		for i := range 50 {
+			n := fmt.Sprint(i)
+			from.send(encode("SET", "k", n) + encode("PUBLISH", "c", n) + encode("MULTI") + encode("SET", "l", n) + encode("PUBLISH", "c", "x") + encode("EXEC"))
+			sub.expect(message("message", "c", n))
+			reader.want(fmt.Sprintf("$%d\r\n%s\r\n", len(n), n), "GET", "k")
+			sub.expect(message("message", "c", "x"))
+			reader.want(fmt.Sprintf("$%d\r\n%s\r\n", len(n), n), "GET", "l")
+			from.expect("+OK\r\n", ":1\r\n", "+OK\r\n", "+QUEUED\r\n", "+QUEUED\r\n", "*2\r\n+OK\r\n:1\r\n")
+		}
+	})
 }
 
 // TestPushesBetweenReplies checks that a RESP3 client gets its own message after the reply to PUBLISH,
 // and before that to the next command.
 func TestPushesBetweenReplies(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(1))
-	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	c.do("HELLO", "3")
-	c.send(encode("SUBSCRIBE", "c") + encode("PUBLISH", "c", "m") + encode("PING") + encode("UNSUBSCRIBE"))
-	c.expect(">"+confirmed("subscribe", "c", 1)[1:], ":1\r\n", ">"+message("message", "c", "m")[1:], "+PONG\r\n", ">"+confirmed("unsubscribe", "c", 0)[1:])
-	c.send(encode("SUBSCRIBE", "c") + encode("SET", "k", "v") + encode("PUBLISH", "c", "m") + encode("PING") + encode("UNSUBSCRIBE"))
-	c.expect(">"+confirmed("subscribe", "c", 1)[1:], "+OK\r\n", ":1\r\n", ">"+message("message", "c", "m")[1:], "+PONG\r\n", ">"+confirmed("unsubscribe", "c", 0)[1:])
-	c.want(">3\r\n$11\r\nunsubscribe\r\n_\r\n:0\r\n", "UNSUBSCRIBE")
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		c := cl.nodes[0].dial(NamespacePort)
+		c.do("HELLO", "3")
+		c.send(encode("SUBSCRIBE", "c") + encode("PUBLISH", "c", "m") + encode("PING") + encode("UNSUBSCRIBE"))
+		c.expect(">"+confirmed("subscribe", "c", 1)[1:], ":1\r\n", ">"+message("message", "c", "m")[1:], "+PONG\r\n", ">"+confirmed("unsubscribe", "c", 0)[1:])
+		c.send(encode("SUBSCRIBE", "c") + encode("SET", "k", "v") + encode("PUBLISH", "c", "m") + encode("PING") + encode("UNSUBSCRIBE"))
+		c.expect(">"+confirmed("subscribe", "c", 1)[1:], "+OK\r\n", ":1\r\n", ">"+message("message", "c", "m")[1:], "+PONG\r\n", ">"+confirmed("unsubscribe", "c", 0)[1:])
+		c.want(">3\r\n$11\r\nunsubscribe\r\n_\r\n:0\r\n", "UNSUBSCRIBE")
+	})
 }
 
 // TestSlowSubscriber checks that a client that doesn't read is cut off, and delays nobody.
 func TestSlowSubscriber(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(1))
-	n := cl.nodes[0]
-	slow, from, other := dial(t, n.addr[NamespacePort]), dial(t, n.addr[NamespacePort]), dial(t, n.addr[NamespacePort])
-	slow.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
-	other.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
-	big := strings.Repeat("x", 1<<20)
-	for i := 0; n.srv.Stats().Dropped == 0; i++ {
-		if i == 1000 {
-			t.Fatal("it isn't cut off")
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		n := cl.nodes[0]
+		slow, from, other := n.dial(NamespacePort), n.dial(NamespacePort), n.dial(NamespacePort)
+		slow.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
+		other.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
+		big := strings.Repeat("x", 1<<20)
+		for i := 0; n.srv.Stats().Dropped == 0; i++ {
+			if i == 1000 {
+				t.Fatal("it isn't cut off")
+			}
+			from.do("PUBLISH", "c", big)
+			other.expect(message("message", "c", big))
 		}
-		from.do("PUBLISH", "c", big)
-		other.expect(message("message", "c", big))
-	}
-	for from.do("PUBLISH", "c", "x") != ":1\r\n" {
-		other.expect(message("message", "c", "x"))
-	}
-	slow.nc.Close()
-	other.nc.Close()
-	for from.do("PUBLISH", "c", "x") != ":0\r\n" {
-		continue
-	}
-	from.want("*0\r\n", "PUBSUB", "CHANNELS")
+		testkit.Eventually(t, "one subscriber is left", func() bool {
+			got := from.do("PUBLISH", "c", "x")
+			other.expect(message("message", "c", "x"))
+			return got == ":1\r\n"
+		})
+		slow.nc.Close()
+		other.nc.Close()
+		testkit.Eventually(t, "no subscriber is left", func() bool { return from.do("PUBLISH", "c", "x") == ":0\r\n" })
+		from.want("*0\r\n", "PUBSUB", "CHANNELS")
+	})
 }
 
 // TestSubscriptionsFollowTheNamespace checks that a client that binds itself to another namespace gets
 // nothing more from the former one.
 func TestSubscriptionsFollowTheNamespace(t *testing.T) {
-	locked := &Namespace{Name: "locked", Partitions: 1, Hash: store.HashCRC16, Forward: true, Password: "secret"}
-	open := &Namespace{Name: "open", Partitions: 1, Hash: store.HashCRC16, Forward: true}
-	cl := newCluster(t, 1, nil, oneNamespace(1), locked, open)
-	c, d := dial(t, cl.nodes[0].addr[SharedPort]), dial(t, cl.nodes[0].addr[SharedPort])
-	c.want("-"+unboundCommand+"\r\n", "SUBSCRIBE", "c")
-	c.want("-"+unboundCommand+"\r\n", "PUBLISH", "c", "m")
-	c.want("-"+wrongPass+"\r\n", "AUTH", "locked", "x")
-	c.do("HELLO", "3", "AUTH", "locked", "secret")
-	c.want(">"+confirmed("subscribe", "c", 1)[1:], "SUBSCRIBE", "c")
-	d.want("+OK\r\n", "AUTH", "locked", "secret")
-	d.want(":1\r\n", "PUBLISH", "c", "m")
-	c.expect(">" + message("message", "c", "m")[1:])
-	c.want("+OK\r\n", "AUTH", "open", "")
-	c.want(":0\r\n", "PUBLISH", "c", "m")
-	d.want(":0\r\n", "PUBLISH", "c", "m")
+	testkit.Bubble(t, func(t *testing.T) {
+		locked := &Namespace{Name: "locked", Partitions: 1, Hash: store.HashCRC16, Forward: true, Password: "secret"}
+		open := &Namespace{Name: "open", Partitions: 1, Hash: store.HashCRC16, Forward: true}
+		cl := newCluster(t, 1, nil, oneNamespace(1), locked, open)
+		c, d := cl.nodes[0].dial(SharedPort), cl.nodes[0].dial(SharedPort)
+		c.want("-"+unboundCommand+"\r\n", "SUBSCRIBE", "c")
+		c.want("-"+unboundCommand+"\r\n", "PUBLISH", "c", "m")
+		c.want("-"+wrongPass+"\r\n", "AUTH", "locked", "x")
+		c.do("HELLO", "3", "AUTH", "locked", "secret")
+		c.want(">"+confirmed("subscribe", "c", 1)[1:], "SUBSCRIBE", "c")
+		d.want("+OK\r\n", "AUTH", "locked", "secret")
+		d.want(":1\r\n", "PUBLISH", "c", "m")
+		c.expect(">" + message("message", "c", "m")[1:])
+		c.want("+OK\r\n", "AUTH", "open", "")
+		c.want(":0\r\n", "PUBLISH", "c", "m")
+		d.want(":0\r\n", "PUBLISH", "c", "m")
+	})
 }
 
 // TestNewPasswordEndsSubscriptions checks that a subscriber is disconnected when its namespace gets a
 // password.
 func TestNewPasswordEndsSubscriptions(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(1))
-	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	c.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
-	locked := *cl.namespaces["default"]
-	locked.Password = "secret"
-	now := &locked
-	cl.nodes[0].sees.Store(&now)
-	if _, err := c.rd.ReadByte(); err == nil {
-		t.Error("the subscriber is still connected")
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		c := cl.nodes[0].dial(NamespacePort)
+		c.want(confirmed("subscribe", "c", 1), "SUBSCRIBE", "c")
+		locked := *cl.namespaces["default"]
+		locked.Password = "secret"
+		now := &locked
+		cl.nodes[0].sees.Store(&now)
+		if _, err := c.rd.ReadByte(); err == nil {
+			t.Error("the subscriber is still connected")
+		}
+	})
 }

@@ -1,14 +1,32 @@
 package resp
 
 import (
+	"context"
 	"net"
 	"os/exec"
 	"strconv"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
+
+// The tests that compare with a real Redis have names that end in AsRedis. They keep the real clock and
+// real sockets, as the benchmarks do, because Redis is another process. They assert no duration.
+
+// loopback is the machine's own network.
+type loopback struct{}
+
+func (loopback) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+func (loopback) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
+
+// startOurs starts one node on loopback, to be compared with Redis.
+func startOurs(t testing.TB, change func(*Options), ns *Namespace) *fakeNode {
+	return newClusterOn(t, loopback{}, 1, change, ns).nodes[0]
+}
 
 // startRedis starts a real Redis server, the reference of these tests, and returns its address.
 func startRedis(t testing.TB, args ...string) string {
@@ -33,17 +51,14 @@ func startRedis(t testing.TB, args ...string) string {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for range 1000 {
-		if nc, err := net.Dial("tcp", addr); err == nil {
-			nc.Close()
-			return addr
+	testkit.Await(t, "redis-server", func() error {
+		nc, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err
 		}
-		<-tick.C
-	}
-	t.Fatalf("redis-server on %s doesn't accept connections", addr)
-	return ""
+		return nc.Close()
+	})
+	return addr
 }
 
 func splitAddr(t testing.TB, addr string) (host, port string) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -106,130 +107,138 @@ func scanTable(t *testing.T, c *client, name, table string, options ...string) (
 // TestTableScans checks that a scan returns every key of a table once, in both directions, also
 // from partitions led by other nodes. Expired keys and other tables' keys are left out.
 func TestTableScans(t *testing.T) {
-	cl := newCluster(t, 3, nil, oneNamespace(7))
-	shared, bound := dial(t, cl.nodes[0].addr[SharedPort]), dial(t, cl.nodes[1].addr[NamespacePort])
-	var want []string
-	for i := range 100 {
-		key := fmt.Sprint("k", i)
-		bound.want("+OK\r\n", "SET", "t:"+key, "v")
-		want = append(want, key)
-	}
-	bound.want("+OK\r\n", "SET", "t:", "v") // a name may be empty
-	want = append(want, "")
-	bound.want("+OK\r\n", "SET", "t:gone", "v", "PX", "1")
-	bound.want("+OK\r\n", "SET", "s:k", "v")
-	bound.want("+OK\r\n", "SET", "tt:k", "v")
-	bound.want("+OK\r\n", "SET", "t", "v")
-	<-time.After(5 * time.Millisecond)
-	slices.Sort(want)
-	for _, count := range [][]string{nil, {"COUNT", "1"}, {"COUNT", "10"}, {"count", "70"}, {"COUNT", "1000000"}} {
-		for _, scan := range []struct {
-			c           *client
-			name, table string
-			options     []string
-		}{
-			{shared, "SCAN", "default:t:", nil}, {shared, "REVSCAN", "default:t:", nil}, {shared, "ADVSCAN", "default:t:", []string{"kv"}},
-			{shared, "ADVREVSCAN", "default:t:", []string{"KV"}}, {bound, "revscan", "t:", nil}, {bound, "advscan", "t:", []string{"KV"}},
-			{bound, "advrevscan", "t:", []string{"KV"}},
-		} {
-			found, calls := scanTable(t, scan.c, scan.name, scan.table, append(scan.options, count...)...)
-			slices.Sort(found)
-			if !slices.Equal(found, want) {
-				t.Errorf("%s %s %s: %d of %d keys: %q", scan.name, scan.table, count, len(found), len(want), found)
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 3, nil, oneNamespace(7))
+		shared, bound := cl.nodes[0].dial(SharedPort), cl.nodes[1].dial(NamespacePort)
+		var want []string
+		for i := range 100 {
+			key := fmt.Sprint("k", i)
+			bound.want("+OK\r\n", "SET", "t:"+key, "v")
+			want = append(want, key)
+		}
+		bound.want("+OK\r\n", "SET", "t:", "v") // a name may be empty
+		want = append(want, "")
+		bound.want("+OK\r\n", "SET", "t:gone", "v", "PX", "1")
+		bound.want("+OK\r\n", "SET", "s:k", "v")
+		bound.want("+OK\r\n", "SET", "tt:k", "v")
+		bound.want("+OK\r\n", "SET", "t", "v")
+		time.Sleep(5 * time.Millisecond)
+		slices.Sort(want)
+		for _, count := range [][]string{nil, {"COUNT", "1"}, {"COUNT", "10"}, {"count", "70"}, {"COUNT", "1000000"}} {
+			for _, scan := range []struct {
+				c           *client
+				name, table string
+				options     []string
+			}{
+				{shared, "SCAN", "default:t:", nil}, {shared, "REVSCAN", "default:t:", nil}, {shared, "ADVSCAN", "default:t:", []string{"kv"}},
+				{shared, "ADVREVSCAN", "default:t:", []string{"KV"}}, {bound, "revscan", "t:", nil}, {bound, "advscan", "t:", []string{"KV"}},
+				{bound, "advrevscan", "t:", []string{"KV"}},
+			} {
+				found, calls := scanTable(t, scan.c, scan.name, scan.table, append(scan.options, count...)...)
+				slices.Sort(found)
+				if !slices.Equal(found, want) {
+					t.Errorf("%s %s %s: %d of %d keys: %q", scan.name, scan.table, count, len(found), len(want), found)
+				}
+				if len(count) > 0 && count[1] == "70" && (calls < 2 || calls > 4) {
+					t.Errorf("%s %s: %d calls for 101 keys", scan.name, count, calls)
+				}
 			}
-			if len(count) > 0 && count[1] == "70" && (calls < 2 || calls > 4) {
-				t.Errorf("%s %s: %d calls for 101 keys", scan.name, count, calls)
+			full, _ := scanTable(t, bound, "fullscan", "t:", append([]string{"KV"}, count...)...)
+			if len(full) != 2*len(want) {
+				t.Errorf("fullscan %s: %d texts, want %d", count, len(full), 2*len(want))
 			}
 		}
-		full, _ := scanTable(t, bound, "fullscan", "t:", append([]string{"KV"}, count...)...)
-		if len(full) != 2*len(want) {
-			t.Errorf("fullscan %s: %d texts, want %d", count, len(full), 2*len(want))
+		if found, _ := scanTable(t, shared, "advscan", "default:t:", "HASH"); len(found) > 0 {
+			t.Errorf("hashes: %q", found)
 		}
-	}
-	if found, _ := scanTable(t, shared, "advscan", "default:t:", "HASH"); len(found) > 0 {
-		t.Errorf("hashes: %q", found)
-	}
-	if found, _ := scanTable(t, shared, "scan", "default:t:", "MATCH", "k1?", "COUNT", "3"); len(found) != 10 {
-		t.Errorf("MATCH: %q", found)
-	}
+		if found, _ := scanTable(t, shared, "scan", "default:t:", "MATCH", "k1?", "COUNT", "3"); len(found) != 10 {
+			t.Errorf("MATCH: %q", found)
+		}
+	})
 }
 
 // TestTableScanReverse checks that a reverse scan returns each partition's keys from last to first,
 // also without COUNT.
 func TestTableScanReverse(t *testing.T) {
-	cl := newCluster(t, 1, nil, oneNamespace(1))
-	c := dial(t, cl.nodes[0].addr[SharedPort])
-	for _, k := range "abcdef" {
-		c.want("+OK\r\n", "SET", "default:t:"+string(k), "v")
-	}
-	for _, options := range [][]string{nil, {"COUNT", "2"}} {
-		if found, _ := scanTable(t, c, "revscan", "default:t:", options...); strings.Join(found, "") != "fedcba" {
-			t.Errorf("%q: %q", options, found)
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		c := cl.nodes[0].dial(SharedPort)
+		for _, k := range "abcdef" {
+			c.want("+OK\r\n", "SET", "default:t:"+string(k), "v")
 		}
-	}
+		for _, options := range [][]string{nil, {"COUNT", "2"}} {
+			if found, _ := scanTable(t, c, "revscan", "default:t:", options...); strings.Join(found, "") != "fedcba" {
+				t.Errorf("%q: %q", options, found)
+			}
+		}
+	})
 }
 
 func TestTableScanErrors(t *testing.T) {
-	cl := newCluster(t, 2, func(o *Options) { o.MaxScanJobs = 1; o.RetryFor = 50 * time.Millisecond }, oneNamespace(4))
-	shared, bound := dial(t, cl.nodes[0].addr[SharedPort]), dial(t, cl.nodes[0].addr[NamespacePort])
-	b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
-	const syntax, invalid = "-ERR syntax error\r\n", "-ERR invalid scan cursor\r\n"
-	for _, bad := range []string{"x", "====", b64("0"), b64("0:;"), b64("0:YQ=="), b64("4:YQ==;"), b64("-1:YQ==;"), b64("0:?;"), b64("0:YQ==;0:YQ==;"),
-		b64("1:YQ==;0:YQ==;"), b64("x:YQ==;"), b64("0:YQ==;") + ":", b64(";")} {
-		shared.want(invalid, "scan", "default:t:"+bad)
-		shared.want(invalid, "fullscan", "default:t:"+bad, "KV")
-		bound.want(invalid, "advscan", "t:"+bad, "KV")
-	}
-	bound.want(invalid, "fullscan", "t:"+b64("0:"+b64("a:b:c")+";"), "HASH")
-	shared.want("-invalid redis key : ERR handle command scan\r\n", "scan", "default")
-	shared.want("-invalid table name : ERR handle command scan, default:t\r\n", "scan", "default:t")
-	bound.want("-invalid table name : ERR handle command revscan, t\r\n", "revscan", "t")
-	bound.want("-invalid table name : ERR handle command revscan, :\r\n", "revscan", ":")
-	shared.want(syntax, "scan", "default:t:", "COUNT")
-	shared.want(syntax, "scan", "default:t:", "COUNT", "0")
-	shared.want(syntax, "scan", "default:t:", "TYPE", "hash")
-	shared.want("-ERR value is not an integer or out of range\r\n", "scan", "default:t:", "COUNT", "x")
-	shared.want(syntax, "advscan", "default:t:", "STREAM")
-	shared.want("-ERR wrong number of arguments for 'advscan' command\r\n", "advscan", "default:t:")
-	shared.want("-ERR_CLUSTER_CHANGED: namespace is not found : ERR handle command scan, nosuch:t:\r\n", "scan", "nosuch:t:")
-	// An error of one partition is the command's reply.
-	cl.parts["default"][3].leader.Store(0)
-	shared.want("-"+noLeader+"\r\n", "scan", "default:t:")
-	cl.parts["default"][3].leader.Store(1)
-	// Other clients' scans are running.
-	cl.nodes[0].srv.scanJobs.Add(1)
-	shared.want("-too much scan job\r\n", "scan", "default:t:")
-	cl.nodes[0].srv.scanJobs.Add(-1)
-	shared.want("*2\r\n$0\r\n\r\n*0\r\n", "scan", "default:t:")
-	bound.want("+OK\r\n", "MULTI")
-	bound.want("-"+notInMulti+"\r\n", "advscan", "t:", "KV")
-	bound.want("-"+execAbort+"\r\n", "EXEC")
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 2, func(o *Options) { o.MaxScanJobs = 1; o.RetryFor = 50 * time.Millisecond }, oneNamespace(4))
+		shared, bound := cl.nodes[0].dial(SharedPort), cl.nodes[0].dial(NamespacePort)
+		b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+		const syntax, invalid = "-ERR syntax error\r\n", "-ERR invalid scan cursor\r\n"
+		for _, bad := range []string{"x", "====", b64("0"), b64("0:;"), b64("0:YQ=="), b64("4:YQ==;"), b64("-1:YQ==;"), b64("0:?;"), b64("0:YQ==;0:YQ==;"),
+			b64("1:YQ==;0:YQ==;"), b64("x:YQ==;"), b64("0:YQ==;") + ":", b64(";")} {
+			shared.want(invalid, "scan", "default:t:"+bad)
+			shared.want(invalid, "fullscan", "default:t:"+bad, "KV")
+			bound.want(invalid, "advscan", "t:"+bad, "KV")
+		}
+		bound.want(invalid, "fullscan", "t:"+b64("0:"+b64("a:b:c")+";"), "HASH")
+		shared.want("-invalid redis key : ERR handle command scan\r\n", "scan", "default")
+		shared.want("-invalid table name : ERR handle command scan, default:t\r\n", "scan", "default:t")
+		bound.want("-invalid table name : ERR handle command revscan, t\r\n", "revscan", "t")
+		bound.want("-invalid table name : ERR handle command revscan, :\r\n", "revscan", ":")
+		shared.want(syntax, "scan", "default:t:", "COUNT")
+		shared.want(syntax, "scan", "default:t:", "COUNT", "0")
+		shared.want(syntax, "scan", "default:t:", "TYPE", "hash")
+		shared.want("-ERR value is not an integer or out of range\r\n", "scan", "default:t:", "COUNT", "x")
+		shared.want(syntax, "advscan", "default:t:", "STREAM")
+		shared.want("-ERR wrong number of arguments for 'advscan' command\r\n", "advscan", "default:t:")
+		shared.want("-ERR_CLUSTER_CHANGED: namespace is not found : ERR handle command scan, nosuch:t:\r\n", "scan", "nosuch:t:")
+		// An error of one partition is the command's reply.
+		cl.parts["default"][3].leader.Store(0)
+		shared.want("-"+noLeader+"\r\n", "scan", "default:t:")
+		cl.parts["default"][3].leader.Store(1)
+		// Other clients' scans are running.
+		cl.nodes[0].srv.scanJobs.Add(1)
+		shared.want("-too much scan job\r\n", "scan", "default:t:")
+		cl.nodes[0].srv.scanJobs.Add(-1)
+		shared.want("*2\r\n$0\r\n\r\n*0\r\n", "scan", "default:t:")
+		bound.want("+OK\r\n", "MULTI")
+		bound.want("-"+notInMulti+"\r\n", "advscan", "t:", "KV")
+		bound.want("-"+execAbort+"\r\n", "EXEC")
+	})
 }
 
 // TestKeysConcat checks that KEYS returns the keys of all partitions, or the error of one.
 func TestKeysConcat(t *testing.T) {
-	cl := newCluster(t, 3, func(o *Options) { o.RetryFor = 50 * time.Millisecond }, oneNamespace(5))
-	c := dial(t, cl.nodes[0].addr[NamespacePort])
-	c.want("*0\r\n", "KEYS", "*")
-	var want []string
-	for i := range 60 {
-		// the parts of several partitions are long
-		key := fmt.Sprint("key", i, strings.Repeat("x", 3000))
-		c.want("+OK\r\n", "SET", key, "v")
-		want = append(want, key)
-	}
-	c.send(encode("SET", "last", "v") + encode("KEYS", "*x") + encode("GET", "last"))
-	c.reply()
-	found := texts(c.reply())
-	if got := c.reply(); got != "$1\r\nv\r\n" {
-		t.Errorf("the reply behind: %q", got)
-	}
-	slices.Sort(want)
-	if slices.Sort(found); !slices.Equal(found, want) {
-		t.Errorf("%d keys, want %d", len(found), len(want))
-	}
-	cl.parts["default"][2].leader.Store(0)
-	c.want("-"+noLeader+"\r\n", "KEYS", "*")
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 3, func(o *Options) { o.RetryFor = 50 * time.Millisecond }, oneNamespace(5))
+		c := cl.nodes[0].dial(NamespacePort)
+		c.want("*0\r\n", "KEYS", "*")
+		var want []string
+		for i := range 60 {
+			// the parts of several partitions are long
+			key := fmt.Sprint("key", i, strings.Repeat("x", 3000))
+			c.want("+OK\r\n", "SET", key, "v")
+			want = append(want, key)
+		}
+		c.send(encode("SET", "last", "v") + encode("KEYS", "*x") + encode("GET", "last"))
+		c.reply()
+		found := texts(c.reply())
+		if got := c.reply(); got != "$1\r\nv\r\n" {
+			t.Errorf("the reply behind: %q", got)
+		}
+		slices.Sort(want)
+		if slices.Sort(found); !slices.Equal(found, want) {
+			t.Errorf("%d keys, want %d", len(found), len(want))
+		}
+		cl.parts["default"][2].leader.Store(0)
+		c.want("-"+noLeader+"\r\n", "KEYS", "*")
+	})
 }
 
 func FuzzTableCursor(f *testing.F) {

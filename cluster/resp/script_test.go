@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
 )
@@ -72,57 +73,61 @@ func withScriptsIn(t *testing.T, ns *Namespace) (*fakeCluster, []*fakeScripts) {
 // TestScriptsAreKnownEverywhere checks that EVALSHA finds a script for any key through any node,
 // after SCRIPT LOAD or EVAL through one.
 func TestScriptsAreKnownEverywhere(t *testing.T) {
-	cl, ns, scripts := withScripts(t)
-	one, other := dial(t, cl.nodes[0].addr[NamespacePort]), dial(t, cl.nodes[1].addr[NamespacePort])
-	loaded, sent := script.SHA([]byte("loaded")), script.SHA([]byte("sent"))
-	one.want("$40\r\n"+loaded+"\r\n", "SCRIPT", "LOAD", "loaded")
-	for range 2 {
-		one.want(":3\r\n", "EVAL", "sent", "1", keyIn(ns, 3, "k"))
-	}
-	for p := range ns.Partitions {
-		for _, sha := range []string{loaded, sent} {
-			other.want(fmt.Sprintf(":%d\r\n", p), "EVALSHA", sha, "1", keyIn(ns, p, "k"))
+	testkit.Bubble(t, func(t *testing.T) {
+		cl, ns, scripts := withScripts(t)
+		one, other := cl.nodes[0].dial(NamespacePort), cl.nodes[1].dial(NamespacePort)
+		loaded, sent := script.SHA([]byte("loaded")), script.SHA([]byte("sent"))
+		one.want("$40\r\n"+loaded+"\r\n", "SCRIPT", "LOAD", "loaded")
+		for range 2 {
+			one.want(":3\r\n", "EVAL", "sent", "1", keyIn(ns, 3, "k"))
 		}
-		if scripts[p].loads != 2 {
-			t.Errorf("partition %d loaded %d scripts, want 2", p, scripts[p].loads)
+		for p := range ns.Partitions {
+			for _, sha := range []string{loaded, sent} {
+				other.want(fmt.Sprintf(":%d\r\n", p), "EVALSHA", sha, "1", keyIn(ns, p, "k"))
+			}
+			if scripts[p].loads != 2 {
+				t.Errorf("partition %d loaded %d scripts, want 2", p, scripts[p].loads)
+			}
 		}
-	}
-	scripts[2].Lock()
-	delete(scripts[2].known, sent)
-	scripts[2].Unlock()
-	other.want("*3\r\n:1\r\n:0\r\n:0\r\n", "SCRIPT", "EXISTS", loaded, sent, "x")
-	one.want("+OK\r\n", "SCRIPT", "FLUSH")
-	other.want("-"+command.ErrNoScript+"\r\n", "EVALSHA", loaded, "1", "k")
-	one.want(":0\r\n", "EVAL", "sent", "0")
-	other.want("*1\r\n:1\r\n", "SCRIPT", "EXISTS", sent)
+		scripts[2].Lock()
+		delete(scripts[2].known, sent)
+		scripts[2].Unlock()
+		other.want("*3\r\n:1\r\n:0\r\n:0\r\n", "SCRIPT", "EXISTS", loaded, sent, "x")
+		one.want("+OK\r\n", "SCRIPT", "FLUSH")
+		other.want("-"+command.ErrNoScript+"\r\n", "EVALSHA", loaded, "1", "k")
+		one.want(":0\r\n", "EVAL", "sent", "0")
+		other.want("*1\r\n:1\r\n", "SCRIPT", "EXISTS", sent)
+	})
 }
 
 // TestScriptsWithoutKeys checks where a script runs that declares no keys.
 func TestScriptsWithoutKeys(t *testing.T) {
-	cl, ns, _ := withScripts(t)
-	c := dial(t, cl.nodes[1].addr[NamespacePort])
-	c.want(":0\r\n", "EVAL", "x", "0", "argument")
-	c.want("-ERR value is not an integer or out of range\r\n", "EVAL", "x", "00")
-	c.want("+OK\r\n", "MULTI")
-	c.want("+QUEUED\r\n", "EVAL", "x", "0")
-	c.want("+QUEUED\r\n", "SET", keyIn(ns, 2, "k"), "v")
-	c.want("+QUEUED\r\n", "EVAL", "x", "0")
-	c.want("*3\r\n:2\r\n+OK\r\n:2\r\n", "EXEC")
-	c.want("+OK\r\n", "MULTI")
-	c.want("+QUEUED\r\n", "EVAL", "x", "0")
-	c.want("*1\r\n:0\r\n", "EXEC")
+	testkit.Bubble(t, func(t *testing.T) {
+		cl, ns, _ := withScripts(t)
+		c := cl.nodes[1].dial(NamespacePort)
+		c.want(":0\r\n", "EVAL", "x", "0", "argument")
+		c.want("-ERR value is not an integer or out of range\r\n", "EVAL", "x", "00")
+		c.want("+OK\r\n", "MULTI")
+		c.want("+QUEUED\r\n", "EVAL", "x", "0")
+		c.want("+QUEUED\r\n", "SET", keyIn(ns, 2, "k"), "v")
+		c.want("+QUEUED\r\n", "EVAL", "x", "0")
+		c.want("*3\r\n:2\r\n+OK\r\n:2\r\n", "EXEC")
+		c.want("+OK\r\n", "MULTI")
+		c.want("+QUEUED\r\n", "EVAL", "x", "0")
+		c.want("*1\r\n:0\r\n", "EXEC")
 
-	for i, n := range cl.nodes {
-		own := dial(t, n.addr[ClusterPort])
-		if got := own.do("EVAL", "x", "0"); strings.HasPrefix(got, "-") {
-			t.Errorf("node %d's cluster port: %q", i, got)
+		for i, n := range cl.nodes {
+			own := n.dial(ClusterPort)
+			if got := own.do("EVAL", "x", "0"); strings.HasPrefix(got, "-") {
+				t.Errorf("node %d's cluster port: %q", i, got)
+			}
 		}
-	}
-	shared := dial(t, cl.nodes[0].addr[SharedPort])
-	shared.want("-"+unboundCommand+"\r\n", "EVAL", "x", "0")
-	if got := shared.do("EVAL", "x", "1", ns.Name+":t:k"); !strings.HasPrefix(got, ":") {
-		t.Errorf("the shared port: %q", got)
-	}
+		shared := cl.nodes[0].dial(SharedPort)
+		shared.want("-"+unboundCommand+"\r\n", "EVAL", "x", "0")
+		if got := shared.do("EVAL", "x", "1", ns.Name+":t:k"); !strings.HasPrefix(got, ":") {
+			t.Errorf("the shared port: %q", got)
+		}
+	})
 }
 
 func (s *fakeScripts) Call(c *command.Context) error { return s.Eval(c, false, nil, nil) }
@@ -135,25 +140,27 @@ func (s *fakeScripts) Function(c *command.Context) error {
 // TestScriptsOnClusterPorts asks a node that leads nothing. Cluster clients send SCRIPT to all nodes,
 // and give up at the first error.
 func TestScriptsOnClusterPorts(t *testing.T) {
-	for _, forward := range []bool{true, false} {
-		ns := oneNamespace(4)
-		ns.Forward = forward
-		cl, scripts := withScriptsIn(t, ns)
-		for _, p := range cl.parts[ns.Name] {
-			p.leader.Store(1)
-		}
-		leader, idle := dial(t, cl.nodes[0].addr[ClusterPort]), dial(t, cl.nodes[1].addr[ClusterPort])
-		sha, k := script.SHA([]byte("loaded")), keyIn(ns, 2, "k")
-		idle.want("$40\r\n"+sha+"\r\n", "SCRIPT", "LOAD", "loaded")
-		for p, s := range scripts {
-			if known, _ := s.Exists([]byte(sha)); !known {
-				t.Errorf("partition %d doesn't know the script", p)
+	testkit.Bubble(t, func(t *testing.T) {
+		for _, forward := range []bool{true, false} {
+			ns := oneNamespace(4)
+			ns.Forward = forward
+			cl, scripts := withScriptsIn(t, ns)
+			for _, p := range cl.parts[ns.Name] {
+				p.leader.Store(1)
 			}
+			leader, idle := cl.nodes[0].dial(ClusterPort), cl.nodes[1].dial(ClusterPort)
+			sha, k := script.SHA([]byte("loaded")), keyIn(ns, 2, "k")
+			idle.want("$40\r\n"+sha+"\r\n", "SCRIPT", "LOAD", "loaded")
+			for p, s := range scripts {
+				if known, _ := s.Exists([]byte(sha)); !known {
+					t.Errorf("partition %d doesn't know the script", p)
+				}
+			}
+			idle.want("*2\r\n:1\r\n:0\r\n", "SCRIPT", "EXISTS", sha, "x")
+			idle.want("+OK\r\n", "FUNCTION", "LIST")
+			idle.want(fmt.Sprintf("-MOVED %d %s\r\n", keySlot([]byte(k)), cl.nodes[0].addr[ClusterPort]), "EVALSHA", sha, "1", k)
+			idle.want("+OK\r\n", "SCRIPT", "FLUSH")
+			leader.want("-"+command.ErrNoScript+"\r\n", "EVALSHA", sha, "1", k)
 		}
-		idle.want("*2\r\n:1\r\n:0\r\n", "SCRIPT", "EXISTS", sha, "x")
-		idle.want("+OK\r\n", "FUNCTION", "LIST")
-		idle.want(fmt.Sprintf("-MOVED %d %s\r\n", keySlot([]byte(k)), cl.nodes[0].addr[ClusterPort]), "EVALSHA", sha, "1", k)
-		idle.want("+OK\r\n", "SCRIPT", "FLUSH")
-		leader.want("-"+command.ErrNoScript+"\r\n", "EVALSHA", sha, "1", k)
-	}
+	})
 }

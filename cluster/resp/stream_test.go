@@ -8,10 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
 )
 
@@ -69,8 +71,7 @@ func peakHeap(run func()) int64 {
 func TestLargeReplyNeedsLittle(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
 		const count, size = 100_000, 1024
-		c := dial(t, n.addr[NamespacePort])
-		c.nc.SetDeadline(time.Now().Add(time.Minute))
+		c := n.dial(NamespacePort)
 		c.rd = bufio.NewReaderSize(c.nc, 256<<10)
 		c.do("SUBSTR", key, "1000", "1024") // allocates everything that is allocated once
 		before, peak := heap(), int64(0)
@@ -82,7 +83,8 @@ func TestLargeReplyNeedsLittle(t *testing.T) {
 				t.Fatalf("%d bytes before the end: %v", left-got, err)
 			}
 			left -= got
-			heap() // by the time it returns, no bytes move any more
+			synctest.Wait() // no bytes move any more
+			heap()          // pools keep their buffers for one more collection
 			peak = max(peak, heap())
 		}
 		if got := c.reply(); got != "+PONG\r\n" {
@@ -99,7 +101,7 @@ func TestLargeReplyNeedsLittle(t *testing.T) {
 // pipeline.
 func TestStreamInPipelines(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
-		c := dial(t, n.addr[NamespacePort])
+		c := n.dial(NamespacePort)
 		ns := cl.namespaces["default"]
 		elsewhere, other := keyIn(ns, 1, "x"), keyIn(ns, 1, "y")
 		var in strings.Builder
@@ -135,7 +137,7 @@ func TestStreamInPipelines(t *testing.T) {
 // them.
 func TestLargeReadsKeepTheirPlace(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
-		c := dial(t, n.addr[NamespacePort])
+		c := n.dial(NamespacePort)
 		far := keyIn(cl.namespaces["default"], 1, "far")
 		var in strings.Builder
 		for _, v := range []string{"A", "B", "C"} {
@@ -156,7 +158,7 @@ func TestLargeReadsKeepTheirPlace(t *testing.T) {
 
 func TestStreamAndClientReply(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
-		c := dial(t, n.addr[NamespacePort])
+		c := n.dial(NamespacePort)
 		big := encode("SUBSTR", key, "3000", "1024")
 		c.send(encode("PING") + encode("CLIENT", "REPLY", "SKIP") + big + encode("PING", "1") + encode("CLIENT", "REPLY", "OFF") + big +
 			encode("CLIENT", "REPLY", "ON") + big + encode("CLIENT", "REPLY", "OFF") + big + encode("CLIENT", "REPLY", "ON"))
@@ -173,13 +175,15 @@ func TestStreamAndClientReply(t *testing.T) {
 func TestStreamToClientThatStops(t *testing.T) {
 	change := func(o *Options) { o.OutputTimeout = 600 * time.Millisecond }
 	eachWay(t, change, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
-		c, other := dial(t, n.addr[NamespacePort]), dial(t, n.addr[NamespacePort])
+		c, other := n.dial(NamespacePort), n.dial(NamespacePort)
 		c.do("SUBSTR", key, "10", "1024")
 		grown := peakHeap(func() {
 			c.send(encode("SUBSTR", key, "200000", "1024"))
-			eventually(t, "it is read", func() bool { return part.reading.Load() == 1 })
+			testkit.Eventually(t, "it is read", func() bool { return part.reading.Load() == 1 })
 			other.want("+OK\r\n", "SET", key, "v") // other clients aren't blocked
-			eventually(t, "it is dropped", func() bool { return part.reading.Load() == 0 && n.srv.Stats().Clients == 1 })
+			testkit.Eventually(t, "it is dropped", func() bool {
+				return part.reading.Load() == 0 && n.srv.Stats().Clients == 1
+			})
 		})
 		if n.srv.Stats().StuckClosed != 1 || grown > 8<<20 {
 			t.Errorf("%d closed as stuck, heap grew by %d", n.srv.Stats().StuckClosed, grown)
@@ -191,18 +195,20 @@ func TestStreamToClientThatStops(t *testing.T) {
 // TestStreamToNodeThatStops checks that a node that stops reading doesn't hold the state for longer
 // either.
 func TestStreamToNodeThatStops(t *testing.T) {
-	s := newPartSender(stuckStream{t: t}, 50*time.Millisecond)
-	defer s.end()
-	if err := s.send([]byte("part")); err != errStuck {
-		t.Errorf("got %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		s := newPartSender(stuckStream{t: t}, 50*time.Millisecond)
+		defer s.end()
+		if err := s.send([]byte("part")); err != errStuck {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 // TestStreamBreaksOff checks that a reply that can't be finished closes the connection.
 func TestStreamBreaksOff(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, _ string) {
 		key := keyIn(cl.namespaces["default"], 0, "broken")
-		c := dial(t, n.addr[NamespacePort])
+		c := n.dial(NamespacePort)
 		if got := c.do("SUBSTR", key, "10", "100"); !strings.HasPrefix(got, "-ERR the state can't be read") {
 			t.Errorf("a small one: %q", got)
 		}
@@ -220,10 +226,13 @@ func TestStreamBreaksOff(t *testing.T) {
 // TestStreamWhenTheLeaderMoves checks that a large read is repeated if nothing of it was answered.
 func TestStreamWhenTheLeaderMoves(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
-		c, want := dial(t, n.addr[NamespacePort]), many(1000, 1024)
+		c, want := n.dial(NamespacePort), many(1000, 1024)
 		for i := range 20 {
 			part.leader.Store(uint64(i % 3))
 			c.send(encode("SUBSTR", key, "1000", "1024") + encode("SUBSTR", key, "1000", "1024"))
+			if i%4 < 2 { // otherwise the change races with the reads
+				synctest.Wait()
+			}
 			part.leader.Store(uint64((i+1)%2 + 1))
 			for range 2 {
 				if got := c.bytes(len(want)); got != want {
