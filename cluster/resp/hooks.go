@@ -116,6 +116,12 @@ func (c *conn) awaitPause(write bool) {
 		if left <= 0 {
 			return
 		}
+		// CLIENT KILL sets killed and then closes the channel. If that was an earlier channel, nothing
+		// would end the wait.
+		if c.killed.Load() {
+			c.closing = true
+			return
+		}
 		c.round.finish()
 		c.flush()
 		c.meter.account()

@@ -293,6 +293,27 @@ func TestClientPause(t *testing.T) {
 	})
 }
 
+// TestKilledBeforeThePause kills a connection between two commands of one round. The second one must not
+// wait for the end of the pause.
+func TestKilledBeforeThePause(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		n := cl.nodes[0]
+		c, victim := n.dial(NamespacePort), n.dial(NamespacePort)
+		entered, release := cl.parts["default"][0].stuck(t)
+		// WAIT begins when the write is done.
+		victim.send(encode("SET", "k", "v") + encode("WAIT", "0", "0") + encode("GET", "k"))
+		<-entered
+		c.want("+OK\r\n", "CLIENT", "PAUSE", "100000")
+		c.want(":1\r\n", "CLIENT", "KILL", "TYPE", "normal")
+		release()
+		synctest.Wait()
+		if n.srv.Stats().Clients != 1 {
+			t.Error("a connection waits though it was killed")
+		}
+	})
+}
+
 func TestMaxClientsAtRunTime(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		cl := newCluster(t, 1, nil, oneNamespace(1))
