@@ -50,7 +50,8 @@ func TestHeartbeatsBesideTheLog(t *testing.T) {
 		})
 		synctest.Wait()
 		for _, h := range c.hosts {
-			if got, answers := sent[h.id].Load(), answered[h.id].Load(); h != leader && (got != ticks || answers < ticks-1) {
+			got, answers := sent[h.id].Load(), answered[h.id].Load()
+			if h != leader && (got != ticks || answers < ticks-1) {
 				t.Errorf("node %d got %d heartbeats in %d ticks, and gave %d answers", h.id, got, ticks, answers)
 			}
 		}

@@ -49,7 +49,8 @@ func TestNoVotesInTheGraceAfterARestart(t *testing.T) {
 			} {
 				g.voteGrace = test.grace
 				if got := g.admits(&test.m); got != test.want {
-					t.Errorf("%s (%q), %v before the end of the grace: admitted %v", test.m.Type, test.m.Context, time.Duration(test.grace-now), got)
+					t.Errorf("%s (%q), %v before the end of the grace: admitted %v",
+						test.m.Type, test.m.Context, time.Duration(test.grace-now), got)
 				}
 			}
 			g.voteGrace = end
@@ -84,7 +85,8 @@ func (c *cluster) firstCampaign(h *host) func() time.Duration {
 	var first atomic.Pointer[time.Duration]
 	c.see(func(from, _ transport.NodeID, m *raftpb.Message) {
 		if from == h.id && m.Type == raftpb.MsgPreVote {
-			first.CompareAndSwap(nil, new(time.Since(began)))
+			waited := time.Since(began)
+			first.CompareAndSwap(nil, &waited)
 		}
 	})
 	return func() time.Duration {

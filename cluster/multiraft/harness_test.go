@@ -135,7 +135,8 @@ func (m *machine) LeadershipChanged(l Leadership) {
 		for _, other := range m.host.c.hosts {
 			if g := other.group.Load(); g != nil && other != m.host {
 				if at := g.lease.current.Load(); at != nil && at.term < l.Term && g.lease.valid(at.term) {
-					m.t.Errorf("node %d leads term %d, and node %d has a lease of term %d for %v more", m.host.id, l.Term, other.id, at.term, time.Until(g.lease.clock.timeOf(at.until)))
+					m.t.Errorf("node %d leads term %d, and node %d has a lease of term %d for %v more",
+						m.host.id, l.Term, other.id, at.term, time.Until(g.lease.clock.timeOf(at.until)))
 				}
 			}
 		}
