@@ -9,16 +9,21 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// AllDone as Cursor.Done means that all mutations of the event at the position are applied.
+// AllDone as MutationPosition.Done means that all mutations of the event at the position are applied.
 const AllDone = math.MaxUint32
 
 // MutationPosition is a position in the log of another cluster's partition, down to the mutation. Everything
 // before the event at Position is applied here, and so are the first Done of its mutations. The
-// zero Cursor is before everything.
+// zero value is before everything.
 type MutationPosition struct {
 	Position event.Position
 	Done     uint32
 }
+
+// Cursor is for programs that use this name, because replay.TargetStats mentions the type.
+//
+// Deprecated: Use MutationPosition.
+type Cursor = MutationPosition
 
 // Compare orders the cursors of one log.
 func (c MutationPosition) Compare(d MutationPosition) int {

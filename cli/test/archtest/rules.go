@@ -7,6 +7,8 @@ const module = "github.com/zankv/zankv/"
 // names its folder or a folder above it. It may import packages of its own row and of later ones.
 // deployments/manual/architecture.md describes each folder, so add new ones there, too.
 var rows = [][]string{
+	// Aliases of types that have moved. They are for other programs, so nothing here may import them.
+	{"cdc/s3", "cluster/peer/intake", "replay/problem", "replay/replaypb"},
 	{"cli/zankv-bench"},
 	{"cli/test"},
 	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "deployments/examples"},
