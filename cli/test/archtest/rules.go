@@ -102,6 +102,3 @@ var (
 	impure      = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "syscall"}
 	impureCalls = []string{"time.Now", "time.Since", "time.Until", "time.After", "time.Sleep", "time.NewTimer", "time.NewTicker", "time.Tick"}
 )
-
-// public are the packages that other programs import. testdata/exported.txt has their names.
-var public = []string{"cdc/event", "cdc/feed", "cdc/archive", "cdc/kafka", "cdc/verify", "conflict", "wal", "replay", "cluster/local"}
