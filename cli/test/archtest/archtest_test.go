@@ -251,8 +251,9 @@ func TestRules(t *testing.T) {
 		{"cluster/partition/intake", module + "cluster/partition", false, false},
 		{"cluster/store", module + "cluster/command", false, false},
 		{"cluster/engine/rocks", module + "cluster/engine", false, true},
-		{"conflict", module + "conflict/repair", false, false},
-		{"conflict/repair", module + "conflict", false, true},
+		{"cluster/resp", module + "cluster/resp/psync", false, false},
+		{"cluster/resp/psync", module + "cluster/resp", false, true},
+		{"cli/zankv-bench", module + "replay/replaypb", false, false},
 		{"cdc/event/eventpb", module + "wal", false, false},
 		{"cluster/unheardof", module + "wal", false, false},
 		{"wal", module + "cluster/unheardof", false, false},
@@ -269,6 +270,24 @@ func TestRules(t *testing.T) {
 		allowed := upward(c.folder, c.imports)+uninvited(c.folder, c.imports, c.test) == ""
 		if allowed != c.allowed {
 			t.Errorf("%s imports %s (test: %t): allowed %t, want %t", c.folder, c.imports, c.test, allowed, c.allowed)
+		}
+	}
+}
+
+// TestRulesNameFolders finds rules that hold nothing because their packages have moved or are gone.
+func TestRulesNameFolders(t *testing.T) {
+	folders := slices.Concat(slices.Concat(rows...), carriers, pure, exempt, []string{direct})
+	for _, rule := range importers {
+		folders = append(folders, rule.allowed...)
+		if folder, ours := strings.CutPrefix(rule.dependency, module); ours {
+			folders = append(folders, folder)
+		}
+	}
+	slices.Sort(folders)
+	sources := tree(t)
+	for _, folder := range slices.Compact(folders) {
+		if !slices.ContainsFunc(sources, func(s source) bool { return within(s.folder, folder) }) {
+			t.Errorf("rules.go names %s, but there is no Go file in or below it", folder)
 		}
 	}
 }

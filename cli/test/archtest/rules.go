@@ -13,7 +13,7 @@ var rows = [][]string{
 	{"cli/test"},
 	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "deployments/examples"},
 	{"cli/internal"},
-	{"cluster/local", "cluster/sim"},
+	{"cluster/local"},
 	{"replay"},
 	{"cluster/datanode", "cluster/placedriver"},
 	{"cdc/sink"},
@@ -29,7 +29,6 @@ var rows = [][]string{
 	// The rest of cluster/peer calls partitions. This package is a part of each partition's leader.
 	{"cluster/partition/intake"},
 	{"cluster/multiraft"},
-	{"conflict/repair"},
 	{"cluster/command/script"},
 	{"cluster/command"},
 	{"cluster/store"},
@@ -68,9 +67,9 @@ var importers = []struct {
 	{"github.com/urfave/cli", []string{"cli"}, false},
 	// Only the packages that assemble a process may choose an implementation.
 	{module + "cluster/engine/rocks", []string{"cli", "cluster/local", "cluster/engine/rocks"}, false},
-	{module + "cluster/engine/mem", []string{"cli", "cluster/local", "cluster/sim", "cluster/engine/mem"}, false},
+	{module + "cluster/engine/mem", []string{"cli", "cluster/local", "cluster/engine/mem"}, false},
 	{module + "cluster/meta/etcdmeta", []string{"cli", "cluster/local", "cluster/meta/etcdmeta"}, false},
-	{module + "cluster/meta/memmeta", []string{"cli", "cluster/local", "cluster/sim", "cluster/meta/memmeta"}, false},
+	{module + "cluster/meta/memmeta", []string{"cli", "cluster/local", "cluster/meta/memmeta"}, false},
 }
 
 // proxied are the Go clients that would connect to other nodes through the proxy named in the
