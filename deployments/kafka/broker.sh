@@ -18,7 +18,7 @@
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-dir=data/kafka log_dir= port=9092 controller_port=9093 internal_port=9094 protocol=PLAINTEXT properties= heap=512m lifetime=long keep=
+dir=data/kafka log_dir='' port=9092 controller_port=9093 internal_port=9094 protocol=PLAINTEXT properties='' heap=512m lifetime=long keep=''
 scram=()
 
 usage() {

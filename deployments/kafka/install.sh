@@ -51,7 +51,7 @@ archive() {
     --lifetime short --keep-classes "$work/classes.jsa" > "$work/log" 2>&1 &
   broker=$!
   for _ in {1..600}; do
-    kill -0 "$broker" 2> /dev/null && ! grep -q 'Kafka Server started' "$work/log" || break
+    if ! kill -0 "$broker" 2> /dev/null || grep -q 'Kafka Server started' "$work/log"; then break; fi
     sleep 0.1
   done
   kill "$broker" 2> /dev/null || true

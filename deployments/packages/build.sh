@@ -15,6 +15,7 @@ export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# shellcheck disable=SC2153 # make sets VERSION
 name=zankv-$VERSION-linux-$arch
 root=$work/$name
 mkdir -p "$root/bin" "$root/lib/zankv" dist

@@ -29,7 +29,8 @@ class Partition:
     """The keys of one partition. Lines of a partition come in order."""
 
     def __init__(self):
-        self.keys, self.last, self.history = {}, (0, -1), None
+        self.keys, self.history = {}, None
+        self.last: tuple[int, float] = (0, -1)
 
     def apply(self, line):
         op, history = line["op"], line.get("history")
@@ -163,7 +164,7 @@ def encoded(value, type):
 
 
 def main():
-    partitions = {}
+    partitions: dict[int, Partition] = {}
     for text in sys.stdin.buffer:
         if text.strip():  # a topic has records without a value
             line = json.loads(text)

@@ -5,7 +5,6 @@ import sys
 import time
 
 from celery import Celery, chord
-from celery.exceptions import TaskRevokedError
 
 URL = f"redis://{os.environ['ADDRESS']}"
 app = Celery("celery_tasks", broker=URL + "/1", backend=URL + "/2")

@@ -10,8 +10,9 @@ settings.configure(
     SESSION_ENGINE="django.contrib.sessions.backends.cache", INSTALLED_APPS=["django.contrib.sessions"])
 django.setup()
 
-from django.contrib.sessions.backends.cache import SessionStore  # noqa: E402 (needs the settings)
-from django.core.cache import cache  # noqa: E402
+# These imports need the settings.
+from django.contrib.sessions.backends.cache import SessionStore
+from django.core.cache import cache
 
 cache.set("page", {"title": "ä", "hits": [1, 2]}, timeout=60)
 assert cache.get("page") == {"title": "ä", "hits": [1, 2]}

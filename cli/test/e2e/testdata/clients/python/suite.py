@@ -14,7 +14,7 @@ resp3 = protocol == "3"
 
 
 def connect():
-    options = dict(protocol=int(protocol), decode_responses=True, socket_timeout=60)
+    options = {"protocol": int(protocol), "decode_responses": True, "socket_timeout": 60}
     if clustered:
         return RedisCluster(startup_nodes=[ClusterNode(host, int(port))], **options)
     return redis.Redis(host=host, port=int(port), **options)
@@ -26,17 +26,17 @@ raw = redis.Redis(host=host, port=int(port), socket_timeout=60)
 
 def key(name):
     """A key in the slot of all the run's keys that are made so."""
-    return "{%s}:%s" % (prefix, name)
+    return f"{{{prefix}}}:{name}"
 
 
 def spread(name, n):
     """Keys of which every partition has some."""
-    return ["%s:%s:%d" % (prefix, name, i) for i in range(n)]
+    return [f"{prefix}:{name}:{i}" for i in range(n)]
 
 
 def same(got, want):
     if got != want:
-        raise AssertionError("got %r, want %r" % (got, want))
+        raise AssertionError(f"got {got!r}, want {want!r}")
 
 
 def fails(text, call, *args):
@@ -45,7 +45,7 @@ def fails(text, call, *args):
     except redis.ResponseError as e:
         same(str(e), text)
     else:
-        raise AssertionError("got %r, want the error %r" % (got, text))
+        raise AssertionError(f"got {got!r}, want the error {text!r}")
 
 
 def strings():
@@ -142,7 +142,7 @@ def hyperloglogs():
 
 
 def many():
-    pairs = {key("many:%d" % i): str(i) for i in range(20)}
+    pairs = {key(f"many:{i}"): str(i) for i in range(20)}
     same((c.mset(pairs), c.mget(list(pairs)), c.delete(*pairs)), (True, list(pairs.values()), 20))
     keys = spread("many", 40)
     if clustered:
@@ -193,7 +193,7 @@ def watch():
         p.multi()
         p.set(k, 3)
         try:
-            raise AssertionError("a changed key that was watched: %r" % p.execute())
+            raise AssertionError(f"a changed key that was watched: {p.execute()!r}")
         except redis.WatchError:
             pass
     same(c.get(k), "2")
@@ -233,11 +233,11 @@ def large():
     k = key("large")
     for i in range(0, n, 5000):
         with c.pipeline(transaction=False) as p:
-            p.hset(k + "h", mapping={"field:%d" % j: "value:%d" % j for j in range(i, i + 5000)})
-            p.rpush(k + "l", *["element:%d" % j for j in range(i, i + 5000)])
+            p.hset(k + "h", mapping={f"field:{j}": f"value:{j}" for j in range(i, i + 5000)})
+            p.rpush(k + "l", *[f"element:{j}" for j in range(i, i + 5000)])
             p.execute()
-    same(c.hgetall(k + "h") == {"field:%d" % j: "value:%d" % j for j in range(n)}, True)
-    same(c.lrange(k + "l", 0, -1) == ["element:%d" % j for j in range(n)], True)
+    same(c.hgetall(k + "h") == {f"field:{j}": f"value:{j}" for j in range(n)}, True)
+    same(c.lrange(k + "l", 0, -1) == [f"element:{j}" for j in range(n)], True)
     same(c.unlink(k + "h", k + "l"), 2)
 
 
@@ -266,7 +266,7 @@ def busy(call):
 
 def streams():
     k = key("stream")
-    ids = [c.xadd(k, {"n": i}, id="%d-1" % i) for i in range(1, 6)]
+    ids = [c.xadd(k, {"n": i}, id=f"{i}-1") for i in range(1, 6)]
     same((c.xlen(k), c.xrange(k, "2", "3"), c.xrevrange(k, count=1)), (5, [("2-1", {"n": "2"}), ("3-1", {"n": "3"})], [("5-1", {"n": "5"})]))
     same((c.xdel(k, "1-1"), c.xtrim(k, maxlen=3, approximate=False), c.xinfo_stream(k)["length"]), (1, 1, 3))
     same((c.xgroup_create(k, "g", id="0"), c.xgroup_createconsumer(k, "g", "idle")), (True, 1))
@@ -299,7 +299,7 @@ def entries(reply):
 
 
 def protocols():
-    target = dict(target_nodes=c.get_random_node()) if clustered else {}
+    target = {"target_nodes": c.get_random_node()} if clustered else {}
     got = c.execute_command("HELLO", protocol, **target)
     pairs = got if isinstance(got, dict) else dict(zip(got[::2], got[1::2]))
     same(pairs["proto"], int(protocol))
