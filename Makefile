@@ -46,7 +46,7 @@ test: deps deps-test ## run all tests, in about 14 minutes on two cores; a skipp
 test-race: RACE := -race
 test-race: test ## the same with the race detector
 
-check: deps deps-test ## formatting, vet, staticcheck, import rules, generated code
+check: deps deps-test ## formatting, linters for Go, shell and Python, import rules, public API, generated code
 	@.ci/check
 
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
@@ -84,6 +84,7 @@ deps: ## install what building needs, if it is missing
 deps-test: ## install what testing needs, if it is missing
 	@deployments/deps.sh test
 	@deployments/clients/install.sh
+	@deployments/linters/install.sh
 	@deployments/kafka/install.sh
 	@deployments/s3/install.sh
 

@@ -16,6 +16,7 @@ for purpose in "$@"; do
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
     test) packages+=(redis-server redis-tools protobuf-compiler rsync)
+      command -v shellcheck > /dev/null || packages+=(shellcheck)
       # Those of other languages may come from anywhere: what counts is that there are commands.
       command -v node > /dev/null || packages+=(nodejs)
       command -v npm > /dev/null || packages+=(npm)
