@@ -1,8 +1,17 @@
-// Package released tests that the current version can open data folders of earlier versions. A
-// version that changes a format adds a sample of the previous version.
+// Package released tests that the current version can use the files of earlier versions. A version
+// that changes a format adds a sample of the previous version.
 //
-// A sample is testdata/COMMIT.tar.zst, made by the version of that commit. For each cluster, such as
-// dc-a, it has the data folder of a stopped `zankv local --nodes 1 --cluster-id dc-a`, and a file
-// dc-a.json with the cluster's keys: type, expire_at (EXPIRETIME) and value. Each character of a
-// string in this file stands for one byte. The two clusters of 9af29be replicate with each other.
+// A sample is testdata/COMMIT.tar.zst, made by the version of that commit. In its JSON files, each
+// character of a key, value or argument stands for one byte. There are two kinds of samples.
+//
+// The older ones have, for each cluster such as dc-a, the data folder of a stopped
+// `zankv local --nodes 1 --cluster-id dc-a`, and a file dc-a.json with the cluster's keys: type,
+// expire_at (EXPIRETIME) and value. The two clusters of 9af29be replicate with each other.
+//
+// A full sample, such as 7c11943e, has these parts:
+//
+//	cluster/    the data folder of a stopped `zankv local --nodes 1 --partitions 2`
+//	backup/     a backup of database 0; the keys with ":early:" in their names didn't change after it
+//	archive/    the changes since the backup, as a file:// changefeed wrote them
+//	reads.json  a list of [database, command, reply] for the last state; DBSIZE is each database's first
 package released

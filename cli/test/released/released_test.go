@@ -1,8 +1,6 @@
 package released
 
 import (
-	"archive/tar"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,11 +14,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cluster/local"
@@ -34,27 +31,36 @@ func TestReleasedDataOpens(t *testing.T) {
 		t.Fatalf("samples: %q, %v", samples, err)
 	}
 	for _, sample := range samples {
-		dir := t.TempDir()
-		if err := unpack(sample, dir); err != nil {
-			t.Fatal(err)
-		}
-		clusters, err := filepath.Glob(filepath.Join(dir, "*", "node0"))
-		if err != nil || len(clusters) == 0 {
-			t.Fatalf("%s: clusters %q, %v", sample, clusters, err)
-		}
-		for _, node := range clusters {
-			cluster := filepath.Base(filepath.Dir(node))
-			t.Run(strings.TrimSuffix(filepath.Base(sample), ".tar.zst")+"/"+cluster, func(t *testing.T) {
-				want, err := contents(filepath.Join(dir, cluster+".json"))
-				if err != nil {
-					t.Fatal(err)
-				}
-				inspect(t, node, len(want))
-				for range 2 {
-					compare(t, filepath.Join(dir, cluster), cluster, want)
-				}
-			})
-		}
+		t.Run(strings.TrimSuffix(filepath.Base(sample), ".tar.zst"), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			must(t, unpack(sample, dir))
+			if _, err := os.Stat(filepath.Join(dir, "reads.json")); err == nil {
+				testFullSample(t, dir)
+			} else {
+				testKeysSample(t, dir)
+			}
+		})
+	}
+}
+
+// testKeysSample tests a sample that has data folders and lists of their keys.
+func testKeysSample(t *testing.T, dir string) {
+	clusters, err := filepath.Glob(filepath.Join(dir, "*", "node0"))
+	if err != nil || len(clusters) == 0 {
+		t.Fatalf("clusters %q, %v", clusters, err)
+	}
+	for _, node := range clusters {
+		cluster := filepath.Base(filepath.Dir(node))
+		t.Run(cluster, func(t *testing.T) {
+			t.Parallel()
+			want, err := contents(filepath.Join(dir, cluster+".json"))
+			must(t, err)
+			inspect(t, node, len(want))
+			for range 2 {
+				withCluster(t, filepath.Join(dir, cluster), cluster, func(node local.Addresses) { compare(t, node, want) })
+			}
+		})
 	}
 }
 
@@ -102,22 +108,38 @@ func inspect(t *testing.T, dir string, want int) {
 	}
 }
 
-func compare(t *testing.T, dir, cluster string, want map[string]key) {
+// withCluster calls use while a cluster of one node runs on dir.
+func withCluster(t *testing.T, dir, cluster string, use func(local.Addresses)) {
 	t.Helper()
 	c, err := local.Start(t.Context(), local.Options{
 		ClusterID: cluster, DataDir: dir, Nodes: 1, Replicas: 1, Partitions: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	}()
-	client := redis.NewClient(&redis.Options{Addr: c.Addresses()[0].Redis, Username: local.Namespace, Password: "none", DisableIdentity: true, ReadTimeout: time.Minute})
-	defer client.Close()
-	if size, err := served(t.Context(), client); err != nil || int(size) != len(want) {
+	use(c.Addresses()[0])
+}
+
+// connect returns a client of a database when all of its partitions answer. For a moment, etcd may
+// still name the leaders of the previous run.
+func connect(t *testing.T, node local.Addresses, database, protocol int) *redis.Client {
+	t.Helper()
+	client := redis.NewClient(&redis.Options{
+		Addr: node.Redis, Username: local.Namespace, Password: "none", DB: database, Protocol: protocol,
+		DisableIdentity: true, ReadTimeout: testkit.Patience,
+	})
+	t.Cleanup(func() { client.Close() })
+	testkit.Await(t, "all partitions", func() error { return client.DBSize(t.Context()).Err() })
+	return client
+}
+
+func compare(t *testing.T, node local.Addresses, want map[string]key) {
+	t.Helper()
+	client := connect(t, node, 0, 3)
+	if size, err := client.DBSize(t.Context()).Result(); err != nil || int(size) != len(want) {
 		t.Errorf("DBSIZE: %d, %v; want %d", size, err, len(want))
 	}
 	for name, want := range want {
@@ -127,22 +149,10 @@ func compare(t *testing.T, dir, cluster string, want map[string]key) {
 	}
 }
 
-// served asks for the number of keys until every partition answers. For a moment, etcd may still
-// name the leaders of the previous run.
-func served(ctx context.Context, c *redis.Client) (size int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for {
-		if size, err = c.DBSize(ctx).Result(); err == nil {
-			return size, nil
-		}
-		select {
-		case <-ctx.Done():
-			return 0, err
-		case <-again.C:
-		}
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -251,58 +261,4 @@ func text(s string) string {
 		b = append(b, byte(c))
 	}
 	return string(b)
-}
-
-// unpack extracts an archive. Logs are preallocated, so it leaves holes where a file has zeros.
-func unpack(archive, dir string) error {
-	f, err := os.Open(archive)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	plain, err := zstd.NewReader(f)
-	if err != nil {
-		return err
-	}
-	defer plain.Close()
-	files := tar.NewReader(plain)
-	for {
-		header, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("%s: %w", archive, err)
-		}
-		path := filepath.Join(dir, filepath.FromSlash(header.Name))
-		if header.FileInfo().IsDir() {
-			err = os.MkdirAll(path, 0o755)
-		} else {
-			err = writeSparse(path, header.Size, files)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-func writeSparse(path string, size int64, from io.Reader) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	block, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
-	for at := int64(0); at < size; {
-		n, err := io.ReadFull(from, block[:min(size-at, int64(len(block)))])
-		if err != nil {
-			return err
-		}
-		if !bytes.Equal(block[:n], zeros[:n]) {
-			if _, err := f.WriteAt(block[:n], at); err != nil {
-				return err
-			}
-		}
-		at += int64(n)
-	}
-	return f.Truncate(size)
 }
