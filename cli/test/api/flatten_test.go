@@ -90,7 +90,8 @@ func (f *flattener) declareValues(t *types.Named) {
 	for _, o := range exported(t.Obj().Pkg()) {
 		_, isConst := o.(*types.Const)
 		_, isType := o.(*types.TypeName)
-		if isConst && types.Identical(o.Type(), t) || isType && sealed && types.Implements(types.NewPointer(o.Type()), iface) {
+		implements := isType && sealed && types.Implements(types.NewPointer(o.Type()), iface)
+		if implements || isConst && types.Identical(o.Type(), t) {
 			f.declare(o)
 		}
 	}

@@ -24,7 +24,8 @@ func TestOutside(t *testing.T) {
 		imports += "import _ \"" + module + folder + "\"\n"
 	}
 	dir := t.TempDir()
-	for file, content := range map[string]string{"main.go": string(example), "oldnames.go": string(old), "imports.go": imports} {
+	files := map[string]string{"main.go": string(example), "oldnames.go": string(old), "imports.go": imports}
+	for file, content := range files {
 		must(t, os.WriteFile(filepath.Join(dir, file), []byte(content), 0o644))
 	}
 	// A workspace reuses our compiled packages. With a replace directive, all would be built again.

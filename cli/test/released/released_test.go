@@ -58,7 +58,9 @@ func testKeysSample(t *testing.T, dir string) {
 			must(t, err)
 			inspect(t, node, len(want))
 			for range 2 {
-				withCluster(t, filepath.Join(dir, cluster), cluster, func(node local.Addresses) { compare(t, node, want) })
+				withCluster(t, filepath.Join(dir, cluster), cluster, func(node local.Addresses) {
+					compare(t, node, want)
+				})
 			}
 		})
 	}
