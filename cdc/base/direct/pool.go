@@ -12,6 +12,7 @@ import (
 // goroutine. The zero Pool is ready to use.
 type Pool struct {
 	Options []grpc.DialOption // for GRPC; set them before the first call
+	Limit   int               // of the number of connections, or 0; set it before the first call
 
 	mu     sync.Mutex
 	conns  map[string]*grpc.ClientConn
@@ -30,6 +31,9 @@ func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
 	}
 	if conn := p.conns[address]; conn != nil {
 		return conn, nil
+	}
+	if p.Limit > 0 && len(p.conns) >= p.Limit {
+		return nil, fmt.Errorf("over %d nodes", p.Limit)
 	}
 	conn, err := GRPC(address, p.Options...)
 	if err != nil {

@@ -20,9 +20,10 @@ var rows = [][]string{
 	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
 	{"cluster/resp/psync"},
 	{"cdc/sink/sinktest"},
-	{"cluster/client"},
 	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
 	{"cluster/peer"},
+	// The client needs the messages of the services that it finds nodes for.
+	{"cluster/client", "cdc/feed/feedpb", "cluster/peer/replaypb", "cluster/peer/problem"},
 	{"cluster/resp"},
 	{"cluster/resp/pubsub"},
 	{"cluster/partition"},

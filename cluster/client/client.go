@@ -1,0 +1,181 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+const (
+	// maxLearned bounds the number of learned nodes that are asked after the given ones.
+	maxLearned = 16
+	// idleHTTP is the number of idle HTTP connections that are kept to each node.
+	idleHTTP = 4
+	// maxBody bounds the size of an HTTP answer.
+	maxBody = 16 << 20
+)
+
+// Options configure a Client.
+type Options struct {
+	// Nodes are the gRPC addresses (host:port) of any nodes of the cluster.
+	Nodes []string
+	// AskWithin bounds each node's answer in Any and Topology; 0 means no limit.
+	AskWithin time.Duration
+	// Patience is how long a call is repeated after its first failure; 0 means until its context ends.
+	Patience time.Duration
+	// Unattended also repeats calls whose failure is Unclear. A command leaves it off, because its
+	// user wants to read the error at once.
+	Unattended bool
+	// Locate asks a node for a partition's leader. nil takes the leader from the topology.
+	Locate func(ctx context.Context, n Node, namespace string, partition uint32) (leader string, err error)
+
+	// GRPC are further options for gRPC connections. They override the client's own.
+	GRPC []grpc.DialOption
+	// Dial makes the connections for gRPC and HTTP; nil means TCP.
+	Dial direct.Dial
+	// MaxNodes bounds the number of gRPC connections; 0 means no limit.
+	MaxNodes int
+	// Logger gets changes of leaders; nil discards them.
+	Logger *slog.Logger
+}
+
+// Client is a client of one cluster.
+type Client struct {
+	o    Options
+	pool direct.Pool
+	http *http.Client
+
+	mu struct {
+		sync.Mutex
+		nodes      []*replaypb.Node // of the last topology
+		namespaces map[string]*namespace
+	}
+}
+
+// Node is a connection to a node. It belongs to the Client.
+type Node struct {
+	Address string
+	Conn    *grpc.ClientConn
+}
+
+// New returns a client that connects at its first call. The caller must close it.
+func New(o Options) *Client {
+	o.Nodes = slices.Clone(o.Nodes)
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Client{o: o, http: direct.HTTP(idleHTTP, o.Dial)}
+	c.pool.Limit = o.MaxNodes
+	c.pool.Options = append([]grpc.DialOption{
+		o.Dial.Option(),
+		// A node that vanishes silently must not hold up a call without a deadline.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		// By default gRPC waits up to two minutes before it dials a failed node again.
+		grpc.WithConnectParams(grpc.ConnectParams{
+			MinConnectTimeout: 5 * time.Second,
+			Backoff: backoff.Config{
+				BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second,
+			},
+		}),
+	}, o.GRPC...)
+	c.mu.namespaces = map[string]*namespace{}
+	return c
+}
+
+// Nodes returns the given addresses. The caller must not change them.
+func (c *Client) Nodes() []string { return c.o.Nodes }
+
+// Close closes the connections. gRPC calls in progress fail, and later ones with direct.ErrClosed.
+func (c *Client) Close() error {
+	c.http.CloseIdleConnections()
+	return c.pool.Close()
+}
+
+// Conn returns the connection to a node, for a stream that outlives a call. It belongs to the Client.
+func (c *Client) Conn(address string) (*grpc.ClientConn, error) { return c.pool.Conn(address) }
+
+// At calls one node once. within bounds the call; 0 means no limit.
+func (c *Client) At(ctx context.Context, address string, within time.Duration, do func(context.Context, Node) error) error {
+	conn, err := c.Conn(address)
+	if err != nil {
+		return err
+	}
+	if within > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, within)
+		defer cancel()
+	}
+	return do(ctx, Node{address, conn})
+}
+
+// Any calls one node after the other until a call succeeds or ctx ends. It goes on after a refusal,
+// because that node may be behind the others. If all calls fail, the error is Unanswered.
+func (c *Client) Any(ctx context.Context, do func(context.Context, Node) error) error {
+	var failed Unanswered
+	for _, address := range c.candidates() {
+		err := c.At(ctx, address, c.o.AskWithin, do)
+		if err == nil {
+			return nil
+		}
+		if failed = append(failed, &NodeError{address, err}); ctx.Err() != nil {
+			break
+		}
+	}
+	if failed == nil {
+		return errors.New("no address of a node is given")
+	}
+	return failed
+}
+
+// candidates returns the given nodes, followed by live ones from the last topology.
+func (c *Client) candidates() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := slices.Clone(c.o.Nodes)
+	for _, n := range c.mu.nodes {
+		if n.Alive && n.Grpc != "" && !slices.Contains(all, n.Grpc) && len(all) < len(c.o.Nodes)+maxLearned {
+			all = append(all, n.Grpc)
+		}
+	}
+	return all
+}
+
+// HTTPAddress returns a node's HTTP address as the last topology has it, or "".
+func (c *Client) HTTPAddress(n Node) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, known := range c.mu.nodes {
+		if known.Grpc == n.Address {
+			return known.Http
+		}
+	}
+	return ""
+}
+
+// HTTP sends one request to a node's HTTP API. It returns the answer and its body, whatever the
+// status. target is the path with the query. Only ctx bounds the time.
+func (c *Client) HTTP(ctx context.Context, method, address, target string) (*http.Response, []byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+target, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+	return resp, body, err
+}

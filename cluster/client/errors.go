@@ -1,0 +1,121 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/zankv/zankv/cdc/feed/feedpb"
+	"github.com/zankv/zankv/cluster/peer/problem"
+)
+
+// ErrNoLeader means that the topology names no leader for a partition.
+var ErrNoLeader = errors.New("nobody leads it at the moment")
+
+// NoPartition means that a namespace has fewer partitions than a call assumes.
+type NoPartition struct {
+	Cluster, Namespace string
+	Partition          uint32
+	Partitions         int
+}
+
+func (e *NoPartition) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the problem that a node reports for such a call.
+func (e *NoPartition) Unwrap() error {
+	return problem.New(problem.Unknown, "%s has %d partitions: there is no %[1]s-%[3]d",
+		e.Namespace, e.Partitions, e.Partition)
+}
+
+// NodeError is the error of a call to a node. It prints the node's own message.
+type NodeError struct {
+	Address string
+	Err     error
+}
+
+func (e *NodeError) Error() string {
+	if st, ok := status.FromError(e.Err); ok {
+		return fmt.Sprintf("%s: %s (%s)", e.Address, st.Message(), st.Code())
+	}
+	return fmt.Sprintf("%s: %v", e.Address, e.Err)
+}
+
+// Unwrap returns the call's error.
+func (e *NodeError) Unwrap() error { return e.Err }
+
+// Unanswered has the errors of the nodes that were asked in vain, in that order. It is never empty.
+type Unanswered []*NodeError
+
+func (u Unanswered) Error() string { return errors.Join(u.Unwrap()...).Error() }
+
+// Unwrap returns the nodes' errors.
+func (u Unanswered) Unwrap() []error {
+	all := make([]error, len(u))
+	for i, e := range u {
+		all[i] = e
+	}
+	return all
+}
+
+// Class says whether it helps to repeat a failed call.
+type Class uint8
+
+const (
+	// Final failures come again: a node has refused the request, or the caller has refused the answer.
+	Final Class = iota
+	// Temporary failures end by themselves: the node is down or busy, or it doesn't lead.
+	Temporary
+	// Unclear failures may need a person: no node answers, a call takes too long, or a node has a fault.
+	Unclear
+)
+
+// Classify returns the class of a call's error.
+func Classify(err error) Class {
+	if all, ok := errors.AsType[Unanswered](err); ok {
+		if slices.ContainsFunc(all, func(e *NodeError) bool { return Classify(e.Err) != Final }) {
+			return Unclear
+		}
+		return Final
+	}
+	if r, ok := refusalOf(err); ok {
+		if r.elsewhere || r.busy {
+			return Temporary
+		}
+		return Final
+	}
+	st, fromNode := status.FromError(err)
+	switch {
+	case errors.Is(err, ErrNoLeader), st.Code() == codes.Unavailable:
+		return Temporary
+	case err == nil, !fromNode, st.Code() == codes.InvalidArgument, st.Code() == codes.Unimplemented:
+		return Final
+	}
+	return Unclear
+}
+
+// refusal is the common part of the problems of replay.proto and feed.proto.
+type refusal struct {
+	busy      bool   // the node may accept the same request later
+	elsewhere bool   // another node has to be asked
+	leader    string // that node, if the refusal names it
+}
+
+func refusalOf(err error) (refusal, bool) {
+	if p, ok := problem.Of(err); ok {
+		busy := p.Kind == problem.Waits || p.Kind == problem.Overload || p.Kind == problem.Outcome
+		return refusal{busy: busy, elsewhere: p.Kind == problem.Elsewhere, leader: p.Leader}, true
+	}
+	for _, detail := range status.Convert(err).Details() {
+		if p, ok := detail.(*feedpb.Problem); ok {
+			r := refusal{elsewhere: p.Kind == feedpb.Problem_ELSEWHERE}
+			if len(p.Addresses) > 0 {
+				r.leader = p.Addresses[0]
+			}
+			return r, true
+		}
+	}
+	return refusal{}, false
+}
