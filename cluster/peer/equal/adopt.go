@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -120,10 +121,8 @@ func confirm(ctx context.Context, source *Cluster, namespace, peer string) ([]*r
 	}
 	lives := make([]*replaypb.ConfirmResponse, len(top.Partitions))
 	return lives, each(ctx, len(top.Partitions), func(ctx context.Context, i int) error {
-		return source.atLeader(ctx, namespace, uint32(i), func(ctx context.Context, client replaypb.ReplayClient, _ *leaderAddress) (err error) {
-			asking, cancel := context.WithTimeout(ctx, callWithin)
-			defer cancel()
-			lives[i], err = client.Confirm(asking, &replaypb.ConfirmRequest{Namespace: namespace, Partition: uint32(i), Peer: peer})
+		return source.atLeader(ctx, namespace, uint32(i), callWithin, func(ctx context.Context, at client.Node) (err error) {
+			lives[i], err = replaypb.NewReplayClient(at.Conn).Confirm(ctx, &replaypb.ConfirmRequest{Namespace: namespace, Partition: uint32(i), Peer: peer})
 			return err
 		})
 	})
@@ -139,10 +138,8 @@ func adopt(ctx context.Context, target *Cluster, source *Sums, cut store.Partiti
 	sharing := source.Cut().Sharing(from.Partition, cut)
 	err := each(ctx, int(sharing.Count), func(ctx context.Context, i int) error {
 		n := sharing.At(uint32(i))
-		return target.atLeader(ctx, source.Namespace, n, func(ctx context.Context, client replaypb.ReplayClient, _ *leaderAddress) error {
-			asking, cancel := context.WithTimeout(ctx, callWithin)
-			defer cancel()
-			_, err := client.Adopt(asking, &replaypb.AdoptRequest{
+		return target.atLeader(ctx, source.Namespace, n, callWithin, func(ctx context.Context, at client.Node) error {
+			_, err := replaypb.NewReplayClient(at.Conn).Adopt(ctx, &replaypb.AdoptRequest{
 				Namespace: source.Namespace, Partition: n, Sender: sender,
 				Position: &replaypb.Position{Term: from.Position.Term, Index: from.Position.Index}, Time: from.Time,
 			})

@@ -5,16 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -24,26 +20,21 @@ const (
 	callWithin = 10 * time.Second
 	// findWithin is how long a leader is searched for.
 	findWithin = 15 * time.Second
-	// pause is the time between two attempts to find a leader.
-	pause = 50 * time.Millisecond
 	// maxNodes limits the connections to a cluster.
 	maxNodes = 4096
 )
 
 // Cluster is a client for a cluster.
-type Cluster struct {
-	given []string
-	opts  []grpc.DialOption
-	http  *http.Client
-	mu    struct {
-		sync.Mutex
-		conns map[string]*grpc.ClientConn
-	}
-}
+type Cluster struct{ nodes *client.Client }
 
 // Dial returns a client for the cluster that has these nodes, given by gRPC address. It connects on
 // the first call. Without options, connections are not encrypted.
 func Dial(nodes []string, opts ...grpc.DialOption) (*Cluster, error) {
+	return DialWith(nil, nodes, opts...)
+}
+
+// DialWith is Dial with another way to connect than TCP, for both gRPC and HTTP.
+func DialWith(dial direct.Dial, nodes []string, opts ...grpc.DialOption) (*Cluster, error) {
 	if len(nodes) == 0 {
 		return nil, errors.New("equal: no address of a node is given")
 	}
@@ -52,128 +43,67 @@ func Dial(nodes []string, opts ...grpc.DialOption) (*Cluster, error) {
 			return nil, fmt.Errorf("equal: address %q: want host:port of a node's gRPC: %w", node, err)
 		}
 	}
-	c := &Cluster{given: slices.Clone(nodes), opts: opts, http: direct.HTTP(sumsAtOnce, nil)}
-	c.mu.conns = map[string]*grpc.ClientConn{}
-	return c, nil
+	return &Cluster{client.New(client.Options{
+		Nodes: nodes, AskWithin: callWithin, Patience: findWithin, Unattended: true,
+		GRPC: opts, Dial: dial, MaxNodes: maxNodes,
+	})}, nil
 }
 
 // Close closes the connections.
-func (c *Cluster) Close() error {
-	c.http.CloseIdleConnections()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var errs []error
-	for _, conn := range c.mu.conns {
-		errs = append(errs, conn.Close())
-	}
-	clear(c.mu.conns)
-	return errors.Join(errs...)
-}
-
-// replay returns the client for a node's Replay service.
-func (c *Cluster) replay(address string) (replaypb.ReplayClient, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	conn := c.mu.conns[address]
-	if conn == nil {
-		if len(c.mu.conns) >= maxNodes {
-			return nil, fmt.Errorf("equal: over %d nodes", maxNodes)
-		}
-		var err error
-		if conn, err = direct.GRPC(address, c.opts...); err != nil {
-			return nil, err
-		}
-		c.mu.conns[address] = conn
-	}
-	return replaypb.NewReplayClient(conn), nil
-}
+func (c *Cluster) Close() error { return c.nodes.Close() }
 
 // Topology returns the cluster's nodes, and the namespace unless its name is empty. It asks the
-// given nodes one after the other.
+// nodes one after the other.
 func (c *Cluster) Topology(ctx context.Context, namespace string) (*replaypb.TopologyResponse, error) {
-	var errs []error
-	for _, node := range c.given {
-		client, err := c.replay(node)
-		if err != nil {
-			return nil, err
-		}
-		asking, cancel := context.WithTimeout(ctx, callWithin)
-		top, err := client.Topology(asking, &replaypb.TopologyRequest{Namespace: namespace})
-		cancel()
-		if err == nil {
-			return top, nil
-		}
-		if _, known := problem.Of(err); known {
-			return nil, fmt.Errorf("equal: node %s: %w", node, err)
-		}
-		errs = append(errs, fmt.Errorf("node %s: %w", node, err))
-	}
-	return nil, fmt.Errorf("equal: no node answers: %w", errors.Join(errs...))
+	top, err := c.nodes.Topology(ctx, namespace)
+	return top, worded(err)
 }
 
 // Leader returns a partition's leader and its gRPC address. It waits for a while if there is none.
-func (c *Cluster) Leader(ctx context.Context, namespace string, partition uint32) (client replaypb.ReplayClient, address string, err error) {
-	err = c.atLeader(ctx, namespace, partition, func(_ context.Context, found replaypb.ReplayClient, at *leaderAddress) error {
-		client, address = found, at.grpc
+func (c *Cluster) Leader(ctx context.Context, namespace string, partition uint32) (leader replaypb.ReplayClient, address string, err error) {
+	// No call is made that would show a known leader to be stale.
+	if _, err := c.Topology(ctx, namespace); err != nil {
+		return nil, "", err
+	}
+	err = c.atLeader(ctx, namespace, partition, 0, func(_ context.Context, n client.Node) error {
+		leader, address = replaypb.NewReplayClient(n.Conn), n.Address
 		return nil
 	})
-	return client, address, err
+	return leader, address, err
 }
 
-// leaderAddress has the addresses of a partition's leader.
-type leaderAddress struct{ grpc, http string }
-
-// atLeader calls a partition's leader. If the error may be due to a change of leaders, it looks up
-// the leader and calls again, so call must be safe to repeat.
-func (c *Cluster) atLeader(ctx context.Context, namespace string, partition uint32, call func(context.Context, replaypb.ReplayClient, *leaderAddress) error) error {
-	finding, cancel := context.WithTimeout(ctx, findWithin)
-	defer cancel()
-	for {
-		err := c.tryLeader(ctx, namespace, partition, call)
-		if err == nil || !movable(err) || ctx.Err() != nil {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-finding.Done():
-			return fmt.Errorf("equal: partition %s-%d: %w", namespace, partition, err)
-		}
+// atLeader calls a partition's leader, so do must be safe to repeat. within bounds each attempt,
+// unless it is 0.
+func (c *Cluster) atLeader(ctx context.Context, namespace string, partition uint32, within time.Duration,
+	do func(context.Context, client.Node) error) error {
+	err := c.nodes.AtLeader(ctx, client.Call{Namespace: namespace, Partition: partition, Within: within}, do)
+	if c.nodes.Repeats(err) && ctx.Err() == nil {
+		return fmt.Errorf("equal: partition %s-%d: %w", namespace, partition, worded(err))
 	}
+	return worded(err)
 }
 
-var errLeaderless = errors.New("it has no leader at the moment")
-
-func (c *Cluster) tryLeader(ctx context.Context, namespace string, partition uint32, call func(context.Context, replaypb.ReplayClient, *leaderAddress) error) error {
-	top, err := c.Topology(ctx, namespace)
-	if err != nil {
+// worded returns an error of the client in this package's words.
+func worded(err error) error {
+	if errors.Is(err, client.ErrNoLeader) {
+		return errors.New("it has no leader at the moment")
+	}
+	if e, ok := errors.AsType[*client.NoPartition](err); ok {
+		return problem.New(problem.Unknown, "equal: namespace %s of cluster %s has %d partitions: there is no %d",
+			e.Namespace, e.Cluster, e.Partitions, e.Partition)
+	}
+	all, ok := errors.AsType[client.Unanswered](err)
+	if !ok {
 		return err
 	}
-	if int64(partition) >= int64(len(top.Partitions)) {
-		return problem.New(problem.Unknown, "equal: namespace %s of cluster %s has %d partitions: there is no %d", namespace, top.Cluster, len(top.Partitions), partition)
-	}
-	leader := top.Partitions[partition].Leader
-	if leader == "" {
-		return errLeaderless
-	}
-	client, err := c.replay(leader)
-	if err != nil {
-		return err
-	}
-	at := &leaderAddress{grpc: leader}
-	for _, node := range top.Nodes {
-		if node.Grpc == leader {
-			at.http = node.Http
+	var errs []error
+	for _, e := range all {
+		if _, refused := problem.Of(e.Err); refused {
+			return fmt.Errorf("equal: node %s: %w", e.Address, e.Err)
 		}
+		errs = append(errs, fmt.Errorf("node %s: %w", e.Address, e.Err))
 	}
-	return call(ctx, client, at)
-}
-
-// movable reports whether an error may disappear with another leader, or when the leader is back.
-func movable(err error) bool {
-	if p, ok := problem.Of(err); ok {
-		return p.Kind == problem.Elsewhere || p.Kind == problem.Outcome || p.Kind == problem.Overload
-	}
-	return errors.Is(err, errLeaderless) || status.Code(err) == codes.Unavailable
+	return fmt.Errorf("equal: no node answers: %w", errors.Join(errs...))
 }
 
 // Places returns the leaders' records of senders and peers, by partition.
@@ -184,12 +114,10 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 	}
 	all := make([]*replaypb.PlacesResponse, len(top.Partitions))
 	err = each(ctx, len(all), func(ctx context.Context, i int) error {
-		return c.atLeader(ctx, namespace, uint32(i), func(ctx context.Context, client replaypb.ReplayClient, at *leaderAddress) error {
-			asking, cancel := context.WithTimeout(ctx, callWithin)
-			defer cancel()
-			got, err := client.Places(asking, &replaypb.PlacesRequest{Namespace: namespace, Partition: uint32(i)})
+		return c.atLeader(ctx, namespace, uint32(i), callWithin, func(ctx context.Context, at client.Node) error {
+			got, err := replaypb.NewReplayClient(at.Conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: uint32(i)})
 			if err == nil && !got.Leading {
-				err = &problem.Error{Kind: problem.Elsewhere, What: at.grpc + " doesn't lead it"}
+				err = &problem.Error{Kind: problem.Elsewhere, What: at.Address + " doesn't lead it"}
 			}
 			all[i] = got
 			return err

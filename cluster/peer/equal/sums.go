@@ -1,10 +1,10 @@
 package equal
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,17 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
 
-const (
-	// sumsAtOnce is how many partitions of a cluster are called at the same time.
-	sumsAtOnce = 4
-	// maxReply limits the size of a checksum response, which has up to 16384 slots.
-	maxReply = 4 << 20
-)
+// sumsAtOnce is how many partitions of a cluster are called at the same time.
+const sumsAtOnce = 4
 
 // At maps partitions to positions.
 type At map[uint32]event.Position
@@ -81,8 +77,8 @@ func (c *Cluster) Sums(ctx context.Context, namespace string, at At, by By) (*Su
 	}
 	all := &Sums{Cluster: top.Cluster, Namespace: namespace, Hash: top.Hash, Partitions: make([]PartitionSum, len(top.Partitions)), Slots: map[uint16]store.Sum{}}
 	err = each(ctx, len(all.Partitions), func(ctx context.Context, i int) error {
-		return c.atLeader(ctx, namespace, uint32(i), func(ctx context.Context, _ replaypb.ReplayClient, leader *leaderAddress) (err error) {
-			all.Partitions[i], err = c.sum(ctx, leader, namespace, uint32(i), at[uint32(i)], by)
+		return c.atLeader(ctx, namespace, uint32(i), 0, func(ctx context.Context, leader client.Node) (err error) {
+			all.Partitions[i], err = c.sum(ctx, c.nodes.HTTPAddress(leader), namespace, uint32(i), at[uint32(i)], by)
 			return err
 		})
 	})
@@ -122,19 +118,19 @@ type checksumReply struct {
 	Now       int64          `json:"now"`
 }
 
-func (c *Cluster) sum(ctx context.Context, leader *leaderAddress, namespace string, partition uint32, at event.Position, by By) (PartitionSum, error) {
+func (c *Cluster) sum(ctx context.Context, leader, namespace string, partition uint32, at event.Position, by By) (PartitionSum, error) {
 	name := fmt.Sprintf("%s-%d", namespace, partition)
 	query := url.Values{"watermark": {strconv.FormatInt(by.Watermark, 10)}, "wall": {strconv.FormatInt(by.Wall, 10)}}
 	if !at.IsZero() {
 		query.Set("at", at.String())
 	}
-	where := url.URL{Scheme: "http", Host: leader.http, Path: "/cluster/checksum/" + name, RawQuery: query.Encode()}
+	where := url.URL{Path: "/cluster/checksum/" + name, RawQuery: query.Encode()}
 	var got checksumReply
-	if err := c.get(ctx, where.String(), &got); err != nil {
+	if err := c.get(ctx, leader, where.String(), &got); err != nil {
 		return PartitionSum{}, err
 	}
 	if !got.IsLeader {
-		return PartitionSum{}, &problem.Error{Kind: problem.Elsewhere, What: fmt.Sprintf("%s doesn't lead %s", leader.http, name)}
+		return PartitionSum{}, &problem.Error{Kind: problem.Elsewhere, What: fmt.Sprintf("%s doesn't lead %s", leader, name)}
 	}
 	sum := got.Checksum
 	return PartitionSum{
@@ -145,23 +141,12 @@ func (c *Cluster) sum(ctx context.Context, leader *leaderAddress, namespace stri
 
 // get calls a node's HTTP API. If there is no response, the error is Unavailable, so that the
 // caller looks for another leader.
-func (c *Cluster) get(ctx context.Context, where string, got any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, where, nil)
+func (c *Cluster) get(ctx context.Context, address, target string, got any) error {
+	resp, body, err := c.nodes.HTTP(ctx, http.MethodGet, address, target)
 	if err != nil {
-		return err
+		return cmp.Or(ctx.Err(), status.Errorf(codes.Unavailable, "equal: %v", err))
 	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return status.Errorf(codes.Unavailable, "equal: %v", err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
-	if err != nil {
-		return status.Errorf(codes.Unavailable, "equal: %s: %v", where, err)
-	}
+	where := resp.Request.URL
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusNotFound: // the replica has moved away or isn't there yet
