@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -53,7 +54,7 @@ type laneState struct {
 	// aren't sent.
 	begun []byte
 
-	tries   tries
+	tries   client.Tries
 	trying  bool
 	timer   *time.Timer
 	problem string

@@ -114,7 +114,7 @@ func TestRefusals(t *testing.T) {
 			if err := s.give(t.Context(), w, 1); err != nil {
 				t.Fatal(err)
 			}
-			if judge(&problem.Error{Kind: kind}).again {
+			if kind == problem.Elsewhere || kind == problem.Waits || kind == problem.Overload || kind == problem.Outcome {
 				eventually(t, "it is told", func() bool { e := meter.Trying.Load(); return e != nil && e.Code == code })
 				refuse.Store(false)
 				eventually(t, "it arrives", func() bool { return w.Durable().Position == s.stamps[1].Position })

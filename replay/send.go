@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
@@ -268,17 +269,16 @@ func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyRes
 func (w *Writer) stumbled(l *lane, p *request, err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	v := judge(err)
-	l.doubt = l.doubt || v.doubt
+	l.doubt = l.doubt || judge(err).doubt
+	again := w.sink.client.cluster.Repeats(err)
 	if at, ok := problem.Of(err); ok && at.Kind == problem.Gap && p.chunk {
 		err = l.overtaken(at.Place.GetThrough(), l.more().through)
 	}
 	e := failure(err, "partition %d of %s: sending what %s has up to %s", l.n, w.sink.where(), w.id, p.to)
 	s := l.more()
-	now := time.Now()
-	s.problem, s.at = e.Error(), now
-	wait, patient := s.tries.again(now)
-	if w.mu.closed || w.mu.err != nil || w.ctx.Err() != nil || !v.again || !patient {
+	s.problem, s.at = e.Error(), time.Now()
+	wait, patient := w.sink.client.cluster.Pause(&s.tries)
+	if w.mu.closed || w.mu.err != nil || w.ctx.Err() != nil || !again || !patient {
 		if w.ctx.Err() == nil {
 			w.failLocked(e)
 		}
@@ -319,7 +319,7 @@ func (l *lane) easeLocked() {
 	if s == nil {
 		return
 	}
-	s.tries = tries{}
+	s.tries = client.Tries{}
 	if !s.trying {
 		return
 	}

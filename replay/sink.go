@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -191,11 +190,8 @@ func (s *Sink) unfit(format string, args ...any) *changefeed.Error {
 
 // topology fetches the target's topology, and checks that the target is another cluster and still
 // the same one.
-func (s *Sink) topology(ctx context.Context, t changefeed.Target, told func(error)) (topo *replaypb.TopologyResponse, err error) {
-	err = persist(ctx, told, func(ctx context.Context) (err error) {
-		topo, err = s.client.refresh(ctx, s.namespace, time.Now())
-		return err
-	})
+func (s *Sink) topology(ctx context.Context, t changefeed.Target, told func(error)) (*replaypb.TopologyResponse, error) {
+	topo, err := s.client.topology(ctx, s.namespace, told)
 	switch {
 	case err != nil:
 		return nil, failure(err, "%s: no node says how it is cut", s.where())

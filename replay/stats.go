@@ -66,14 +66,13 @@ func (s *Sink) Stats() Stats {
 	stats := Stats{Target: s.mu.cluster, Namespace: s.namespace, Nodes: slices.Clone(s.config.Nodes), BytesSent: s.sent.Load(), BytesPlain: s.content.Load()}
 	s.mu.Unlock()
 	slices.SortFunc(writers, func(a, b *Writer) int { return int(a.target.Partition) - int(b.target.Partition) })
-	leaders := s.client.leaders(s.namespace)
 	for _, w := range writers {
-		stats.Partitions = append(stats.Partitions, w.stats(leaders))
+		stats.Partitions = append(stats.Partitions, w.stats())
 	}
 	return stats
 }
 
-func (w *Writer) stats(leaders []string) PartitionStats {
+func (w *Writer) stats() PartitionStats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := PartitionStats{Partition: w.target.Partition, Reached: w.mu.reached, Time: w.mu.time, Confirmed: w.mu.confirmed, Held: w.share.Held()}
@@ -82,9 +81,7 @@ func (w *Writer) stats(leaders []string) PartitionStats {
 		l := &w.mu.lanes[i]
 		p.Targets[i] = l.statsLocked()
 		p.Syncing = p.Syncing || p.Targets[i].Syncing
-		if int(l.n) < len(leaders) {
-			p.Targets[i].Leader = leaders[l.n]
-		}
+		p.Targets[i].Leader = w.sink.client.cluster.Leader(w.sink.namespace, l.n)
 	}
 	return p
 }
@@ -107,12 +104,4 @@ func (l *lane) statsLocked() TargetStats {
 		t.LagSeconds = time.Duration(w.mu.time - l.time).Seconds()
 	}
 	return t
-}
-
-// leaders returns the known leaders of a namespace's partitions.
-func (c *Client) leaders(namespace string) []string {
-	s := c.space(namespace)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.leaders)
 }
