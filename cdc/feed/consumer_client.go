@@ -1,18 +1,16 @@
 package feed
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // Consumer is a registered consumer of a partition.
@@ -22,27 +20,23 @@ type Consumer = event.Consumer
 // keeps a connection to each node that it has asked. So a call costs one round trip, plus a small
 // entry in the partition's log if the position passes an event. Its methods may be called from any
 // goroutine.
-type Consumers struct {
-	nodes []string
-	pool  direct.Pool
-
-	mu struct {
-		sync.Mutex
-		leaders map[partitionName]string
-	}
-}
-
-type partitionName struct {
-	namespace string
-	number    uint32
-}
+type Consumers struct{ cluster *client.Client }
 
 // NewConsumers returns a Consumers. nodes are addresses, host:port, of any nodes of the cluster.
 // The caller closes it.
 func NewConsumers(nodes []string, dial ...grpc.DialOption) *Consumers {
-	c := &Consumers{nodes: nodes, pool: direct.Pool{Options: dial}}
-	c.mu.leaders = make(map[partitionName]string)
-	return c
+	return &Consumers{client.New(client.Options{
+		Nodes: nodes, AskWithin: peerTimeout, Unattended: true, Locate: locate, GRPC: dial,
+	})}
+}
+
+// locate asks a node for a partition's leader. If it knows none, any replica may know one by now.
+func locate(ctx context.Context, n client.Node, namespace string, partition uint32) (string, error) {
+	p, err := askPartition(ctx, n, namespace, partition)
+	if err != nil {
+		return "", err
+	}
+	return cmp.Or(p.Leader, p.Replicas[0]), nil
 }
 
 // SetConsumer is Consumers.Set for a single call.
@@ -101,7 +95,7 @@ func (c *Consumers) Remove(ctx context.Context, namespace string, partition uint
 
 func (c *Consumers) set(ctx context.Context, req *feedpb.SetConsumerRequest) (Consumer, error) {
 	var found Consumer
-	err := c.atLeader(ctx, partitionName{req.Namespace, req.Partition}, func(ctx context.Context, to feedpb.FeedClient) error {
+	err := c.atLeader(ctx, req.Namespace, req.Partition, func(ctx context.Context, to feedpb.FeedClient) error {
 		resp, err := to.SetConsumer(ctx, req)
 		if err == nil && resp.Consumer != nil {
 			found = resp.Consumer.Event()
@@ -114,7 +108,7 @@ func (c *Consumers) set(ctx context.Context, req *feedpb.SetConsumerRequest) (Co
 // List returns a partition's consumers in the order of their ids.
 func (c *Consumers) List(ctx context.Context, namespace string, partition uint32) ([]Consumer, error) {
 	var found []Consumer
-	err := c.atLeader(ctx, partitionName{namespace, partition}, func(ctx context.Context, to feedpb.FeedClient) error {
+	err := c.atLeader(ctx, namespace, partition, func(ctx context.Context, to feedpb.FeedClient) error {
 		resp, err := to.Consumers(ctx, &feedpb.ConsumersRequest{Namespace: namespace, Partition: partition})
 		if err != nil {
 			return err
@@ -144,7 +138,7 @@ type Retained struct {
 // Retained returns the retained part of the leader's log.
 func (c *Consumers) Retained(ctx context.Context, namespace string, partition uint32) (Retained, error) {
 	var found Retained
-	err := c.atLeader(ctx, partitionName{namespace, partition}, func(ctx context.Context, to feedpb.FeedClient) error {
+	err := c.atLeader(ctx, namespace, partition, func(ctx context.Context, to feedpb.FeedClient) error {
 		resp, err := to.Status(ctx, &feedpb.StatusRequest{Namespace: namespace, Partition: partition})
 		if err != nil {
 			return err
@@ -163,101 +157,25 @@ func (c *Consumers) Retained(ctx context.Context, namespace string, partition ui
 }
 
 // Close closes the connections.
-func (c *Consumers) Close() error { return c.pool.Close() }
+func (c *Consumers) Close() error { return c.cluster.Close() }
 
 // leaderTimeout is the time in which a node must answer. A new entry must be committed within it.
 const leaderTimeout = 5 * time.Second
 
 // atLeader makes a call to the partition's leader, and looks for the leader until ctx ends. The
 // call must be repeatable, because an attempt without an answer may have taken effect.
-func (c *Consumers) atLeader(ctx context.Context, name partitionName, call func(context.Context, feedpb.FeedClient) error) error {
-	s := search{} // used for its pauses
-	for {
-		address, err := c.leader(ctx, name)
-		if err == nil {
-			err = c.attempt(ctx, address, call)
-		}
-		if err == nil {
-			c.remember(name, address)
-			return nil
-		}
-		problem, named := fromStatus(err)
-		if !named {
-			named = errors.As(err, &problem)
-		}
-		switch {
-		case named && problem.Kind == Elsewhere && len(problem.Addresses) > 0 && s.rounds < 1:
-			c.remember(name, problem.Addresses[0])
-			// Retry at once, but only one time, so that two nodes can't send the caller back and
-			// forth.
-			s.rounds++
-			continue
-		case named && problem.Kind != Elsewhere:
-			return problem
-		case refusesCall(err):
-			return err
-		}
-		c.forget(name)
-		if ended := wait.For(ctx, s.pause()); ended != nil {
-			return fmt.Errorf("feed: consumers of %s-%d: %w: %w", name.namespace, name.number, ended, err)
-		}
-		s.rounds++
+func (c *Consumers) atLeader(ctx context.Context, namespace string, partition uint32,
+	do func(context.Context, feedpb.FeedClient) error) error {
+	call := client.Call{Namespace: namespace, Partition: partition, Within: leaderTimeout}
+	err := c.cluster.AtLeader(ctx, call, func(ctx context.Context, n client.Node) error {
+		return do(ctx, feedpb.NewFeedClient(n.Conn))
+	})
+	if c.cluster.Repeats(err) {
+		return fmt.Errorf("feed: consumers of %s-%d: %w: %w", namespace, partition, ctx.Err(), unanimous(err))
 	}
-}
-
-// attempt makes one call.
-func (c *Consumers) attempt(ctx context.Context, address string, call func(context.Context, feedpb.FeedClient) error) error {
-	conn, err := c.pool.Conn(address)
-	if err != nil {
-		return err
+	err = unanimous(err)
+	if problem, ok := fromStatus(err); ok {
+		return problem
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
-	defer cancel()
-	return call(ctx, feedpb.NewFeedClient(conn))
-}
-
-// leader returns the last known leader of the partition, or asks a node for it.
-func (c *Consumers) leader(ctx context.Context, name partitionName) (string, error) {
-	c.mu.Lock()
-	address := c.mu.leaders[name]
-	c.mu.Unlock()
-	if address != "" {
-		return address, nil
-	}
-	var errs []error
-	for _, node := range c.nodes {
-		p, err := c.askNode(ctx, node, name)
-		switch {
-		case err != nil:
-			errs = append(errs, err)
-		case p.Leader != "":
-			return p.Leader, nil
-		default: // any replica may know the leader by now
-			return p.Replicas[0], nil
-		}
-	}
-	if problem := refusal(errs); problem != nil && len(errs) > 0 {
-		return "", problem
-	}
-	return "", errors.New(errors.Join(errs...).Error())
-}
-
-func (c *Consumers) askNode(ctx context.Context, node string, name partitionName) (*feedpb.Partition, error) {
-	conn, err := c.pool.Conn(node)
-	if err != nil {
-		return nil, err
-	}
-	return askPartition(ctx, conn, node, name.namespace, name.number)
-}
-
-func (c *Consumers) remember(name partitionName, address string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.leaders[name] = address
-}
-
-func (c *Consumers) forget(name partitionName) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.mu.leaders, name)
+	return err
 }

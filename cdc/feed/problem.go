@@ -102,10 +102,3 @@ func sameHistory(name string, position event.Position, of, own event.History) er
 		What: fmt.Sprintf("feed %s: position %s is of history %s, and the partition's is %s: it was made anew since, or belongs to another cluster; "+
 			"begin anew, with a snapshot or the earliest event", name, position, of, own)}
 }
-
-// refusesCall reports whether the caller caused the error, so that the same call will never
-// succeed.
-func refusesCall(err error) bool {
-	c := status.Code(err)
-	return c == codes.InvalidArgument || c == codes.Unimplemented
-}

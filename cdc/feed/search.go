@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // search finds a replica that can serve. It tries each replica once per round and pauses after each
@@ -47,20 +46,12 @@ func (s *search) succeeded() {
 	}
 }
 
-const (
-	backoffLeast = 50 * time.Millisecond
-	backoffMost  = 5 * time.Second
-	// refusals is the number of rounds in which every replica must refuse before the refusal is
-	// final. A replica may still start or catch up.
-	refusals = 5
-)
+// roundPauses are the pauses between rounds.
+var roundPauses = wait.Backoff{First: 50 * time.Millisecond, Longest: 5 * time.Second, Jitter: true}
 
-// pause returns the time to wait before another round. It doubles with each round, and half of it
-// is random, so that readers don't come in step.
-func (s *search) pause() time.Duration {
-	d := min(backoffLeast<<min(s.rounds, 10), backoffMost)
-	return d/2 + rand.N(d/2)
-}
+// refusals is the number of rounds in which every replica must refuse before the refusal is final. A
+// replica may still start or catch up.
+const refusals = 5
 
 // next returns the next replica to try. At the start of a round it calls order for the list.
 func (s *search) next(order func() ([]string, error)) (string, error) {
@@ -130,7 +121,7 @@ func (s *search) endRound(passes func(*Error) bool) error {
 	if silent := time.Since(s.since); s.giveUp > 0 && silent > s.giveUp {
 		return fmt.Errorf("feed %s: no replica served for %s: %w", s.name(), silent.Round(time.Second), errors.Join(s.round...))
 	}
-	pause := s.pause()
+	pause := roundPauses.Pause(s.rounds)
 	s.rounds++
 	s.round = nil
 	return wait.For(s.ctx, pause)
@@ -170,44 +161,45 @@ func (s *search) candidates() ([]string, error) {
 	return order, nil
 }
 
-// ask asks the configured nodes, one after the other, for the partition's replicas.
-func (s *search) ask() (*feedpb.Partition, error) {
+// ask asks the configured nodes, one after the other, for the partition's replicas. It keeps no
+// connection: a process has a reader for each partition, and they rarely ask.
+func (s *search) ask() (p *feedpb.Partition, err error) {
+	nodes := client.New(client.Options{Nodes: s.nodes, AskWithin: peerTimeout, GRPC: s.dial})
+	defer nodes.Close()
+	err = nodes.Any(s.ctx, func(ctx context.Context, n client.Node) (err error) {
+		s.current = n.Address
+		p, err = askPartition(ctx, n, s.namespace, s.partition)
+		return err
+	})
+	return p, unanimous(err)
+}
+
+// unanimous turns the errors of nodes that were asked in vain into one. That is a problem only if
+// every node named one, because a node that has just started knows no namespace. Other errors stay.
+func unanimous(err error) error {
+	all, ok := errors.AsType[client.Unanswered](err)
+	if !ok {
+		return err
+	}
 	var failures []error
-	for _, node := range s.nodes {
-		s.current = node
-		p, err := s.askNode(node)
-		if err == nil {
-			return p, nil
-		}
-		failures = append(failures, err)
+	for _, e := range all {
+		failures = append(failures, e.Err)
 	}
 	if problem := refusal(failures); problem != nil {
-		return nil, problem
+		return problem
 	}
 	// The errors aren't wrapped, so that the problem of one node doesn't count as an answer of all.
-	return nil, errors.New(errors.Join(failures...).Error())
+	return errors.New(errors.Join(failures...).Error())
 }
 
-func (s *search) askNode(node string) (*feedpb.Partition, error) {
-	conn, err := direct.GRPC(node, s.dial...)
-	if err != nil {
-		return nil, fmt.Errorf("feed: node %s: %w", node, err)
-	}
-	defer conn.Close()
-	return askPartition(s.ctx, conn, node, s.namespace, s.partition)
-}
-
-// askPartition asks a node, over an existing connection, for the addresses of a partition's
-// replicas.
-func askPartition(ctx context.Context, conn *grpc.ClientConn, node, namespace string, partition uint32) (*feedpb.Partition, error) {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	resp, err := feedpb.NewFeedClient(conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
+// askPartition asks a node for the addresses of a partition's replicas. There is at least one.
+func askPartition(ctx context.Context, n client.Node, namespace string, partition uint32) (*feedpb.Partition, error) {
+	resp, err := feedpb.NewFeedClient(n.Conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
 	if problem, ok := fromStatus(err); ok {
 		return nil, problem
 	}
 	if err != nil {
-		return nil, fmt.Errorf("feed: ask %s for the partitions of %s: %w", node, namespace, err)
+		return nil, fmt.Errorf("feed: ask %s for the partitions of %s: %w", n.Address, namespace, err)
 	}
 	for _, p := range resp.Partitions {
 		if p.Number == partition && len(p.Replicas) > 0 {
@@ -215,13 +207,13 @@ func askPartition(ctx context.Context, conn *grpc.ClientConn, node, namespace st
 		}
 	}
 	return nil, &Error{Kind: Unknown,
-		What: fmt.Sprintf("feed %s-%d: %s knows no such partition; the namespace has %d", namespace, partition, node, len(resp.Partitions))}
+		What: fmt.Sprintf("feed %s-%d: %s knows no such partition; the namespace has %d", namespace, partition, n.Address, len(resp.Partitions))}
 }
 
 // connection is a stream from one replica.
 type connection[T any] struct {
 	address string
-	conn    *grpc.ClientConn
+	client  *client.Client // its own, so that streams share no flow control
 	stream  grpc.ServerStreamingClient[T]
 	cancel  context.CancelFunc
 	silent  *time.Timer
@@ -231,12 +223,13 @@ type connection[T any] struct {
 // duration silence.
 func connect[T any](s *search, address string, silence time.Duration,
 	call func(context.Context, feedpb.FeedClient) (grpc.ServerStreamingClient[T], error)) (*connection[T], error) {
-	conn, err := direct.GRPC(address, streamOptions(s.dial)...)
+	own := client.New(client.Options{GRPC: streamOptions(s.dial)})
+	conn, err := own.Conn(address)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, own.Close())
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	c := &connection[T]{address: address, conn: conn, cancel: cancel, silent: time.AfterFunc(silence, cancel)}
+	c := &connection[T]{address: address, client: own, cancel: cancel, silent: time.AfterFunc(silence, cancel)}
 	c.stream, err = call(ctx, feedpb.NewFeedClient(conn))
 	if err != nil {
 		c.close()
@@ -249,14 +242,13 @@ func connect[T any](s *search, address string, silence time.Duration,
 func streamOptions(more []grpc.DialOption) []grpc.DialOption {
 	return append(slices.Clone(more),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(limits.Message)),
-		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes), grpc.WithReadBufferSize(batchBytes),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes), grpc.WithReadBufferSize(batchBytes))
 }
 
 func (c *connection[T]) close() {
 	c.silent.Stop()
 	c.cancel()
-	c.conn.Close()
+	c.client.Close()
 }
 
 // receive waits for a message for at most the duration silence. That detects a replica that hangs

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // start returns a cursor before the first event that the request asks for. want is the position
@@ -193,26 +193,23 @@ const peerTimeout = 2 * time.Second
 // askStatus asks all replicas for their status at once. The answers are in the order of the
 // addresses. If a node has no replica of the partition, its answer is an empty log.
 func askStatus(ctx context.Context, addresses []string, req *feedpb.StatusRequest, dial []grpc.DialOption) []statusAnswer {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
+	nodes := client.New(client.Options{GRPC: dial})
+	defer nodes.Close()
 	answers := make([]statusAnswer, len(addresses))
 	var group sync.WaitGroup
 	for i, address := range addresses {
-		group.Go(func() { answers[i] = askOne(ctx, address, req, dial) })
+		group.Go(func() {
+			a := &answers[i]
+			a.err = nodes.At(ctx, address, peerTimeout, func(ctx context.Context, n client.Node) (err error) {
+				a.status, err = feedpb.NewFeedClient(n.Conn).Status(ctx, req)
+				return err
+			})
+			if problem, ok := fromStatus(a.err); ok && (problem.Kind == Elsewhere || problem.Kind == Unknown) {
+				nothing := &feedpb.Position{Term: ^uint64(0), Index: ^uint64(0)}
+				*a = statusAnswer{status: &feedpb.StatusResponse{Oldest: nothing}}
+			}
+		})
 	}
 	group.Wait()
 	return answers
-}
-
-func askOne(ctx context.Context, address string, req *feedpb.StatusRequest, dial []grpc.DialOption) statusAnswer {
-	conn, err := direct.GRPC(address, dial...)
-	if err != nil {
-		return statusAnswer{err: err}
-	}
-	defer conn.Close()
-	resp, err := feedpb.NewFeedClient(conn).Status(ctx, req)
-	if problem, ok := fromStatus(err); ok && (problem.Kind == Elsewhere || problem.Kind == Unknown) {
-		return statusAnswer{status: &feedpb.StatusResponse{Oldest: &feedpb.Position{Term: ^uint64(0), Index: ^uint64(0)}}}
-	}
-	return statusAnswer{status: resp, err: err}
 }
