@@ -17,7 +17,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cli/internal/client/lookup"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/options"
@@ -110,7 +110,7 @@ func run(c *cli.Context) error {
 	if c.Bool("stale") && c.IsSet("archive") {
 		return failure.Misuse(errors.New("--archive needs the leaders, and --stale does without them: choose one"))
 	}
-	nodes, top, err := lookup.Namespace(c.Context, c.String("lookup"), c.String("ns"))
+	nodes, top, err := client.LookupNamespace(c.Context, c.String("lookup"), c.String("ns"))
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cli/internal/client/lookup"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/release"
@@ -95,7 +95,7 @@ func run(c *cli.Context) (err error) {
 	namespace := c.String("ns")
 	var top *replaypb.TopologyResponse
 	if namespace != "" { // a mistake should show before the long work
-		if _, top, err = lookup.Namespace(c.Context, c.String("lookup"), namespace); err != nil {
+		if _, top, err = client.LookupNamespace(c.Context, c.String("lookup"), namespace); err != nil {
 			return err
 		}
 	}
@@ -112,7 +112,7 @@ func run(c *cli.Context) (err error) {
 		if namespace, err = restore.Namespace(contents); err != nil {
 			return err
 		}
-		if _, top, err = lookup.Namespace(c.Context, c.String("lookup"), namespace); err != nil {
+		if _, top, err = client.LookupNamespace(c.Context, c.String("lookup"), namespace); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/history"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cluster/store"
@@ -119,7 +119,7 @@ func keyArgument(s string) ([]byte, error) {
 
 // locate asks the nodes how the namespace is cut, and sets the key's partition.
 func locate(ctx context.Context, cfg *history.Config) error {
-	cluster := peers.Dial(cfg.Feed.Nodes)
+	cluster := client.Dial(cfg.Feed.Nodes)
 	defer cluster.Close()
 	top, err := cluster.Topology(ctx, cfg.Feed.Namespace)
 	if err != nil {

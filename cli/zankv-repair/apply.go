@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/amend"
 	"github.com/zankv/zankv/cli/internal/repair/conflictlog"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/equal"
 	"github.com/zankv/zankv/replay/syncer"
@@ -23,7 +23,7 @@ type Side struct {
 	ID     string
 	GRPC   string
 	Client *redis.Client // bound to the namespace
-	Peer   *peers.Cluster
+	Peer   *client.Cluster
 	Stop   func() // stops the cluster; further calls do nothing
 }
 
@@ -37,7 +37,7 @@ func NewSide(t testing.TB, id string, partitions int) *Side {
 		t.Fatal(err)
 	}
 	at := c.Addresses()[0]
-	s := &Side{ID: id, GRPC: at.GRPC, Peer: peers.Dial([]string{at.GRPC})}
+	s := &Side{ID: id, GRPC: at.GRPC, Peer: client.Dial([]string{at.GRPC})}
 	s.Client = redis.NewClient(&redis.Options{Addr: at.Redis, Username: local.Namespace, Password: "none", Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute})
 	s.Stop = sync.OnceFunc(func() {
 		s.Client.Close()

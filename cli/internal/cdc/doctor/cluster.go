@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -22,14 +22,14 @@ const codeNoHealth changefeed.Code = "health-unreachable"
 // hold nothing back yet. unlisted is the error with which listing the changefeeds failed, or nil.
 // It becomes a finding, but Cluster returns it as the error if no node's health can be read either.
 func (r *Report) Cluster(ctx context.Context, addresses []string, unlisted error) error {
-	c := peers.Dial(addresses)
+	c := client.Dial(addresses)
 	defer c.Close()
 	nodes, err := c.Health(ctx)
 	if err != nil && unlisted != nil {
 		return unlisted
 	}
 	var found []Finding
-	if err != nil && !errors.Is(err, peers.ErrNoHealth) {
+	if err != nil && !errors.Is(err, client.ErrNoHealth) {
 		found = append(found, unasked(0, fmt.Errorf("the cluster's nodes can't be asked for: %w", err)))
 	}
 	if unlisted != nil {
@@ -41,7 +41,7 @@ func (r *Report) Cluster(ctx context.Context, addresses []string, unlisted error
 		switch {
 		case n.Err == nil:
 			reports = append(reports, n.Report)
-		case !errors.Is(n.Err, peers.ErrNoHealth):
+		case !errors.Is(n.Err, client.ErrNoHealth):
 			found = append(found, unasked(n.Node.Id, fmt.Errorf("node %d says nothing of its health at %s: %w", n.Node.Id, n.Node.Http, n.Err)))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/conflict"
 )

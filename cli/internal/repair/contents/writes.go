@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term/table"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client/peers"
+	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )

@@ -1,4 +1,4 @@
-package peers_test
+package client
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/peerstest"
 	"github.com/zankv/zankv/cluster/peer/problem"
@@ -31,8 +30,8 @@ func record(n int) conflict.Record {
 	return rec
 }
 
-func dial(t *testing.T, nodes ...string) *peers.Cluster {
-	c := peers.Dial(nodes)
+func dial(t *testing.T, nodes ...string) *Cluster {
+	c := Dial(nodes)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -48,7 +47,7 @@ func TestConflictsOverLeaders(t *testing.T) {
 	c := dial(t, world.Addresses[0])
 	for _, limit := range []int{0, 1, 256, 300} {
 		got := 0
-		err := c.Conflicts(t.Context(), peerstest.Namespace, 0, &replaypb.Filter{}, limit, func(r *peers.Row) error {
+		err := c.Conflicts(t.Context(), peerstest.Namespace, 0, &replaypb.Filter{}, limit, func(r *Row) error {
 			if want := fmt.Sprintf("t:%d", got); string(r.Key()) != want {
 				return fmt.Errorf("got %s, want %s", r.Key(), want)
 			}
@@ -105,11 +104,11 @@ func TestNoLeader(t *testing.T) {
 	c := dial(t, world.Addresses...)
 	ctx, cancel := context.WithTimeout(t.Context(), 250*time.Millisecond)
 	defer cancel()
-	if err := c.Conflicts(ctx, peerstest.Namespace, 0, nil, 0, func(*peers.Row) error { return nil }); err == nil {
+	if err := c.Conflicts(ctx, peerstest.Namespace, 0, nil, 0, func(*Row) error { return nil }); err == nil {
 		t.Fatal("nobody leads")
 	}
 	defer time.AfterFunc(150*time.Millisecond, func() { world.Lead(0) }).Stop()
-	if err := c.Conflicts(t.Context(), peerstest.Namespace, 0, nil, 0, func(*peers.Row) error { return nil }); err != nil {
+	if err := c.Conflicts(t.Context(), peerstest.Namespace, 0, nil, 0, func(*Row) error { return nil }); err != nil {
 		t.Errorf("somebody leads: %v", err)
 	}
 }
@@ -123,11 +122,11 @@ func TestWrong(t *testing.T) {
 		{problem.New(problem.Refused, "x"), failure.Error}, {status.Error(codes.Unavailable, "x"), failure.Unavailable}, {status.Error(codes.Unimplemented, "x"), failure.NotSupported},
 		{failure.New(failure.Refused, "", "x"), failure.Refused}, {errors.New("x"), failure.Error},
 	} {
-		if got := peers.Wrong("what", c.err); code(got) != c.want || !strings.Contains(got.Error(), "what: ") {
+		if got := Wrong("what", c.err); code(got) != c.want || !strings.Contains(got.Error(), "what: ") {
 			t.Errorf("%v: %s, %v", c.err, code(got), got)
 		}
 	}
-	if peers.Wrong("what", nil) != nil {
+	if Wrong("what", nil) != nil {
 		t.Error("nil is nil")
 	}
 }

@@ -1,10 +1,10 @@
-// Package peers reaches a cluster through the gRPC addresses of some of its nodes. From them it
+// Package client reaches a cluster through the gRPC addresses of some of its nodes. From them it
 // finds the other nodes, the partitions' leaders, and the HTTP and Redis addresses.
 //
 // A call retries until its context ends or the time limit in its comment has passed, so a node may
 // get a request twice. A Cluster may be used by any number of goroutines. Connections aren't
 // encrypted.
-package peers
+package client
 
 import (
 	"context"

@@ -1,6 +1,4 @@
-// Package lookup finds the nodes of a cluster for the option -lookup, which names placement
-// drivers or data nodes.
-package lookup
+package client
 
 import (
 	"cmp"
@@ -10,15 +8,14 @@ import (
 	"net"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cli/internal/client/peers"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/client/nodes"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
-// Nodes returns the gRPC addresses of a cluster's data nodes. lookup is a list of addresses,
+// Lookup returns the gRPC addresses of a cluster's data nodes. lookup is a list of addresses,
 // separated by commas: gRPC addresses of data nodes, or HTTP addresses of placement drivers.
-func Nodes(ctx context.Context, lookup string) ([]string, error) {
+func Lookup(ctx context.Context, lookup string) ([]string, error) {
 	all := nodes.Split(lookup)
 	if len(all) == 0 {
 		return nil, failure.Misuse(errors.New("-lookup is missing: name placement drivers (port 18001 by default), or gRPC addresses of data nodes (12382)"))
@@ -29,7 +26,7 @@ func Nodes(ctx context.Context, lookup string) ([]string, error) {
 		}
 	}
 	// Data nodes first, because net/http logs a complaint about the greeting of a gRPC port.
-	cluster := peers.Dial(all)
+	cluster := Dial(all)
 	defer cluster.Close()
 	top, silent := cluster.Topology(ctx, "")
 	if silent == nil {
@@ -49,16 +46,16 @@ func Nodes(ctx context.Context, lookup string) ([]string, error) {
 	return nil, cmp.Or(ctx.Err(), silent)
 }
 
-// Namespace returns a cluster's description of a namespace, and the cluster's nodes as Nodes does.
-func Namespace(ctx context.Context, lookup, namespace string) ([]string, *replaypb.TopologyResponse, error) {
+// LookupNamespace returns a cluster's description of a namespace, and its nodes as Lookup does.
+func LookupNamespace(ctx context.Context, lookup, namespace string) ([]string, *replaypb.TopologyResponse, error) {
 	if namespace == "" {
 		return nil, nil, failure.Misuse(errors.New("-ns is missing: name the namespace"))
 	}
-	found, err := Nodes(ctx, lookup)
+	found, err := Lookup(ctx, lookup)
 	if err != nil {
 		return nil, nil, err
 	}
-	cluster := peers.Dial(found)
+	cluster := Dial(found)
 	defer cluster.Close()
 	top, err := cluster.Topology(ctx, namespace)
 	if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.NotFound {

@@ -1,4 +1,4 @@
-package lookup
+package client
 
 import (
 	"context"
@@ -60,7 +60,7 @@ func registerGone(t *testing.T, store *memmeta.Store) meta.NodeID {
 	return id
 }
 
-func TestNodes(t *testing.T) {
+func TestLookup(t *testing.T) {
 	cluster := peerstest.New(t, 2, 1)
 	at := startDriver(t, "10.1.0.1", "::1")
 	other := httptest.NewServer(http.NotFoundHandler())
@@ -70,27 +70,27 @@ func TestNodes(t *testing.T) {
 		"127.0.0.1:1, " + at:            {"10.1.0.1:12382", "[::1]:12382"},
 		at + "," + cluster.Addresses[0]: cluster.Addresses,
 	} {
-		if got, err := Nodes(t.Context(), lookup); err != nil || !slices.Equal(got, want) {
+		if got, err := Lookup(t.Context(), lookup); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, %v, want %q", lookup, got, err, want)
 		}
 	}
-	if _, err := Nodes(t.Context(), other.URL[len("http://"):]); failure.Of(err).Code != failure.Unavailable {
+	if _, err := Lookup(t.Context(), other.URL[len("http://"):]); failure.Of(err).Code != failure.Unavailable {
 		t.Errorf("another server: %v", err)
 	}
 	for _, lookup := range []string{"", "10.1.0.1"} {
-		if _, err := Nodes(t.Context(), lookup); failure.Of(err).Code != failure.Usage {
+		if _, err := Lookup(t.Context(), lookup); failure.Of(err).Code != failure.Usage {
 			t.Errorf("%q: %v", lookup, err)
 		}
 	}
 }
 
-func TestNamespace(t *testing.T) {
+func TestLookupNamespace(t *testing.T) {
 	cluster := peerstest.New(t, 1, 2)
-	nodes, top, err := Namespace(t.Context(), cluster.Addresses[0], "default")
+	nodes, top, err := LookupNamespace(t.Context(), cluster.Addresses[0], "default")
 	if err != nil || len(nodes) != 1 || len(top.Partitions) != 2 {
 		t.Errorf("%q, %v, %v", nodes, top, err)
 	}
-	_, _, err = Namespace(t.Context(), cluster.Addresses[0], "nope")
+	_, _, err = LookupNamespace(t.Context(), cluster.Addresses[0], "nope")
 	if f, ok := errors.AsType[*failure.Failure](err); !ok || f.Code != failure.NotFound || f.Action != "check -ns" {
 		t.Error(err)
 	}
