@@ -484,20 +484,3 @@ func TestCloseBreaksOff(t *testing.T) {
 	close(hang)
 	eventually(t, "nothing runs", func() bool { return runtime.NumGoroutine() <= before })
 }
-
-func TestLimiter(t *testing.T) {
-	l := limiter{rate: 1000}
-	now := time.Unix(100, 0)
-	if d := l.delay(500, now); d != 0 {
-		t.Errorf("the first waits %s", d)
-	}
-	if d := l.delay(500, now); d != limiterAhead {
-		t.Errorf("the second waits %s", d)
-	}
-	if d := l.delay(1, now.Add(2*time.Second)); d != 0 {
-		t.Errorf("after a pause it waits %s", d)
-	}
-	if d := (&limiter{}).delay(1<<40, now); d != 0 {
-		t.Errorf("without a bound it waits %s", d)
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -58,7 +59,7 @@ type Sink struct {
 	log       *slog.Logger
 	pace      pace
 	chunks    chunking
-	limit     limiter
+	limit     wait.Rate
 	gates     gates
 	// opening limits the concurrent calls that open or begin something.
 	opening chan struct{}
@@ -98,7 +99,7 @@ func Open(spec *changefeed.Spec, o Options) (*Sink, error) {
 	}
 	s := &Sink{config: c, namespace: c.namespaceFor(spec.Namespace), confirm: o.Confirm, log: o.Logger, pace: usualPace, chunks: usualChunks, opening: make(chan struct{}, openAtOnce),
 		client: NewClient(ClientOptions{Nodes: c.Nodes, Dial: o.Dial, Logger: o.Logger})}
-	s.limit.rate = c.Bandwidth
+	s.limit.PerSecond = c.Bandwidth
 	return s, nil
 }
 

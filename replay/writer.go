@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -30,7 +31,7 @@ type Writer struct {
 	id      store.SenderID
 	meter   *changefeed.Meter
 	share   *changefeed.Share
-	limit   limiter // the changefeed's bandwidth
+	limit   wait.Rate // the changefeed's bandwidth
 	limited atomic.Int32
 	resume  changefeed.Resume
 	// rangeBytes is the size up to which a range grows. mu guards rangeBytes and why while the
@@ -91,7 +92,7 @@ func newWriter(s *Sink, t changefeed.Target, cluster string, split splitter, sou
 		id:     store.SenderID{Cluster: t.Cluster, Namespace: t.Spec.Namespace, Partition: t.Partition},
 	}
 	w.rangeBytes = s.config.RangeBytes
-	w.limit.rate = t.Spec.BandwidthBytes
+	w.limit.PerSecond = t.Spec.BandwidthBytes
 	w.share = t.Budget.Join()
 	w.split.peer = cluster
 	w.mu.lanes = make([]lane, split.lanes.Count)
