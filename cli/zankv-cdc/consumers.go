@@ -13,10 +13,10 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func consumersCommand() *cli.Command {
@@ -154,7 +154,9 @@ func eachPartition(c *cli.Context, f func(ctx context.Context, client *feed.Cons
 	ctx, cancel := within(c.Context)
 	defer cancel()
 	if numbers == nil {
-		partitions, err := nodes.Partitions(ctx, all, c.String("namespace"))
+		cluster := client.Dial(all)
+		defer cluster.Close()
+		partitions, err := cluster.Partitions(ctx, c.String("namespace"))
 		if err != nil {
 			return err
 		}

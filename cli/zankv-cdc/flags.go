@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 func nodesFlag() cli.Flag {
@@ -29,7 +29,7 @@ func namespaceFlag() cli.Flag {
 
 // addresses returns the addresses in --nodes.
 func addresses(c *cli.Context) ([]string, error) {
-	all := nodes.Addresses(c.String("nodes"))
+	all := client.Addresses(c.String("nodes"))
 	if len(all) == 0 {
 		return nil, failure.Misuse(fmt.Errorf("%s: --nodes is missing: name at least one node, as 127.0.0.1:12382", c.Command.Name))
 	}

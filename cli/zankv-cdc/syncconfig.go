@@ -14,7 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay/syncer"
 )
 
@@ -41,7 +41,7 @@ type names []string
 func (n *names) UnmarshalJSON(b []byte) error {
 	var text string
 	if err := json.Unmarshal(b, &text); err == nil {
-		*n = nodes.Split(text)
+		*n = client.Split(text)
 		return nil
 	}
 	var all []string
@@ -66,7 +66,7 @@ func syncSettings(c *cli.Context) (*settings, error) {
 	}
 	for flag, to := range map[string]*names{"source": &s.Source, "target": &s.Target, "namespace": &s.Namespace} {
 		if c.IsSet(flag) {
-			if *to = nodes.Split(c.String(flag)); len(*to) == 0 {
+			if *to = client.Split(c.String(flag)); len(*to) == 0 {
 				return nil, misused(c, flag, errors.New("names nothing"))
 			}
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 const tailDescription = `Prints the committed changes of a namespace's partitions, one line for each mutation, each partition in order. Nothing is skipped
@@ -116,7 +116,9 @@ type places struct {
 // find sets cfg.Partitions. If all partitions are wanted, it asks the nodes for their numbers.
 func (p *places) find(c *cli.Context, cfg *tail.Config) (err error) {
 	if p.numbers == nil {
-		all, err := nodes.Partitions(c.Context, cfg.Feed.Nodes, cfg.Feed.Namespace)
+		cluster := client.Dial(cfg.Feed.Nodes)
+		defer cluster.Close()
+		all, err := cluster.Partitions(c.Context, cfg.Feed.Namespace)
 		if err != nil {
 			return err
 		}

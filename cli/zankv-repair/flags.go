@@ -13,7 +13,7 @@ import (
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
@@ -30,7 +30,7 @@ func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name,
 
 // dial returns a client of the cluster at the addresses in a flag.
 func dial(c *cli.Context, flag string) (*peers.Cluster, error) {
-	all := nodes.Addresses(c.String(flag))
+	all := client.Addresses(c.String(flag))
 	if len(all) == 0 {
 		return nil, failure.Misuse(fmt.Errorf("%s: --%s is missing: name at least one node's gRPC address, as 127.0.0.1:12382", c.Command.Name, flag))
 	}

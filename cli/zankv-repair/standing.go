@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // watchEvery is the time between two looks of status --watch.
@@ -46,7 +46,7 @@ func runStatus(c *cli.Context) error {
 	}
 	var all []string
 	for _, some := range c.StringSlice("clusters") {
-		all = append(all, nodes.Addresses(some)...)
+		all = append(all, client.Addresses(some)...)
 	}
 	if len(all) == 0 {
 		return failure.Misuse(fmt.Errorf("status: --clusters is missing: name a node's gRPC address of each cluster, as 127.0.0.1:12382,127.0.0.1:13382"))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
@@ -155,7 +155,7 @@ func switchOptions(c *cli.Context) (o switchover.Options, err error) {
 // namespaces returns the names in --namespace, or none if it isn't given.
 func namespaces(c *cli.Context) (all []string, err error) {
 	for _, names := range c.StringSlice("namespace") {
-		all = append(all, nodes.Split(names)...)
+		all = append(all, client.Split(names)...)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)

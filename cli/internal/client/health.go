@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -28,12 +29,9 @@ var ErrNoHealth = errors.New("the nodes don't know of /health: they are of an ol
 // Health asks all live nodes of the cluster at the same time. If no node counts as alive, because
 // etcd doesn't tell, it asks all configured nodes.
 func (c *Cluster) Health(ctx context.Context) ([]NodeHealth, error) {
-	var top *replaypb.TopologyResponse
-	err := error(ErrNoHealth)
-	for _, node := range c.nodes {
-		if top, err = c.askTopology(ctx, node, ""); err == nil {
-			break
-		}
+	top, err := c.nodes.Topology(ctx, "")
+	if silent, ok := errors.AsType[client.Unanswered](err); ok {
+		err = silent[len(silent)-1].Err
 	}
 	if status.Code(err) == codes.Unimplemented {
 		return nil, ErrNoHealth
@@ -50,16 +48,16 @@ func (c *Cluster) Health(ctx context.Context) ([]NodeHealth, error) {
 	}
 	var group sync.WaitGroup
 	for i := range all {
-		group.Go(func() { all[i].Err = askHealth(ctx, all[i].Node.Http, all[i].Report) })
+		group.Go(func() { all[i].Err = c.askHealth(ctx, all[i].Node.Http, all[i].Report) })
 	}
 	group.Wait()
 	return all, ctx.Err()
 }
 
-func askHealth(ctx context.Context, address string, into *health.Report) error {
+func (c *Cluster) askHealth(ctx context.Context, address string, into *health.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	code, err := call(ctx, http.MethodGet, address, "/health", into)
+	code, err := c.call(ctx, http.MethodGet, address, "/health", into)
 	switch {
 	case code == http.StatusNotFound:
 		return ErrNoHealth

@@ -4,25 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // httpWithin bounds a node's answer. The node itself asks the leaders of all partitions for up to
 // 10 seconds.
 const httpWithin = 20 * time.Second
-
-// nodeAPI is the client for the nodes' HTTP API. It keeps one idle connection to each node.
-var nodeAPI = direct.HTTP(1, nil)
-
-// maxBody bounds the size of an answer.
-const maxBody = 16 << 20
 
 // Role says whether clients may write to a partition, or only the syncer.
 type Role struct {
@@ -77,7 +69,7 @@ func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*
 			continue
 		}
 		var r Roles
-		status, err := call(ctx, method, n.Http, "/synceronly?"+query.Encode(), &r)
+		status, err := c.call(ctx, method, n.Http, "/synceronly?"+query.Encode(), &r)
 		switch {
 		case err == nil && status == http.StatusOK:
 			return &r, nil
@@ -96,19 +88,10 @@ func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*
 }
 
 // call sends a request to a node's HTTP API and decodes the JSON answer, whatever the status.
-func call(ctx context.Context, method, address, path string, into any) (status int, err error) {
+func (c *Cluster) call(ctx context.Context, method, address, path string, into any) (status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, httpWithin)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, nil)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := nodeAPI.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+	resp, body, err := c.nodes.HTTP(ctx, method, address, path)
 	if err != nil {
 		return 0, err
 	}
@@ -134,7 +117,7 @@ func (c *Cluster) Clocks(ctx context.Context) ([]Clock, error) {
 	var all []Clock
 	for _, n := range top.Nodes {
 		if n.Alive && n.Http != "" {
-			if ahead, err := clock(ctx, n.Http); err == nil {
+			if ahead, err := c.clock(ctx, n.Http); err == nil {
 				all = append(all, Clock{n.Http, ahead})
 			}
 		}
@@ -142,19 +125,14 @@ func (c *Cluster) Clocks(ctx context.Context) ([]Clock, error) {
 	return all, ctx.Err()
 }
 
-func clock(ctx context.Context, address string) (time.Duration, error) {
+func (c *Cluster) clock(ctx context.Context, address string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/ping", nil)
-	if err != nil {
-		return 0, err
-	}
 	before := time.Now()
-	resp, err := nodeAPI.Do(req)
+	resp, _, err := c.nodes.HTTP(ctx, http.MethodGet, address, "/ping")
 	if err != nil {
 		return 0, err
 	}
-	resp.Body.Close()
 	date, err := http.ParseTime(resp.Header.Get("Date"))
 	if err != nil {
 		return 0, err

@@ -9,14 +9,14 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Lookup returns the gRPC addresses of a cluster's data nodes. lookup is a list of addresses,
 // separated by commas: gRPC addresses of data nodes, or HTTP addresses of placement drivers.
 func Lookup(ctx context.Context, lookup string) ([]string, error) {
-	all := nodes.Split(lookup)
+	all := client.Split(lookup)
 	if len(all) == 0 {
 		return nil, failure.Misuse(errors.New("-lookup is missing: name placement drivers (port 18001 by default), or gRPC addresses of data nodes (12382)"))
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 // Failure is an error with its code.
@@ -96,7 +95,7 @@ var sentinels = []struct {
 	{changefeed.ErrTaken, Conflict, "pause the changefeed first, and wait until no process owns the partition"},
 	{changefeed.ErrFenced, Conflict, "somebody else changed it meanwhile: look at it again"},
 	{changefeed.ErrStale, Conflict, "somebody else changed it meanwhile: look at it again"},
-	{nodes.ErrUnavailable, Unavailable, "check that --nodes names the gRPC addresses of running nodes"},
+	{errUnanswered, Unavailable, "check that --nodes names the gRPC addresses of running nodes"},
 }
 
 func (f *Failure) ofFeed(problem *feed.Error) {

@@ -10,7 +10,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 func TestOf(t *testing.T) {
@@ -29,7 +28,7 @@ func TestOf(t *testing.T) {
 		{&feed.Error{Kind: feed.Ahead}, Ahead, 1, ""},
 		{&feed.Error{Kind: feed.Mismatch}, Mismatch, 1, "own feed"},
 		{&feed.Error{Kind: feed.Elsewhere}, Unavailable, 5, "try again"},
-		{nodes.Unavailable(errors.New("x")), Unavailable, 5, "--nodes"},
+		{Unanswered(errors.New("x")), Unavailable, 5, "--nodes"},
 		{fmt.Errorf("create: %w", changefeed.ErrExists), Exists, 6, "another id"},
 		{changefeed.ErrNotFound, NotFound, 4, "changefeed list"},
 		{changefeed.ErrTaken, Conflict, 6, "pause"},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/wrongport"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // explained makes a command name the likely cause if no node answers: an address that isn't the gRPC
@@ -48,9 +48,9 @@ func nodesOf(c *cli.Context, option cli.Flag) (all []string, drivers bool) {
 	}
 	name := option.Names()[0]
 	if lists := c.StringSlice(name); len(lists) > 0 {
-		return nodes.Addresses(strings.Join(lists, ",")), drivers
+		return client.Addresses(strings.Join(lists, ",")), drivers
 	}
-	return nodes.Addresses(c.String(name)), drivers
+	return client.Addresses(c.String(name)), drivers
 }
 
 // unreached finds the errors of commands that reached no node at all. If a node went away later, the

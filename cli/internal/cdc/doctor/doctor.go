@@ -18,8 +18,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cluster/client/nodes"
 	"github.com/zankv/zankv/cluster/health"
 )
 
@@ -46,7 +46,7 @@ type Finding struct {
 type Seen struct {
 	// Leader is "" if the partition has none.
 	Leader string
-	Logs   []nodes.Log
+	Logs   []client.Log
 }
 
 // Examine checks a changefeed. seen has the partitions of its namespace; it is nil if the nodes
@@ -81,7 +81,7 @@ func of(s *feeds.Status, st feeds.Standing, stage changefeed.Stage, code changef
 
 // log compares a checkpoint with the logs of the partition's replicas.
 func log(s *feeds.Status, st feeds.Standing, look Seen) []Finding {
-	var answered []nodes.Log
+	var answered []client.Log
 	var silent []string
 	for _, l := range look.Logs {
 		if l.Err != nil {
@@ -125,7 +125,7 @@ const riskTime = 6 * time.Hour
 // resting reports a paused changefeed that is about to lose its position in the log, because no
 // worker watches it. It does so if the room left is less than a quarter of the lag, or the time
 // left less than riskTime. Only the leader's figures count.
-func resting(s *feeds.Status, st feeds.Standing, name string, logs []nodes.Log) []Finding {
+func resting(s *feeds.Status, st feeds.Standing, name string, logs []client.Log) []Finding {
 	for _, l := range logs {
 		c, held := l.Consumers[s.Spec.Consumer()]
 		if !l.Leader || !held || c.LagBytes == 0 {
@@ -149,10 +149,10 @@ func resting(s *feeds.Status, st feeds.Standing, name string, logs []nodes.Log) 
 
 // place checks whether the log still has the entries after the checkpoint, and whether the
 // checkpoint can belong to this history.
-func place(s *feeds.Status, st feeds.Standing, name string, logs []nodes.Log, complete bool) []Finding {
+func place(s *feeds.Status, st feeds.Standing, name string, logs []client.Log, complete bool) []Finding {
 	at := st.Progress.Position
-	oldest := slices.MinFunc(logs, func(a, b nodes.Log) int { return a.Oldest.Compare(b.Oldest) }).Oldest
-	applied := slices.MaxFunc(logs, func(a, b nodes.Log) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
+	oldest := slices.MinFunc(logs, func(a, b client.Log) int { return a.Oldest.Compare(b.Oldest) }).Oldest
+	applied := slices.MaxFunc(logs, func(a, b client.Log) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
 	switch {
 	case complete && at.Index > applied:
 		return []Finding{of(s, st, changefeed.StageLogRead, changefeed.CodeHistory,

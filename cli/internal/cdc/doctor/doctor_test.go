@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cli/internal/client"
 )
 
 var now = time.Unix(1795255200, 0)
@@ -29,10 +29,10 @@ func status() *feeds.Status {
 }
 
 func logs(oldest, last uint64) Seen {
-	l := nodes.Log{Oldest: at(oldest), Last: at(last), Applied: last}
+	l := client.Log{Oldest: at(oldest), Last: at(last), Applied: last}
 	a, b := l, l
 	a.Address, b.Address = "n1", "n2"
-	return Seen{Leader: "n1", Logs: []nodes.Log{a, b}}
+	return Seen{Leader: "n1", Logs: []client.Log{a, b}}
 }
 
 // paused returns a change that pauses the changefeed and sets its lag and headroom in the log.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cluster/client/nodes"
 	"github.com/zankv/zankv/cluster/health"
 )
 
@@ -70,10 +70,12 @@ func weight(f Finding) int {
 // missing returns a note for each node that doesn't answer. It matters with several nodes: if a
 // single one is down, the requests before this have already failed.
 func missing(ctx context.Context, addresses []string) []Finding {
+	c := client.Dial(addresses)
+	defer c.Close()
 	errs := make([]error, len(addresses))
 	var group sync.WaitGroup
 	for i, address := range addresses {
-		group.Go(func() { errs[i] = nodes.Ping(ctx, address) })
+		group.Go(func() { errs[i] = c.Ping(ctx, address) })
 	}
 	group.Wait()
 	var all []Finding
@@ -90,7 +92,9 @@ const looksAtOnce = 16
 
 // Look asks the nodes for a namespace's partitions, and all replicas for the state of their logs.
 func Look(ctx context.Context, addresses []string, namespace string) (map[uint32]Seen, error) {
-	partitions, err := nodes.Partitions(ctx, addresses, namespace)
+	c := client.Dial(addresses)
+	defer c.Close()
+	partitions, err := c.Partitions(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +104,7 @@ func Look(ctx context.Context, addresses []string, namespace string) (map[uint32
 	for i, p := range partitions {
 		slots <- struct{}{}
 		group.Go(func() {
-			seen[i] = Seen{Leader: p.Leader, Logs: nodes.Logs(ctx, namespace, p)}
+			seen[i] = Seen{Leader: p.Leader, Logs: c.Logs(ctx, namespace, p)}
 			<-slots
 		})
 	}

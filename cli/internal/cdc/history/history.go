@@ -20,8 +20,8 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/client/nodes"
 )
 
 // Config says what to print.
@@ -132,7 +132,7 @@ func (r *run) log(ctx context.Context, from feed.From) error {
 			return missing{err}
 		}
 		if err != nil {
-			return nodes.Unserved(err)
+			return failure.Unserved(err)
 		}
 		if item.Event == nil {
 			continue

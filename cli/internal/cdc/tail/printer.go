@@ -7,7 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // printer reads one partition and prints its events into chunks.
@@ -64,7 +64,7 @@ func (p *printer) print() error {
 		}
 		item, err := p.reader.Next()
 		if err != nil {
-			return nodes.Unserved(err)
+			return failure.Unserved(err)
 		}
 		if err := p.item(item); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term/table"
-	"github.com/zankv/zankv/cluster/client/nodes"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // scheme is the URI scheme of sinks that are clusters.
@@ -51,7 +51,7 @@ func leads(ctx context.Context, uri string, known map[string]bool, id string) bo
 	if i := strings.IndexAny(hosts, "/?"); i >= 0 {
 		hosts = hosts[:i]
 	}
-	all := nodes.Split(hosts)
+	all := client.Split(hosts)
 	if slices.ContainsFunc(all, func(host string) bool { return known[host] }) {
 		return true
 	}
