@@ -13,14 +13,15 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 )
 
-func consumers(t *testing.T, nodes ...string) *feed.Consumers {
-	c := feed.NewConsumers(nodes)
+func consumers(t *testing.T, cell *feedtest.Cell, nodes ...string) *feed.Consumers {
+	c := feed.NewConsumers(nodes, cell.Dial...)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
@@ -42,7 +43,7 @@ func TestConsumers(t *testing.T) {
 	h.Fill(2, 60)
 	cell := feedtest.NewCell(t, h, 3)
 	at := h.Stamps()
-	c, ctx := consumers(t, cell.Nodes[2].Address), bounded(t)
+	c, ctx := consumers(t, cell, cell.Nodes[2].Address), bounded(t)
 	set := func(what string, got feed.Consumer, err error, want event.Position, lag uint64) {
 		t.Helper()
 		if err != nil {
@@ -86,38 +87,40 @@ func TestConsumers(t *testing.T) {
 
 // The leader is found again after it has changed or was missing for a while.
 func TestConsumersFollowTheLeader(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 60)
-	cell := feedtest.NewCell(t, h, 3)
-	c, ctx := consumers(t, cell.Addresses()...), bounded(t)
-	for i, s := range h.Stamps() {
-		switch i % 10 {
-		case 2, 4:
-			cell.SetLeader(i / 2 % 3)
-		case 6:
-			cell.SetLeader(-1)
-			elected := time.AfterFunc(100*time.Millisecond, func() { cell.SetLeader(1) })
-			defer elected.Stop()
-		case 8:
-			leader := cell.Nodes[1]
-			leader.Stop()
-			cell.SetLeader(2)
-			defer leader.Start(leader.Address)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 60)
+		cell := feedtest.NewCellInMemory(t, h, 3)
+		c, ctx := consumers(t, cell, cell.Addresses()...), bounded(t)
+		for i, s := range h.Stamps() {
+			switch i % 10 {
+			case 2, 4:
+				cell.SetLeader(i / 2 % 3)
+			case 6:
+				cell.SetLeader(-1)
+				elected := time.AfterFunc(100*time.Millisecond, func() { cell.SetLeader(1) })
+				defer elected.Stop()
+			case 8:
+				leader := cell.Nodes[1]
+				leader.Stop()
+				cell.SetLeader(2)
+				defer leader.Start(leader.Address)
+			}
+			if i == 9 {
+				break
+			}
+			got, err := c.Set(ctx, "default", 3, "kafka", s.Position)
+			if err != nil || got.Position != s.Position {
+				t.Fatalf("%d: %+v, %v", i, got, err)
+			}
 		}
-		if i == 9 {
-			break
+		cell.SetLeader(-1)
+		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		if _, err := c.List(short, "default", 3); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("without a leader: %v", err)
 		}
-		got, err := c.Set(ctx, "default", 3, "kafka", s.Position)
-		if err != nil || got.Position != s.Position {
-			t.Fatalf("%d: %+v, %v", i, got, err)
-		}
-	}
-	cell.SetLeader(-1)
-	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	if _, err := c.List(short, "default", 3); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("without a leader: %v", err)
-	}
+	})
 }
 
 // A call that can't succeed is refused at once, with the reason.
@@ -125,7 +128,7 @@ func TestConsumersRefuse(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 10)
 	cell := feedtest.NewCell(t, h, 2)
-	c, ctx := consumers(t, cell.Addresses()...), bounded(t)
+	c, ctx := consumers(t, cell, cell.Addresses()...), bounded(t)
 	kind := func(want feed.Kind, err error) {
 		t.Helper()
 		var problem *feed.Error
@@ -165,7 +168,7 @@ func TestConsumersAtOnce(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 40)
 	cell := feedtest.NewCell(t, h, 2)
-	c, ctx := consumers(t, cell.Nodes[1].Address), bounded(t)
+	c, ctx := consumers(t, cell, cell.Nodes[1].Address), bounded(t)
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,7 +13,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protodelim"
 
-	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -26,26 +26,34 @@ import (
 type scripted struct {
 	feedpb.UnimplementedFeedServer
 	address string
+	dial    []grpc.DialOption
 	streams atomic.Int64
 	unknown bool
 	scripts []func(req *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse))
 }
 
 func serve(t *testing.T, scripts ...func(*feedpb.SubscribeRequest, func(*feedpb.SubscribeResponse))) *scripted {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	s := &scripted{scripts: scripts}
+	s.start(t, s)
+	return s
+}
+
+// start serves a service on a network of its own in memory.
+func (s *scripted) start(t *testing.T, service feedpb.FeedServer) {
+	host := memnet.New().Host()
+	l, err := host.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scripted{address: l.Addr().String(), scripts: scripts}
+	s.address, s.dial = l.Addr().String(), []grpc.DialOption{direct.Dial(host.Dial).Option()}
 	g := grpc.NewServer(feed.ServerOptions()...)
-	feedpb.RegisterFeedServer(g, s)
+	feedpb.RegisterFeedServer(g, service)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		g.Serve(l)
 	}()
 	t.Cleanup(func() { g.Stop(); <-done })
-	return s
 }
 
 func (s *scripted) Partitions(context.Context, *feedpb.PartitionsRequest) (*feedpb.PartitionsResponse, error) {
@@ -67,6 +75,7 @@ func (s *scripted) read(t *testing.T) *feed.Reader {
 
 func (s *scripted) readConfig(t *testing.T, cfg feed.Config) *feed.Reader {
 	cfg.Nodes, cfg.Namespace, cfg.Partition, cfg.From = []string{s.address}, "default", 3, feed.AfterPosition(event.Position{})
+	cfg.Dial = s.dial
 	r, err := feed.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -176,15 +185,17 @@ func TestReaderRefusesWhatIsNotRight(t *testing.T) {
 		{"not records", tr.batch(func(b *feedpb.Batch, _ []*feedpb.Record) { b.Records = []byte{0xFF} }, 0), "a record"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-				send(tr.base(0))
-				send(c.batch)
-				send(end())
+			testkit.Bubble(t, func(t *testing.T) {
+				s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+					send(tr.base(0))
+					send(c.batch)
+					send(end())
+				})
+				got, err := outcome(s.read(t))
+				if len(got) > 0 || err == nil || !strings.Contains(err.Error(), c.says) {
+					t.Fatalf("handed out %v, then %v; want nothing and %q", got, err, c.says)
+				}
 			})
-			got, err := outcome(s.read(t))
-			if len(got) > 0 || err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Fatalf("handed out %v, then %v; want nothing and %q", got, err, c.says)
-			}
 		})
 	}
 }
@@ -210,128 +221,137 @@ func TestReaderAfterReconnect(t *testing.T) {
 		{"another history", []*feedpb.SubscribeResponse{other.base(4), other.batch(nil, 4, 5), end()}, 4, "isn't of this partition's history"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var asked atomic.Pointer[feedpb.SubscribeRequest]
-			s := serve(t, first, func(req *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-				asked.Store(req)
-				for _, m := range c.second {
-					send(m)
+			testkit.Bubble(t, func(t *testing.T) {
+				var asked atomic.Pointer[feedpb.SubscribeRequest]
+				s := serve(t, first, func(req *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+					asked.Store(req)
+					for _, m := range c.second {
+						send(m)
+					}
+				})
+				got, err := outcome(s.read(t))
+				if len(got) != c.want || (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
+					t.Fatalf("handed out %v, then %v; want %d and %q", got, err, c.want, c.says)
+				}
+				for i, index := range got {
+					if index != uint64(i+1) {
+						t.Fatalf("handed out %v", got)
+					}
+				}
+				if after := asked.Load().GetAfter(); after.GetPosition().GetIndex() != 4 || !bytes.Equal(after.GetChain(), tr.stamps[3].Chain[:]) {
+					t.Fatalf("it asked for %v, want what follows 2-4 with its chain", asked.Load())
 				}
 			})
-			got, err := outcome(s.read(t))
-			if len(got) != c.want || (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
-				t.Fatalf("handed out %v, then %v; want %d and %q", got, err, c.want, c.says)
-			}
-			for i, index := range got {
-				if index != uint64(i+1) {
-					t.Fatalf("handed out %v", got)
-				}
-			}
-			if after := asked.Load().GetAfter(); after.GetPosition().GetIndex() != 4 || !bytes.Equal(after.GetChain(), tr.stamps[3].Chain[:]) {
-				t.Fatalf("it asked for %v, want what follows 2-4 with its chain", asked.Load())
-			}
 		})
 	}
 }
 
 func TestReaderRefusesAnotherPartitionsStream(t *testing.T) {
-	tr := newTruth(2, "v")
-	base := tr.base(0)
-	base.GetBase().Partition = 2
-	s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) { send(base); send(end()) })
-	if _, err := outcome(s.read(t)); err == nil || !strings.Contains(err.Error(), "asked for default-3, got default-2") {
-		t.Fatalf("got %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		tr := newTruth(2, "v")
+		base := tr.base(0)
+		base.GetBase().Partition = 2
+		s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) { send(base); send(end()) })
+		if _, err := outcome(s.read(t)); err == nil || !strings.Contains(err.Error(), "asked for default-3, got default-2") {
+			t.Fatalf("got %v", err)
+		}
+	})
 }
 
 // A bookmark advances the position to resume from. A bookmark with an earlier position doesn't move
 // it back.
 func TestReaderResumesAfterBookmarks(t *testing.T) {
-	tr := newTruth(3, "v")
-	mark := func(index uint64) *feedpb.SubscribeResponse {
-		return &feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_Bookmark{Bookmark: &feedpb.Bookmark{Position: &feedpb.Position{Term: 2, Index: index}}}}
-	}
-	var asked atomic.Pointer[feedpb.SubscribeRequest]
-	s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		send(tr.base(0))
-		send(tr.batch(nil, 0, 1))
-		send(mark(9))
-		send(mark(8))
-	}, func(req *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		asked.Store(req)
-		send(tr.base(2))
-		send(end())
+	testkit.Bubble(t, func(t *testing.T) {
+		tr := newTruth(3, "v")
+		mark := func(index uint64) *feedpb.SubscribeResponse {
+			return &feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_Bookmark{Bookmark: &feedpb.Bookmark{Position: &feedpb.Position{Term: 2, Index: index}}}}
+		}
+		var asked atomic.Pointer[feedpb.SubscribeRequest]
+		s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			send(tr.base(0))
+			send(tr.batch(nil, 0, 1))
+			send(mark(9))
+			send(mark(8))
+		}, func(req *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			asked.Store(req)
+			send(tr.base(2))
+			send(end())
+		})
+		if got, err := outcome(s.read(t)); err != nil || len(got) != 2 {
+			t.Fatal(got, err)
+		}
+		if after := asked.Load().GetAfter(); after.GetPosition().GetIndex() != 9 || !bytes.Equal(after.GetChain(), tr.stamps[1].Chain[:]) {
+			t.Fatalf("it asked for %v, want what follows 2-9 with the chain of 2-2", asked.Load())
+		}
 	})
-	if got, err := outcome(s.read(t)); err != nil || len(got) != 2 {
-		t.Fatal(got, err)
-	}
-	if after := asked.Load().GetAfter(); after.GetPosition().GetIndex() != 9 || !bytes.Equal(after.GetChain(), tr.stamps[1].Chain[:]) {
-		t.Fatalf("it asked for %v, want what follows 2-9 with the chain of 2-2", asked.Load())
-	}
 }
 
 // The time that a consumer spends on an event doesn't count towards the time for finding another
 // replica.
 func TestGiveUpCountsFromTheFailure(t *testing.T) {
-	tr := newTruth(2, "v")
-	gone := make(chan struct{})
-	s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		send(tr.base(0))
-		send(tr.batch(nil, 0))
-		close(gone)
-	}, func(*feedpb.SubscribeRequest, func(*feedpb.SubscribeResponse)) {
-		// The second failure ends a round.
-	}, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		send(tr.base(1))
-		send(tr.batch(nil, 1))
-		send(end())
+	testkit.Bubble(t, func(t *testing.T) {
+		tr := newTruth(2, "v")
+		gone := make(chan struct{})
+		s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			send(tr.base(0))
+			send(tr.batch(nil, 0))
+			close(gone)
+		}, func(*feedpb.SubscribeRequest, func(*feedpb.SubscribeResponse)) {
+			// The second failure ends a round.
+		}, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			send(tr.base(1))
+			send(tr.batch(nil, 1))
+			send(end())
+		})
+		const giveUp = 500 * time.Millisecond
+		r := s.readConfig(t, feed.Config{GiveUp: giveUp})
+		if item, err := r.Next(); err != nil || item.Event == nil {
+			t.Fatal(item, err)
+		}
+		<-gone
+		time.Sleep(giveUp) // time that the consumer spends
+		if got, err := outcome(r); err != nil || len(got) != 1 {
+			t.Fatal(got, err)
+		}
 	})
-	const giveUp = 500 * time.Millisecond
-	r := s.readConfig(t, feed.Config{GiveUp: giveUp})
-	if item, err := r.Next(); err != nil || item.Event == nil {
-		t.Fatal(item, err)
-	}
-	<-gone
-	<-time.After(giveUp) // time that the consumer spends
-	if got, err := outcome(r); err != nil || len(got) != 1 {
-		t.Fatal(got, err)
-	}
 }
 
 // If one node says that the namespace doesn't exist, that isn't final while another node can't be
 // asked.
 func TestUnknownToOneNode(t *testing.T) {
-	s := serve(t)
-	s.unknown = true
-	port, err := freeport.Range(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	down := "127.0.0.1:" + strconv.Itoa(port)
-	r, err := feed.Open(t.Context(), feed.Config{Nodes: []string{down, s.address}, Namespace: "default", Partition: 3, GiveUp: 1500 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	if _, err := r.Next(); err == nil || !strings.Contains(err.Error(), "no replica served") {
-		t.Fatalf("got %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		s := serve(t)
+		s.unknown = true
+		r, err := feed.Open(t.Context(), feed.Config{
+			Nodes: []string{"127.0.0.1:1", s.address}, Dial: s.dial, Namespace: "default", Partition: 3, GiveUp: time.Minute,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if _, err := r.Next(); err == nil || !strings.Contains(err.Error(), "no replica served") {
+			t.Fatalf("got %v", err)
+		}
+	})
 }
 
 // The reader leaves a replica that hangs without closing the stream.
 func TestReaderLeavesASilentReplica(t *testing.T) {
-	tr := newTruth(2, "v")
-	release := make(chan struct{})
-	s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		send(tr.base(0))
-		send(tr.batch(nil, 0))
-		<-release
-	}, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
-		send(tr.base(1))
-		send(tr.batch(nil, 1))
-		send(end())
+	testkit.Bubble(t, func(t *testing.T) {
+		tr := newTruth(2, "v")
+		release := make(chan struct{})
+		s := serve(t, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			send(tr.base(0))
+			send(tr.batch(nil, 0))
+			<-release
+		}, func(_ *feedpb.SubscribeRequest, send func(*feedpb.SubscribeResponse)) {
+			send(tr.base(1))
+			send(tr.batch(nil, 1))
+			send(end())
+		})
+		defer close(release)
+		if got, err := outcome(s.readConfig(t, feed.Config{Silence: 100 * time.Millisecond})); err != nil || len(got) != 2 {
+			t.Fatal(got, err)
+		}
 	})
-	defer close(release)
-	if got, err := outcome(s.readConfig(t, feed.Config{Silence: 100 * time.Millisecond})); err != nil || len(got) != 2 {
-		t.Fatal(got, err)
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -48,7 +49,7 @@ func open(t testing.TB, c *feedtest.Cell, from feed.From, follow bool) *feed.Rea
 }
 
 func openConfig(t testing.TB, c *feedtest.Cell, cfg feed.Config) *feed.Reader {
-	cfg.Nodes, cfg.Namespace, cfg.Partition = c.Addresses(), "default", 3
+	cfg.Nodes, cfg.Dial, cfg.Namespace, cfg.Partition = c.Addresses(), c.Dial, "default", 3
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	r, err := feed.Open(ctx, cfg)
 	if err != nil {
@@ -182,99 +183,102 @@ func TestLatestAndFollow(t *testing.T) {
 // If an entry without mutations assigns cluster numbers, they reach a reader whose stream is
 // already open.
 func TestNamesAssignedOutsideOfEvents(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 3)
-	c := feedtest.NewCell(t, h, 1)
-	r := open(t, c, feed.Latest(), true)
-	if item, err := r.Next(); err != nil || item.Event != nil {
-		t.Fatal(item, err)
-	}
-	h.Append(2, &event.Event{Time: 1, Term: 2, Clusters: []event.ClusterName{{Number: 2, ID: "dc-b"}}})
-	h.Append(2, &event.Event{Time: 2, Term: 2, Mutations: []event.Mutation{{Op: event.OpDel, Key: []byte("k"), Version: event.Version{Time: 2, Cluster: 2}}}})
-	for {
-		item, err := r.Next()
-		if err != nil {
-			t.Fatal(err)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 3)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		r := open(t, c, feed.Latest(), true)
+		if item, err := r.Next(); err != nil || item.Event != nil {
+			t.Fatal(item, err)
 		}
-		if item.Event != nil {
-			if id := item.Names.ID(item.Event.Mutations[0].Version.Cluster); id != "dc-b" {
-				t.Fatalf("cluster 2 is %q", id)
+		h.Append(2, &event.Event{Time: 1, Term: 2, Clusters: []event.ClusterName{{Number: 2, ID: "dc-b"}}})
+		h.Append(2, &event.Event{Time: 2, Term: 2, Mutations: []event.Mutation{{Op: event.OpDel, Key: []byte("k"), Version: event.Version{Time: 2, Cluster: 2}}}})
+		for {
+			item, err := r.Next()
+			if err != nil {
+				t.Fatal(err)
 			}
-			break
+			if item.Event != nil {
+				if id := item.Names.ID(item.Event.Mutations[0].Version.Cluster); id != "dc-b" {
+					t.Fatalf("cluster 2 is %q", id)
+				}
+				break
+			}
 		}
-	}
-	if n := c.Nodes[0].Streams(); n != 1 {
-		t.Fatalf("it took %d streams, want 1", n)
-	}
+		if n := c.Nodes[0].Streams(); n != 1 {
+			t.Fatalf("it took %d streams, want 1", n)
+		}
+	})
 }
 
 // Only applied entries are served, even if the log has more.
 func TestNeverAheadOfApply(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 30)
-	c := feedtest.NewCell(t, h, 1)
-	c.Nodes[0].Replica.Hold(20)
-	all := h.Stamps()
-	got := collect(t, open(t, c, feed.Earliest(), false), -1)
-	same(t, got, all[:len(got)])
-	if last := got[len(got)-1].Position.Index; last > 20 {
-		t.Fatalf("entry %d was served, 20 are applied", last)
-	}
-	if p := fails(t, open(t, c, feed.At(event.Position{Term: 2, Index: 21}), false), feed.Ahead); p.Applied != 20 {
-		t.Fatalf("got %+v, want applied 20", p)
-	}
-	fails(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 25}), true), feed.Ahead)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 30)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		c.Nodes[0].Replica.Hold(20)
+		all := h.Stamps()
+		got := collect(t, open(t, c, feed.Earliest(), false), -1)
+		same(t, got, all[:len(got)])
+		if last := got[len(got)-1].Position.Index; last > 20 {
+			t.Fatalf("entry %d was served, 20 are applied", last)
+		}
+		if p := fails(t, open(t, c, feed.At(event.Position{Term: 2, Index: 21}), false), feed.Ahead); p.Applied != 20 {
+			t.Fatalf("got %+v, want applied 20", p)
+		}
+		fails(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 25}), true), feed.Ahead)
+	})
 }
 
 // When a whole cluster restarts, the log has entries that the last leader had applied, but no
 // replica knows yet that they are committed. A reader that has read them waits, however often all
 // replicas say that its position is beyond their applied entries.
 func TestAheadOfAllForAWhile(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 30)
-	c := feedtest.NewCell(t, h, 2)
-	r := open(t, c, feed.Earliest(), true)
-	all := h.Stamps()
-	same(t, collect(t, r, len(all)), all)
-	for _, n := range c.Nodes {
-		n.Stop()
-		n.Replica.Hold(20)
-		n.Start(n.Address)
-	}
-	tried := func() (n int64) {
-		for _, node := range c.Nodes {
-			n += node.Streams()
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 30)
+		c := feedtest.NewCellInMemory(t, h, 2)
+		r := open(t, c, feed.Earliest(), true)
+		all := h.Stamps()
+		same(t, collect(t, r, len(all)), all)
+		for _, n := range c.Nodes {
+			n.Stop()
+			n.Replica.Hold(20)
+			n.Start(n.Address)
 		}
-		return n
-	}
-	before := tried()
-	next := make(chan error, 1)
-	go func() {
-		for {
-			item, err := r.Next()
-			if err != nil || item.Event != nil {
-				next <- err
-				return
+		tried := func() (n int64) {
+			for _, node := range c.Nodes {
+				n += node.Streams()
 			}
+			return n
 		}
-	}()
-	for tried() < before+14 { // seven rounds
-		select {
-		case err := <-next:
-			t.Fatalf("it gave up: %v", err)
-		case <-time.After(time.Millisecond):
+		before := tried()
+		next := make(chan error, 1)
+		go func() {
+			for {
+				item, err := r.Next()
+				if err != nil || item.Event != nil {
+					next <- err
+					return
+				}
+			}
+		}()
+		testkit.Eventually(t, "seven rounds", func() bool { return tried() >= before+14 || len(next) > 0 })
+		if len(next) > 0 {
+			t.Fatalf("it gave up: %v", <-next)
 		}
-	}
-	h.Fill(3, 1)
-	for _, n := range c.Nodes {
-		n.Replica.Hold(0)
-	}
-	if err := <-next; err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := r.Position(); got != h.Stamps()[len(all)].Position {
-		t.Fatalf("it went on with %s, want %s", got, h.Stamps()[len(all)].Position)
-	}
+		h.Fill(3, 1)
+		for _, n := range c.Nodes {
+			n.Replica.Hold(0)
+		}
+		if err := <-next; err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := r.Position(); got != h.Stamps()[len(all)].Position {
+			t.Fatalf("it went on with %s, want %s", got, h.Stamps()[len(all)].Position)
+		}
+	})
 }
 
 func TestEmptyPartition(t *testing.T) {
@@ -285,15 +289,18 @@ func TestEmptyPartition(t *testing.T) {
 }
 
 func TestUnknown(t *testing.T) {
-	c := feedtest.NewCell(t, feedtest.NewHistory(), 2)
-	for _, cfg := range []feed.Config{{Nodes: c.Addresses(), Namespace: "other", Partition: 3}, {Nodes: c.Addresses(), Namespace: "default", Partition: 4}} {
-		r, err := feed.Open(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
+	testkit.Bubble(t, func(t *testing.T) {
+		c := feedtest.NewCellInMemory(t, feedtest.NewHistory(), 2)
+		for _, cfg := range []feed.Config{{Nodes: c.Addresses(), Namespace: "other", Partition: 3}, {Nodes: c.Addresses(), Namespace: "default", Partition: 4}} {
+			cfg.Dial = c.Dial
+			r, err := feed.Open(t.Context(), cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			fails(t, r, feed.Unknown)
+			r.Close()
 		}
-		fails(t, r, feed.Unknown)
-		r.Close()
-	}
+	})
 }
 
 // An event that is larger than a batch comes alone and whole. Many small events come in several
@@ -332,40 +339,42 @@ func TestBatches(t *testing.T) {
 // If the log is truncated under a stream, the reader continues at a replica that has the next
 // event. The error is Compacted only if none has it.
 func TestTruncatedUnderAStream(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 20)
-	c := feedtest.NewCell(t, h, 2)
-	leader, follower := c.Nodes[0], c.Nodes[1]
-	r := open(t, c, feed.Latest(), true)
-	if item, err := r.Next(); err != nil || item.Bookmark.Index != 20 || follower.Streams() != 1 {
-		t.Fatal(item, err, follower.Streams())
-	}
-	follower.Replica.Hold(20)
-	h.Fill(2, 40)
-	follower.Replica.TruncateBare(50)
-	follower.Replica.Hold(0)
-	want := after(h.Stamps(), 20)
-	same(t, collect(t, r, len(want)), want)
-	if leader.Streams() != 1 {
-		t.Fatalf("%d streams of the leader", leader.Streams())
-	}
-
-	leader.Replica.Hold(60)
-	follower.Replica.Hold(60)
-	h.Fill(2, 40)
-	leader.Replica.TruncateBare(80)
-	follower.Replica.TruncateBare(90)
-	leader.Replica.Hold(0)
-	follower.Replica.Hold(0)
-	oldest := event.Position{}
-	for _, st := range h.Stamps() {
-		if st.Position.Index <= 80 {
-			oldest = st.Position
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 20)
+		c := feedtest.NewCellInMemory(t, h, 2)
+		leader, follower := c.Nodes[0], c.Nodes[1]
+		r := open(t, c, feed.Latest(), true)
+		if item, err := r.Next(); err != nil || item.Bookmark.Index != 20 || follower.Streams() != 1 {
+			t.Fatal(item, err, follower.Streams())
 		}
-	}
-	if p := fails(t, r, feed.Compacted); p.Oldest != oldest {
-		t.Fatalf("the oldest left is %s, want %s", p.Oldest, oldest)
-	}
+		follower.Replica.Hold(20)
+		h.Fill(2, 40)
+		follower.Replica.TruncateBare(50)
+		follower.Replica.Hold(0)
+		want := after(h.Stamps(), 20)
+		same(t, collect(t, r, len(want)), want)
+		if leader.Streams() != 1 {
+			t.Fatalf("%d streams of the leader", leader.Streams())
+		}
+
+		leader.Replica.Hold(60)
+		follower.Replica.Hold(60)
+		h.Fill(2, 40)
+		leader.Replica.TruncateBare(80)
+		follower.Replica.TruncateBare(90)
+		leader.Replica.Hold(0)
+		follower.Replica.Hold(0)
+		oldest := event.Position{}
+		for _, st := range h.Stamps() {
+			if st.Position.Index <= 80 {
+				oldest = st.Position
+			}
+		}
+		if p := fails(t, r, feed.Compacted); p.Oldest != oldest {
+			t.Fatalf("the oldest left is %s, want %s", p.Oldest, oldest)
+		}
+	})
 }
 
 // When a stream can't continue, its status contains the kind of the problem, for clients in every
@@ -435,20 +444,22 @@ func TestProblemTravelsInTheStatus(t *testing.T) {
 }
 
 func TestTooManyStreams(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 3)
-	c := feedtest.NewCell(t, h, 1)
-	c.Nodes[0].Stop()
-	c.Nodes[0].Options.MaxStreams = 1
-	c.Nodes[0].Start(c.Nodes[0].Address)
-	first := open(t, c, feed.Earliest(), true)
-	collect(t, first, 2)
-	_, err := openConfig(t, c, feed.Config{GiveUp: 50 * time.Millisecond}).Next()
-	if err == nil || !strings.Contains(err.Error(), "1 streams are served already") {
-		t.Fatalf("got %v", err)
-	}
-	h.Set(2, "k", "v")
-	collect(t, first, 1)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 3)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		c.Nodes[0].Stop()
+		c.Nodes[0].Options.MaxStreams = 1
+		c.Nodes[0].Start(c.Nodes[0].Address)
+		first := open(t, c, feed.Earliest(), true)
+		collect(t, first, 2)
+		_, err := openConfig(t, c, feed.Config{GiveUp: 50 * time.Millisecond}).Next()
+		if err == nil || !strings.Contains(err.Error(), "1 streams are served already") {
+			t.Fatalf("got %v", err)
+		}
+		h.Set(2, "k", "v")
+		collect(t, first, 1)
+	})
 }
 
 // If entries that are no events are truncated, the positions before them stay readable.

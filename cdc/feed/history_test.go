@@ -104,7 +104,7 @@ func TestSnapshotTellsItsHistory(t *testing.T) {
 func TestConsumerOfAnotherHistory(t *testing.T) {
 	c := feedtest.NewCell(t, filled(anew), 1)
 	at, ctx := filled(anew).Stamps(), bounded(t)
-	client := consumers(t, c.Addresses()...)
+	client := consumers(t, c, c.Addresses()...)
 	move := func(history event.History, to event.Position) (feed.Consumer, error) {
 		return client.Move(ctx, feed.ConsumerMove{Namespace: "default", Partition: 3, ID: "kafka", Position: to, History: history})
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
@@ -101,33 +102,35 @@ func TestLocalBookmarkWithoutALeader(t *testing.T) {
 func TestStreamWithoutALeader(t *testing.T) {
 	for what, before := range map[string]bool{"from the beginning": true, "later": false} {
 		t.Run(what, func(t *testing.T) {
-			h := feedtest.NewHistory()
-			h.Fill(2, 10)
-			c := feedtest.NewCell(t, h, 2) // a reader that follows asks the second node first
-			follower := c.Nodes[1]
-			follower.Stop()
-			follower.Options.Leaderless = 50 * time.Millisecond
-			follower.Start(follower.Address)
-			follower.Replica.Lone(before)
-			r := open(t, c, feed.Latest(), true)
-			if !before {
-				if item, err := r.Next(); err != nil || item.Event != nil || c.Nodes[0].Streams() > 0 {
-					t.Fatal(item, err, c.Nodes[0].Streams())
+			testkit.Bubble(t, func(t *testing.T) {
+				h := feedtest.NewHistory()
+				h.Fill(2, 10)
+				c := feedtest.NewCellInMemory(t, h, 2) // a reader that follows asks the second node first
+				follower := c.Nodes[1]
+				follower.Stop()
+				follower.Options.Leaderless = 50 * time.Millisecond
+				follower.Start(follower.Address)
+				follower.Replica.Lone(before)
+				r := open(t, c, feed.Latest(), true)
+				if !before {
+					if item, err := r.Next(); err != nil || item.Event != nil || c.Nodes[0].Streams() > 0 {
+						t.Fatal(item, err, c.Nodes[0].Streams())
+					}
+					follower.Replica.Lone(true)
 				}
-				follower.Replica.Lone(true)
-			}
-			for lone := time.Now(); ; {
-				item, err := r.Next()
-				if err != nil || item.Event != nil {
-					t.Fatal(item, err)
+				for lone := time.Now(); ; {
+					item, err := r.Next()
+					if err != nil || item.Event != nil {
+						t.Fatal(item, err)
+					}
+					if item.ServerTime.After(lone) {
+						break
+					}
 				}
-				if item.ServerTime.After(lone) {
-					break
+				if c.Nodes[0].Streams() == 0 {
+					t.Error("a replica without a leader says that there is nothing more")
 				}
-			}
-			if c.Nodes[0].Streams() == 0 {
-				t.Error("a replica without a leader says that there is nothing more")
-			}
+			})
 		})
 	}
 }

@@ -9,59 +9,64 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 )
 
 func TestCompactedIsFinalOnlyWhenNoReplicaHasIt(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 60)
-	c := feedtest.NewCell(t, h, 3)
-	all := h.Stamps()
-	first := c.Nodes[1].Replica.Truncate(20)
-	second := c.Nodes[2].Replica.Truncate(40)
-	for range 6 { // whichever replica is asked first
-		same(t, collect(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 5}), false), -1), after(all, 5))
-		same(t, collect(t, open(t, c, feed.Earliest(), false), -1), all)
-		same(t, collect(t, open(t, c, feed.Earliest(), true), len(all)), all)
-	}
-	c.Nodes[0].Replica.TruncateBare(55)
-	for range 4 {
-		if p := fails(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 5}), false), feed.Compacted); p.Oldest != first.LastEvent {
-			t.Fatalf("the oldest left is %s, want %s", p.Oldest, first.LastEvent)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 60)
+		c := feedtest.NewCellInMemory(t, h, 3)
+		all := h.Stamps()
+		first := c.Nodes[1].Replica.Truncate(20)
+		second := c.Nodes[2].Replica.Truncate(40)
+		for range 6 { // whichever replica is asked first
+			same(t, collect(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 5}), false), -1), after(all, 5))
+			same(t, collect(t, open(t, c, feed.Earliest(), false), -1), all)
+			same(t, collect(t, open(t, c, feed.Earliest(), true), len(all)), all)
 		}
-		same(t, collect(t, open(t, c, feed.After(first.LastEvent, first.Chain), false), -1), after(all, first.Index))
-		same(t, collect(t, open(t, c, feed.AfterPosition(second.LastEvent), false), -1), after(all, second.Index))
-	}
-	// A replica that doesn't answer may have the position, so the refusal isn't final.
-	c.Nodes[1].Stop()
-	r := openConfig(t, c, feed.Config{From: feed.AfterPosition(event.Position{Term: 2, Index: 5}), GiveUp: 300 * time.Millisecond})
-	_, err := r.Next()
-	if problem, ok := errors.AsType[*feed.Error](err); err == nil || ok && problem.Kind == feed.Compacted {
-		t.Fatalf("got %v while a replica that may have the position is down", err)
-	}
+		c.Nodes[0].Replica.TruncateBare(55)
+		for range 4 {
+			if p := fails(t, open(t, c, feed.AfterPosition(event.Position{Term: 2, Index: 5}), false), feed.Compacted); p.Oldest != first.LastEvent {
+				t.Fatalf("the oldest left is %s, want %s", p.Oldest, first.LastEvent)
+			}
+			same(t, collect(t, open(t, c, feed.After(first.LastEvent, first.Chain), false), -1), after(all, first.Index))
+			same(t, collect(t, open(t, c, feed.AfterPosition(second.LastEvent), false), -1), after(all, second.Index))
+		}
+		// A replica that doesn't answer may have the position, so the refusal isn't final.
+		c.Nodes[1].Stop()
+		r := openConfig(t, c, feed.Config{From: feed.AfterPosition(event.Position{Term: 2, Index: 5}), GiveUp: 300 * time.Millisecond})
+		_, err := r.Next()
+		if problem, ok := errors.AsType[*feed.Error](err); err == nil || ok && problem.Kind == feed.Compacted {
+			t.Fatalf("got %v while a replica that may have the position is down", err)
+		}
+	})
 }
 
 // A reader that stops at the end of the log gets everything that the leader has applied, even if a
 // follower is behind. A reader that follows spares the leader.
 func TestWhichReplica(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 60)
-	c := feedtest.NewCell(t, h, 3)
-	c.Nodes[1].Replica.Hold(30)
-	c.Nodes[2].Replica.Hold(30)
-	for range 8 {
-		same(t, collect(t, open(t, c, feed.Earliest(), false), -1), h.Stamps())
-		same(t, collect(t, open(t, c, feed.At(event.Position{Term: 2, Index: 1}), false), -1), h.Stamps())
-	}
-	before := c.Nodes[0].Streams()
-	for range 8 {
-		collect(t, open(t, c, feed.Earliest(), true), 1)
-	}
-	if n := c.Nodes[0].Streams(); n != before {
-		t.Fatalf("%d streams that follow went to the leader", n-before)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 60)
+		c := feedtest.NewCellInMemory(t, h, 3)
+		c.Nodes[1].Replica.Hold(30)
+		c.Nodes[2].Replica.Hold(30)
+		for range 8 {
+			same(t, collect(t, open(t, c, feed.Earliest(), false), -1), h.Stamps())
+			same(t, collect(t, open(t, c, feed.At(event.Position{Term: 2, Index: 1}), false), -1), h.Stamps())
+		}
+		before := c.Nodes[0].Streams()
+		for range 8 {
+			collect(t, open(t, c, feed.Earliest(), true), 1)
+		}
+		if n := c.Nodes[0].Streams(); n != before {
+			t.Fatalf("%d streams that follow went to the leader", n-before)
+		}
+	})
 }
 
 func TestReplicaThatIsNotHere(t *testing.T) {
@@ -186,21 +191,23 @@ func TestAlteredReplica(t *testing.T) {
 }
 
 func TestLogEndsEarly(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 6)
-	c := feedtest.NewCell(t, h, 1)
-	c.Nodes[0].Replica.Tamper = func(e raftpb.Entry) raftpb.Entry {
-		if e.Index == 5 {
-			e.Index = 6
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 6)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		c.Nodes[0].Replica.Tamper = func(e raftpb.Entry) raftpb.Entry {
+			if e.Index == 5 {
+				e.Index = 6
+			}
+			return e
 		}
-		return e
-	}
-	r := openConfig(t, c, feed.Config{From: feed.Earliest(), GiveUp: 100 * time.Millisecond})
-	_, err := r.Next()
-	for err == nil {
-		_, err = r.Next()
-	}
-	if !strings.Contains(err.Error(), "the log gave entry 6 after 4") {
-		t.Fatalf("got %v", err)
-	}
+		r := openConfig(t, c, feed.Config{From: feed.Earliest(), GiveUp: 100 * time.Millisecond})
+		_, err := r.Next()
+		for err == nil {
+			_, err = r.Next()
+		}
+		if !strings.Contains(err.Error(), "the log gave entry 6 after 4") {
+			t.Fatalf("got %v", err)
+		}
+	})
 }

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -23,7 +23,7 @@ import (
 
 func openSnapshot(t *testing.T, c *feedtest.Cell, tune func(*feed.SnapshotConfig)) *feed.SnapshotReader {
 	t.Helper()
-	cfg := feed.SnapshotConfig{Nodes: c.Addresses(), Namespace: "default", Partition: 3, GiveUp: 5 * time.Second}
+	cfg := feed.SnapshotConfig{Nodes: c.Addresses(), Dial: c.Dial, Namespace: "default", Partition: 3, GiveUp: 5 * time.Second}
 	if tune != nil {
 		tune(&cfg)
 	}
@@ -175,7 +175,9 @@ func TestSnapshotWithTombstones(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	r, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: []string{serveSnapshot(t, recordSnapshot(t, c))}, Namespace: "default", Partition: 3, Tombstones: true, GiveUp: time.Millisecond})
+	cfg := serveSnapshot(t, recordSnapshot(t, c))
+	cfg.Tombstones = true
+	r, err := feed.OpenSnapshot(ctx, cfg)
 	if err == nil {
 		r.Close()
 		t.Fatal("a server without tombstones was taken")
@@ -185,38 +187,40 @@ func TestSnapshotWithTombstones(t *testing.T) {
 // A replica gives no state that is older than the reader's minimum position. Once it has applied
 // that position, it does.
 func TestSnapshotAtLeast(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 30)
-	c := feedtest.NewCell(t, h, 3)
-	at := h.Stamps()
-	last := at[len(at)-1].Position
-	for _, n := range c.Nodes {
-		n.Replica.Hold(5)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	cfg := feed.SnapshotConfig{Nodes: c.Addresses(), Namespace: "default", Partition: 3, AtLeast: last}
-	if _, err := feed.OpenSnapshot(ctx, cfg); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v: want the deadline to pass", err)
-	}
-	conn, err := grpc.NewClient(c.Nodes[0].Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	want := &feedpb.Position{Term: last.Term, Index: last.Index}
-	stream, err := feedpb.NewFeedClient(conn).Snapshot(t.Context(), &feedpb.SnapshotRequest{Namespace: "default", Partition: 3, AtLeast: want})
-	if err == nil {
-		_, err = stream.Recv()
-	}
-	if d := status.Convert(err).Details(); len(d) != 1 || d[0].(*feedpb.Problem).Kind != feedpb.Problem_AHEAD || d[0].(*feedpb.Problem).Applied != 5 {
-		t.Errorf("a replica that is behind: %v, want AHEAD", err)
-	}
-	c.Nodes[1].Replica.Hold(0)
-	r := openSnapshot(t, c, func(cfg *feed.SnapshotConfig) { cfg.AtLeast = last })
-	if b := r.Base(); b.Position != last || b.Replica != c.Nodes[1].Address {
-		t.Errorf("a snapshot of %s from %s", b.Position, b.Replica)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 30)
+		c := feedtest.NewCellInMemory(t, h, 3)
+		at := h.Stamps()
+		last := at[len(at)-1].Position
+		for _, n := range c.Nodes {
+			n.Replica.Hold(5)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		cfg := feed.SnapshotConfig{Nodes: c.Addresses(), Dial: c.Dial, Namespace: "default", Partition: 3, AtLeast: last}
+		if _, err := feed.OpenSnapshot(ctx, cfg); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%v: want the deadline to pass", err)
+		}
+		conn, err := direct.GRPC(c.Nodes[0].Address, c.Dial...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		want := &feedpb.Position{Term: last.Term, Index: last.Index}
+		stream, err := feedpb.NewFeedClient(conn).Snapshot(t.Context(), &feedpb.SnapshotRequest{Namespace: "default", Partition: 3, AtLeast: want})
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		if d := status.Convert(err).Details(); len(d) != 1 || d[0].(*feedpb.Problem).Kind != feedpb.Problem_AHEAD || d[0].(*feedpb.Problem).Applied != 5 {
+			t.Errorf("a replica that is behind: %v, want AHEAD", err)
+		}
+		c.Nodes[1].Replica.Hold(0)
+		r := openSnapshot(t, c, func(cfg *feed.SnapshotConfig) { cfg.AtLeast = last })
+		if b := r.Base(); b.Position != last || b.Replica != c.Nodes[1].Address {
+			t.Errorf("a snapshot of %s from %s", b.Position, b.Replica)
+		}
+	})
 }
 
 // If the state or the node is lost while a snapshot is read, the reader gets ErrSnapshotLost. The
@@ -255,7 +259,7 @@ func TestSnapshotLost(t *testing.T) {
 // recordSnapshot returns all messages that an honest server sends.
 func recordSnapshot(t *testing.T, c *feedtest.Cell) (all []*feedpb.SnapshotResponse) {
 	t.Helper()
-	conn, err := grpc.NewClient(c.Nodes[0].Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := direct.GRPC(c.Nodes[0].Address, c.Dial...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,74 +295,71 @@ func (s *scriptedSnapshot) Snapshot(_ *feedpb.SnapshotRequest, stream grpc.Serve
 	return nil
 }
 
-func serveSnapshot(t *testing.T, messages []*feedpb.SnapshotResponse) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+// serveSnapshot starts such a server, and returns the configuration of a reader that tries it for a
+// millisecond.
+func serveSnapshot(t *testing.T, messages []*feedpb.SnapshotResponse) feed.SnapshotConfig {
 	s := &scriptedSnapshot{messages: messages}
-	s.address = l.Addr().String()
-	g := grpc.NewServer(feed.ServerOptions()...)
-	feedpb.RegisterFeedServer(g, s)
-	done := make(chan struct{})
-	go func() { defer close(done); g.Serve(l) }()
-	t.Cleanup(func() { g.Stop(); <-done })
-	return s.address
+	s.start(t, s)
+	return feed.SnapshotConfig{
+		Nodes: []string{s.address}, Dial: s.dial, Namespace: "default", Partition: 3, GiveUp: time.Millisecond,
+	}
 }
 
 // If messages are lost, repeated, moved or altered on the way, the reader never reports a complete
 // snapshot.
 func TestAlteredSnapshot(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.FillCollections(2, 40)
-	h.Fill(2, 20)
-	c := feedtest.NewCell(t, h, 1)
-	honest := recordSnapshot(t, c)
-	last := len(honest) - 1
-	rows := func(m []*feedpb.SnapshotResponse, i int) *feedpb.SnapshotRows { return m[i].GetRows() }
-	for name, alter := range map[string]func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse{
-		"nothing":       func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m },
-		"rows lost":     func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:2:2], m[3:]...) },
-		"rows repeated": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:3:3], m[2:]...) },
-		"rows moved":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[2], m[3] = m[3], m[2]; return m },
-		"the last rows lost": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
-			return append(m[:last-1:last-1], m[last])
-		},
-		"the end lost":  func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m[:last] },
-		"the end early": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:2:2], m[last]) },
-		"a bit of rows": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
-			e := rows(m, 2).Event
-			e[len(e)/2] ^= 1
-			return m
-		},
-		"the first byte":      func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Event[0] ^= 64; return m },
-		"the rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Count++; return m },
-		"all rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[last].GetEnd().Rows++; return m },
-		"the digest":          func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Digest[31] ^= 1; return m },
-		"the base's chain":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Chain[0] ^= 1; return m },
-		"another's partition": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Partition++; return m },
-		"no base":             func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m[1:] },
-		"half a chain": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
-			m[0].GetBase().Chain = m[0].GetBase().Chain[:16]
-			return m
-		},
-		"nothing at all": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return nil },
-	} {
-		copied := make([]*feedpb.SnapshotResponse, len(honest))
-		for i := range honest {
-			copied[i] = proto.CloneOf(honest[i])
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.FillCollections(2, 40)
+		h.Fill(2, 20)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		honest := recordSnapshot(t, c)
+		last := len(honest) - 1
+		rows := func(m []*feedpb.SnapshotResponse, i int) *feedpb.SnapshotRows { return m[i].GetRows() }
+		for name, alter := range map[string]func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse{
+			"nothing":       func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m },
+			"rows lost":     func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:2:2], m[3:]...) },
+			"rows repeated": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:3:3], m[2:]...) },
+			"rows moved":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[2], m[3] = m[3], m[2]; return m },
+			"the last rows lost": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
+				return append(m[:last-1:last-1], m[last])
+			},
+			"the end lost":  func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m[:last] },
+			"the end early": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return append(m[:2:2], m[last]) },
+			"a bit of rows": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
+				e := rows(m, 2).Event
+				e[len(e)/2] ^= 1
+				return m
+			},
+			"the first byte":      func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Event[0] ^= 64; return m },
+			"the rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Count++; return m },
+			"all rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[last].GetEnd().Rows++; return m },
+			"the digest":          func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Digest[31] ^= 1; return m },
+			"the base's chain":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Chain[0] ^= 1; return m },
+			"another's partition": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Partition++; return m },
+			"no base":             func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m[1:] },
+			"half a chain": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse {
+				m[0].GetBase().Chain = m[0].GetBase().Chain[:16]
+				return m
+			},
+			"nothing at all": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return nil },
+		} {
+			copied := make([]*feedpb.SnapshotResponse, len(honest))
+			for i := range honest {
+				copied[i] = proto.CloneOf(honest[i])
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			r, err := feed.OpenSnapshot(ctx, serveSnapshot(t, alter(copied)))
+			if err == nil {
+				err = readAll(r, &event.Fold{})
+				r.Close()
+			}
+			if (err == nil) != (name == "nothing") || errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: %v", name, err)
+			}
+			cancel()
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		r, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: []string{serveSnapshot(t, alter(copied))}, Namespace: "default", Partition: 3, GiveUp: time.Millisecond})
-		if err == nil {
-			err = readAll(r, &event.Fold{})
-			r.Close()
-		}
-		if (err == nil) != (name == "nothing") || errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%s: %v", name, err)
-		}
-		cancel()
-	}
+	})
 }
 
 // watchedState is a replica that wraps its states, so that a test can observe them.
@@ -413,7 +414,7 @@ func (o *onlyNode) Source(string, uint32) (feed.Source, error) { return o.src, n
 
 // serveState serves a cell's first replica at another address, with wrapped states.
 func serveState(t testing.TB, c *feedtest.Cell, opts feed.Options, wrap func(feed.StateReader) feed.StateReader) (string, *feed.Server) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := c.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -432,81 +433,89 @@ func serveState(t testing.TB, c *feedtest.Cell, opts feed.Options, wrap func(fee
 // A reader that accepts nothing loses the snapshot. Its state is closed at once, not when the
 // reader comes back.
 func TestSnapshotOfAReaderThatStalls(t *testing.T) {
-	h := feedtest.NewHistory()
-	for i := range 64 {
-		h.Set(2, fmt.Sprintf("k%02d", i), strings.Repeat("x", 512<<10))
-	}
-	c := feedtest.NewCell(t, h, 1)
-	closed := make(chan struct{}, 1)
-	serveState(t, c, feed.Options{Patience: 100 * time.Millisecond}, func(r feed.StateReader) feed.StateReader { return &closeTold{r, closed} })
-	r := openSnapshot(t, c, nil)
-	if _, _, err := r.Next(); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-closed:
-	case <-time.After(time.Minute):
-		t.Fatal("a state that nobody reads is still open after a minute")
-	}
-	if err := readAll(r, &event.Fold{}); !errors.Is(err, feed.ErrSnapshotLost) || !strings.Contains(err.Error(), "took nothing") {
-		t.Errorf("%v: want ErrSnapshotLost, and why", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		for i := range 64 {
+			h.Set(2, fmt.Sprintf("k%02d", i), strings.Repeat("x", 512<<10))
+		}
+		c := feedtest.NewCellInMemory(t, h, 1)
+		closed := make(chan struct{}, 1)
+		serveState(t, c, feed.Options{Patience: 100 * time.Millisecond}, func(r feed.StateReader) feed.StateReader { return &closeTold{r, closed} })
+		r := openSnapshot(t, c, nil)
+		if _, _, err := r.Next(); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-closed:
+		case <-time.After(time.Minute):
+			t.Fatal("a state that nobody reads is still open after a minute")
+		}
+		if err := readAll(r, &event.Fold{}); !errors.Is(err, feed.ErrSnapshotLost) || !strings.Contains(err.Error(), "took nothing") {
+			t.Errorf("%v: want ErrSnapshotLost, and why", err)
+		}
+	})
 }
 
 // A server that finds no rows for long tells the reader that it is still searching.
 func TestSnapshotThatTakesLong(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Fill(2, 10)
-	c := feedtest.NewCell(t, h, 1)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	serveState(t, c, feed.Options{Bookmark: 20 * time.Millisecond}, func(r feed.StateReader) feed.StateReader {
-		return &idle{StateReader: r, calls: 60, tick: tick}
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 10)
+		c := feedtest.NewCellInMemory(t, h, 1)
+		tick := time.NewTicker(10 * time.Millisecond)
+		defer tick.Stop()
+		serveState(t, c, feed.Options{Bookmark: 20 * time.Millisecond}, func(r feed.StateReader) feed.StateReader {
+			return &idle{StateReader: r, calls: 60, tick: tick}
+		})
+		if err := readAll(openSnapshot(t, c, func(cfg *feed.SnapshotConfig) { cfg.Silence = 200 * time.Millisecond }), &event.Fold{}); err != nil {
+			t.Error(err)
+		}
 	})
-	if err := readAll(openSnapshot(t, c, func(cfg *feed.SnapshotConfig) { cfg.Silence = 200 * time.Millisecond }), &event.Fold{}); err != nil {
-		t.Error(err)
-	}
 }
 
 // The number of simultaneous snapshots is limited. A reader above the limit is sent to another
 // replica.
 func TestTooManySnapshots(t *testing.T) {
-	h := feedtest.NewHistory()
-	h.Set(2, "large", strings.Repeat("x", 16<<20))
-	c := feedtest.NewCell(t, h, 2)
-	for _, n := range c.Nodes {
-		n.Stop()
-		n.Options.MaxSnapshots = 1
-		n.Start(n.Address)
-	}
-	a, b := openSnapshot(t, c, nil), openSnapshot(t, c, nil)
-	if a.Base().Replica == b.Base().Replica {
-		t.Errorf("both from %s", a.Base().Replica)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if _, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: c.Addresses(), Namespace: "default", Partition: 3}); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a third: %v", err)
-	}
-	if err := readAll(a, &event.Fold{}); err != nil {
-		t.Error(err)
-	}
-	openSnapshot(t, c, nil)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Set(2, "large", strings.Repeat("x", 16<<20))
+		c := feedtest.NewCellInMemory(t, h, 2)
+		for _, n := range c.Nodes {
+			n.Stop()
+			n.Options.MaxSnapshots = 1
+			n.Start(n.Address)
+		}
+		a, b := openSnapshot(t, c, nil), openSnapshot(t, c, nil)
+		if a.Base().Replica == b.Base().Replica {
+			t.Errorf("both from %s", a.Base().Replica)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if _, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: c.Addresses(), Dial: c.Dial, Namespace: "default", Partition: 3}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a third: %v", err)
+		}
+		if err := readAll(a, &event.Fold{}); err != nil {
+			t.Error(err)
+		}
+		openSnapshot(t, c, nil)
+	})
 }
 
 func TestSnapshotRefuses(t *testing.T) {
-	h := feedtest.NewHistory()
-	c := feedtest.NewCell(t, h, 1)
-	for _, cfg := range []feed.SnapshotConfig{{Namespace: "default"}, {Nodes: c.Addresses()}} {
-		if _, err := feed.OpenSnapshot(t.Context(), cfg); err == nil {
-			t.Errorf("%+v was taken", cfg)
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		c := feedtest.NewCellInMemory(t, h, 1)
+		for _, cfg := range []feed.SnapshotConfig{{Namespace: "default"}, {Nodes: c.Addresses()}} {
+			if _, err := feed.OpenSnapshot(t.Context(), cfg); err == nil {
+				t.Errorf("%+v was taken", cfg)
+			}
 		}
-	}
-	_, err := feed.OpenSnapshot(t.Context(), feed.SnapshotConfig{Nodes: c.Addresses(), Namespace: "none"})
-	var problem *feed.Error
-	if !errors.As(err, &problem) || problem.Kind != feed.Unknown {
-		t.Errorf("%v, want Unknown", err)
-	}
+		_, err := feed.OpenSnapshot(t.Context(), feed.SnapshotConfig{Nodes: c.Addresses(), Dial: c.Dial, Namespace: "none"})
+		var problem *feed.Error
+		if !errors.As(err, &problem) || problem.Kind != feed.Unknown {
+			t.Errorf("%v, want Unknown", err)
+		}
+	})
 }
 
 // A reader can ask for a range of keys.

@@ -1,6 +1,6 @@
 // Package feedtest provides a partition's log in memory, with replicas that serve it over real
-// sockets. Tests of the feed and of its readers use it. Replicas can lag, be truncated, altered,
-// stopped and started again.
+// sockets or a network in memory. Tests of the feed and of its readers use it. Replicas can lag, be
+// truncated, altered, stopped and started again.
 package feedtest
 
 import (
@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 )
@@ -272,6 +274,9 @@ type Cell struct {
 	h      *History
 	leader atomic.Int64 // index of the leading node
 	Nodes  []*Node
+	// Listen and Dial put further servers and clients on the cell's network.
+	Listen func(address string) (net.Listener, error)
+	Dial   []grpc.DialOption
 }
 
 // Node is one gRPC server of a cell and its directory.
@@ -294,16 +299,27 @@ func (n *Node) Streams() int64 { return n.streams.Load() }
 // NewCell starts n nodes, each with a replica of h. They stop when the test ends. Node 0 is the
 // leader: see SetLeader.
 func NewCell(t testing.TB, h *History, n int) *Cell {
-	c := &Cell{t: t, h: h}
+	listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	return (&Cell{t: t, h: h, Listen: listen}).start(n)
+}
+
+// NewCellInMemory is NewCell for a test in a bubble. Clients must use the cell's Dial.
+func NewCellInMemory(t testing.TB, h *History, n int) *Cell {
+	host := memnet.New().Host()
+	return (&Cell{t: t, h: h, Listen: host.Listen, Dial: []grpc.DialOption{direct.Dial(host.Dial).Option()}}).start(n)
+}
+
+func (c *Cell) start(n int) *Cell {
 	for i := range n {
 		leads := func() bool { return c.leader.Load() == int64(i) }
-		nd := &Node{cell: c, Replica: &Replica{h: h, leads: leads}, Options: feed.Options{Bookmark: 20 * time.Millisecond, Linger: time.Millisecond}}
+		nd := &Node{cell: c, Replica: &Replica{h: c.h, leads: leads}, Options: feed.Options{Bookmark: 20 * time.Millisecond, Linger: time.Millisecond}}
+		nd.Options.PeerDial = c.Dial
 		c.Nodes = append(c.Nodes, nd)
 	}
 	for _, nd := range c.Nodes {
 		nd.Start("127.0.0.1:0")
 	}
-	t.Cleanup(func() {
+	c.t.Cleanup(func() {
 		for _, nd := range c.Nodes {
 			nd.Stop()
 		}
@@ -313,7 +329,7 @@ func NewCell(t testing.TB, h *History, n int) *Cell {
 
 // Start makes the node serve at an address. A stopped node can reuse its old address.
 func (n *Node) Start(at string) {
-	l, err := net.Listen("tcp", at)
+	l, err := n.cell.Listen(at)
 	if err != nil {
 		n.cell.t.Fatal(err)
 	}
