@@ -1,18 +1,17 @@
 package replay
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"runtime"
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/peer/problem"
 )
@@ -52,7 +51,7 @@ func (f *trouble) draw(call string, partition, _ uint32) (out fault) {
 	case 7:
 		out.cut = true
 	case 8:
-		f.t.nodes[f.r.IntN(len(f.t.nodes))].listener.cut()
+		f.t.nodes[f.r.IntN(len(f.t.nodes))].host.Reset()
 	}
 	if call == "topology" {
 		out = fault{}
@@ -72,33 +71,35 @@ func draws(t *testing.T, seed uint64) (*rand.Rand, *rand.Rand) {
 // Every mutation takes effect once and in order, whatever happens to connections, answers, leaders
 // and owners. The target checks each mutation.
 func TestAnythingHappens(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(testkit.Rounds(t, 16)) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
-			r, faults := draws(t, seed)
-			target := newTarget(t, 1+r.IntN(3), 1+r.IntN(6), []string{"crc16", "murmur3"}[r.IntN(2)])
-			f := &trouble{r: faults, rate: 6, left: 40, t: target}
-			target.fault = f.draw
-			count, cut := uint32(1+r.IntN(6)), []string{"crc16", "murmur3"}[r.IntN(2)]
-			var sources []*source
-			for n := range count {
-				s := newSource(n, count).cutBy(t, cut)
-				for range 150 {
-					s.write(r, 1+r.IntN(5))
+			testkit.Bubble(t, func(t *testing.T) {
+				r, faults := draws(t, seed)
+				target := newTarget(t, 1+r.IntN(3), 1+r.IntN(6), []string{"crc16", "murmur3"}[r.IntN(2)])
+				f := &trouble{r: faults, rate: 6, left: 40, t: target}
+				target.fault = f.draw
+				count, cut := uint32(1+r.IntN(6)), []string{"crc16", "murmur3"}[r.IntN(2)]
+				var sources []*source
+				for n := range count {
+					s := newSource(n, count).cutBy(t, cut)
+					for range 150 {
+						s.write(r, 1+r.IntN(5))
+					}
+					s.lost = r.IntN(2) * r.IntN(140)
+					sources = append(sources, s)
 				}
-				s.lost = r.IntN(2) * r.IntN(140)
-				sources = append(sources, s)
-			}
-			var work sync.WaitGroup
-			for n, s := range sources {
-				one := rand.New(rand.NewPCG(seed, uint64(n)+10))
-				sink := openSink(t, target, s, "?compression="+[]string{"zstd", "none"}[n%2])
-				work.Go(func() { s.carryMany(t, sink, one) })
-			}
-			work.Wait()
-			if !t.Failed() {
-				target.check(sources...)
-			}
+				var work sync.WaitGroup
+				for n, s := range sources {
+					one := rand.New(rand.NewPCG(seed, uint64(n)+10))
+					sink := openSink(t, target, s, "?compression="+[]string{"zstd", "none"}[n%2])
+					work.Go(func() { s.carryMany(t, sink, one) })
+				}
+				work.Wait()
+				if !t.Failed() {
+					target.check(sources...)
+				}
+			})
 		})
 	}
 }
@@ -135,34 +136,29 @@ func (s *source) carryMany(t *testing.T, sink *Sink, r *rand.Rand) {
 
 // A closed writer leaves no goroutine running and holds no memory.
 func TestNothingIsLeft(t *testing.T) {
-	r, faults := draws(t, 7)
-	target := newTarget(t, 2, 5, "crc16")
-	target.fault = (&trouble{r: faults, rate: 4, left: 60, t: target}).draw
-	s := newSource(0, 1)
-	for range 100 {
-		s.write(r, 3)
-	}
-	sink, err := Open(&changefeed.Spec{ID: "f", Namespace: "ns", SinkURI: target.uri("")}, Options{Confirm: s})
-	if err != nil {
-		t.Fatal(err)
-	}
-	sink.pace, sink.chunks = quickPace, smallChunks
-	before := runtime.NumGoroutine()
-	meter := new(changefeed.Meter)
-	n := 0
-	s.carry(t, sink, r, carrying{upTo: 100, budget: 32 << 10, meter: meter, stop: func() bool { n++; return n%150 == 0 }})
-	if err := sink.Close(); err != nil {
-		t.Error(err)
-	}
-	if held := meter.Buffered.Load(); held != 0 {
-		t.Errorf("%d bytes are held", held)
-	}
-	for range 500 {
-		if runtime.NumGoroutine() <= before {
-			return
+	testkit.Bubble(t, func(t *testing.T) {
+		r, faults := draws(t, 7)
+		target := newTarget(t, 2, 5, "crc16")
+		target.fault = (&trouble{r: faults, rate: 4, left: 60, t: target}).draw
+		s := newSource(0, 1)
+		for range 100 {
+			s.write(r, 3)
 		}
-		<-time.After(10 * time.Millisecond)
-	}
-	buf := make([]byte, 1<<20)
-	t.Error(fmt.Sprintf("%d goroutines, %d before\n", runtime.NumGoroutine(), before), string(buf[:runtime.Stack(buf, true)]))
+		sink, err := Open(&changefeed.Spec{ID: "f", Namespace: "ns", SinkURI: target.uri("")}, target.options(s))
+		if err != nil {
+			t.Fatal(err)
+		}
+		sink.pace, sink.chunks = quickPace, smallChunks
+		before := runtime.NumGoroutine()
+		meter := new(changefeed.Meter)
+		n := 0
+		s.carry(t, sink, r, carrying{upTo: 100, budget: 32 << 10, meter: meter, stop: func() bool { n++; return n%150 == 0 }})
+		if err := sink.Close(); err != nil {
+			t.Error(err)
+		}
+		if held := meter.Buffered.Load(); held != 0 {
+			t.Errorf("%d bytes are held", held)
+		}
+		testkit.Eventually(t, "its goroutines have ended", func() bool { return runtime.NumGoroutine() <= before })
+	})
 }

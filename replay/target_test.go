@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/peer/problem"
@@ -35,6 +37,8 @@ type theTarget struct {
 	// fault is called for each call. It may wait, and it returns how the call fails.
 	fault func(call string, partition, sender uint32) fault
 	once  bool // no mutation may be sent twice
+	// network has the nodes; nil means real sockets, for benchmarks.
+	network *memnet.Network
 
 	mu      sync.Mutex
 	leaders []int // the leading node of each partition
@@ -52,37 +56,11 @@ type fault struct {
 
 type node struct {
 	replaypb.UnimplementedReplayServer
-	target   *theTarget
-	number   int
-	address  string
-	server   *grpc.Server
-	listener *cutter
-}
-
-// cutter is a listener that can cut its connections.
-type cutter struct {
-	net.Listener
-	mu    sync.Mutex
-	conns []net.Conn
-}
-
-func (c *cutter) Accept() (net.Conn, error) {
-	conn, err := c.Listener.Accept()
-	if err == nil {
-		c.mu.Lock()
-		c.conns = append(c.conns, conn)
-		c.mu.Unlock()
-	}
-	return conn, err
-}
-
-func (c *cutter) cut() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, conn := range c.conns {
-		conn.Close()
-	}
-	c.conns = nil
+	target  *theTarget
+	number  int
+	address string
+	server  *grpc.Server
+	host    *memnet.Host // nil on real sockets
 }
 
 // room is a partition of the target.
@@ -104,6 +82,7 @@ type place struct {
 
 func newTarget(t *testing.T, nodes, partitions int, hashName string) *theTarget {
 	target := &theTarget{t: t, cluster: "dst", hashName: hashName, applies: map[uint32]int{}, flying: map[string]int{}}
+	target.network = memnet.New()
 	target.fault = func(string, uint32, uint32) fault { return fault{} }
 	target.serve(t, nodes, partitions, func(n *node) replaypb.ReplayServer { return n })
 	return target
@@ -113,14 +92,20 @@ func newTarget(t *testing.T, nodes, partitions int, hashName string) *theTarget 
 func (t *theTarget) serve(tb testing.TB, nodes, partitions int, make func(*node) replaypb.ReplayServer) {
 	t.hash, _ = hashOf(t.hashName, uint32(partitions))
 	for n := range nodes {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		one := &node{target: t, number: n, server: grpc.NewServer(feed.ServerOptions()...)}
+		listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+		if t.network != nil {
+			one.host = t.network.Host()
+			listen = one.host.Listen
+		}
+		listener, err := listen("127.0.0.1:0")
 		if err != nil {
 			tb.Fatal(err)
 		}
-		one := &node{target: t, number: n, address: listener.Addr().String(), listener: &cutter{Listener: listener}, server: grpc.NewServer(feed.ServerOptions()...)}
+		one.address = listener.Addr().String()
 		replaypb.RegisterReplayServer(one.server, make(one))
 		var serving sync.WaitGroup
-		serving.Go(func() { one.server.Serve(one.listener) })
+		serving.Go(func() { one.server.Serve(listener) })
 		tb.Cleanup(func() {
 			one.server.Stop()
 			serving.Wait()
@@ -131,6 +116,11 @@ func (t *theTarget) serve(tb testing.TB, nodes, partitions int, make func(*node)
 		t.partitions = append(t.partitions, &room{state: map[string]*value{}, senders: map[string]*place{}})
 		t.leaders = append(t.leaders, n%nodes)
 	}
+}
+
+// options returns those of a sink that reaches the target.
+func (t *theTarget) options(s Confirmer) Options {
+	return Options{Confirm: s, Dial: []grpc.DialOption{direct.Dial(t.network.Host().Dial).Option()}}
 }
 
 func (t *theTarget) uri(options string) string {
@@ -281,7 +271,7 @@ func (n *node) Apply(stream grpc.ClientStreamingServer[replaypb.ApplyRequest, re
 	}()
 	for req := first; !req.Last; {
 		if f.cut {
-			n.listener.cut()
+			n.host.Reset()
 			return status.Error(codes.Unavailable, "cut")
 		}
 		if req, err = stream.Recv(); err != nil {

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/store"
@@ -327,17 +328,21 @@ func (s *source) settled(ctx context.Context, w changefeed.Writer, n int) (bool,
 		return false, err
 	}
 	last, _ := s.at(n - 1)
-	for {
-		if d := w.Durable(); d.Position.Compare(last.Position) >= 0 {
-			if given := !d.Chain.IsZero(); given && d.Chain != last.Chain {
-				return false, fmt.Errorf("durable at %s with chain %s, want %s", d.Position, d.Chain, last.Chain)
-			}
-			return true, nil
+	var ended error
+	err := wait.Until(ctx, func(context.Context) error {
+		if w.Durable().Position.Compare(last.Position) >= 0 {
+			return nil
 		}
-		select {
-		case <-w.Failed():
-			return false, w.Err()
-		case <-time.After(time.Millisecond):
+		if ended = w.Err(); ended != nil {
+			return nil
 		}
+		return errors.New("the target lacks events")
+	})
+	if err = cmp.Or(err, ended); err != nil {
+		return false, err
 	}
+	if d := w.Durable(); !d.Chain.IsZero() && d.Chain != last.Chain {
+		return false, fmt.Errorf("durable at %s with chain %s, want %s", d.Position, d.Chain, last.Chain)
+	}
+	return true, nil
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -186,9 +186,7 @@ func TestLooksOut(t *testing.T) {
 	a.set("one", "two", "three")
 	until(t, a, "the third alone", has("sync-three-to-dc-b", "sync-two-to-dc-b"))
 	b.set("two", "three")
-	for tick := time.NewTicker(5 * time.Millisecond); s.known()["one"]; {
-		<-tick.C
-	}
+	testkit.Eventually(t, "the first is forgotten", func() bool { return !s.known()["one"] })
 	until(t, a, "nothing new", has("sync-three-to-dc-b", "sync-two-to-dc-b"))
 	b.set("one", "two", "three")
 	until(t, a, "the first anew", has("sync-one-to-dc-b", "sync-three-to-dc-b", "sync-two-to-dc-b"))

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
@@ -22,9 +23,6 @@ import (
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay"
 )
-
-// limit is how long a test waits for anything.
-const limit = 20 * time.Second
 
 // side is a cluster of one node with a topology and a registry. It neither sends nor accepts
 // changes.
@@ -136,7 +134,7 @@ func open(t *testing.T, a, b *side, change func(*Options)) (*Syncer, *log, error
 	if change != nil {
 		change(&o)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	s, err := Open(ctx, o)
 	if err == nil {
@@ -161,7 +159,7 @@ func mustOpen(t *testing.T, a, b *side, change func(*Options)) (*Syncer, *log) {
 // until waits until the source's changefeeds satisfy ok.
 func until(t *testing.T, s *side, what string, ok func(map[string]*changefeed.Feed) bool) map[string]*changefeed.Feed {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	for v := range s.registry.Watch(ctx) {
 		if ok(v.Feeds) {
