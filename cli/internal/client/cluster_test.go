@@ -12,9 +12,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/peerstest"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
@@ -97,18 +99,35 @@ func TestTopology(t *testing.T) {
 	}
 }
 
-// If a partition has no leader, the call waits for one until its context ends.
+// A call fails if its context or the patience ends before the partition has a leader. Otherwise it
+// waits for one.
 func TestNoLeader(t *testing.T) {
 	world := peerstest.New(t, 1, 1)
 	world.Lead(-1)
-	c := dial(t, world.Addresses...)
-	ctx, cancel := context.WithTimeout(t.Context(), 250*time.Millisecond)
-	defer cancel()
-	if err := c.Conflicts(ctx, peerstest.Namespace, 0, nil, 0, func(*Row) error { return nil }); err == nil {
-		t.Fatal("nobody leads")
+	// list reads the conflict log with this patience. looked runs after each lookup.
+	list := func(ctx context.Context, patience time.Duration, looked func()) error {
+		after := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+			invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			defer looked()
+			return invoke(ctx, method, req, reply, conn, opts...)
+		}
+		c := &Cluster{client.New(client.Options{
+			Nodes: world.Addresses, Patience: patience, GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(after)},
+		})}
+		defer c.Close()
+		return c.Conflicts(ctx, peerstest.Namespace, 0, nil, 0, func(*Row) error { return nil })
 	}
-	defer time.AfterFunc(150*time.Millisecond, func() { world.Lead(0) }).Stop()
-	if err := c.Conflicts(t.Context(), peerstest.Namespace, 0, nil, 0, func(*Row) error { return nil }); err != nil {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if err := list(ctx, testkit.Patience, cancel); !errors.Is(err, context.Canceled) {
+		t.Errorf("the context has ended: %v", err)
+	}
+	err := list(t.Context(), time.Nanosecond, func() {})
+	want := "the leader of default-0 in cluster " + world.Addresses[0] + ": it has none at the moment"
+	if err == nil || code(err) != failure.Unavailable || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("the patience has ended: %v", err)
+	}
+	if err := list(t.Context(), testkit.Patience, func() { world.Lead(0) }); err != nil {
 		t.Errorf("somebody leads: %v", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -29,7 +30,8 @@ type node struct {
 	t         *testing.T
 	id        string
 	grpc      string
-	http      *httptest.Server
+	http      string
+	host      *memnet.Host
 	watermark atomic.Int64
 	rises     int64 // how far the watermark advances with each checksum
 	slots     map[uint16]store.Sum
@@ -45,28 +47,29 @@ type node struct {
 func startNode(t *testing.T, id string) *node {
 	t.Helper()
 	n := &node{t: t, id: id, slots: map[uint16]store.Sum{3: {Lo: 5}, 9: {Hi: 1}}}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := grpc.NewServer()
+	n.host = memnet.New().Host()
+	g, web := grpc.NewServer(), &http.Server{Handler: http.HandlerFunc(n.checksum)}
 	replaypb.RegisterReplayServer(g, n)
-	served := make(chan error, 1)
-	go func() { served <- g.Serve(l) }()
-	n.grpc, n.http = l.Addr().String(), httptest.NewServer(http.HandlerFunc(n.checksum))
+	n.grpc, n.http = n.listen(g.Serve), n.listen(web.Serve)
 	t.Cleanup(func() {
-		n.http.Close()
+		_ = web.Close()
 		g.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
 	})
 	return n
 }
 
+func (n *node) listen(serve func(net.Listener) error) (address string) {
+	l, err := n.host.Listen("127.0.0.1:0")
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	go func() { _ = serve(l) }() // the bubble waits for it
+	return l.Addr().String()
+}
+
 func (n *node) dial() *Cluster {
 	n.t.Helper()
-	c, err := Dial([]string{"127.0.0.1:1", n.grpc}) // the first node is down
+	c, err := DialWith(n.host.Dial, []string{"127.0.0.1:1", n.grpc}) // the first node is down
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -76,7 +79,7 @@ func (n *node) dial() *Cluster {
 
 func (n *node) Topology(context.Context, *replaypb.TopologyRequest) (*replaypb.TopologyResponse, error) {
 	top := &replaypb.TopologyResponse{
-		Cluster: n.id, Hash: "crc16", Nodes: []*replaypb.Node{{Grpc: n.grpc, Http: strings.TrimPrefix(n.http.URL, "http://")}},
+		Cluster: n.id, Hash: "crc16", Nodes: []*replaypb.Node{{Grpc: n.grpc, Http: n.http}},
 	}
 	for i := range max(n.cut, 1) {
 		top.Partitions = append(top.Partitions, &replaypb.Partition{Number: uint32(i), Leader: n.grpc})
@@ -120,104 +123,116 @@ func (n *node) checksum(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestCompare(t *testing.T) {
-	a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
-	a.watermark.Store(100)
-	b.follows.Store(2) // simulates elections
-	a.strays.Store(2)
-	r, err := Compare(t.Context(), a.dial(), b.dial(), "default", Options{AtA: At{0: {Term: 1, Index: 5}}})
-	if err != nil || !r.Equal() || r.Differing != nil {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	if p := r.A.Partitions[0]; p.Position.Index != 5 || p.LastEvent.Index != 7 || p.By.Watermark != 100+int64(ahead) || r.A.Keys != 4 || r.A.Cluster != "dc-a" {
-		t.Errorf("%+v", p)
-	}
-	if a.sums.Load() != 3 {
-		t.Errorf("%d sums were asked for, the first two of who didn't lead", a.sums.Load())
-	}
-	if p := r.B.Partitions[0]; p.By != r.A.Partitions[0].By || p.Position.Index != 8 {
-		t.Errorf("%+v", p)
-	}
-	b.slots = map[uint16]store.Sum{3: {Lo: 6}, 9: {Hi: 1}, 1000: {Lo: 1}}
-	if r, err = Compare(t.Context(), a.dial(), b.dial(), "default", Options{Tries: 2, Pause: time.Millisecond}); err != nil || !slices.Equal(r.Differing, []uint16{3, 1000}) {
-		t.Errorf("%+v, %v", r, err)
-	}
-	if more := r.B.Differ(r.A); !slices.Equal(more, r.Differing) {
-		t.Errorf("the other way round: %v", more)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
+		a.watermark.Store(100)
+		b.follows.Store(2) // simulates elections
+		a.strays.Store(2)
+		r, err := Compare(t.Context(), a.dial(), b.dial(), "default", Options{AtA: At{0: {Term: 1, Index: 5}}})
+		if err != nil || !r.Equal() || r.Differing != nil {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		if p := r.A.Partitions[0]; p.Position.Index != 5 || p.LastEvent.Index != 7 || p.By.Watermark != 100+int64(ahead) || r.A.Keys != 4 || r.A.Cluster != "dc-a" {
+			t.Errorf("%+v", p)
+		}
+		if a.sums.Load() != 3 {
+			t.Errorf("%d sums were asked for, the first two of who didn't lead", a.sums.Load())
+		}
+		if p := r.B.Partitions[0]; p.By != r.A.Partitions[0].By || p.Position.Index != 8 {
+			t.Errorf("%+v", p)
+		}
+		b.slots = map[uint16]store.Sum{3: {Lo: 6}, 9: {Hi: 1}, 1000: {Lo: 1}}
+		if r, err = Compare(t.Context(), a.dial(), b.dial(), "default", Options{Tries: 2, Pause: time.Millisecond}); err != nil || !slices.Equal(r.Differing, []uint16{3, 1000}) {
+			t.Errorf("%+v, %v", r, err)
+		}
+		if more := r.B.Differ(r.A); !slices.Equal(more, r.Differing) {
+			t.Errorf("the other way round: %v", more)
+		}
+	})
 }
 
 // Checksums with different watermarks can't be compared.
 func TestCompareUnsettled(t *testing.T) {
-	a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
-	b.rises = int64(time.Hour)
-	if r, err := Compare(t.Context(), a.dial(), b.dial(), "default", Options{}); !errors.Is(err, ErrUnsettled) {
-		t.Errorf("%+v, %v", r, err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
+		b.rises = int64(time.Hour)
+		if r, err := Compare(t.Context(), a.dial(), b.dial(), "default", Options{}); !errors.Is(err, ErrUnsettled) {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
 }
 
 func TestAdopt(t *testing.T) {
-	a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
-	done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{})
-	if err != nil || !done.Equal || a.confirmed.Load() != 1 {
-		t.Fatalf("%+v, %v, confirmed %d times", done, err, a.confirmed.Load())
-	}
-	got := b.adopted.Load()
-	if s := got.GetSender(); s.GetCluster() != "dc-a" || s.Partitions != 1 || s.Hash != "crc16" || got.Position.Index != 8 || got.Time != 70 {
-		t.Errorf("%v", got)
-	}
-	if _, err := Adopt(t.Context(), a.dial(), a.dial(), "default", AdoptOptions{}); err == nil || !strings.Contains(err.Error(), "one cluster") {
-		t.Errorf("with itself: %v", err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
+		done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{})
+		if err != nil || !done.Equal || a.confirmed.Load() != 1 {
+			t.Fatalf("%+v, %v, confirmed %d times", done, err, a.confirmed.Load())
+		}
+		got := b.adopted.Load()
+		if s := got.GetSender(); s.GetCluster() != "dc-a" || s.Partitions != 1 || s.Hash != "crc16" || got.Position.Index != 8 || got.Time != 70 {
+			t.Errorf("%v", got)
+		}
+		if _, err := Adopt(t.Context(), a.dial(), a.dial(), "default", AdoptOptions{}); err == nil || !strings.Contains(err.Error(), "one cluster") {
+			t.Errorf("with itself: %v", err)
+		}
+	})
 }
 
 // A target partition adopts a position only if it can share keys with the source partition.
 func TestAdoptPairs(t *testing.T) {
-	a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
-	a.cut, b.cut = 4, 8
-	// Every partition of the fake has the same content, so the sums differ.
-	done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{Force: true, Tries: 1})
-	if err != nil || len(done.Places) != 4 || done.Targets != 8 {
-		t.Fatalf("%+v, %v", done, err)
-	}
-	pairs := 0
-	b.pairs.Range(func(pair, _ any) bool {
-		pairs++
-		if p := pair.([2]uint32); p[1]/2 != p[0] {
-			t.Errorf("partition %d is adopted in %d of twice as many", p[0], p[1])
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
+		a.cut, b.cut = 4, 8
+		// Every partition of the fake has the same content, so the sums differ.
+		done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{Force: true, Tries: 1})
+		if err != nil || len(done.Places) != 4 || done.Targets != 8 {
+			t.Fatalf("%+v, %v", done, err)
 		}
-		return true
+		pairs := 0
+		b.pairs.Range(func(pair, _ any) bool {
+			pairs++
+			if p := pair.([2]uint32); p[1]/2 != p[0] {
+				t.Errorf("partition %d is adopted in %d of twice as many", p[0], p[1])
+			}
+			return true
+		})
+		if pairs != 8 {
+			t.Errorf("%d pairs, want 8", pairs)
+		}
 	})
-	if pairs != 8 {
-		t.Errorf("%d pairs, want 8", pairs)
-	}
 }
 
 func TestAdoptDiffering(t *testing.T) {
-	a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
-	b.slots = nil
-	done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{Tries: 1})
-	if !errors.Is(err, ErrDiffer) || done.Differing != 2 || b.adopted.Load() != nil {
-		t.Errorf("%+v, %v", done, err)
-	}
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b := startNode(t, "dc-a"), startNode(t, "dc-b")
+		b.slots = nil
+		done, err := Adopt(t.Context(), a.dial(), b.dial(), "default", AdoptOptions{Tries: 1})
+		if !errors.Is(err, ErrDiffer) || done.Differing != 2 || b.adopted.Load() != nil {
+			t.Errorf("%+v, %v", done, err)
+		}
+	})
 }
 
 func TestNobodyAnswers(t *testing.T) {
-	c, err := Dial([]string{"127.0.0.1:1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := c.Topology(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "no node answers") {
-		t.Errorf("%v", err)
-	}
-	for _, nodes := range [][]string{nil, {"nonsense"}} {
-		if _, err := Dial(nodes); err == nil {
-			t.Errorf("%v: no error", nodes)
+	testkit.Bubble(t, func(t *testing.T) {
+		c, err := DialWith(memnet.New().Host().Dial, []string{"127.0.0.1:1"})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	n := startNode(t, "dc-a")
-	_, _, err = n.dial().Leader(t.Context(), "default", 7)
-	if p, ok := problem.Of(err); !ok || p.Kind != problem.Unknown {
-		t.Errorf("%v", err)
-	}
+		defer c.Close()
+		if _, err := c.Topology(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "no node answers") {
+			t.Errorf("%v", err)
+		}
+		for _, nodes := range [][]string{nil, {"nonsense"}} {
+			if _, err := Dial(nodes); err == nil {
+				t.Errorf("%v: no error", nodes)
+			}
+		}
+		n := startNode(t, "dc-a")
+		_, _, err = n.dial().Leader(t.Context(), "default", 7)
+		if p, ok := problem.Of(err); !ok || p.Kind != problem.Unknown {
+			t.Errorf("%v", err)
+		}
+	})
 }
