@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
@@ -209,12 +210,13 @@ func TestDoctor(t *testing.T) {
 		Findings []struct{ Stage, Code string }
 	}
 	// The registry's view shows new progress with a delay.
-	for deadline := time.Now().Add(time.Minute); len(report.Findings) != 3 && time.Now().Before(deadline); {
+	testkit.Eventually(t, "three findings", func() bool {
 		r = command(t, "doctor --json")
 		if err := json.Unmarshal([]byte(r.stdout), &report); err != nil || r.code != 1 || r.stderr != "" {
 			t.Fatalf("%v: %+v", err, r)
 		}
-	}
+		return len(report.Findings) == 3
+	})
 	if report.Well || report.Findings[1].Code != "broker-down" && report.Findings[0].Code != "broker-down" {
 		t.Errorf("%+v", report)
 	}

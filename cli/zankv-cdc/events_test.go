@@ -72,7 +72,7 @@ func TestChangesForOthers(t *testing.T) {
 	must(t, "changefeed create -c a --plain-keys --from snapshot --heartbeat 100ms --nodes "+c.grpc+" --sink-uri file://"+folder)
 	must(t, "changefeed create -c b --table users --from earliest --nodes "+c.grpc+" --sink-uri file://"+t.TempDir())
 	// what follows is to be archived as changes, not as a part of the snapshots
-	until(t, "past the snapshots", func() bool { return strings.Count(archivedLines(t, folder, 2), `"op":"snapshot-end"`) == 2 })
+	testkit.Eventually(t, "past the snapshots", func() bool { return strings.Count(archivedLines(t, folder, 2), `"op":"snapshot-end"`) == 2 })
 	if err := c.FlushDB(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestChangesForOthers(t *testing.T) {
 		}
 	}
 	var archived string
-	until(t, "archived", func() bool {
+	testkit.Eventually(t, "archived", func() bool {
 		archived = archivedLines(t, folder, 2)
 		return strings.Count(archived, `"value":"end"`) == 20 && strings.Contains(archived, `"op":"heartbeat"`) && strings.Contains(archived, `"op":"expire"`) && strings.Contains(archived, `"expired":true`)
 	})
@@ -162,9 +162,9 @@ func TestAllTypesReachAnotherCluster(t *testing.T) {
 	write()
 	must(t, "changefeed create -c b --from snapshot --nodes "+a.grpc+" --sink-uri zankv://"+b.grpc)
 	equal := func() bool { return reflect.DeepEqual(a.records(t, 1), b.records(t, 3)) }
-	until(t, "equal after the full sync", equal)
+	testkit.Eventually(t, "equal after the full sync", equal)
 	write()
-	until(t, "equal after the changes", equal)
+	testkit.Eventually(t, "equal after the changes", equal)
 	if n := b.XLen(t.Context(), "called").Val(); n < 2 {
 		t.Errorf("%d entries of the function's", n)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/datanode"
@@ -21,9 +22,6 @@ import (
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
-
-// limit bounds each wait for the clusters and processes.
-const limit = 60 * time.Second
 
 // nodeCluster is a cluster of one real data node, with its data in memory. The embedded client uses
 // the namespace default.
@@ -90,7 +88,7 @@ func (c *nodeCluster) namespace(name string, partitions int) {
 	c.t.Helper()
 	ns := meta.DefaultNamespace()
 	ns.Name, ns.Partitions, ns.Replicas = name, partitions, 1
-	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
+	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
 	defer cancel()
 	if _, err := metaadmin.CreateNamespace(ctx, c.store, metaadmin.CreateOptions{Namespace: ns, MinNodes: 1}); err != nil {
 		c.t.Fatal(err)
@@ -113,24 +111,19 @@ func (c *nodeCluster) write(from, to int) {
 	}
 }
 
-// until waits until ok returns true.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	end := time.After(limit)
-	for tick := time.NewTicker(20 * time.Millisecond); !ok(); {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatalf("never %s", what)
-		}
+// written returns the keys that write(from, to) sets, without the counters.
+func written(from, to int) (all []string) {
+	for i := from; i < to; i++ {
+		all = append(all, fmt.Sprintf("t:%d", i))
 	}
+	return all
 }
 
 // same waits until this cluster has everything that write(0, to) writes. It fails if a counter is too
 // high, because then a change was applied twice.
 func (c *nodeCluster) same(to int) {
 	c.t.Helper()
-	until(c.t, fmt.Sprintf("the same as %d writes", to), func() bool {
+	testkit.Eventually(c.t, fmt.Sprintf("the same as %d writes", to), func() bool {
 		for i := range 7 {
 			n, err := c.Get(c.t.Context(), fmt.Sprintf("count:%d", i)).Int()
 			if want := (to + 6 - i) / 7; err != nil && err != redis.Nil || n != want {
@@ -140,14 +133,15 @@ func (c *nodeCluster) same(to int) {
 				return false
 			}
 		}
-		return c.Exists(c.t.Context(), fmt.Sprintf("t:%d", to-1)).Val() == 1
+		// Each partition is replicated by itself, so no single key shows that the others have come.
+		return c.Exists(c.t.Context(), written(0, to)...).Val() == int64(to)
 	})
 }
 
 // owners waits until ok accepts the owners of a changefeed's partitions.
 func (c *nodeCluster) owners(id, what string, ok func(map[uint32]changefeed.Owner) bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
+	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
 	defer cancel()
 	for v := range c.store.Changefeeds().Watch(ctx) {
 		if f := v.Feeds[id]; f != nil && ok(f.Owners) {

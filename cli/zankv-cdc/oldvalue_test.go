@@ -149,7 +149,7 @@ func (c *nodeCluster) stateRecords(spec *changefeed.Spec) []string {
 			t.Fatal(err)
 		}
 	})
-	until(t, "written", func() bool { return w.Durable().Position == end })
+	testkit.Eventually(t, "written", func() bool { return w.Durable().Position == end })
 	return got
 }
 

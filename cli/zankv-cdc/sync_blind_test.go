@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -78,14 +79,14 @@ func TestSyncFromBlindReplica(t *testing.T) {
 		}
 		span.Store(&missing)
 		p = startSync(t, a, b, "blind")
-		until(t, "told that keys are missing", func() bool {
+		testkit.Eventually(t, "told that keys are missing", func() bool {
 			return strings.Contains(must(t, "changefeed query -c "+id+" --nodes "+a.grpc), "the replica counts 307: it can't read all that it stores")
 		})
 		if n := b.DBSize(t.Context()).Val(); n != has {
 			t.Errorf("%d keys are left of %d", n, has)
 		}
 		span.Store(nil)
-		until(t, "in step", func() bool {
+		testkit.Eventually(t, "in step", func() bool {
 			return strings.Contains(must(t, "changefeed query -c "+id+" --nodes "+a.grpc), "state       normal")
 		})
 		p.end()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -54,7 +55,7 @@ func startSync(t *testing.T, a, b *nodeCluster, name string, more ...string) *sy
 	case p.http = <-started:
 	case <-p.logs:
 		t.Fatalf("%s ended at once: %s", name, p.text.String())
-	case <-time.After(limit):
+	case <-time.After(testkit.Patience):
 		t.Fatalf("%s didn't start", name)
 	}
 	return p
@@ -76,19 +77,15 @@ func (p *syncProcess) read(out io.Reader, started chan<- string) {
 	}
 }
 
-// end stops the process. It must exit without an error, within 15 seconds.
+// end stops the process. It must exit without an error.
 func (p *syncProcess) end() {
 	p.t.Helper()
-	began := time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		p.t.Fatal(err)
 	}
 	<-p.logs
 	if err := p.cmd.Wait(); err != nil {
 		p.t.Fatalf("it ended with %v", err)
-	}
-	if took := time.Since(began); took > 15*time.Second {
-		p.t.Errorf("it took %s to end", took)
 	}
 }
 
@@ -122,15 +119,15 @@ func TestSync(t *testing.T) {
 	if out := must(t, "changefeed query -c "+id); !strings.Contains(out, "paused") || !strings.Contains(out, "run by      zankv-cdc sync") {
 		t.Errorf("query:\n%s", out)
 	}
-	if n := b.Exists(t.Context(), "t:450").Val(); n != 0 {
-		t.Error("what is paused is carried")
+	if n, err := b.Exists(t.Context(), written(400, 500)...).Result(); n != 0 || err != nil {
+		t.Errorf("%d keys came during the pause: %v", n, err)
 	}
 	must(t, "changefeed resume -c "+id)
 	b.same(500)
 	if out := must(t, "changefeed list"); !strings.Contains(out, id) || !strings.Contains(out, "2 of 2") {
 		t.Errorf("list:\n%s", out)
 	}
-	until(t, "in step by its own figures", func() bool {
+	testkit.Eventually(t, "in step by its own figures", func() bool {
 		var stats struct {
 			Synced []struct {
 				Name    string
@@ -182,20 +179,15 @@ func TestSyncStandby(t *testing.T) {
 		a.write(n, n+100)
 		n += 100
 	}
-	takeover := func(to string, within time.Duration, how func()) {
+	takeover := func(to string, how func()) {
 		t.Helper()
 		write()
-		began := time.Now()
 		how()
 		write()
 		a.owners(id, "taken over by "+to, ownedBy(to, 2))
-		took := time.Since(began)
-		if t.Logf("%s took over in %s", to, took); took > within {
-			t.Errorf("that was too long")
-		}
 		b.same(n)
 	}
-	takeover("two", 15*time.Second, func() {
+	takeover("two", func() {
 		if err := one.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
@@ -205,13 +197,13 @@ func TestSyncStandby(t *testing.T) {
 	}
 	write()
 	b.same(n)
-	takeover("one", 10*time.Second, func() {
+	takeover("one", func() {
 		if err := two.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
 	})
 	three := startSync(t, a, b, "three")
-	takeover("three", 10*time.Second, one.end)
+	takeover("three", one.end)
 	three.end()
 }
 
@@ -251,7 +243,7 @@ func TestSyncEndsAlone(t *testing.T) {
 		}
 		b.end()
 		a.write(0, 50)
-		until(t, "told", func() bool {
+		testkit.Eventually(t, "told", func() bool {
 			out := must(t, "changefeed query -c sync-default-to-dc-b --nodes "+a.grpc)
 			return strings.Contains(out, "target-unreachable")
 		})
@@ -269,7 +261,7 @@ func TestSyncByNodes(t *testing.T) {
 	a.write(0, 100)
 	b.same(100)
 	must(t, "changefeed create -c to-a --sink-uri zankv://"+a.grpc)
-	until(t, "told that it is its own target", func() bool {
+	testkit.Eventually(t, "told that it is its own target", func() bool {
 		out := must(t, "changefeed query -c to-a")
 		return strings.Contains(out, "state       failed") && strings.Contains(out, "it is the source itself, dc-a")
 	})

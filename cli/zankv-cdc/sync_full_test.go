@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -22,18 +23,12 @@ func (c *nodeCluster) equalTo(other *nodeCluster) {
 		defer dialled.Close()
 		clusters = append(clusters, dialled)
 	}
-	var last any
-	defer func() {
-		if c.t.Failed() {
-			c.t.Logf("compared: %+v", last)
-		}
-	}()
-	until(c.t, "equal", func() bool {
+	testkit.Await(c.t, "equal checksums", func() error {
 		r, err := equal.Compare(c.t.Context(), clusters[0], clusters[1], "default", equal.Options{})
-		if last = r; err != nil {
-			last = err
+		if err == nil && !r.Equal() {
+			err = fmt.Errorf("compared: %+v", r)
 		}
-		return err == nil && r.Equal()
+		return err
 	})
 }
 

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // A cluster is lost and rebuilt under its old id, and clients write to it at once. Then the syncers
@@ -21,7 +23,7 @@ func TestSyncRebuilt(t *testing.T) {
 			}
 			has := func(c *nodeCluster, keys ...string) {
 				t.Helper()
-				until(t, fmt.Sprintf("%s has %q", c.id, keys), func() bool { return c.Exists(t.Context(), keys...).Val() == int64(len(keys)) })
+				testkit.Eventually(t, fmt.Sprintf("%s has %q", c.id, keys), func() bool { return c.Exists(t.Context(), keys...).Val() == int64(len(keys)) })
 			}
 			var old []string
 			for i := range 20 {

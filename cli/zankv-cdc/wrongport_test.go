@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
 )
 
 // Whoever names a wrong port reads in one line which one it is, and the right one.
 func TestWrongPorts(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 1)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	etcd, err := etcdserver.Start(ctx, etcdserver.Options{DataDir: t.TempDir()})
 	if err != nil {
