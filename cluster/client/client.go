@@ -107,7 +107,8 @@ func (c *Client) Close() error {
 func (c *Client) Conn(address string) (*grpc.ClientConn, error) { return c.pool.Conn(address) }
 
 // At calls one node once. within bounds the call; 0 means no limit.
-func (c *Client) At(ctx context.Context, address string, within time.Duration, do func(context.Context, Node) error) error {
+func (c *Client) At(ctx context.Context, address string, within time.Duration,
+	do func(context.Context, Node) error) error {
 	conn, err := c.Conn(address)
 	if err != nil {
 		return err

@@ -122,7 +122,8 @@ func confirm(ctx context.Context, source *Cluster, namespace, peer string) ([]*r
 	lives := make([]*replaypb.ConfirmResponse, len(top.Partitions))
 	return lives, each(ctx, len(top.Partitions), func(ctx context.Context, i int) error {
 		return source.atLeader(ctx, namespace, uint32(i), callWithin, func(ctx context.Context, at client.Node) (err error) {
-			lives[i], err = replaypb.NewReplayClient(at.Conn).Confirm(ctx, &replaypb.ConfirmRequest{Namespace: namespace, Partition: uint32(i), Peer: peer})
+			req := &replaypb.ConfirmRequest{Namespace: namespace, Partition: uint32(i), Peer: peer}
+			lives[i], err = replaypb.NewReplayClient(at.Conn).Confirm(ctx, req)
 			return err
 		})
 	})

@@ -115,7 +115,8 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 	all := make([]*replaypb.PlacesResponse, len(top.Partitions))
 	err = each(ctx, len(all), func(ctx context.Context, i int) error {
 		return c.atLeader(ctx, namespace, uint32(i), callWithin, func(ctx context.Context, at client.Node) error {
-			got, err := replaypb.NewReplayClient(at.Conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: uint32(i)})
+			req := &replaypb.PlacesRequest{Namespace: namespace, Partition: uint32(i)}
+			got, err := replaypb.NewReplayClient(at.Conn).Places(ctx, req)
 			if err == nil && !got.Leading {
 				err = &problem.Error{Kind: problem.Elsewhere, What: at.Address + " doesn't lead it"}
 			}
