@@ -31,7 +31,7 @@ func TestParseURI(t *testing.T) {
 		}
 	}
 	for uri, says := range map[string]string{
-		"kafka://h:1":                      "want zankv://",
+		"kafka://h:1":                      "begins with zankv://",
 		"zankv://":                         "want host:port",
 		"zankv://h":                        "want host:port",
 		"zankv://:1":                       "want host:port",
