@@ -78,7 +78,7 @@ func (g *ledger) settle() {
 func (c *cluster) someone(r *rand.Rand, req *command.Request, meanwhile func(*Replica)) bool {
 	replica := c.members[r.IntN(len(c.members))].live.Load()
 	if replica == nil || !replica.Leading() {
-		c.pause(1)
+		pause(1)
 		return false
 	}
 	done := make(chan struct{})
@@ -86,6 +86,9 @@ func (c *cluster) someone(r *rand.Rand, req *command.Request, meanwhile func(*Re
 	meanwhile(replica)
 	select {
 	case <-done:
+		if req.Outcome == command.Elsewhere {
+			pause(1)
+		}
 		return true
 	case <-time.After(time.Minute):
 		c.t.Errorf("%s: no answer within a minute", req.Spec.Name)
@@ -96,77 +99,80 @@ func (c *cluster) someone(r *rand.Rand, req *command.Request, meanwhile func(*Re
 // Producers push, and consumers wait, time out or are unblocked, while leaders change, nodes crash
 // and the network is cut. No item may be lost or popped twice.
 func TestBlockingPopsLoseNothing(t *testing.T) {
-	seed := testkit.Seed(t)
-	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
-	g := &ledger{t: t, pushed: map[string]command.Outcome{}, popped: map[string]int{}, ends: map[string]int{}}
-	stop := make(chan struct{})
-	stopped := func() bool {
-		select {
-		case <-stop:
-			return true
-		default:
-			return false
+	inBubble(t, func(t *testing.T) {
+		seed := testkit.Seed(t)
+		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
+		g := &ledger{t: t, pushed: map[string]command.Outcome{}, popped: map[string]int{}, ends: map[string]int{}}
+		stop := make(chan struct{})
+		stopped := func() bool {
+			select {
+			case <-stop:
+				return true
+			default:
+				return false
+			}
 		}
-	}
-	var clients sync.WaitGroup
-	for i := range 3 {
-		clients.Go(func() {
-			r := rand.New(rand.NewPCG(seed, uint64(i)))
-			for n := 0; !stopped(); n++ {
-				item := fmt.Sprint("item", i, "-", n)
-				req := listRequest(fmt.Sprint("push q", r.IntN(3), " ", item))
-				if r.IntN(3) == 0 {
-					req = exec("set x 1", fmt.Sprint("push q", r.IntN(3), " ", item))
-				}
-				if c.someone(r, req, func(*Replica) {}) {
-					g.push(item, req.Outcome)
-				}
-				c.pause(r.IntN(3))
-			}
-		})
-	}
-	for i := range 8 {
-		clients.Go(func() {
-			r := rand.New(rand.NewPCG(seed, uint64(100+i)))
-			for !stopped() {
-				a, b := r.IntN(3), r.IntN(3)
-				req := listRequest(fmt.Sprint("pop q", a, " q", b, " ", 1+r.IntN(100)))
-				c.someone(r, req, func(replica *Replica) {
-					if r.IntN(4) == 0 {
-						replica.Unblock(req, command.UnblockHow(1+r.IntN(3)))
+		var clients sync.WaitGroup
+		for i := range 3 {
+			clients.Go(func() {
+				r := rand.New(rand.NewPCG(seed, uint64(i)))
+				for n := 0; !stopped(); n++ {
+					item := fmt.Sprint("item", i, "-", n)
+					req := listRequest(fmt.Sprint("push q", r.IntN(3), " ", item))
+					if r.IntN(3) == 0 {
+						req = exec("set x 1", fmt.Sprint("push q", r.IntN(3), " ", item))
 					}
-				})
-				if req.Outcome != command.Pending {
-					g.pop(req)
+					if c.someone(r, req, func(*Replica) {}) {
+						g.push(item, req.Outcome)
+					}
+					pause(r.IntN(8))
 				}
+			})
+		}
+		for i := range 8 {
+			clients.Go(func() {
+				r := rand.New(rand.NewPCG(seed, uint64(100+i)))
+				for !stopped() {
+					a, b := r.IntN(3), r.IntN(3)
+					req := listRequest(fmt.Sprint("pop q", a, " q", b, " ", 1+r.IntN(100)))
+					c.someone(r, req, func(replica *Replica) {
+						if r.IntN(4) == 0 {
+							replica.Unblock(req, command.UnblockHow(1+r.IntN(3)))
+						}
+					})
+					if req.Outcome != command.Pending {
+						g.pop(req)
+					}
+				}
+			})
+		}
+		clients.Go(func() { // moves items between lists for which others wait
+			r := rand.New(rand.NewPCG(seed, 200))
+			for !stopped() {
+				req := listRequest(fmt.Sprint("move q", r.IntN(3), " q", r.IntN(3), " 20"))
+				c.someone(r, req, func(*Replica) {})
 			}
 		})
-	}
-	clients.Go(func() { // moves items between lists for which others wait
-		r := rand.New(rand.NewPCG(seed, 200))
-		for !stopped() {
-			req := listRequest(fmt.Sprint("move q", r.IntN(3), " q", r.IntN(3), " 20"))
-			c.someone(r, req, func(*Replica) {})
+		r := rand.New(rand.NewPCG(seed, 99))
+		for until := inSeconds(t, 5); time.Now().Before(until); {
+			t.Log(c.trouble(r))
+			pause(r.IntN(200))
+		}
+		close(stop)
+		clients.Wait()
+		for took := true; took; {
+			req := listRequest("pop q0 q1 q2 10")
+			c.leader().submit(req)
+			if took = req.Outcome != command.Answered || string(req.Reply.Buf) != "*-1\r\n"; took {
+				g.pop(req)
+				pause(1)
+			}
+		}
+		g.settle()
+		c.leader().nothingLeft()
+		c.equal()
+		for _, m := range c.members {
+			m.equalsItsLog()
 		}
 	})
-	r := rand.New(rand.NewPCG(seed, 99))
-	for until := time.Now().Add(5 * time.Second); time.Now().Before(until); {
-		t.Log(c.trouble(r))
-		c.pause(r.IntN(200))
-	}
-	close(stop)
-	clients.Wait()
-	for took := true; took; {
-		req := listRequest("pop q0 q1 q2 10")
-		c.leader().submit(req)
-		if took = req.Outcome != command.Answered || string(req.Reply.Buf) != "*-1\r\n"; took {
-			g.pop(req)
-		}
-	}
-	g.settle()
-	c.leader().nothingLeft()
-	c.equal()
-	for _, m := range c.members {
-		m.equalsItsLog()
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -35,13 +36,16 @@ type flightModel struct {
 	deadBefore map[string]map[string]event.Version
 	index      uint64
 	clock      int64
+	delay      func() // is called before each write to the engine
 }
 
 func newFlightModel(t *testing.T, replicates bool) *flightModel {
 	e, err := mem.Open("", mem.Options{})
 	check(t, err)
 	t.Cleanup(func() { _ = e.Close() })
-	s, err := store.Open(e, store.Identity{Cluster: "dc-a", Namespace: "default"}, nil)
+	f := &flightModel{t: t, index: 1, clock: 1000, delay: func() {}}
+	f.keys, f.dead = map[string]collection{}, map[string]map[string]event.Version{}
+	s, err := store.Open(slowEngine{e, func() { f.delay() }}, store.Identity{Cluster: "dc-a", Namespace: "default"}, nil)
 	check(t, err)
 	r := &Replica{applier: applier{store: s, apply: s.NewApply()}, lead: newLeader(), flights: flights{keys: map[string]flightKey{}}, clusters: intake.NumberClusters("dc-a", nil)}
 	r.Receiver, r.peers = intake.New(receiverCore{r}, intake.Options{Cluster: "dc-a"})
@@ -53,7 +57,8 @@ func newFlightModel(t *testing.T, replicates bool) *flightModel {
 	check(t, r.apply.Event(event.Position{Term: 1, Index: 1}, &first))
 	check(t, r.apply.Commit())
 	check(t, r.peers.Begin(r.clusters))
-	return &flightModel{t: t, r: r, index: 1, keys: map[string]collection{}, dead: map[string]map[string]event.Version{}, clock: 1000}
+	f.r = r
+	return f
 }
 
 func check(t testing.TB, err error) {
@@ -319,7 +324,8 @@ func (f *flightModel) compareScores(r *rand.Rand, key string, m *event.Meta, ite
 // TestWritesSeeTheOpenBatch: every way of reading shows applied state with the open batch's
 // changes. This holds after rollbacks, and after earlier batches were applied or dropped.
 func TestWritesSeeTheOpenBatch(t *testing.T) {
-	for seed := range uint64(40) {
+	t.Parallel()
+	for seed := range uint64(testkit.Rounds(t, 20)) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		f := newFlightModel(t, seed%2 == 1)
 		for range 12 {

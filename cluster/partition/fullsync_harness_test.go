@@ -27,6 +27,7 @@ type side struct {
 
 func newSide(t *testing.T, id string, partitions, replicas int, more ...func(*Options)) *side {
 	t.Helper()
+	pause(1) // its history begins after all writes so far
 	s := &side{t: t, id: id}
 	for n := range partitions {
 		number := func(o *Options) {
@@ -37,9 +38,10 @@ func newSide(t *testing.T, id string, partitions, replicas int, more ...func(*Op
 	return s
 }
 
-// do runs a command on its key's partition.
+// do runs a command on its key's partition, later than all writes so far on any side.
 func (s *side) do(args ...string) string {
 	s.t.Helper()
+	pause(1)
 	return s.of([]byte(args[1])).do(args...)
 }
 
@@ -316,6 +318,7 @@ func (s *side) fullSync(to *side, draw *rand.Rand, cut int) (done intake.Replaye
 // fill writes random data, in one lane per partition.
 func (s *side) fill(draw *rand.Rand, n int) {
 	s.t.Helper()
+	pause(1)
 	lanes := map[*cluster][]*command.Request{}
 	for range n {
 		args := everyType(draw)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +15,8 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
@@ -27,20 +29,63 @@ import (
 
 const testGroup = 10000
 
+// latency is the time that a message takes from one member to another. Without it a write would take
+// no virtual time, and no fault would ever meet one in flight.
+const latency = time.Millisecond
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(200) // the engines copy a path of their tree for each row that they write
+	os.Exit(m.Run())
+}
+
+// inBubble runs a test on a virtual clock, in parallel with others. The clock stands still while the
+// test computes or uses a cluster of one member. So a loop that runs until another goroutine stops it
+// must pause.
+func inBubble(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	t.Parallel()
+	testkit.Bubble(t, test)
+}
+
+// pause lets ms milliseconds of virtual time pass.
+func pause(ms int) { time.Sleep(time.Duration(ms) * time.Millisecond) }
+
+// fresh returns a time in ns that is later than the versions of all writes so far.
+func fresh() int64 {
+	pause(1)
+	return time.Now().UnixNano()
+}
+
+// noSyncFS spares the log its syncs. A member's crash loses none of the log's writes anyway.
+type noSyncFS struct{ wal.FS }
+
+type noSyncFile struct{ wal.File }
+
+func (fs noSyncFS) Open(name string) (wal.File, error)   { return noSync(fs.FS.Open(name)) }
+func (fs noSyncFS) Create(name string) (wal.File, error) { return noSync(fs.FS.Create(name)) }
+func (noSyncFS) SyncDir(string) error                    { return nil }
+func (noSyncFile) Sync() error                           { return nil }
+
+func noSync(f wal.File, err error) (wal.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return noSyncFile{f}, nil
+}
+
 // member is one node of a test's cluster. It runs the real log, transport and raft loop, with one
 // replica.
 type member struct {
-	t        *testing.T
-	c        *cluster
-	id       transport.NodeID
-	dir      string
-	raft     uint64 // its raft id
-	joins    bool   // not a first member of the group
-	listener net.Listener
-	log      *wal.Log
-	net      *transport.Transport
-	node     *multiraft.Node
-	replica  *Replica
+	t       *testing.T
+	c       *cluster
+	id      transport.NodeID
+	dir     string
+	raft    uint64 // its raft id
+	joins   bool   // not a first member of the group
+	log     *wal.Log
+	net     *transport.Transport
+	node    *multiraft.Node
+	replica *Replica
 	// the same as replica, for goroutines that use it during restarts
 	live    atomic.Pointer[Replica]
 	stop    context.CancelFunc
@@ -49,15 +94,13 @@ type member struct {
 	space   atomic.Uint32              // the multiraft.Space of the node's disk
 }
 
-// cluster is a group of replicas on loopback. Their engines are in memory and lose unflushed writes
-// in a crash.
+// cluster is a group of replicas on a network in memory. Their engines are in memory, too, and lose
+// unflushed writes in a crash.
 type cluster struct {
 	t       *testing.T
-	addrs   sync.Map // transport.NodeID → string
+	network *memnet.Network
 	members []*member
 	tune    func(*Options)
-	// electionTicks is multiraft's option.
-	electionTicks int
 	// cuts holds the pairs [2]transport.NodeID{from, to} whose messages are lost.
 	cuts sync.Map
 	lose atomic.Pointer[func(*raftpb.Message) bool] // if set, returns true for each message to lose
@@ -92,22 +135,10 @@ func newCluster(t *testing.T, size int, tune func(*Options)) *cluster {
 	return newGrowingCluster(t, size, size, tune)
 }
 
-// newSteadyCluster is for tests in which no member fails. Its election timeout is 1 s instead of 200 ms,
-// so a busy machine doesn't cost the leader its office. The first election takes as long.
-func newSteadyCluster(t *testing.T, size int, tune func(*Options)) *cluster {
-	t.Helper()
-	return (&cluster{t: t, tune: tune, electionTicks: 50}).begin(size, size)
-}
-
 // newGrowingCluster starts a group of the first members. The others may join it later.
 func newGrowingCluster(t *testing.T, first, size int, tune func(*Options)) *cluster {
 	t.Helper()
-	return (&cluster{t: t, tune: tune}).begin(first, size)
-}
-
-func (c *cluster) begin(first, size int) *cluster {
-	t := c.t
-	t.Helper()
+	c := &cluster{t: t, network: memnet.New(), tune: tune}
 	for i := range size {
 		c.members = append(c.members, &member{t: t, c: c, id: transport.NodeID(i + 1), raft: uint64(i + 1), dir: t.TempDir(), joins: i >= first})
 	}
@@ -132,6 +163,7 @@ var always = func() <-chan struct{} {
 }()
 
 func (m *member) Deliver(from transport.NodeID, msgs []transport.Message) {
+	time.Sleep(latency)
 	if m.c.isCut(from, m.id) {
 		return
 	}
@@ -155,24 +187,20 @@ func (m *member) AbortSnapshot(transport.NodeID, transport.SnapshotHeader, strin
 
 func (m *member) start() {
 	m.t.Helper()
-	var err error
-	m.listener, err = net.Listen("tcp", "127.0.0.1:0")
+	host := m.c.network.Host()
+	address := func(id transport.NodeID) (string, bool) { return fmt.Sprint("127.0.0.1:", id), true }
+	own, _ := address(m.id)
+	listener, err := host.Listen(own)
 	must(m.t, err)
-	m.c.addrs.Store(m.id, m.listener.Addr().String())
 	logger := slog.New(slog.DiscardHandler)
-	m.log, err = wal.Open(wal.Options{Dir: filepath.Join(m.dir, "wal"), SegmentBytes: 1 << 20, Logger: logger})
+	m.log, err = wal.Open(wal.Options{
+		Dir: filepath.Join(m.dir, "wal"), SegmentBytes: 1 << 20, NoPrezero: true, FS: noSyncFS{wal.OS}, Logger: logger,
+	})
 	must(m.t, err)
 	m.net = transport.New(transport.Options{
-		Self: m.id, Cluster: "test", Listener: m.listener, Logger: logger,
-		Resolve: func(id transport.NodeID) (string, bool) {
-			addr, ok := m.c.addrs.Load(id)
-			if !ok {
-				return "", false
-			}
-			return addr.(string), true
-		},
+		Self: m.id, Cluster: "test", Listener: listener, Dial: host.Dial, Resolve: address, Logger: logger,
 	}, m)
-	m.node = multiraft.New(multiraft.Options{Log: m.log, Transport: m.net, Logger: logger, Tick: 20 * time.Millisecond, ElectionTicks: m.c.electionTicks,
+	m.node = multiraft.New(multiraft.Options{Log: m.log, Transport: m.net, Logger: logger, Tick: 20 * time.Millisecond,
 		Space: func() multiraft.Space { return multiraft.Space(m.space.Load()) }})
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
@@ -269,7 +297,7 @@ func must(t *testing.T, err error) {
 func (c *cluster) leader() *member {
 	c.t.Helper()
 	var found *member
-	eventually(c.t, "a leader serves", func() bool {
+	testkit.Eventually(c.t, "a leader serves", func() bool {
 		found = c.serving()
 		return found != nil
 	})
@@ -287,22 +315,6 @@ func (c *cluster) serving() (found *member) {
 		}
 	}
 	return found
-}
-
-// eventually polls a condition that has no event to wait for. It allows half a minute, because
-// tests share the machine.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(2 * time.Millisecond)
-	defer ticker.Stop()
-	timeout := time.After(time.Minute)
-	for !ok() {
-		select {
-		case <-ticker.C:
-		case <-timeout:
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
 }
 
 func request(args ...string) *command.Request {
@@ -323,20 +335,14 @@ func request(args ...string) *command.Request {
 // submit runs requests as one lane and waits for the answers.
 func (m *member) submit(reqs ...*command.Request) {
 	m.t.Helper()
-	done := make(chan struct{})
-	m.replica.Submit(reqs, func() { close(done) })
-	select {
-	case <-done:
-	case <-time.After(time.Minute):
-		m.t.Fatal("a lane got no answer within a minute")
-	}
+	answered(m.t, "a lane", m.pending(reqs...))
 }
 
 // do runs one command on the leader, and repeats it until it is answered.
 func (c *cluster) do(args ...string) string {
 	c.t.Helper()
 	reply := ""
-	eventually(c.t, fmt.Sprint(args, " is answered"), func() bool {
+	testkit.Eventually(c.t, fmt.Sprint(args, " is answered"), func() bool {
 		req := request(args...)
 		c.leader().submit(req)
 		reply = string(req.Reply.Buf)

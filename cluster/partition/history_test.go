@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -15,7 +16,7 @@ import (
 // history waits until all members have the same history, and returns its id and birth.
 func (c *cluster) history() (id event.History, born int64) {
 	c.t.Helper()
-	eventually(c.t, "all members have the same history", func() bool {
+	testkit.Eventually(c.t, "all members have the same history", func() bool {
 		leader, _ := c.leader().replica.State()
 		id, born = leader.History, leader.Born
 		for _, m := range c.members {
@@ -47,45 +48,50 @@ func (c *cluster) restartWith(between func(m *member)) {
 // The id survives restarts and changes of the leader. A partition that is created again gets
 // another one.
 func TestHistoryIsTheGroupsForLife(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	first, born := c.history()
-	c.do("set", "k", "v")
-	if state, _ := c.leader().replica.State(); born <= 0 || born >= state.Clock {
-		t.Errorf("it began at %d, and the first write is at %d", born, state.Clock)
-	}
-	c.restartWith(func(*member) {})
-	c.transfer(c.members[2])
-	if id, at := c.history(); id != first || at != born {
-		t.Errorf("%q of %d after a restart and another leader, want %q of %d", id, at, first, born)
-	}
-	c.restartWith((*member).wipe)
-	if id, _ := c.history(); id == first {
-		t.Errorf("%q again after everything was wiped", id)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		first, born := c.history()
+		c.do("set", "k", "v")
+		if state, _ := c.leader().replica.State(); born <= 0 || born >= state.Clock {
+			t.Errorf("it began at %d, and the first write is at %d", born, state.Clock)
+		}
+		c.restartWith(func(*member) {})
+		c.transfer(c.members[2])
+		if id, at := c.history(); id != first || at != born {
+			t.Errorf("%q of %d after a restart and another leader, want %q of %d", id, at, first, born)
+		}
+		c.restartWith((*member).wipe)
+		if id, _ := c.history(); id == first {
+			t.Errorf("%q again after everything was wiped", id)
+		}
+	})
 }
 
 // A follower that lost all its files gets the group's id, from the log or with a snapshot.
 func TestWipedFollowerGetsTheGroupsHistory(t *testing.T) {
+	t.Parallel()
 	for name, truncate := range map[string]bool{"log": false, "snapshot": true} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 3, nil)
-			want, _ := c.history()
-			c.do("set", "k", "v")
-			m := c.members[int(c.leader().id)%3]
-			m.shutdown()
-			m.wipe()
-			if truncate {
-				for _, other := range c.members {
-					if other != m {
-						other.forget()
+			inBubble(t, func(t *testing.T) {
+				c := newCluster(t, 3, nil)
+				want, _ := c.history()
+				c.do("set", "k", "v")
+				m := c.members[int(c.leader().id)%3]
+				m.shutdown()
+				m.wipe()
+				if truncate {
+					for _, other := range c.members {
+						if other != m {
+							other.forget()
+						}
 					}
 				}
-			}
-			m.start()
-			if id, _ := c.history(); id != want {
-				t.Errorf("%q, want %q, which the others had", id, want)
-			}
-			c.equal()
+				m.start()
+				if id, _ := c.history(); id != want {
+					t.Errorf("%q, want %q, which the others had", id, want)
+				}
+				c.equal()
+			})
 		})
 	}
 }
@@ -93,28 +99,30 @@ func TestWipedFollowerGetsTheGroupsHistory(t *testing.T) {
 // A store of an older program gets an id from its first leader, with birth 0: it has everything
 // from the beginning.
 func TestStoreWithoutAHistory(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	c.do("set", "k", "v")
-	c.equal()
-	for _, m := range c.members {
-		must(t, m.replica.Flush()) // else the log brings the id back
-	}
-	c.restartWith(func(m *member) {
-		e, err := mem.Open(filepath.Join(m.dir, "default-0", storeDir), mem.Options{})
-		must(t, err)
-		var b engine.Batch
-		b.Delete([]byte{0x01, 0x10, byte(event.OwnHistory)})
-		must(t, e.Write(&b))
-		must(t, e.Flush())
-		must(t, e.Close())
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.do("set", "k", "v")
+		c.equal()
+		for _, m := range c.members {
+			must(t, m.replica.Flush()) // else the log brings the id back
+		}
+		c.restartWith(func(m *member) {
+			e, err := mem.Open(filepath.Join(m.dir, "default-0", storeDir), mem.Options{})
+			must(t, err)
+			var b engine.Batch
+			b.Delete([]byte{0x01, 0x10, byte(event.OwnHistory)})
+			must(t, e.Write(&b))
+			must(t, e.Flush())
+			must(t, e.Close())
+		})
+		if _, born := c.history(); born != 0 {
+			t.Errorf("it began at %d, want 0", born)
+		}
+		if got := c.do("get", "k"); got != "$1\r\nv\r\n" {
+			t.Errorf("get: %q", got)
+		}
+		c.equal()
 	})
-	if _, born := c.history(); born != 0 {
-		t.Errorf("it began at %d, want 0", born)
-	}
-	if got := c.do("get", "k"); got != "$1\r\nv\r\n" {
-		t.Errorf("get: %q", got)
-	}
-	c.equal()
 }
 
 // carriesHistory reports whether a message has an entry that begins a history.
@@ -140,28 +148,30 @@ const firstOfALeader = 2
 // members, but the answers are lost. So the next leader may have an uncommitted id in its log. Only
 // one id may result.
 func TestLeadersChangeWhileAHistoryBegins(t *testing.T) {
-	r := seeded(t)
-	c := newCluster(t, 3, nil)
-	for range 3 {
-		var mu sync.Mutex
-		lose := func(msg *raftpb.Message) bool {
-			mu.Lock()
-			defer mu.Unlock()
-			return carriesHistory(msg) && r.IntN(2) == 0 || msg.Type == raftpb.MsgAppResp && !msg.Reject && msg.Index > firstOfALeader
-		}
-		c.lose.Store(&lose)
-		c.restartWith((*member).wipe)
+	inBubble(t, func(t *testing.T) {
+		r := seeded(t)
+		c := newCluster(t, 3, nil)
 		for range 3 {
-			c.depose()
+			var mu sync.Mutex
+			lose := func(msg *raftpb.Message) bool {
+				mu.Lock()
+				defer mu.Unlock()
+				return carriesHistory(msg) && r.IntN(2) == 0 || msg.Type == raftpb.MsgAppResp && !msg.Reject && msg.Index > firstOfALeader
+			}
+			c.lose.Store(&lose)
+			c.restartWith((*member).wipe)
+			for range 3 {
+				c.depose()
+			}
+			c.lose.Store(nil)
+			id, _ := c.history()
+			if began := c.leader().begun(); len(began) != 1 || began[0] != id {
+				t.Errorf("the log begins histories %v, the stores have %s", began, id)
+			}
+			c.do("set", "k", "v")
+			c.equal()
 		}
-		c.lose.Store(nil)
-		id, _ := c.history()
-		if began := c.leader().begun(); len(began) != 1 || began[0] != id {
-			t.Errorf("the log begins histories %v, the stores have %s", began, id)
-		}
-		c.do("set", "k", "v")
-		c.equal()
-	}
+	})
 }
 
 // depose isolates the current leader until another member leads, whether that one serves or not.
@@ -176,12 +186,12 @@ func (c *cluster) depose() {
 		return found
 	}
 	var old *member
-	eventually(c.t, "somebody leads", func() bool {
+	testkit.Eventually(c.t, "somebody leads", func() bool {
 		old = leads(nil)
 		return old != nil
 	})
 	c.isolate(old, true)
-	eventually(c.t, "another one leads", func() bool { return leads(old) != nil })
+	testkit.Eventually(c.t, "another one leads", func() bool { return leads(old) != nil })
 	c.isolate(old, false)
 }
 

@@ -80,13 +80,13 @@ func linearStep(state string, op linearOp) (reply, next string) {
 // history records the clients' operations.
 type history struct {
 	sync.Mutex
-	began      time.Time
+	clock      atomic.Int64 // counts calls and returns; virtual time would make many of them simultaneous
 	operations []porcupine.Operation
 	beside     atomic.Int64 // reads that followers answered
 }
 
 func (h *history) add(client int, op linearOp, called int64, reply string) {
-	returned := int64(time.Since(h.began))
+	returned := h.clock.Add(1)
 	if reply == "" { // it may take effect at any time
 		returned = math.MaxInt64
 	}
@@ -100,7 +100,7 @@ func (h *history) add(client int, op linearOp, called int64, reply string) {
 func (c *cluster) readBeside(h *history, number int, r *rand.Rand, replica *Replica) bool {
 	leader := c.members[r.IntN(len(c.members))].live.Load()
 	op := linearOp{command: "get", key: fmt.Sprint("k", r.IntN(3))}
-	req, called := request(op.command, op.key), int64(time.Since(h.began))
+	req, called := request(op.command, op.key), h.clock.Add(1)
 	if leader == nil {
 		return false
 	}
@@ -115,7 +115,7 @@ func (c *cluster) readBeside(h *history, number int, r *rand.Rand, replica *Repl
 
 // client runs commands on any replica that claims to lead, and reads on all, until stop is closed.
 func (c *cluster) client(h *history, number int, r *rand.Rand, stop chan struct{}) {
-	for done := 0; done < 1500; {
+	for ; ; pause(r.IntN(4)) {
 		select {
 		case <-stop:
 			return
@@ -124,7 +124,7 @@ func (c *cluster) client(h *history, number int, r *rand.Rand, stop chan struct{
 		replica := c.members[r.IntN(len(c.members))].live.Load()
 		if replica == nil || !replica.Leading() {
 			if replica == nil || !c.readBeside(h, number, r, replica) {
-				c.pause(1)
+				pause(1)
 			}
 			continue
 		}
@@ -135,7 +135,7 @@ func (c *cluster) client(h *history, number int, r *rand.Rand, stop chan struct{
 			args = append(args, op.value)
 		}
 		req := request(args...)
-		called := int64(time.Since(h.began))
+		called := h.clock.Add(1)
 		if op.command != "get" || r.IntN(2) == 0 || !replica.Read(req) {
 			answer := make(chan struct{})
 			replica.Submit([]*command.Request{req}, func() { close(answer) })
@@ -153,15 +153,18 @@ func (c *cluster) client(h *history, number int, r *rand.Rand, stop chan struct{
 			} else {
 				h.add(number, op, called, reply)
 			}
-			done++
 		case command.Unknown:
 			h.add(number, op, called, "")
-			done++
 		case command.Elsewhere: // it never took effect, so it isn't in the history
 		default:
 			c.t.Errorf("client %d: %v: outcome %d", number, args, req.Outcome)
 		}
 	}
+}
+
+// inSeconds returns the end of a random test that usually takes that many virtual seconds.
+func inSeconds(t *testing.T, usual int) time.Time {
+	return time.Now().Add(time.Duration(testkit.Rounds(t, usual)) * time.Second)
 }
 
 // trouble causes one random fault that a cluster must survive, and describes it.
@@ -177,20 +180,20 @@ func (c *cluster) troubleAmong(members []*member, r *rand.Rand) string {
 		return fmt.Sprintf("transfer from %d to %d", leader.id, m.id)
 	case 2:
 		c.isolate(leader, true)
-		c.pause(200 + r.IntN(400))
+		pause(200 + r.IntN(400))
 		c.isolate(leader, false)
 		return fmt.Sprintf("leader %d cut off", leader.id)
 	case 3: // others receive its messages, but it receives none
 		for _, other := range c.members {
 			c.cut(other, leader, true)
 		}
-		c.pause(200 + r.IntN(400))
+		pause(200 + r.IntN(400))
 		c.isolate(leader, false)
 		c.cut(leader, leader, false)
 		return fmt.Sprintf("leader %d deaf", leader.id)
 	case 4:
 		c.cut(leader, m, true)
-		c.pause(100 + r.IntN(300))
+		pause(100 + r.IntN(300))
 		c.cut(leader, m, false)
 		return fmt.Sprintf("cut from %d to %d", leader.id, m.id)
 	case 5:
@@ -199,48 +202,48 @@ func (c *cluster) troubleAmong(members []*member, r *rand.Rand) string {
 		return fmt.Sprintf("restart of %d", m.id)
 	default:
 		m.crash(func(n int) int { return r.IntN(n) })
-		c.pause(r.IntN(100))
+		pause(r.IntN(100))
 		m.start()
 		return fmt.Sprintf("crash of %d", m.id)
 	}
 }
 
-func (c *cluster) pause(ms int) { <-time.After(time.Duration(ms) * time.Millisecond) }
-
 // Eight clients use three keys while leaders change, nodes crash and the network is cut. One order
 // of all commands must explain all replies, and all replicas must end up equal.
 func TestLinearizable(t *testing.T) {
-	seed := testkit.Seed(t)
-	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
-	h := &history{began: time.Now()}
-	stop := make(chan struct{})
-	var clients sync.WaitGroup
-	for i := range 8 {
-		clients.Go(func() { c.client(h, i, rand.New(rand.NewPCG(seed, uint64(i))), stop) })
-	}
-	r := rand.New(rand.NewPCG(seed, 99))
-	for until := time.Now().Add(6 * time.Second); time.Now().Before(until); {
-		t.Logf("%5d ms: %s", time.Since(h.began).Milliseconds(), c.trouble(r))
-		c.pause(r.IntN(200))
-	}
-	close(stop)
-	clients.Wait()
-	c.leader()
-	c.equal()
-	for _, m := range c.members {
-		m.equalsItsLog()
-	}
-	unknown := 0
-	for _, op := range h.operations {
-		if op.Output == "" {
-			unknown++
+	inBubble(t, func(t *testing.T) {
+		seed := testkit.Seed(t)
+		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
+		h, began := &history{}, time.Now()
+		stop := make(chan struct{})
+		var clients sync.WaitGroup
+		for i := range 8 {
+			clients.Go(func() { c.client(h, i, rand.New(rand.NewPCG(seed, uint64(i))), stop) })
 		}
-	}
-	t.Logf("%d operations, %d of them of unknown outcome", len(h.operations), unknown)
-	if got := porcupine.CheckOperationsTimeout(linearModel, h.operations, 30*time.Second); got != porcupine.Ok {
-		t.Errorf("not linearizable: %s", got)
-	}
-	if beside := h.beside.Load(); len(h.operations) < 200 || beside < 20 {
-		t.Errorf("only %d operations, %d of them reads from followers: nothing was tested", len(h.operations), beside)
-	}
+		r := rand.New(rand.NewPCG(seed, 99))
+		for until := inSeconds(t, 6); time.Now().Before(until); {
+			t.Logf("%5d ms: %s", time.Since(began).Milliseconds(), c.trouble(r))
+			pause(r.IntN(200))
+		}
+		close(stop)
+		clients.Wait()
+		c.leader()
+		c.equal()
+		for _, m := range c.members {
+			m.equalsItsLog()
+		}
+		unknown := 0
+		for _, op := range h.operations {
+			if op.Output == "" {
+				unknown++
+			}
+		}
+		t.Logf("%d operations, %d of them of unknown outcome", len(h.operations), unknown)
+		if !porcupine.CheckOperations(linearModel, h.operations) {
+			t.Error("not linearizable")
+		}
+		if beside := h.beside.Load(); len(h.operations) < 200 || beside < 20 {
+			t.Errorf("only %d operations, %d of them reads from followers: nothing was tested", len(h.operations), beside)
+		}
+	})
 }

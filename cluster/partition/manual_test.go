@@ -13,6 +13,7 @@ import (
 
 // TestManual runs the table of concurrent writes in the manual, in both directions.
 func TestManual(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../deployments/manual/replication.md")
 	must(t, err)
 	_, table, found := strings.Cut(string(page), "| type | both have |")
@@ -26,22 +27,23 @@ func TestManual(t *testing.T) {
 	}
 	for column, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
 		t.Run(fmt.Sprint("policy ", policy), func(t *testing.T) {
-			t.Parallel()
-			p := &pair{t: t, policy: policy}
-			p.now.Store(time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC).UnixNano())
-			p.start()
-			for n, row := range rows {
-				cells := strings.Split(strings.Trim(row, "| "), "|")
-				for i := range cells {
-					cells[i] = strings.TrimSpace(cells[i])
-				}
-				for first := range p.sides {
-					key := fmt.Sprintf("row%d-%d", n, first)
-					if got, want := p.concurrently(key, slices.Clone(cells[1:4]), first), cells[4+column]; got != want {
-						t.Errorf("%s: %s writes first: %s, want %s", cells[0], pairNames[first], got, want)
+			inBubble(t, func(t *testing.T) {
+				p := &pair{t: t, policy: policy}
+				p.now.Store(time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC).UnixNano())
+				p.start()
+				for n, row := range rows {
+					cells := strings.Split(strings.Trim(row, "| "), "|")
+					for i := range cells {
+						cells[i] = strings.TrimSpace(cells[i])
+					}
+					for first := range p.sides {
+						key := fmt.Sprintf("row%d-%d", n, first)
+						if got, want := p.concurrently(key, slices.Clone(cells[1:4]), first), cells[4+column]; got != want {
+							t.Errorf("%s: %s writes first: %s, want %s", cells[0], pairNames[first], got, want)
+						}
 					}
 				}
-			}
+			})
 		})
 	}
 }

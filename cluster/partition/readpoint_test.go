@@ -1,26 +1,25 @@
 package partition
 
 import (
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
-// slowEngine is an engine whose writes wait while busy is locked.
+// slowEngine is an engine that calls wait before each write.
 type slowEngine struct {
 	engine.Engine
-	busy *sync.RWMutex
+	wait func()
 }
 
 func (e slowEngine) Write(b *engine.Batch) error {
-	e.busy.RLock()
-	defer e.busy.RUnlock()
+	e.wait()
 	return e.Engine.Write(b)
 }
 
@@ -29,7 +28,7 @@ func (e slowEngine) Write(b *engine.Batch) error {
 func readAt(t *testing.T, leader, follower *member, key string) (reply string, ok bool) {
 	t.Helper()
 	var p command.ReadPoint
-	eventually(t, "the leader gives a read point", func() (ok bool) {
+	testkit.Eventually(t, "the leader gives a read point", func() (ok bool) {
 		p, ok = leader.replica.ReadPoint()
 		return ok
 	})
@@ -47,76 +46,81 @@ func readAt(t *testing.T, leader, follower *member, key string) (reply string, o
 // TestNoFollowerIsAheadOfTheLeader stops the leader between the commit of a write and its application.
 // If a follower showed the new value then, the next read at the leader would show the old one.
 func TestNoFollowerIsAheadOfTheLeader(t *testing.T) {
-	var busy sync.RWMutex
-	c := newCluster(t, 3, func(o *Options) {
-		if open := o.OpenEngine; o.Replica == 1 {
-			o.OpenEngine = func(dir string) (engine.Engine, error) {
-				e, err := open(dir)
-				return slowEngine{e, &busy}, err
+	inBubble(t, func(t *testing.T) {
+		var busy atomic.Bool
+		free := make(chan struct{})
+		wait := func() {
+			if busy.Load() {
+				<-free
 			}
 		}
-	})
-	leader, follower := c.members[0], c.members[1]
-	c.transfer(leader)
-	c.do("set", "k", "old")
-	busy.Lock()
-	answered := make(chan struct{})
-	leader.replica.Submit([]*command.Request{request("set", "k", "new")}, func() { close(answered) })
-	eventually(t, "the write is committed", func() bool { return leader.replica.Backlog() > 0 })
-	var beats atomic.Int64 // after the commit
-	count := func(m *raftpb.Message) bool {
-		if m.Type == raftpb.MsgHeartbeat && m.To == follower.raft {
-			beats.Add(1)
+		c := newCluster(t, 3, func(o *Options) {
+			if open := o.OpenEngine; o.Replica == 1 {
+				o.OpenEngine = func(dir string) (engine.Engine, error) {
+					e, err := open(dir)
+					return slowEngine{e, wait}, err
+				}
+			}
+		})
+		leader, follower := c.members[0], c.members[1]
+		c.transfer(leader)
+		c.do("set", "k", "old")
+		busy.Store(true)
+		done := leader.pending(request("set", "k", "new"))
+		testkit.Eventually(t, "the write is committed", func() bool { return leader.replica.Backlog() > 0 })
+		var beats atomic.Int64 // after the commit
+		count := func(m *raftpb.Message) bool {
+			if m.Type == raftpb.MsgHeartbeat && m.To == follower.raft {
+				beats.Add(1)
+			}
+			return false
 		}
-		return false
-	}
-	c.lose.Store(&count)
-	eventually(t, "the follower has heard from the leader", func() bool { return beats.Load() > 2 })
-	if reply, ok := readAt(t, leader, follower, "k"); ok {
-		next := request("get", "k")
-		if leader.replica.Read(next) && string(next.Reply.Buf) != reply {
-			t.Errorf("the follower answered %q, and the leader after that %q", reply, next.Reply.Buf)
+		c.lose.Store(&count)
+		testkit.Eventually(t, "the follower has heard from the leader", func() bool { return beats.Load() > 2 })
+		if reply, ok := readAt(t, leader, follower, "k"); ok {
+			next := request("get", "k")
+			if leader.replica.Read(next) && string(next.Reply.Buf) != reply {
+				t.Errorf("the follower answered %q, and the leader after that %q", reply, next.Reply.Buf)
+			}
 		}
-	}
-	busy.Unlock()
-	select {
-	case <-answered:
-	case <-time.After(time.Minute):
-		t.Fatal("the write isn't answered")
-	}
-	eventually(t, "the follower answers", func() bool {
-		reply, ok := readAt(t, leader, follower, "k")
-		if ok && reply != "$3\r\nnew\r\n" {
-			t.Fatalf("the follower answered %q after the write", reply)
-		}
-		return ok
+		close(free)
+		answered(t, "the write", done)
+		testkit.Eventually(t, "the follower answers", func() bool {
+			reply, ok := readAt(t, leader, follower, "k")
+			if ok && reply != "$3\r\nnew\r\n" {
+				t.Fatalf("the follower answered %q after the write", reply)
+			}
+			return ok
+		})
 	})
 }
 
 // TestTheLeadersClockDecides checks that a key's expiry doesn't depend on the node that answers.
 func TestTheLeadersClockDecides(t *testing.T) {
-	var ahead [4]atomic.Int64 // of each replica's clock, in ms
-	c := newSteadyCluster(t, 3, func(o *Options) {
-		clock := &ahead[o.Replica]
-		o.Clock = func() time.Time { return time.Now().Add(time.Duration(clock.Load()) * time.Millisecond) }
-	})
-	leader := c.leader()
-	follower := c.members[int(leader.id)%3]
-	c.do("set", "k", "v", "px", "3600000")
-	read := func() (reply string) {
-		eventually(t, "the follower answers", func() (ok bool) {
-			reply, ok = readAt(t, leader, follower, "k")
-			return ok
+	inBubble(t, func(t *testing.T) {
+		var ahead [4]atomic.Int64 // of each replica's clock, in ms
+		c := newCluster(t, 3, func(o *Options) {
+			clock := &ahead[o.Replica]
+			o.Clock = func() time.Time { return time.Now().Add(time.Duration(clock.Load()) * time.Millisecond) }
 		})
-		return reply
-	}
-	ahead[follower.raft].Store(7200000)
-	if got := read(); got != "$1\r\nv\r\n" {
-		t.Errorf("a clock that is ahead: %q", got)
-	}
-	ahead[follower.raft].Store(0)
-	ahead[leader.raft].Store(7200000)
-	if got := read(); got != "$-1\r\n" {
-		t.Errorf("a clock that is behind: %q", got)
-	}
+		leader := c.leader()
+		follower := c.members[int(leader.id)%3]
+		c.do("set", "k", "v", "px", "3600000")
+		read := func() (reply string) {
+			testkit.Eventually(t, "the follower answers", func() (ok bool) {
+				reply, ok = readAt(t, leader, follower, "k")
+				return ok
+			})
+			return reply
+		}
+		ahead[follower.raft].Store(7200000)
+		if got := read(); got != "$1\r\nv\r\n" {
+			t.Errorf("a clock that is ahead: %q", got)
+		}
+		ahead[follower.raft].Store(0)
+		ahead[leader.raft].Store(7200000)
+		if got := read(); got != "$-1\r\n" {
+			t.Errorf("a clock that is behind: %q", got)
+		}
+	})
 }

@@ -1,13 +1,13 @@
 package partition
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -57,7 +57,7 @@ func (c *cluster) flows(to *cluster) *stream {
 // asLeader repeats a call on the current leader until it succeeds.
 func (c *cluster) asLeader(what string, call func(r *Replica) error) {
 	c.t.Helper()
-	eventually(c.t, what, func() bool {
+	testkit.Eventually(c.t, what, func() bool {
 		err := call(c.leader().replica)
 		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknownOutcome) {
 			c.t.Fatalf("%s: %v", what, err)
@@ -135,18 +135,18 @@ func (s *stream) needsSync() (needs bool) {
 func (s *stream) catchUp() (all intake.Replayed) {
 	s.t.Helper()
 	head := s.source().applied()
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
-	defer cancel()
-	for at := s.place(); at.Reached.Position.Compare(head) < 0; at = s.place() {
-		if ctx.Err() != nil {
-			s.t.Fatalf("at %s, which isn't %s, after a minute", at.Reached, head)
+	s.to.asLeader(fmt.Sprint("the stream reaches ", head), func(r *Replica) error {
+		for at := s.place(); at.Reached.Position.Compare(head) < 0; at = s.place() {
+			got, err := r.Replay(s.t.Context(), s.cutToDecided(s.rangeFrom(at.Reached)))
+			all.Applied += got.Applied
+			all.Skipped += got.Skipped
+			all.Conflicts += got.Conflicts
+			if err != nil {
+				return err
+			}
 		}
-		got, err := s.to.leader().replica.Replay(ctx, s.cutToDecided(s.rangeFrom(at.Reached)))
-		all.Applied, all.Skipped, all.Conflicts = all.Applied+got.Applied, all.Skipped+got.Skipped, all.Conflicts+got.Conflicts
-		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknownOutcome) {
-			s.t.Fatal(err)
-		}
-	}
+		return nil
+	})
 	has := s.place().Time
 	s.from.asLeader("the peer's time is confirmed", func(r *Replica) error {
 		_, err := r.ConfirmPeer(s.t.Context(), s.target, has)
@@ -234,30 +234,21 @@ func (c *cluster) agreeOnRows() {
 		}
 		return rows
 	}
-	var differs string
-	// false if the leader has written a row meanwhile: then it is called again
-	same := func() bool {
+	// The leader may write a row during a comparison.
+	testkit.Await(c.t, "the same rows on all replicas", func() error {
 		leader := c.leader()
 		before := leader.applied()
 		want := own(leader)
 		for _, m := range c.members {
 			if m.replica.Applied() != before.Index || leader.applied() != before {
-				return false
+				return fmt.Errorf("node %d is at %d, the leader was at %s", m.id, m.replica.Applied(), before)
 			}
 			if got := own(m); fmt.Sprint(got) != fmt.Sprint(want) {
-				differs = fmt.Sprintf("node %d has rows\n%.2000q\nthe leader\n%.2000q", m.id, got, want)
-				return false
+				return fmt.Errorf("node %d has rows\n%.2000q\nthe leader\n%.2000q", m.id, got, want)
 			}
 		}
-		return true
-	}
-	for range 2500 {
-		if same() {
-			return
-		}
-		c.pause(4)
-	}
-	c.t.Errorf("not the same rows within a minute: %s", differs)
+		return nil
+	})
 }
 
 // refused checks that a call was refused for the given reason.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -68,10 +69,9 @@ func (s *stream) owner(r *rand.Rand, stop chan struct{}) {
 		ctx, cancel := context.WithTimeout(s.t.Context(), time.Duration(1+r.IntN(400))*time.Millisecond)
 		if live := m.live.Load(); live != nil && live.Leading() {
 			s.sendAny(ctx, live, r)
-		} else {
-			s.to.pause(1)
 		}
 		cancel()
+		pause(1 + r.IntN(4))
 	}
 }
 
@@ -110,46 +110,49 @@ func (s *stream) sendAny(ctx context.Context, replica *Replica, r *rand.Rand) {
 // Everything that the clients of one cluster do happens in the other exactly once, whatever happens
 // to the other's replicas, and however many writers send it.
 func TestReplayExactlyOnce(t *testing.T) {
-	a, b, load, _ := two(t, 1, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
-	s := a.flows(b)
-	stop := make(chan struct{})
-	var owners sync.WaitGroup
-	for i := range 2 {
-		r := rand.New(rand.NewPCG(load.r.Uint64(), uint64(i)))
-		owners.Go(func() { s.owner(r, stop) })
-	}
-	var written sync.WaitGroup
-	written.Go(func() {
-		for i := range 400 {
-			a.do("incr", "count")
-			a.do("rpush", "items", fmt.Sprint(i))
-			load.run(2)
+	inBubble(t, func(t *testing.T) {
+		a, b, load, _ := two(t, 1, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
+		s := a.flows(b)
+		stop := make(chan struct{})
+		var owners sync.WaitGroup
+		for i := range 2 {
+			r := rand.New(rand.NewPCG(load.r.Uint64(), uint64(i)))
+			owners.Go(func() { s.owner(r, stop) })
 		}
+		r := rand.New(rand.NewPCG(load.r.Uint64(), 99))
+		var written sync.WaitGroup
+		written.Go(func() {
+			for i := range testkit.Rounds(t, 400) {
+				a.do("incr", "count")
+				a.do("rpush", "items", fmt.Sprint(i))
+				load.run(2)
+				pause(15) // so that the writes last as long as the faults
+			}
+		})
+		for until := inSeconds(t, 6); time.Now().Before(until); pause(r.IntN(200)) {
+			t.Log(b.trouble(r))
+		}
+		written.Wait()
+		close(stop)
+		owners.Wait()
+		s.catchUp()
+		expect(t, "count", b.do("get", "count"), a.do("get", "count"))
+		expect(t, "items", b.do("lrange", "items", "0", "-1"), a.do("lrange", "items", "0", "-1"))
+		a.sameAs(b)
+		b.equal()
+		b.agreeOnRows()
+		records, diverged := b.leader().conflictRows()
+		if len(records)+len(diverged) > 0 {
+			t.Errorf("%d conflicts, %d keys have diverged, and nobody else wrote; the first: %+v", len(records), len(diverged), records[0])
+		}
+		want := s.place()
+		b.restart()
+		if at := s.place(); !reflect.DeepEqual(at, want) {
+			t.Errorf("after a restart of all it stands at %+v, want %+v", at, want)
+		}
+		b.agreeOnRows()
+		a.sameAs(b)
 	})
-	r := rand.New(rand.NewPCG(load.r.Uint64(), 99))
-	for until := time.Now().Add(6 * time.Second); time.Now().Before(until); b.pause(r.IntN(200)) {
-		t.Log(b.trouble(r))
-	}
-	written.Wait()
-	close(stop)
-	owners.Wait()
-	s.catchUp()
-	expect(t, "count", b.do("get", "count"), a.do("get", "count"))
-	expect(t, "items", b.do("lrange", "items", "0", "-1"), a.do("lrange", "items", "0", "-1"))
-	a.sameAs(b)
-	b.equal()
-	b.agreeOnRows()
-	records, diverged := b.leader().conflictRows()
-	if len(records)+len(diverged) > 0 {
-		t.Errorf("%d conflicts, %d keys have diverged, and nobody else wrote; the first: %+v", len(records), len(diverged), records[0])
-	}
-	want := s.place()
-	b.restart()
-	if at := s.place(); !reflect.DeepEqual(at, want) {
-		t.Errorf("after a restart of all it stands at %+v, want %+v", at, want)
-	}
-	b.agreeOnRows()
-	a.sameAs(b)
 }
 
 // restart shuts all replicas down, and starts them again.
@@ -173,51 +176,55 @@ func (c *cluster) writer(l *typesLoad, stop chan struct{}) {
 		}
 		live := c.members[l.r.IntN(len(c.members))].live.Load()
 		if live == nil || !live.Leading() {
-			c.pause(1)
+			pause(1)
 			continue
 		}
 		_, words := l.next()
 		done := make(chan struct{})
 		live.Submit([]*command.Request{request(words...)}, func() { close(done) })
 		answered(c.t, "a write", done)
+		pause(1)
 	}
 }
 
 // Both clusters write while one of them suffers all kinds of faults. Its replicas must agree on
 // everything, including the counts, and each difference between the clusters must be recorded.
 func TestReplayConflictsInTrouble(t *testing.T) {
-	a, b, la, lb := two(t, 1, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
-	there, back := a.flows(b), b.flows(a)
-	a.do("set", typeKeys[0], "one") // at least one conflict in any case
-	b.do("set", typeKeys[0], "other")
-	stop := make(chan struct{})
-	var running sync.WaitGroup
-	r := rand.New(rand.NewPCG(la.r.Uint64(), 0))
-	running.Go(func() { there.owner(r, stop) })
-	running.Go(func() { b.writer(lb, stop) })
-	running.Go(func() {
-		for range 60 {
-			la.run(5)
+	inBubble(t, func(t *testing.T) {
+		a, b, la, lb := two(t, 1, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
+		there, back := a.flows(b), b.flows(a)
+		a.do("set", typeKeys[0], "one") // at least one conflict in any case
+		b.do("set", typeKeys[0], "other")
+		stop := make(chan struct{})
+		var running sync.WaitGroup
+		r := rand.New(rand.NewPCG(la.r.Uint64(), 0))
+		trouble := rand.New(rand.NewPCG(la.r.Uint64(), 99))
+		running.Go(func() { there.owner(r, stop) })
+		running.Go(func() { b.writer(lb, stop) })
+		running.Go(func() {
+			for range testkit.Rounds(t, 60) {
+				la.run(5)
+				pause(60) // so that the writes last as long as the faults
+			}
+		})
+		for until := inSeconds(t, 4); time.Now().Before(until); pause(trouble.IntN(200)) {
+			t.Log(b.trouble(trouble))
 		}
+		close(stop)
+		running.Wait()
+		for range 2 {
+			there.catchUp()
+			back.catchUp()
+		}
+		for _, c := range []*cluster{a, b} {
+			c.equal()
+			c.agreeOnRows()
+			if records, _ := c.leader().conflictRows(); len(records) == 0 {
+				t.Errorf("no conflicts")
+			}
+		}
+		a.differsOnlyWhereItSays(b)
 	})
-	trouble := rand.New(rand.NewPCG(la.r.Uint64(), 99))
-	for until := time.Now().Add(4 * time.Second); time.Now().Before(until); b.pause(trouble.IntN(200)) {
-		t.Log(b.trouble(trouble))
-	}
-	close(stop)
-	running.Wait()
-	for range 2 {
-		there.catchUp()
-		back.catchUp()
-	}
-	for _, c := range []*cluster{a, b} {
-		c.equal()
-		c.agreeOnRows()
-		if records, _ := c.leader().conflictRows(); len(records) == 0 {
-			t.Errorf("no conflicts")
-		}
-	}
-	a.differsOnlyWhereItSays(b)
 }
 
 // apart limits each line of a load to the keys of its own family. So a key changes its type only
@@ -243,6 +250,7 @@ func (l *typesLoad) apart(families ...string) {
 // which the policy keeps the later version must be equal. For other types, each key that differs
 // must be recorded as diverged. All replicas must have the same conflicts.
 func TestReplayBothWays(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		policy conflict.Policy
 		apart  []string // families that must converge
@@ -253,43 +261,45 @@ func TestReplayBothWays(t *testing.T) {
 		"elements converge":      {conflict.PolicyElement, []string{"strings", "bitmaps", "hashes", "sets", "sorted sets"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b, la, lb := two(t, 3, 3, func(o *Options) { o.Replication.Policy = c.policy })
-			if c.apart != nil {
-				la.apart(c.apart...)
-				lb.apart(c.apart...)
-			}
-			there, back := a.flows(b), b.flows(a)
-			for round := range 12 {
-				var both sync.WaitGroup
-				both.Go(func() { la.run(10) })
-				both.Go(func() { lb.run(10) })
-				both.Wait()
-				if round%3 != 0 {
+			inBubble(t, func(t *testing.T) {
+				a, b, la, lb := two(t, 3, 3, func(o *Options) { o.Replication.Policy = c.policy })
+				if c.apart != nil {
+					la.apart(c.apart...)
+					lb.apart(c.apart...)
+				}
+				there, back := a.flows(b), b.flows(a)
+				for round := range 12 {
+					var both sync.WaitGroup
+					both.Go(func() { la.run(10) })
+					both.Go(func() { lb.run(10) })
+					both.Wait()
+					if round%3 != 0 {
+						there.catchUp()
+					}
+					back.catchUp()
+					if round%4 == 0 {
+						b.transfer(b.members[int(b.leader().id)%3])
+					}
+					if round == 6 {
+						b.restart()
+					}
+				}
+				for range 3 {
 					there.catchUp()
+					back.catchUp()
 				}
-				back.catchUp()
-				if round%4 == 0 {
-					b.transfer(b.members[int(b.leader().id)%3])
+				for _, c := range []*cluster{a, b} {
+					c.equal()
+					c.agreeOnRows()
+					if records, _ := c.leader().conflictRows(); len(records) == 0 {
+						t.Errorf("no conflicts")
+					}
 				}
-				if round == 6 {
-					b.restart()
+				a.differsOnlyWhereItSays(b)
+				if c.apart != nil {
+					a.sameAs(b)
 				}
-			}
-			for range 3 {
-				there.catchUp()
-				back.catchUp()
-			}
-			for _, c := range []*cluster{a, b} {
-				c.equal()
-				c.agreeOnRows()
-				if records, _ := c.leader().conflictRows(); len(records) == 0 {
-					t.Errorf("no conflicts")
-				}
-			}
-			a.differsOnlyWhereItSays(b)
-			if c.apart != nil {
-				a.sameAs(b)
-			}
+			})
 		})
 	}
 }
@@ -326,32 +336,34 @@ func firstDifference(x, y string) string {
 // The clusters write while their link is cut for longer than tombstones are kept. Two full syncs
 // then make them equal again, except for keys that both record as diverged.
 func TestReplayAfterLongCut(t *testing.T) {
-	for _, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
-		a, b, la, lb := two(t, 1, 1, func(o *Options) { o.Replication.Policy, o.Replication.TombstoneTTL = policy, time.Hour })
-		there, back := a.flows(b), b.flows(a)
-		sides := [2]*side{{t: t, id: "dc-a", parts: []*cluster{a}}, {t: t, id: "dc-b", parts: []*cluster{b}}}
-		for round := range 4 {
-			la.run(20)
-			there.catchUp()
-			back.catchUp()
-			lb.run(20)
-			back.catchUp()
-			there.catchUp()
-			la.run(5)
-			lb.run(5)
-			la.clock.advance(2 * time.Hour)
-			for _, s := range sides {
-				s.parts[0].leader().tickPeers()
+	inBubble(t, func(t *testing.T) {
+		for _, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
+			a, b, la, lb := two(t, 1, 1, func(o *Options) { o.Replication.Policy, o.Replication.TombstoneTTL = policy, time.Hour })
+			there, back := a.flows(b), b.flows(a)
+			sides := [2]*side{{t: t, id: "dc-a", parts: []*cluster{a}}, {t: t, id: "dc-b", parts: []*cluster{b}}}
+			for round := range 4 {
+				la.run(20)
+				there.catchUp()
+				back.catchUp()
+				lb.run(20)
+				back.catchUp()
+				there.catchUp()
+				la.run(5)
+				lb.run(5)
+				la.clock.advance(2 * time.Hour)
+				for _, s := range sides {
+					s.parts[0].leader().tickPeers()
+				}
+				testkit.Eventually(t, "the places are too old", func() bool { return there.needsSync() && back.needsSync() })
+				first := round % 2
+				sides[first].fullSync(sides[1-first], la.r, 2)
+				sides[1-first].fullSync(sides[first], la.r, 2)
+				there.catchUp()
+				back.catchUp()
+				a.differsOnlyWhereItSays(b)
 			}
-			eventually(t, "the places are too old", func() bool { return there.needsSync() && back.needsSync() })
-			first := round % 2
-			sides[first].fullSync(sides[1-first], la.r, 2)
-			sides[1-first].fullSync(sides[first], la.r, 2)
-			there.catchUp()
-			back.catchUp()
-			a.differsOnlyWhereItSays(b)
 		}
-	}
+	})
 }
 
 // dumps returns the serialised values of all keys of typesLoad.
@@ -366,33 +378,35 @@ func (c *cluster) dumps() (all []string) {
 // Only one cluster is written to. The way back from the other one is started for the first time
 // while that is behind, and goes on later. That isn't a conflict, whatever the writes were.
 func TestReplayWayBackStartsLate(t *testing.T) {
-	for _, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
-		a, b, load, _ := two(t, 1, 1, func(o *Options) { o.Replication.Policy = policy })
-		there := a.flows(b)
-		back := &syncing{t: t, from: &side{t: t, id: "dc-b", parts: []*cluster{b}}, to: &side{t: t, id: "dc-a", parts: []*cluster{a}}, draw: load.r, cut: 2}
-		for range 8 {
-			load.run(30)
+	inBubble(t, func(t *testing.T) {
+		for _, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
+			a, b, load, _ := two(t, 1, 1, func(o *Options) { o.Replication.Policy = policy })
+			there := a.flows(b)
+			back := &syncing{t: t, from: &side{t: t, id: "dc-b", parts: []*cluster{b}}, to: &side{t: t, id: "dc-a", parts: []*cluster{a}}, draw: load.r, cut: 2}
+			for range 8 {
+				load.run(30)
+				there.catchUp()
+				load.run(30)
+				before := a.dumps()
+				back.run()
+				for i, dump := range a.dumps() {
+					if dump != before[i] {
+						t.Errorf("%q became %q, was %q", typeKeys[i], dump, before[i])
+					}
+				}
+			}
 			there.catchUp()
-			load.run(30)
-			before := a.dumps()
-			back.run()
-			for i, dump := range a.dumps() {
-				if dump != before[i] {
-					t.Errorf("%q became %q, was %q", typeKeys[i], dump, before[i])
+			back.follow()
+			a.sameAs(b)
+			for _, c := range []*cluster{a, b} {
+				records, diverged := c.leader().conflictRows()
+				for _, rec := range records {
+					t.Errorf("a conflict: %s %s of %q %q: here %v %v, there %v %v by %s", rec.Action, rec.Reason, rec.Key, rec.Sub, rec.Here.Type, rec.Here.Version, rec.There.Type, rec.There.Version, rec.Command)
+				}
+				if len(diverged) > 0 {
+					t.Errorf("%d keys have diverged", len(diverged))
 				}
 			}
 		}
-		there.catchUp()
-		back.follow()
-		a.sameAs(b)
-		for _, c := range []*cluster{a, b} {
-			records, diverged := c.leader().conflictRows()
-			for _, rec := range records {
-				t.Errorf("a conflict: %s %s of %q %q: here %v %v, there %v %v by %s", rec.Action, rec.Reason, rec.Key, rec.Sub, rec.Here.Type, rec.Here.Version, rec.There.Type, rec.There.Version, rec.Command)
-			}
-			if len(diverged) > 0 {
-				t.Errorf("%d keys have diverged", len(diverged))
-			}
-		}
-	}
+	})
 }

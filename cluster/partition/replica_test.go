@@ -7,55 +7,61 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 )
 
 func TestWriteThenReadOnThreeReplicas(t *testing.T) {
-	c := newSteadyCluster(t, 3, nil)
-	if got := c.do("set", "greeting", "hello"); got != "+OK\r\n" {
-		t.Fatalf("set: %q", got)
-	}
-	if got := c.do("get", "greeting"); got != "$5\r\nhello\r\n" {
-		t.Fatalf("get: %q", got)
-	}
-	read := request("get", "greeting")
-	leader := c.leader()
-	eventually(t, "the leader reads under its lease", func() bool { return leader.replica.Read(read) })
-	if got := string(read.Reply.Buf); got != "$5\r\nhello\r\n" {
-		t.Fatalf("read: %q", got)
-	}
-	c.equal()
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		if got := c.do("set", "greeting", "hello"); got != "+OK\r\n" {
+			t.Fatalf("set: %q", got)
+		}
+		if got := c.do("get", "greeting"); got != "$5\r\nhello\r\n" {
+			t.Fatalf("get: %q", got)
+		}
+		read := request("get", "greeting")
+		leader := c.leader()
+		testkit.Eventually(t, "the leader reads under its lease", func() bool { return leader.replica.Read(read) })
+		if got := string(read.Reply.Buf); got != "$5\r\nhello\r\n" {
+			t.Fatalf("read: %q", got)
+		}
+		c.equal()
+	})
 }
 
 // Later commands of a pipeline see the earlier ones, and one event answers them.
 func TestLaneSeesItsOwnWrites(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	m := c.leader()
-	var reqs []*command.Request
-	for range 10 {
-		reqs = append(reqs, request("incr", "n"), request("get", "n"))
-	}
-	m.submit(reqs...)
-	for i := range 10 {
-		if got, want := string(reqs[2*i].Reply.Buf), fmt.Sprintf(":%d\r\n", i+1); got != want {
-			t.Errorf("incr %d: %q", i, got)
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		m := c.leader()
+		var reqs []*command.Request
+		for range 10 {
+			reqs = append(reqs, request("incr", "n"), request("get", "n"))
 		}
-		text := fmt.Sprint(i + 1)
-		if got, want := string(reqs[2*i+1].Reply.Buf), fmt.Sprintf("$%d\r\n%s\r\n", len(text), text); got != want {
-			t.Errorf("get %d: %q", i, got)
+		m.submit(reqs...)
+		for i := range 10 {
+			if got, want := string(reqs[2*i].Reply.Buf), fmt.Sprintf(":%d\r\n", i+1); got != want {
+				t.Errorf("incr %d: %q", i, got)
+			}
+			text := fmt.Sprint(i + 1)
+			if got, want := string(reqs[2*i+1].Reply.Buf), fmt.Sprintf("$%d\r\n%s\r\n", len(text), text); got != want {
+				t.Errorf("get %d: %q", i, got)
+			}
 		}
-	}
+	})
 }
 
 // equal compares the checksums of all members at one position. If another entry is applied
 // meanwhile, it tries again at a later position.
 func (c *cluster) equal() {
 	c.t.Helper()
-	err := c.equalNow()
-	for tries := 0; errors.Is(err, ErrPast) && tries < 100; tries++ {
+	var err error
+	testkit.Eventually(c.t, "checksums of one position", func() bool {
 		err = c.equalNow()
-	}
+		return !errors.Is(err, ErrPast)
+	})
 	must(c.t, err)
 }
 
@@ -69,9 +75,16 @@ func (c *cluster) equalNow() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+	var sums []*sumAt
+	for _, m := range c.running() { // all at once, before further entries reach them
+		sums = append(sums, m.sum(ctx, at))
+	}
+	for _, s := range sums {
+		<-s.done
+	}
 	want := ""
-	for _, m := range c.running() {
-		sum, err := m.replica.Checksum(ctx, at)
+	for i, m := range c.running() {
+		sum, err := sums[i].sum, sums[i].err
 		if err != nil {
 			return err
 		}

@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command"
 )
 
 // foldLog folds the member's log up to an index.
@@ -42,9 +42,12 @@ func (m *member) foldLog(index uint64) *event.Fold {
 	return &fold
 }
 
+// field names an element of a key.
+type field struct{ key, sub string }
+
 // readState folds a reader's rows. It also returns the elements' versions, by key and element.
-func readState(s *StateReader) (fold *event.Fold, versions map[string]event.Version, err error) {
-	fold, versions = &event.Fold{}, map[string]event.Version{}
+func readState(s *StateReader) (fold *event.Fold, versions map[field]event.Version, err error) {
+	fold, versions = &event.Fold{}, map[field]event.Version{}
 	for {
 		rows, err := s.Next()
 		if errors.Is(err, io.EOF) {
@@ -57,7 +60,7 @@ func readState(s *StateReader) (fold *event.Fold, versions map[string]event.Vers
 			fold.Apply(&rows[i])
 			for j := range rows[i].Elements {
 				e := &rows[i].Elements[j]
-				versions[fmt.Sprintf("%q %q", rows[i].Key, e.Sub)] = e.Prev
+				versions[field{string(rows[i].Key), string(e.Sub)}] = e.Prev
 			}
 		}
 	}
@@ -65,22 +68,24 @@ func readState(s *StateReader) (fold *event.Fold, versions map[string]event.Vers
 
 // live prints the content of a fold that hasn't expired at wall. If versions isn't nil, it replaces
 // the elements' versions.
-func live(fold *event.Fold, wall int64, versions map[string]event.Version) string {
+func live(fold *event.Fold, wall int64, versions map[field]event.Version) string {
 	var b strings.Builder
 	for _, key := range fold.Keys() {
 		m, _ := fold.Get([]byte(key))
 		if m.Expired(wall) {
 			continue
 		}
-		fmt.Fprintf(&b, "%q %+v\n", key, m)
+		value := m.Value
+		m.Value = nil // %v would print each byte as a number
+		fmt.Fprintf(&b, "%q %+v %x\n", key, m, value)
 		for e := range fold.Elements([]byte(key)) {
 			if versions != nil {
-				e.Version = versions[fmt.Sprintf("%q %q", key, e.Sub)]
+				e.Version = versions[field{key, string(e.Sub)}]
 			}
 			if m.Type == event.TypeList {
 				e.Version = event.Version{} // items have the list's version
 			}
-			fmt.Fprintf(&b, "\t%q %.20q %d %v %v\n", e.Sub, e.Value, len(e.Value), e.Score, e.Version)
+			fmt.Fprintf(&b, "\t%d:%s %.20q %d %v %v\n", len(e.Sub), e.Sub, e.Value, len(e.Value), e.Score, e.Version)
 		}
 	}
 	return b.String()
@@ -123,148 +128,151 @@ func everyType(r *rand.Rand) []string {
 // Writes during a read don't matter: the rows are equal to the folded log up to the state's
 // position, and the chain is the log's at that position.
 func TestStateIsOfOnePosition(t *testing.T) {
-	r := seeded(t)
-	c := newCluster(t, 1, nil)
-	m := c.leader()
-	for i := range 40 { // 800 KiB each, read in parts
-		c.do("hset", "h-large", fmt.Sprintf("%0100d", i), strings.Repeat("v", 20<<10))
-		c.do("rpush", "l-large", strings.Repeat("i", 20<<10))
-	}
-	var stop atomic.Bool
-	var writers sync.WaitGroup
-	for range 4 {
-		own := rand.New(rand.NewPCG(r.Uint64(), 0))
-		writers.Go(func() {
-			for !stop.Load() {
-				req, done := request(everyType(own)...), make(chan struct{})
-				m.replica.Submit([]*command.Request{req}, func() { close(done) })
-				<-done
+	inBubble(t, func(t *testing.T) {
+		r := seeded(t)
+		c := newCluster(t, 1, nil)
+		m := c.leader()
+		for i := range 40 { // 800 KiB each, read in parts
+			c.do("hset", "h-large", fmt.Sprintf("%0100d", i), strings.Repeat("v", 20<<10))
+			c.do("rpush", "l-large", strings.Repeat("i", 20<<10))
+		}
+		for range testkit.Rounds(t, 25) {
+			before := m.replica.Applied()
+			var writers sync.WaitGroup
+			for range 4 {
+				own := rand.New(rand.NewPCG(r.Uint64(), 0))
+				writers.Go(func() {
+					for range 25 {
+						<-m.pending(request(everyType(own)...))
+					}
+				})
 			}
-		})
-	}
-	last := uint64(0)
-	for range 25 {
-		eventually(t, "more was written", func() bool { return m.replica.Applied() > last+20 })
+			must(t, m.replica.WaitApplied(t.Context(), before))
+			s, err := m.replica.OpenState(nil, false)
+			must(t, err)
+			c.do("append", "s0", "x") // at least this write comes after the state's position
+			fold, versions, err := readState(s)
+			s.Close()
+			writers.Wait()
+			must(t, err)
+			state := s.State()
+			if got, want := live(fold, 0, versions), live(m.foldLog(state.Applied.Index), state.Wall, nil); got != want {
+				t.Fatalf("the state at %s is\n%s\nthe log gives\n%s", state.Applied, got, want)
+			}
+			pause(10) // some keys expire
+		}
 		s, err := m.replica.OpenState(nil, false)
 		must(t, err)
-		fold, versions, err := readState(s)
-		s.Close()
-		must(t, err)
-		state := s.State()
-		last = state.Applied.Index
-		if got, want := live(fold, 0, versions), live(m.foldLog(last), state.Wall, nil); got != want {
-			stop.Store(true)
-			writers.Wait()
-			t.Fatalf("the state at %s is\n%s\nthe log gives\n%s", state.Applied, got, want)
+		defer s.Close()
+		if now, _ := m.replica.State(); s.State().Applied != now.Applied || s.State().Chain != now.Chain || s.State().LastEvent != now.LastEvent {
+			t.Errorf("position and chain %+v, the replica's are %+v", s.State(), now)
 		}
-	}
-	stop.Store(true)
-	writers.Wait()
-	s, err := m.replica.OpenState(nil, false)
-	must(t, err)
-	defer s.Close()
-	if now, _ := m.replica.State(); s.State().Applied != now.Applied || s.State().Chain != now.Chain || s.State().LastEvent != now.LastEvent {
-		t.Errorf("position and chain %+v, the replica's are %+v", s.State(), now)
-	}
-	m.folded() // checks the chain
+		m.folded() // checks the chain
+	})
 }
 
 // A slow reader doesn't delay the installation of a snapshot, and gets an error. The next reader
 // reads the new state.
 func TestStateIsReplaced(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	m := c.behind(seeded(t))
-	var open []*StateReader
-	for range 3 {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		m := c.behind(seeded(t))
+		var open []*StateReader
+		for range 3 {
+			s, err := m.replica.OpenState(nil, false)
+			must(t, err)
+			open = append(open, s)
+		}
+		if rows, err := open[0].Next(); err != nil || len(rows) == 0 {
+			t.Fatalf("%d rows, %v", len(rows), err)
+		}
+		open[2].Close()
+		old, ahead := m.applied(), c.leader().applied()
+		c.isolate(m, false)
+		testkit.Eventually(t, "the snapshot is installed", func() bool { return m.applied().Index >= ahead.Index })
+		for _, s := range open[:2] {
+			if _, err := s.Next(); !errors.Is(err, errReplaced) {
+				t.Errorf("%v, want errReplaced", err)
+			}
+			s.Close()
+		}
+		if _, err := open[2].Next(); !errors.Is(err, errStateClosed) {
+			t.Errorf("closed before: %v, want errStateClosed", err)
+		}
 		s, err := m.replica.OpenState(nil, false)
 		must(t, err)
-		open = append(open, s)
-	}
-	if rows, err := open[0].Next(); err != nil || len(rows) == 0 {
-		t.Fatalf("%d rows, %v", len(rows), err)
-	}
-	open[2].Close()
-	old, ahead := m.applied(), c.leader().applied()
-	c.isolate(m, false)
-	eventually(t, "the snapshot is installed", func() bool { return m.applied().Index >= ahead.Index })
-	for _, s := range open[:2] {
+		fold, _, err := readState(s)
+		must(t, err)
+		if s.State().Applied.Index <= old.Index || int64(fold.Len()) != s.State().Keys {
+			t.Errorf("the new state is of %s, %d keys, want %d", s.State().Applied, fold.Len(), s.State().Keys)
+		}
+		// Closing a replica ends its readers, too.
+		m.shutdown()
 		if _, err := s.Next(); !errors.Is(err, errReplaced) {
-			t.Errorf("%v, want errReplaced", err)
+			t.Errorf("after the replica was closed: %v", err)
 		}
 		s.Close()
-	}
-	if _, err := open[2].Next(); !errors.Is(err, errStateClosed) {
-		t.Errorf("closed before: %v, want errStateClosed", err)
-	}
-	s, err := m.replica.OpenState(nil, false)
-	must(t, err)
-	fold, _, err := readState(s)
-	must(t, err)
-	if s.State().Applied.Index <= old.Index || int64(fold.Len()) != s.State().Keys {
-		t.Errorf("the new state is of %s, %d keys, want %d", s.State().Applied, fold.Len(), s.State().Keys)
-	}
-	// Closing a replica ends its readers, too.
-	m.shutdown()
-	if _, err := s.Next(); !errors.Is(err, errReplaced) {
-		t.Errorf("after the replica was closed: %v", err)
-	}
-	s.Close()
+	})
 }
 
 // No reader stays on a replaced store, whenever readers are opened and snapshots installed.
 func TestStateIsReplacedAtAnyMoment(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	m := c.leader()
-	for i := range 50 {
-		c.do("hset", "h", fmt.Sprint(i), strings.Repeat("v", 50_000))
-	}
-	must(t, m.replica.Flush())
-	var stop atomic.Bool
-	var readers sync.WaitGroup
-	var read, lost atomic.Int64
-	for range 4 {
-		readers.Go(func() {
-			for !stop.Load() {
-				s, err := m.replica.OpenState(nil, false)
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				switch _, _, err := readState(s); {
-				case err == nil:
-					read.Add(1)
-				case errors.Is(err, errReplaced):
-					lost.Add(1)
-				default:
-					t.Error(err)
-				}
-				s.Close()
-			}
-		})
-	}
-	deadline := time.After(time.Minute)
-	for i := 0; i < 20 || read.Load() < 20 || lost.Load() < 5; i++ {
-		must(t, m.replica.do(t.Context(), func() {
-			if err := m.replica.replace(m.replica.openEngine); err != nil { // replaces the store by itself
-				t.Error(err)
-			}
-		}))
-		select {
-		case <-deadline:
-			t.Fatalf("%d states were read, %d lost", read.Load(), lost.Load())
-		default:
+	// Not in parallel with other tests: its goroutines have to run at the same time.
+	testkit.Bubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		m := c.leader()
+		for i := range 50 {
+			c.do("hset", "h", fmt.Sprint(i), strings.Repeat("v", 50_000))
 		}
-	}
-	stop.Store(true)
-	readers.Wait()
-	m.replica.readers.Lock()
-	defer m.replica.readers.Unlock()
-	if n := len(m.replica.readers.open); n != 0 {
-		t.Errorf("%d readers are still there", n)
-	}
+		must(t, m.replica.Flush())
+		var stop atomic.Bool
+		var readers sync.WaitGroup
+		var read, lost atomic.Int64
+		for range 4 {
+			readers.Go(func() {
+				for !stop.Load() {
+					s, err := m.replica.OpenState(nil, false)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					switch _, _, err := readState(s); {
+					case err == nil:
+						read.Add(1)
+					case errors.Is(err, errReplaced):
+						lost.Add(1)
+					default:
+						t.Error(err)
+					}
+					s.Close()
+				}
+			})
+		}
+		for i := 0; i < 20 || read.Load() < 20 || lost.Load() < 5; i++ {
+			must(t, m.replica.do(t.Context(), func() {
+				if err := m.replica.replace(m.replica.openEngine); err != nil { // replaces the store by itself
+					t.Error(err)
+				}
+			}))
+			if i == 100_000 {
+				t.Errorf("%d states were read, %d lost", read.Load(), lost.Load())
+				break
+			}
+		}
+		stop.Store(true)
+		readers.Wait()
+		m.replica.readers.Lock()
+		defer m.replica.readers.Unlock()
+		if n := len(m.replica.readers.open); n != 0 {
+			t.Errorf("%d readers are still there", n)
+		}
+	})
 }
 
 // A reader whose Close has begun still holds a snapshot, so the store must wait for it.
+//
+// This test has the real clock, because it pauses while goroutines wait for a mutex. Its one member needs
+// no timeout, and a late goroutine can't make it fail.
 func TestStateIsReplacedWhileAReaderCloses(t *testing.T) {
 	m := newCluster(t, 1, nil).leader()
 	s, err := m.replica.OpenState(nil, false)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/conflict"
@@ -35,11 +36,13 @@ import (
 //	start dc-a           they flow, after a full sync if they never did or it is too long ago
 //	rebuild dc-b         replaces a cluster by an empty one of the same name, and cuts the link
 func TestTranscripts(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		t.Parallel()
-		p := &pair{t: t, policy: conflict.PolicyDefault}
-		p.now.Store(time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC).UnixNano())
-		datadriven.RunTest(t, path, p.run)
+		inBubble(t, func(t *testing.T) {
+			p := &pair{t: t, policy: conflict.PolicyDefault}
+			p.now.Store(time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC).UnixNano())
+			datadriven.RunTest(t, path, p.run)
+		})
 	})
 }
 
@@ -110,7 +113,7 @@ func (p *pair) pass(by time.Duration) {
 	p.now.Add(int64(by))
 	for _, s := range p.sides {
 		r := s.parts[0].leader().replica
-		eventually(p.t, "no batch is open", func() (none bool) {
+		testkit.Eventually(p.t, "no batch is open", func() (none bool) {
 			must(p.t, r.do(p.t.Context(), func() { none = r.lead.open == nil }))
 			return none
 		})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -183,7 +184,7 @@ func (l *typesLoad) missing() []typeLine {
 // settle waits until expired keys are removed, as far as they can be, and all replicas have applied the same position.
 func (l *typesLoad) settle() {
 	c := l.c
-	eventually(c.t, "what has expired is removed, and applied everywhere", func() bool {
+	testkit.Eventually(c.t, "what has expired is removed, and applied everywhere", func() bool {
 		leader := c.serving()
 		if leader == nil {
 			return false

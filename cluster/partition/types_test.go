@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/store"
@@ -58,9 +59,8 @@ func (m *member) content() (lines []string) {
 
 // elementsAreTheLogs compares the store's elements, their versions and the order of sorted sets
 // with the folded log.
-func (m *member) elementsAreTheLogs() {
+func (m *member) elementsAreTheLogs(fold *event.Fold) {
 	m.t.Helper()
-	fold := m.folded()
 	must(m.t, fold.Err())
 	snap := m.replica.store.Snapshot()
 	defer snap.Close()
@@ -104,7 +104,6 @@ func ordered(places, members []event.Folded) bool {
 // field or the whole key was written later.
 func (m *member) tombstonesAreTheLogs() {
 	m.t.Helper()
-	type field struct{ key, sub string }
 	want, floors := map[field]event.Version{}, map[string]event.Version{}
 	for _, ev := range m.events(m.replica.FirstIndex()) {
 		for i := range ev.Mutations {
@@ -143,8 +142,7 @@ func (l *typesLoad) agree() (whole int) {
 			c.t.Errorf("node %d:\n%s\nthe leader:\n%s", m.id, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 		if m.replica.FirstIndex() <= 2 {
-			m.equalsItsLog()
-			m.elementsAreTheLogs()
+			m.elementsAreTheLogs(m.equalsItsLog())
 			m.tombstonesAreTheLogs()
 			whole++
 		}
@@ -176,11 +174,13 @@ func (c *cluster) replicating() {
 func bothWays(t *testing.T, size int, test func(*testing.T, *cluster, *typesLoad)) {
 	for _, replicates := range []bool{false, true} {
 		t.Run(fmt.Sprint("replicates ", replicates), func(t *testing.T) {
-			c, l := typesCluster(t, size)
-			if l.replicates = replicates; replicates {
-				c.replicating()
-			}
-			test(t, c, l)
+			inBubble(t, func(t *testing.T) {
+				c, l := typesCluster(t, size)
+				if l.replicates = replicates; replicates {
+					c.replicating()
+				}
+				test(t, c, l)
+			})
 		})
 	}
 }
@@ -188,9 +188,11 @@ func bothWays(t *testing.T, size int, test func(*testing.T, *cluster, *typesLoad
 // Random commands on all types run alone, in pipelines and in transactions. Each replica's content
 // must equal its folded log, element by element.
 func TestTypesAreTheirLog(t *testing.T) {
+	t.Parallel()
 	bothWays(t, 3, func(t *testing.T, c *cluster, l *typesLoad) {
-		for round := 0; round < 12 || len(l.missing()) > 0; round++ {
-			if round == 60 {
+		rounds := testkit.Rounds(t, 6)
+		for round := 0; round < rounds || len(l.missing()) > 0; round++ {
+			if round == rounds+54 {
 				t.Fatalf("no success of %q", l.missing())
 			}
 			l.run(150)
@@ -202,6 +204,7 @@ func TestTypesAreTheirLog(t *testing.T) {
 // A replica behind the log, and one that lost its files, get all types in a snapshot, with
 // elements, score rows and tombstones. They can then lead.
 func TestTypesBySnapshot(t *testing.T) {
+	t.Parallel()
 	bothWays(t, 3, func(t *testing.T, c *cluster, l *typesLoad) {
 		for _, wiped := range []bool{false, true} {
 			l.run(100)
@@ -211,7 +214,7 @@ func TestTypesBySnapshot(t *testing.T) {
 			l.run(200)
 			for _, other := range c.members {
 				if other != m {
-					eventually(t, "its log is truncated", func() bool {
+					testkit.Eventually(t, "its log is truncated", func() bool {
 						other.forget()
 						return other.replica.FirstIndex() > 2
 					})
@@ -229,7 +232,7 @@ func TestTypesBySnapshot(t *testing.T) {
 				c.isolate(m, false)
 			}
 			l.run(20)
-			eventually(t, "its log begins after the snapshot", func() bool { return m.replica.FirstIndex() > 2 })
+			testkit.Eventually(t, "its log begins after the snapshot", func() bool { return m.replica.FirstIndex() > 2 })
 			if n := l.agree(); n != 0 {
 				t.Fatalf("%d replicas have their whole log", n)
 			}
@@ -242,8 +245,9 @@ func TestTypesBySnapshot(t *testing.T) {
 
 // Replicas crash at any write of their stores and start again, leaders included.
 func TestTypesAfterCrashes(t *testing.T) {
+	t.Parallel()
 	bothWays(t, 3, func(t *testing.T, c *cluster, l *typesLoad) {
-		for range 6 {
+		for range testkit.Rounds(t, 6) {
 			l.run(60)
 			m := c.members[l.r.IntN(3)]
 			if l.r.IntN(2) == 0 {
@@ -261,6 +265,7 @@ func TestTypesAfterCrashes(t *testing.T) {
 // A store that is rebuilt from its log alone is the same, because the projection needs nothing but
 // the entries.
 func TestTypesFromTheLogAlone(t *testing.T) {
+	t.Parallel()
 	bothWays(t, 1, func(t *testing.T, c *cluster, l *typesLoad) {
 		m := c.leader()
 		l.run(500)

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -56,34 +57,30 @@ func TestPatience(t *testing.T) {
 // TestBusyWithLargeWrites loses the followers' answers, so that nothing is settled. Large writes
 // are refused as soon as enough is in flight, and change nothing. Small ones are still proposed.
 func TestBusyWithLargeWrites(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 100 * time.Millisecond })
-	c.do("set", "small", "0")
-	lose := func(m *raftpb.Message) bool { return m.Type == raftpb.MsgAppResp }
-	c.lose.Store(&lose)
-	// send runs a command on the leader. After an election the new leader needs answers to serve.
-	send := func(args ...string) *command.Request {
-		leader := c.serving()
-		if leader == nil {
-			c.lose.Store(nil)
-			leader = c.leader()
-			c.lose.Store(&lose)
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 100 * time.Millisecond })
+		c.do("set", "small", "0")
+		leader := c.leader()
+		lose := func(m *raftpb.Message) bool { return m.Type == raftpb.MsgAppResp }
+		c.lose.Store(&lose)
+		send := func(args ...string) *command.Request {
+			req := request(args...)
+			leader.submit(req)
+			return req
 		}
-		req := request(args...)
-		leader.submit(req)
-		return req
-	}
-	large := strings.Repeat("x", 5<<20)
-	refused := ""
-	for i := 0; refused == ""; i++ {
-		if req := send("set", fmt.Sprint("large", i), large); string(req.Reply.Buf) == "-"+tooMuchText+"\r\n" {
-			refused = string(req.Args[1])
+		large := strings.Repeat("x", 5<<20)
+		refused := ""
+		for i := 0; refused == ""; i++ {
+			if req := send("set", fmt.Sprint("large", i), large); string(req.Reply.Buf) == "-"+tooMuchText+"\r\n" {
+				refused = string(req.Args[1])
+			}
 		}
-	}
-	eventually(t, "a small write is proposed", func() bool { return send("set", "small", "1").Outcome == command.Unknown })
-	c.lose.Store(nil)
-	eventually(t, "large writes are taken again", func() bool { return c.do("set", "later", large) == "+OK\r\n" })
-	if got := c.do("exists", refused); got != ":0\r\n" {
-		t.Errorf("the refused write: exists %q", got)
-	}
-	c.equal()
+		testkit.Eventually(t, "a small write is proposed", func() bool { return send("set", "small", "1").Outcome == command.Unknown })
+		c.lose.Store(nil)
+		testkit.Eventually(t, "large writes are taken again", func() bool { return c.do("set", "later", large) == "+OK\r\n" })
+		if got := c.do("exists", refused); got != ":0\r\n" {
+			t.Errorf("the refused write: exists %q", got)
+		}
+		c.equal()
+	})
 }
