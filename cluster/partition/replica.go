@@ -381,12 +381,11 @@ const (
 	housekeepingTurns = 10
 )
 
-var processStart = time.Now()
-
-// untilTick returns the time until the replica's next housekeeping.
-func (r *Replica) untilTick() time.Duration {
-	turn := time.Duration(r.opts.Partition%housekeepingTurns) * housekeeping / housekeepingTurns
-	return housekeeping - (time.Since(processStart)+housekeeping-turn)%housekeeping
+// untilTick returns the time from now until a partition's next housekeeping. The turns follow the wall
+// clock, so the replicas of a node agree on them. If that clock is set, one interval is shorter.
+func untilTick(partition uint32, now time.Time) time.Duration {
+	turn := time.Duration(partition%housekeepingTurns) * housekeeping / housekeepingTurns
+	return now.Add(-turn).Truncate(housekeeping).Add(housekeeping + turn).Sub(now)
 }
 
 // run is the replica's goroutine. It owns every field that isn't marked otherwise.
@@ -395,7 +394,7 @@ func (r *Replica) run() {
 	if r.Late() && !r.openLate() {
 		return
 	}
-	ticks := time.NewTimer(r.untilTick())
+	ticks := time.NewTimer(untilTick(r.opts.Partition, time.Now()))
 	defer ticks.Stop()
 	waits := time.NewTimer(housekeeping)
 	defer waits.Stop()
@@ -407,7 +406,7 @@ func (r *Replica) run() {
 			r.abandon(nil)
 			return
 		case <-ticks.C:
-			ticks.Reset(r.untilTick())
+			ticks.Reset(untilTick(r.opts.Partition, time.Now()))
 			tick = true
 		case <-r.cleaning.wake():
 			r.cleaning.woken()

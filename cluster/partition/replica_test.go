@@ -53,6 +53,23 @@ func TestLaneSeesItsOwnWrites(t *testing.T) {
 	})
 }
 
+// Partitions share the moments of their housekeeping, whenever they ask for the next one.
+func TestHousekeepingTurns(t *testing.T) {
+	const ms = time.Millisecond
+	start := time.Unix(1795255200, 0)
+	for _, test := range []struct {
+		partition uint32
+		now, next time.Duration
+	}{
+		{0, 0, 500 * ms}, {0, 1, 500 * ms}, {10, 499 * ms, 500 * ms},
+		{3, 0, 150 * ms}, {13, 149 * ms, 150 * ms}, {3, 150 * ms, 650 * ms}, {9, 460 * ms, 950 * ms},
+	} {
+		if got := test.now + untilTick(test.partition, start.Add(test.now)); got != test.next {
+			t.Errorf("partition %d at %v: next at %v, want %v", test.partition, test.now, got, test.next)
+		}
+	}
+}
+
 // equal compares the checksums of all members at one position. If another entry is applied
 // meanwhile, it tries again at a later position.
 func (c *cluster) equal() {
