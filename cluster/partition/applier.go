@@ -14,15 +14,12 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-// applier holds a replica's store, and applies committed entries to it. It knows nothing of clients
-// and leadership. The replica's goroutine calls its methods and owns its fields, unless a comment
-// says otherwise.
+// applier holds a replica's store, applies committed entries to it, and reads applied state. It knows
+// nothing of clients and batches. Any goroutine may call its exported methods. The replica's goroutine
+// calls the others and owns the fields, unless a comment says otherwise.
 type applier struct {
-	name    string // the partition's, for errors
-	id      store.Identity
-	cache   *store.Cache
-	logOnly bool   // the store has no keys
-	dir     string // the replica's folder
+	*wiring
+	logOnly bool // the store has no keys
 
 	// state guards the store against replacement. Readers outside the replica's goroutine hold it
 	// shared (hold).
@@ -33,13 +30,13 @@ type applier struct {
 	store     *store.Store // written by the goroutine under the state lock; nil once closed
 	apply     *store.Apply // the pending write
 	decoded   event.Event
-	onChange  func(keys [][]byte, writers []command.Writer) // Options.OnChange, or nil
-	changed   [][]byte                                      // keys that the pending write changes
-	writers   []command.Writer                              // of some of them
-	emptied   bool                                          // it removes ranges of keys
-	unmarked  int64                                         // bytes of entries applied since the last chain mark that markBytes required
-	unflushed int64                                         // bytes of entries applied since the last flush began
-	watches   watches                                       // callers that wait for the state at an exact index
+	changed   [][]byte         // keys that the pending write changes
+	writers   []command.Writer // of some of them
+	emptied   bool             // it removes ranges of keys
+	unmarked  int64            // bytes of entries applied since the last chain mark that markBytes required
+	unflushed int64            // bytes of entries applied since the last flush began
+	watches   watches          // callers that wait for the state at an exact index
+	cleaning  pacer
 
 	// Any goroutine may use the following fields without a lock.
 	applied        atomic.Uint64
@@ -52,6 +49,7 @@ type applier struct {
 	late           atomic.Bool // the store isn't open yet (late.go)
 	needed         chan struct{}
 	readers        stateReaders
+	demand         demand
 	done           chan struct{} // closed when nothing more will be applied
 }
 
@@ -124,7 +122,7 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 }
 
 func (a *applier) noteChanges(ev *event.Event) {
-	if a.onChange == nil {
+	if a.opts.OnChange == nil {
 		return
 	}
 	for i := range ev.Mutations {
@@ -137,9 +135,9 @@ func (a *applier) noteChanges(ev *event.Event) {
 func (a *applier) tellChanges() {
 	switch {
 	case a.emptied:
-		a.onChange(nil, nil)
+		a.opts.OnChange(nil, nil)
 	case len(a.changed) > 0:
-		a.onChange(a.changed, a.writers)
+		a.opts.OnChange(a.changed, a.writers)
 	}
 }
 
@@ -183,7 +181,8 @@ func (a *applier) markBase() error {
 
 // use opens the store in an engine.
 func (a *applier) use(e engine.Engine) error {
-	s, err := store.Open(e, a.id, a.cache)
+	id := store.Identity{Cluster: a.opts.Cluster, Namespace: a.opts.Namespace, Partition: a.opts.Partition}
+	s, err := store.Open(e, id, a.opts.Cache)
 	if err != nil {
 		return err
 	}

@@ -207,8 +207,8 @@ func (m *member) nothingLeft() {
 		if len(b.waits)+len(b.lists)+len(b.zsets)+len(b.timed)+b.requests != 0 {
 			m.t.Errorf("left over: %d waits, %d+%d queues, %d timed, %d requests", len(b.waits), len(b.lists), len(b.zsets), len(b.timed), b.requests)
 		}
-		if r := m.replica; len(r.blockers)+len(r.lead.waiting)+len(r.lead.offers)+len(r.lead.resumed) != 0 || r.box.requests != 0 {
-			m.t.Errorf("left over: %d blockers, %d lanes wait, %d offers, %d resumed, %d requests in the mailbox", len(r.blockers), len(r.lead.waiting), len(r.lead.offers), len(r.lead.resumed), r.box.requests)
+		if r := m.replica; len(r.replies.blockers)+len(r.lead.waiting)+len(r.lead.offers)+len(r.lead.resumed) != 0 || r.box.requests != 0 {
+			m.t.Errorf("left over: %d blockers, %d lanes wait, %d offers, %d resumed, %d requests in the mailbox", len(r.replies.blockers), len(r.lead.waiting), len(r.lead.offers), len(r.lead.resumed), r.box.requests)
 		}
 	}))
 }
@@ -257,15 +257,15 @@ func TestUnblockBeforeItBlocks(t *testing.T) {
 			c.inTurn(func(r *Replica) {
 				var first, second *lane
 				first, pushed = newLane(listRequest("push a 1"))
-				r.runLane(first)
+				r.lead.runLane(first)
 				second, popDone = newLane(listRequest("pop a 0"))
-				r.runLane(second)
-				r.closeBatch()
-				r.evaluateLanes([]*lane{l}) // it waits for its key
+				r.lead.runLane(second)
+				r.proposer.closeBatch()
+				r.lead.evaluateLanes([]*lane{l}) // it waits for its key
 				if len(r.lead.waiting) != 1 {
 					t.Errorf("%d lanes wait", len(r.lead.waiting))
 				}
-				r.unblockAll([]unblock{{req, how}})
+				r.lead.unblockAll([]unblock{{req, how}})
 			})
 			answered(t, "the one unblocked", done)
 			answered(t, "the push", pushed)
@@ -311,10 +311,10 @@ func TestWokenWhileAKeyIsInFlight(t *testing.T) {
 		c.inTurn(func(r *Replica) {
 			var l *lane
 			l, busy = newLane(request("set", "b", "1"), request("del", "b"))
-			r.runLane(l)
-			r.closeBatch()
+			r.lead.runLane(l)
+			r.proposer.closeBatch()
 			l, push = newLane(listRequest("push a 1 2"))
-			r.runLane(l)
+			r.lead.runLane(l)
 			if len(r.lead.blocked.waits) != 1 || len(r.lead.waiting) != 1 || len(first.Reply.Buf) > 0 {
 				t.Errorf("%d blocked, %d lanes wait, want one each: the second isn't passed over", len(r.lead.blocked.waits), len(r.lead.waiting))
 			}
@@ -347,14 +347,14 @@ func TestDroppedBatchWakes(t *testing.T) {
 			lanes[1], waitDone = newLane(wait)
 			lanes[2], servedDone = newLane(served)
 			lanes[3], pushDone = newLane(push)
-			r.evaluateLanes(lanes[:])
-			if len(r.lead.blocked.waits) != 1 || len(r.lead.open.ev.Mutations) != 3 {
-				t.Fatalf("%d blocked, %d mutations", len(r.lead.blocked.waits), len(r.lead.open.ev.Mutations))
+			r.lead.evaluateLanes(lanes[:])
+			if len(r.lead.blocked.waits) != 1 || len(r.proposer.open.ev.Mutations) != 3 {
+				t.Fatalf("%d blocked, %d mutations", len(r.lead.blocked.waits), len(r.proposer.open.ev.Mutations))
 			}
 			r.dropOpen()
-			r.evaluateLanes(nil)
-			if len(r.lead.blocked.waits) != 0 || r.lead.open == nil || len(r.lead.open.ev.Mutations) != 1 {
-				t.Fatalf("%d blocked, open %+v", len(r.lead.blocked.waits), r.lead.open)
+			r.lead.evaluateLanes(nil)
+			if len(r.lead.blocked.waits) != 0 || r.proposer.open == nil || len(r.proposer.open.ev.Mutations) != 1 {
+				t.Fatalf("%d blocked, open %+v", len(r.lead.blocked.waits), r.proposer.open)
 			}
 		}))
 		answered(t, "pop", popDone)

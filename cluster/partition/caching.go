@@ -14,7 +14,7 @@ const cacheFor = 10 * time.Minute
 
 // ExpectReads tells the replica that its node has forwarded a client's command to the leader. Any
 // goroutine may call it.
-func (r *Replica) ExpectReads() { r.demand.note() }
+func (a *applier) ExpectReads() { a.demand.note() }
 
 // demand tells whether clients read from this replica, or may soon.
 type demand struct {
@@ -30,17 +30,17 @@ func (d *demand) note() {
 }
 
 // tendCache starts or stops caching. It is called with each tick.
-func (r *Replica) tendCache(now time.Time) {
-	if r.demand.read.Swap(false) {
-		r.demand.last = now
+func (a *applier) tendCache(now time.Time) {
+	if a.demand.read.Swap(false) {
+		a.demand.last = now
 	}
-	r.setCaching(r.servingNow() || now.Sub(r.demand.last) < cacheFor)
+	a.setCaching(a.servingNow() || now.Sub(a.demand.last) < cacheFor)
 }
 
 // setCaching keeps the cached rows if the store caches already. So a follower that becomes leader
 // begins with them.
-func (r *Replica) setCaching(on bool) {
-	if r.store.Caching() != on {
-		r.store.SetCaching(on)
+func (a *applier) setCaching(on bool) {
+	if a.store.Caching() != on {
+		a.store.SetCaching(on)
 	}
 }

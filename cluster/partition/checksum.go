@@ -121,13 +121,13 @@ type ChecksumOf struct {
 // Checksum computes the checksum of this replica's content at a position; the zero position means
 // the state as applied at the call. It waits for a later position until ctx ends, and returns
 // ErrPast if more is applied already. No snapshot of another node is installed before it is done.
-func (r *Replica) Checksum(ctx context.Context, at event.Position) (store.Checksum, error) {
-	return r.ChecksumOf(ctx, ChecksumOf{At: at})
+func (a *applier) Checksum(ctx context.Context, at event.Position) (store.Checksum, error) {
+	return a.ChecksumOf(ctx, ChecksumOf{At: at})
 }
 
 // ChecksumOf is Checksum with more options.
-func (r *Replica) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum, error) {
-	if r.logOnly {
+func (a *applier) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum, error) {
+	if a.logOnly {
 		return store.Checksum{}, ErrLogOnly
 	}
 	at := of.At
@@ -135,7 +135,7 @@ func (r *Replica) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum
 	defer cancel()
 	go func() { // closing the replica ends a running checksum
 		select {
-		case <-r.done:
+		case <-a.done:
 			cancel()
 		case <-ctx.Done():
 		}
@@ -145,9 +145,9 @@ func (r *Replica) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum
 		waiting, stop = context.WithTimeout(ctx, of.Wait)
 	}
 	defer stop()
-	view, err := r.viewAt(waiting, at)
+	view, err := a.viewAt(waiting, at)
 	if err != nil {
-		return store.Checksum{}, fmt.Errorf("partition %s: checksum at %s: %w", r.name, at, err)
+		return store.Checksum{}, fmt.Errorf("partition %s: checksum at %s: %w", a.name, at, err)
 	}
 	defer view.close()
 	state, err := view.snap.State()
@@ -155,23 +155,23 @@ func (r *Replica) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum
 		return store.Checksum{}, err
 	}
 	if !at.IsZero() && state.Applied != at {
-		return store.Checksum{}, fmt.Errorf("partition %s: index %d was committed as %s, not as %s", r.name, at.Index, state.Applied, at)
+		return store.Checksum{}, fmt.Errorf("partition %s: index %d was committed as %s, not as %s", a.name, at.Index, state.Applied, at)
 	}
 	sum, err := view.store.ChecksumAbove(ctx, view.snap, of.Watermark, of.Wall)
-	if err != nil && r.ended() {
+	if err != nil && a.ended() {
 		err = ErrClosed
 	}
 	return sum, err
 }
 
-func (r *Replica) viewAt(ctx context.Context, at event.Position) (*fixedView, error) {
+func (a *applier) viewAt(ctx context.Context, at event.Position) (*fixedView, error) {
 	w := &watch{ready: make(chan struct{})}
-	r.box.call(func() {
-		if !at.IsZero() && r.store.State().Applied.Index < at.Index {
-			r.watches.add(at.Index, w)
+	a.box.call(func() {
+		if !at.IsZero() && a.store.State().Applied.Index < at.Index {
+			a.watches.add(at.Index, w)
 			return
 		}
-		w.show(&r.applier, at.Index)
+		w.show(a, at.Index)
 	})
 	select {
 	case <-w.ready:
@@ -179,23 +179,23 @@ func (r *Replica) viewAt(ctx context.Context, at event.Position) (*fixedView, er
 			return nil, fmt.Errorf("%w: %s is applied", ErrPast, w.past)
 		}
 		return w.view, nil
-	case <-r.done:
+	case <-a.done:
 		w.leave()
 		return nil, ErrClosed
 	case <-ctx.Done():
 		w.leave()
-		r.box.call(func() { r.watches.remove(at.Index, w) })
-		if r.ended() {
+		a.box.call(func() { a.watches.remove(at.Index, w) })
+		if a.ended() {
 			return nil, ErrClosed
 		}
-		return nil, fmt.Errorf("%w: %d is applied so far", ctx.Err(), r.Applied())
+		return nil, fmt.Errorf("%w: %d is applied so far", ctx.Err(), a.Applied())
 	}
 }
 
 // ended reports whether the replica's goroutine has ended.
-func (r *Replica) ended() bool {
+func (a *applier) ended() bool {
 	select {
-	case <-r.done:
+	case <-a.done:
 		return true
 	default:
 		return false

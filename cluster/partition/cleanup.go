@@ -15,20 +15,20 @@ const (
 )
 
 // cleanUp runs a slice if one is due and there are rows to remove.
-func (r *Replica) cleanUp() error {
-	if !r.store.CleanDue() {
+func (a *applier) cleanUp() error {
+	if !a.store.CleanDue() {
 		return nil
 	}
 	start := time.Now()
-	if !r.cleaning.due(start) {
+	if !a.cleaning.due(start) {
 		return nil
 	}
 	for more := true; more && time.Since(start) < cleanSlice; {
 		var err error
-		if more, err = r.store.Clean(cleanRows); err != nil {
-			return fmt.Errorf("partition %s: %w", r.name, err)
+		if more, err = a.store.Clean(cleanRows); err != nil {
+			return fmt.Errorf("partition %s: %w", a.name, err)
 		}
 	}
-	r.cleaning.pause(cleanPause, r.store.CleanDue())
+	a.cleaning.pause(cleanPause, a.store.CleanDue())
 	return nil
 }

@@ -24,9 +24,9 @@ func TestCleanUpGoesOnByItself(t *testing.T) {
 					m.Generation, m.Count, m.KeyVersion = command.NewGeneration, 2, command.Assigned
 					m.Elements = []event.Element{{Sub: []byte("a")}, {Sub: []byte("b")}}
 				} else {
-					m.Before = event.Before{Exists: true, Type: event.TypeSet, Generation: f.r.lead.open.ev.Mutations[2*i].Generation}
+					m.Before = event.Before{Exists: true, Type: event.TypeSet, Generation: f.r.proposer.open.ev.Mutations[2*i].Generation}
 				}
-				f.r.tx.Emit(&m)
+				f.r.evaluator.tx.Emit(&m)
 			}
 		}
 		f.end(true)

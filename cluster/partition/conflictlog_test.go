@@ -283,7 +283,7 @@ func TestConflictCounts(t *testing.T) {
 			if p == nil {
 				t.Fatal("nothing is proposed")
 			}
-			r.evaluateLanes(nil)
+			r.lead.evaluateLanes(nil)
 			return p.Owner.(*batch)
 		}
 		must(t, m.replica.do(t.Context(), func() {

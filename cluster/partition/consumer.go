@@ -31,19 +31,23 @@ const maxConsumers = 256
 // removes the consumer. A position beyond the log is refused with ErrAhead, because the consumer
 // must have read another log.
 func (r *Replica) SetConsumer(ctx context.Context, id string, position event.Position) error {
-	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error { return r.proposeConsumer(l, req, id, position) })
+	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error {
+		return r.lead.proposeConsumer(l, req, id, position)
+	})
 }
 
 // MoveConsumer is SetConsumer for reports of progress, which may arrive late or repeat earlier
 // ones. It ignores a move backward, and a move that passes no event.
 func (r *Replica) MoveConsumer(ctx context.Context, id string, position event.Position) error {
-	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error { return r.moveConsumer(l, req, id, position) })
+	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error {
+		return r.lead.moveConsumer(l, req, id, position)
+	})
 }
 
 func (r *Replica) changeConsumer(ctx context.Context, id string, change func(*lane, *command.Request) error) error {
 	err := r.runTask(ctx, &task{spec: writeTask, run: func(l *lane, req *command.Request) {
 		if err := change(l, req); err != nil {
-			r.refuseTask(l, req, err)
+			r.lead.refuseTask(l, req, err)
 		}
 	}})
 	if err != nil {
@@ -60,40 +64,40 @@ type consumerMove struct {
 
 // moveConsumer proposes a move if it gains something. Otherwise its answer waits for the consumer's
 // previous move, if that is still in flight, because the caller may rely on the reported position.
-func (r *Replica) moveConsumer(l *lane, req *command.Request, id string, position event.Position) error {
-	at, moving := r.flights.moves[id]
+func (ld *leader) moveConsumer(l *lane, req *command.Request, id string, position event.Position) error {
+	at, moving := ld.flights.moves[id]
 	if !moving {
-		stands, err := r.consumerAt(id)
+		stands, err := ld.applier.consumerAt(id)
 		if err != nil {
 			return err
 		}
 		at.position = stands
 	}
 	switch {
-	case position.IsZero() != at.position.IsZero(), r.gains(at.position, position):
-		return r.proposeConsumer(l, req, id, position)
+	case position.IsZero() != at.position.IsZero(), ld.applier.gains(at.position, position):
+		return ld.proposeConsumer(l, req, id, position)
 	case moving:
 		at.batch.answers = append(at.batch.answers, answer{lane: l, req: req})
 		l.last = at.batch
 		return nil
 	}
-	r.answerRead(l, req)
+	ld.answerRead(l, req)
 	return nil
 }
 
 // gains reports whether a move passes an event, as far as entries are applied here. Other moves
 // aren't worth an entry, because the log that the consumer holds back costs nobody anything.
-func (r *Replica) gains(from, to event.Position) bool {
+func (a *applier) gains(from, to event.Position) bool {
 	if to.Compare(from) <= 0 {
 		return false
 	}
-	state := r.store.State()
+	state := a.store.State()
 	return to.Index > state.Applied.Index || state.LastEvent.Index > from.Index
 }
 
 // consumerAt returns a consumer's position in the store, or zero if it isn't registered.
-func (r *Replica) consumerAt(id string) (event.Position, error) {
-	value, ok, err := r.store.OwnValue(nil, event.OwnConsumer, []byte(id))
+func (a *applier) consumerAt(id string) (event.Position, error) {
+	value, ok, err := a.store.OwnValue(nil, event.OwnConsumer, []byte(id))
 	if err != nil || !ok {
 		return event.Position{}, err
 	}
@@ -105,38 +109,38 @@ func (r *Replica) consumerAt(id string) (event.Position, error) {
 }
 
 // proposeConsumer adds the change of a consumer's row to the open batch.
-func (r *Replica) proposeConsumer(l *lane, req *command.Request, id string, position event.Position) error {
-	b := r.openBatch()
-	if err := r.putConsumer(b, id, position); err != nil {
+func (ld *leader) proposeConsumer(l *lane, req *command.Request, id string, position event.Position) error {
+	b := ld.evaluator.openBatch()
+	if err := ld.proposer.putConsumer(b, id, position); err != nil {
 		return err
 	}
-	r.answerWithBatch(l, req, b)
+	ld.proposer.answerWithBatch(l, req, b)
 	return nil
 }
 
-func (r *Replica) putConsumer(b *batch, id string, position event.Position) error {
+func (p *proposer) putConsumer(b *batch, id string, position event.Position) error {
 	change := event.OwnChange{Kind: event.OwnConsumer, ID: []byte(id)}
 	if !position.IsZero() {
-		if last := r.log.LastIndex(); position.Index > last {
+		if last := p.log.LastIndex(); position.Index > last {
 			return fmt.Errorf("%w %s: it ends with index %d", ErrAhead, position, last)
 		}
-		if err := r.admitConsumer(id); err != nil {
+		if err := p.admitConsumer(id); err != nil {
 			return err
 		}
 		change.Value = []byte(position.String())
 	}
-	r.putOwn(b, change)
-	r.flights.moves[id] = consumerMove{position: position, batch: b}
+	b.Put(change)
+	p.flights.moves[id] = consumerMove{position: position, batch: b}
 	return nil
 }
 
 // admitConsumer returns ErrConsumers if a new consumer would exceed the limit.
-func (r *Replica) admitConsumer(id string) error {
+func (p *proposer) admitConsumer(id string) error {
 	ids := map[string]bool{id: true}
-	for moving := range r.flights.moves {
+	for moving := range p.flights.moves {
 		ids[moving] = true
 	}
-	err := r.store.Own(event.OwnConsumer, func(there, _ []byte) bool {
+	err := p.applier.store.Own(event.OwnConsumer, func(there, _ []byte) bool {
 		ids[string(there)] = true
 		return true
 	})
@@ -144,16 +148,6 @@ func (r *Replica) admitConsumer(id string) error {
 		err = ErrConsumers
 	}
 	return err
-}
-
-// forgetMoves removes a settled batch's moves from those in flight.
-func (r *Replica) forgetMoves(b *batch) {
-	for i := range b.ev.Own {
-		if own := &b.ev.Own[i]; own.Kind == event.OwnConsumer && r.flights.moves[string(own.ID)].batch == b {
-			delete(r.flights.moves, string(own.ID))
-			r.lead.oldValues = nil
-		}
-	}
 }
 
 // Holding describes the entries that a replica's log holds, and the consumers that need them.
@@ -214,18 +208,18 @@ func (r *Replica) Holding() (Holding, error) {
 
 // consumers returns the registered consumers whose rows can be read. The caller holds the state
 // lock or is the replica's goroutine.
-func (r *Replica) consumers() (all []event.Consumer, err error) {
-	err = r.store.Own(event.OwnConsumer, func(id, value []byte) bool {
+func (a *applier) consumers() (all []event.Consumer, err error) {
+	err = a.store.Own(event.OwnConsumer, func(id, value []byte) bool {
 		position, perr := event.ParsePosition(string(value))
 		if perr != nil {
-			r.opts.Logger.Error("a consumer's position can't be read; it keeps nothing", "partition", r.name, "consumer", string(id), "error", perr)
+			a.opts.Logger.Error("a consumer's position can't be read; it keeps nothing", "partition", a.name, "consumer", string(id), "error", perr)
 			return true
 		}
 		all = append(all, event.Consumer{ID: string(id), Position: position})
 		return true
 	})
 	if err != nil {
-		err = fmt.Errorf("partition %s: consumers: %w", r.name, err)
+		err = fmt.Errorf("partition %s: consumers: %w", a.name, err)
 	}
 	return all, err
 }
@@ -233,12 +227,12 @@ func (r *Replica) consumers() (all []event.Consumer, err error) {
 // logBase returns the position of the last event before the log's oldest entry. A consumer that has
 // read up to there misses nothing. It tries again if a truncation between its two reads has removed
 // the mark.
-func (r *Replica) logBase() (event.Position, error) {
+func (a *applier) logBase() (event.Position, error) {
 	for range 3 {
-		base := r.log.FirstIndex() - 1
-		mark, ok, err := r.store.MarkAtOrBefore(base)
+		base := a.log.FirstIndex() - 1
+		mark, ok, err := a.store.MarkAtOrBefore(base)
 		if err != nil {
-			return event.Position{}, fmt.Errorf("partition %s: chain mark at or before %d: %w", r.name, base, err)
+			return event.Position{}, fmt.Errorf("partition %s: chain mark at or before %d: %w", a.name, base, err)
 		}
 		if ok {
 			return mark.LastEvent, nil

@@ -12,7 +12,7 @@
 // A command is evaluated against applied state, overlaid with the changes that its own batch has
 // made so far. A batch stays open until the raft loop takes it, so that each round of the log gets
 // one event per partition, however the commands arrived. A leader with a lease serves plain reads
-// on the caller's goroutine.
+// on the caller's goroutine. DESIGN.md lists the objects that share this work.
 //
 // # Invariants
 //

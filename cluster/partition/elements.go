@@ -60,12 +60,12 @@ func (e *flightElements) add(key []byte, last flightKey) {
 // elements returns a view of a key's elements: applied state, overlaid with the open batch's
 // changes of that key.
 func (v *flightView) elements(key []byte) *store.Snapshot {
-	e := &v.over
-	if e.of != v.r.store {
-		e.of, e.applied, e.live = v.r.store, v.r.store.Live(nil), v.r.store.Live(&e.rows)
+	e := &v.eval.proposer.over
+	if s := v.eval.applier.store; e.of != s {
+		e.of, e.applied, e.live = s, s.Live(nil), s.Live(&e.rows)
 	}
-	at, ok := v.r.flights.keys[string(key)]
-	if !ok || at.batch != v.r.lead.open {
+	at, ok := v.eval.flights.keys[string(key)]
+	if !ok || at.batch != v.eval.proposer.open {
 		return e.applied
 	}
 	v.dirty = true
@@ -77,7 +77,7 @@ func (v *flightView) elements(key []byte) *store.Snapshot {
 func (v *flightView) Element(key []byte, m *event.Meta, sub []byte) (e command.Element, ok bool, err error) {
 	from := v.elements(key)
 	e, v.buf, ok, err = from.Element(v.buf[:0], key, m, sub)
-	if err == nil && !ok && v.r.peers.Replicates() {
+	if err == nil && !ok && v.eval.peers.Replicates() {
 		e.Version, v.buf, err = from.ElementTombstone(v.buf[:0], key, sub)
 	}
 	return e, ok, err

@@ -47,16 +47,15 @@ func newFlightModel(t *testing.T, replicates bool) *flightModel {
 	f.keys, f.dead = map[string]collection{}, map[string]map[string]event.Version{}
 	s, err := store.Open(slowEngine{e, func() { f.delay() }}, store.Identity{Cluster: "dc-a", Namespace: "default"}, nil)
 	check(t, err)
-	r := &Replica{applier: applier{store: s, apply: s.NewApply()}, lead: newLeader(), flights: flights{keys: map[string]flightKey{}}, clusters: intake.NumberClusters("dc-a", nil)}
-	r.Receiver, r.peers = intake.New(receiverCore{r}, intake.Options{Cluster: "dc-a"})
-	r.view.r, r.tx.r = r, r
+	r := newReplica(Options{Cluster: "dc-a"})
+	r.store, r.apply, r.proposer.clusters = s, s.NewApply(), intake.NumberClusters("dc-a", nil)
 	first := event.Event{Term: 1, Time: 1, Clusters: []event.ClusterName{{Number: 1, ID: "dc-a"}}}
 	if replicates {
 		first.Own = append(first.Own, store.ReplicatesChange())
 	}
 	check(t, r.apply.Event(event.Position{Term: 1, Index: 1}, &first))
 	check(t, r.apply.Commit())
-	check(t, r.peers.Begin(r.clusters))
+	check(t, r.peers.Begin(r.proposer.clusters))
 	f.r = r
 	return f
 }
@@ -70,25 +69,25 @@ func check(t testing.TB, err error) {
 
 func (f *flightModel) begin() {
 	f.clock += 10_000
-	f.r.lead.open = f.r.newBatch()
-	f.r.lead.open.ev = event.Event{Time: f.clock, Wall: 1, Term: 1, Mutations: f.r.lead.open.ev.Mutations[:0]}
+	f.r.proposer.open = f.r.flights.newBatch()
+	f.r.proposer.open.ev = event.Event{Time: f.clock, Wall: 1, Term: 1, Mutations: f.r.proposer.open.ev.Mutations[:0]}
 	f.applied, f.deadBefore = maps.Clone(f.keys), maps.Clone(f.dead)
 }
 
 // end applies or drops the open batch.
 func (f *flightModel) end(apply bool) {
-	b := f.r.lead.open
-	f.r.lead.open = nil
+	b := f.r.proposer.open
+	f.r.proposer.open = nil
 	if apply {
 		f.index++
 		check(f.t, f.r.apply.Event(event.Position{Term: 1, Index: f.index}, &b.ev))
 		check(f.t, f.r.apply.Commit())
 	} else {
 		f.keys, f.dead = f.applied, f.deadBefore
-		f.r.view.ends.forget()
+		f.r.evaluator.view.ends.forget()
 	}
 	clear(f.r.flights.keys)
-	f.r.recycle(b)
+	f.r.proposer.recycle(b)
 }
 
 var (
@@ -178,8 +177,8 @@ func end(items map[string]command.Element, last bool) (at string) {
 }
 
 func (f *flightModel) emit(m *event.Mutation, items map[string]command.Element) {
-	f.r.tx.Emit(m)
-	out := f.r.lead.open.ev.Mutations[len(f.r.lead.open.ev.Mutations)-1]
+	f.r.evaluator.tx.Emit(m)
+	out := f.r.proposer.open.ev.Mutations[len(f.r.proposer.open.ev.Mutations)-1]
 	key := string(m.Key)
 	dead := maps.Clone(f.dead[key])
 	if dead == nil {
@@ -226,7 +225,7 @@ func (f *flightModel) valueOf(m *event.Mutation, s string, value []byte) []byte 
 // compare reads a random key in every way, and compares the results with the model.
 func (f *flightModel) compare(r *rand.Rand) {
 	f.t.Helper()
-	v := &f.r.view
+	v := &f.r.evaluator.view
 	key := flightKeys[r.IntN(len(flightKeys))]
 	want, there := f.keys[key]
 	m, ok, err := v.Meta([]byte(key))
@@ -269,7 +268,7 @@ func (f *flightModel) compareRange(r *rand.Rand, key string, m *event.Meta, item
 	}
 	var got, want []string
 	limit := 1 + r.IntN(40)
-	check(f.t, f.r.view.Elements([]byte(key), m, in, func(s []byte, e *command.Element) bool {
+	check(f.t, f.r.evaluator.view.Elements([]byte(key), m, in, func(s []byte, e *command.Element) bool {
 		got = append(got, fmt.Sprint(string(s), *e))
 		return len(got) < limit
 	}))
@@ -296,7 +295,7 @@ func (f *flightModel) compareScores(r *rand.Rand, key string, m *event.Meta, ite
 		items = nil
 	}
 	var got, want []command.ScoreKey
-	check(f.t, f.r.view.Scores([]byte(key), m, in, func(score float64, member []byte) bool {
+	check(f.t, f.r.evaluator.view.Scores([]byte(key), m, in, func(score float64, member []byte) bool {
 		got = append(got, command.ScoreKey{Score: score, Member: bytes.Clone(member)})
 		return true
 	}))
@@ -314,7 +313,7 @@ func (f *flightModel) compareScores(r *rand.Rand, key string, m *event.Meta, ite
 		f.t.Fatalf("%s %+v: got %v, want %v", key, in, got, want)
 	}
 	in.Skip = 0
-	n, err := f.r.view.CountScores([]byte(key), m, in)
+	n, err := f.r.evaluator.view.CountScores([]byte(key), m, in)
 	check(f.t, err)
 	if n != int64(len(want)) {
 		f.t.Fatalf("%s %+v: counted %d, want %d", key, in, n, len(want))
@@ -331,7 +330,7 @@ func TestWritesSeeTheOpenBatch(t *testing.T) {
 		for range 12 {
 			f.begin()
 			for range r.IntN(40) {
-				before, bytesBefore := len(f.r.lead.open.ev.Mutations), f.r.lead.open.Bytes
+				before, bytesBefore := len(f.r.proposer.open.ev.Mutations), f.r.proposer.open.Bytes
 				keys, dead := maps.Clone(f.keys), maps.Clone(f.dead)
 				for range 1 + r.IntN(3) {
 					f.mutate(r)
@@ -340,10 +339,10 @@ func TestWritesSeeTheOpenBatch(t *testing.T) {
 					f.compare(r)
 				}
 				if r.IntN(5) == 0 {
-					f.r.rollback(f.r.lead.open, before)
+					f.r.evaluator.rollback(f.r.proposer.open, before)
 					f.keys, f.dead = keys, dead
-					if f.r.lead.open.Bytes != bytesBefore {
-						t.Fatalf("rolled back: %d bytes, want %d", f.r.lead.open.Bytes, bytesBefore)
+					if f.r.proposer.open.Bytes != bytesBefore {
+						t.Fatalf("rolled back: %d bytes, want %d", f.r.proposer.open.Bytes, bytesBefore)
 					}
 				}
 				f.compare(r)
@@ -365,7 +364,7 @@ func TestUnreadElementsCostNothing(t *testing.T) {
 	for range 50 {
 		f.mutate(r)
 	}
-	if f.r.view.over.batch != nil {
+	if f.r.proposer.over.batch != nil {
 		t.Fatal("elements were prepared that nobody read")
 	}
 }
@@ -376,9 +375,9 @@ func TestEndsLeaveFlightAlone(t *testing.T) {
 	f := newFlightModel(t, false)
 	key := []byte("z")
 	first := func() (member string) {
-		m, _, err := f.r.view.Meta(key)
+		m, _, err := f.r.evaluator.view.Meta(key)
 		check(t, err)
-		check(t, f.r.view.Scores(key, &m, command.ScoreRange{}, func(_ float64, sub []byte) bool {
+		check(t, f.r.evaluator.view.Scores(key, &m, command.ScoreRange{}, func(_ float64, sub []byte) bool {
 			member = string(sub)
 			return false
 		}))
@@ -387,26 +386,26 @@ func TestEndsLeaveFlightAlone(t *testing.T) {
 	f.begin()
 	m := event.Mutation{Key: key, Op: event.OpZAdd, Type: event.TypeZSet, KeyVersion: command.Assigned, Generation: command.NewGeneration, Count: 2}
 	m.Elements = []event.Element{{Sub: []byte("a"), Score: 1}, {Sub: []byte("b"), Score: 2}}
-	f.r.tx.Emit(&m)
-	generation := f.r.lead.open.ev.Mutations[0].Generation
+	f.r.evaluator.tx.Emit(&m)
+	generation := f.r.proposer.open.ev.Mutations[0].Generation
 	f.end(true)
 
 	f.begin()
-	flying := f.r.lead.open
+	flying := f.r.proposer.open
 	m.Op, m.Generation, m.Count = event.OpZRem, generation, 1
 	m.Before = event.Before{Exists: true, Type: event.TypeZSet, Generation: generation}
 	m.Elements = []event.Element{{Sub: []byte("a"), Exists: true, Was: 1}}
-	f.r.tx.Emit(&m)
+	f.r.evaluator.tx.Emit(&m)
 	if got := first(); got != "b" {
 		t.Fatalf("after the pop: %q", got)
 	}
-	f.r.lead.open = nil // as if it had been proposed
+	f.r.proposer.open = nil // as if it had been proposed
 	f.begin()
 	if got := first(); got != "a" {
 		t.Fatalf("while the pop is in flight, applied state shows %q first, want a", got)
 	}
-	f.r.recycle(f.r.lead.open)
-	f.r.lead.open = flying
+	f.r.proposer.recycle(f.r.proposer.open)
+	f.r.proposer.open = flying
 	f.end(true)
 	f.begin()
 	if got := first(); got != "b" {
@@ -433,8 +432,8 @@ func TestTornReadIsNoticed(t *testing.T) {
 	for life := range 2 {
 		f.begin()
 		m.Whole = life > 0
-		f.r.tx.Emit(&m)
-		m.Before = event.Before{Exists: true, Type: event.TypeSet, Generation: f.r.lead.open.ev.Mutations[0].Generation}
+		f.r.evaluator.tx.Emit(&m)
+		m.Before = event.Before{Exists: true, Type: event.TypeSet, Generation: f.r.proposer.open.ev.Mutations[0].Generation}
 		if life == 0 {
 			f.end(true)
 		}

@@ -106,11 +106,11 @@ func compareScores(a, b *command.ScoreKey) int {
 
 // scores reads from an end of a set where the end was found last.
 func (v *flightView) scores(key []byte, m *event.Meta, in command.ScoreRange, visit func(float64, []byte) bool) error {
-	at, flying := v.r.flights.keys[string(key)]
-	if flying && at.batch != v.r.lead.open || in.Skip > 0 || m.Generation == 0 {
+	at, flying := v.eval.flights.keys[string(key)]
+	if flying && at.batch != v.eval.proposer.open || in.Skip > 0 || m.Generation == 0 {
 		return v.elements(key).Scores(key, m, in, visit)
 	}
-	k := v.ends.of(key, m, v.r.term)
+	k := v.ends.of(key, m, v.eval.proposer.term)
 	if !k.narrow(&in) {
 		return v.elements(key).Scores(key, m, in, visit)
 	}

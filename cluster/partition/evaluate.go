@@ -23,101 +23,101 @@ const (
 
 // evaluateLanes runs every request that can run: first in the lanes that had to wait, in order of
 // arrival, then in the new ones.
-func (r *Replica) evaluateLanes(fresh []*lane) {
-	if !r.servingNow() {
-		r.failLanes(fresh)
+func (ld *leader) evaluateLanes(fresh []*lane) {
+	if !ld.servingNow() {
+		ld.replies.failLanes(fresh)
 		return
 	}
-	r.takeBackOffer()
-	waiting := r.lead.waiting
-	if r.lead.retry {
-		r.lead.retry = false
-		r.lead.waiting, r.lead.spareLanes = r.lead.spareLanes[:0], nil
-		clear(r.lead.waitedFor)
-		r.lead.waitsForAll = false
+	ld.proposer.takeBackOffer()
+	waiting := ld.waiting
+	if ld.retry {
+		ld.retry = false
+		ld.waiting, ld.spareLanes = ld.spareLanes[:0], nil
+		clear(ld.waitedFor)
+		ld.waitsForAll = false
 		for _, l := range waiting {
-			r.runLane(l)
+			ld.runLane(l)
 		}
 		clear(waiting)
-		r.lead.spareLanes = waiting[:0]
+		ld.spareLanes = waiting[:0]
 	}
-	r.resumeLanes()
+	ld.resumeLanes()
 	for _, l := range fresh {
-		r.expect(l)
-		r.runLane(l)
+		ld.replies.expect(l)
+		ld.runLane(l)
 	}
-	r.resumeLanes()
-	r.offerBatch()
-	r.confirmReads()
+	ld.resumeLanes()
+	ld.proposer.offerBatch()
+	ld.confirmReads()
 }
 
 // runLane evaluates a lane up to the first request that has to wait.
-func (r *Replica) runLane(l *lane) {
+func (ld *leader) runLane(l *lane) {
 	for !l.failed && !l.blocked && l.next < len(l.reqs) {
 		req := l.reqs[l.next]
-		if l.ends == nil || !r.endUnrun(l, req) {
-			if r.admits(l, req) {
+		if l.ends == nil || !l.endUnrun(req) {
+			if ld.admits(l, req) {
 				l.next++
-				r.runRequest(l, req)
-			} else if !r.refusesBusy(l, req) {
-				r.keepWaiting(l, req)
+				ld.runRequest(l, req)
+			} else if !ld.refusesBusy(l, req) {
+				ld.keepWaiting(l, req)
 				return
 			}
 		}
-		r.noteRun(l)
+		ld.noteRun(l)
 	}
-	r.finishLane(l)
+	ld.replies.finishLane(l)
 }
 
 // admits reports whether a request may be evaluated now.
-func (r *Replica) admits(l *lane, req *command.Request) bool {
-	if r.lead.waitsForAll || l.waiting {
+func (ld *leader) admits(l *lane, req *command.Request) bool {
+	if ld.waitsForAll || l.waiting {
 		return false
 	}
 	flags := demands(req)
 	write := flags&command.Write != 0
-	if write && (r.lead.roleless || l.ahead == nil && r.flights.full(l.task != nil || isLarge(req))) {
+	if write && (ld.roleless || l.ahead == nil && ld.flights.full(l.task != nil || isLarge(req))) {
 		return false
 	}
-	if r.flights.barrier || flags&command.OnFeed != 0 && r.flights.groups != nil {
+	if ld.flights.barrier || flags&command.OnFeed != 0 && ld.flights.groups != nil {
 		return false
 	}
 	if flags&command.Barrier != 0 {
-		return r.flights.count == 0 && (r.lead.open == nil || r.lead.open.empty())
+		return ld.flights.count == 0 && (ld.proposer.open == nil || ld.proposer.open.empty())
 	}
 	if l.task != nil {
-		return r.admitsTask(l.task)
+		return ld.admitsTask(l.task)
 	}
 	if req.Spec.Scope == command.ScopeNamespace {
 		return l.open == 0
 	}
-	inOpen := l.last == nil || l.last == r.lead.open || l.open == 0
+	inOpen := l.last == nil || l.last == ld.proposer.open || l.open == 0
 	if !write {
 		// A read sees applied state and the open batch, so its own connection's earlier writes must
 		// be in one of them.
-		return inOpen && !r.mixes(l, req)
+		return inOpen && !ld.mixes(l, req)
 	}
-	return !(l.alone && l.open > 0) && r.keysFree(req)
+	return !(l.alone && l.open > 0) && ld.keysFree(req)
 }
 
 // hasRoom reports whether writes that don't wait in a lane may be evaluated: nothing demands to be
 // alone, and not too much is in flight.
-func (r *Replica) hasRoom() bool {
-	return !r.flights.barrier && !r.lead.waitsForAll && !r.flights.full(false)
+func (ld *leader) hasRoom() bool {
+	return !ld.flights.barrier && !ld.waitsForAll && !ld.flights.full(false)
 }
 
 // mixes reports whether a read would see the open batch but miss an earlier batch in flight. That
 // happens if the lane has seen the open batch, or one of the keys is in it, while another key is in
 // flight in an earlier batch. When the earlier batch is applied, other clients may read it without
 // the open batch, and no order would explain both reads.
-func (r *Replica) mixes(l *lane, req *command.Request) bool {
-	if r.flights.count == 0 {
+func (ld *leader) mixes(l *lane, req *command.Request) bool {
+	if ld.flights.count == 0 {
 		return false
 	}
 	opened, earlier := l.open > 0, false
 	eachKey(req, func(key []byte) bool {
-		if at, flying := r.flights.keys[string(key)]; flying {
-			opened, earlier = opened || at.batch == r.lead.open, earlier || at.batch != r.lead.open
+		if at, flying := ld.flights.keys[string(key)]; flying {
+			opened, earlier = opened || at.batch == ld.proposer.open, earlier || at.batch != ld.proposer.open
 		}
 		return true
 	})
@@ -126,33 +126,33 @@ func (r *Replica) mixes(l *lane, req *command.Request) bool {
 
 // keysFree reports whether none of a write's keys is in flight in another batch or reserved by an
 // earlier lane.
-func (r *Replica) keysFree(req *command.Request) bool {
+func (ld *leader) keysFree(req *command.Request) bool {
 	free := true
 	eachKey(req, func(key []byte) bool {
-		free = r.keyFree(key)
+		free = ld.keyFree(key)
 		return free
 	})
 	return free
 }
 
-func (r *Replica) keyFree(key []byte) bool {
-	at, flying := r.flights.keys[string(key)]
-	return !(flying && at.batch != r.lead.open) && (len(r.lead.waitedFor) == 0 || !r.lead.waitedFor[string(key)])
+func (ld *leader) keyFree(key []byte) bool {
+	at, flying := ld.flights.keys[string(key)]
+	return !(flying && at.batch != ld.proposer.open) && (len(ld.waitedFor) == 0 || !ld.waitedFor[string(key)])
 }
 
 // keepWaiting queues a lane behind those that wait already. It reserves the keys of the lane's next
 // write, so that no later writer passes it.
-func (r *Replica) keepWaiting(l *lane, req *command.Request) {
-	r.lead.waiting = append(r.lead.waiting, l)
+func (ld *leader) keepWaiting(l *lane, req *command.Request) {
+	ld.waiting = append(ld.waiting, l)
 	flags := demands(req)
 	if flags&command.Barrier != 0 {
-		r.lead.waitsForAll = true
+		ld.waitsForAll = true
 	}
 	if flags&command.Write == 0 {
 		return
 	}
 	hold := func(key []byte) bool {
-		r.lead.waitedFor[string(key)] = true
+		ld.waitedFor[string(key)] = true
 		return true
 	}
 	switch {
@@ -164,125 +164,125 @@ func (r *Replica) keepWaiting(l *lane, req *command.Request) {
 }
 
 // runRequest evaluates one request and decides which event its answer depends on.
-func (r *Replica) runRequest(l *lane, req *command.Request) {
+func (ld *leader) runRequest(l *lane, req *command.Request) {
 	l.open++
 	l.alone = false
 	flags := demands(req)
 	switch {
 	case l.task != nil:
-		r.runTaskNow(l, req)
+		ld.runTaskNow(l, req)
 		return
-	case r.refuseAll(&req.Reply):
-		r.resolve(answer{lane: l, req: req}, command.Answered)
+	case ld.refuseAll(&req.Reply):
+		l.resolve(req, command.Answered)
 		return
-	case r.lead.role.SyncerOnly && flags&command.Write != 0 && req.Spec.Flags&command.ReadOnly == 0: // XREAD may wait
-		r.refuseClient(l, req)
+	case ld.role.SyncerOnly && flags&command.Write != 0 && req.Spec.Flags&command.ReadOnly == 0: // XREAD may wait
+		ld.refuseClient(l, req)
 		return
-	case r.lacksSpace(flags):
-		r.refuseForSpace(l, req)
+	case ld.lacksSpace(flags):
+		ld.refuseForSpace(l, req)
 		return
 	}
-	if size(req) > r.opts.MaxEventBytes {
-		r.refuse(l, req, tooLargeText)
+	if size(req) > ld.opts.MaxEventBytes {
+		l.refuse(req, tooLargeText)
 		return
 	}
 	if l.ahead != nil {
-		r.closeBatch() // large content gets an event of its own
+		ld.proposer.closeBatch() // large content gets an event of its own
 	}
-	b := r.openBatch()
+	b := ld.evaluator.openBatch()
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
-	ctx, err := r.evaluate(l, req, b)
-	emitted, dirty, own := len(b.ev.Mutations)-before, r.view.dirty, len(b.ev.Own)-own
+	ctx, err := ld.evaluator.evaluate(l, req, b)
+	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own
 	if emitted == 0 {
 		b.whole, b.flushed = false, false
 	}
 	switch {
 	case errors.Is(err, errAlone):
-		r.runAlone(l, req, b, before)
+		ld.runAlone(l, req, b, before)
 		return
 	case err != nil:
-		r.unreadable(l, req, b, before, err)
+		ld.unreadable(l, req, b, before, err)
 		return
 	case emitted > 0 && req.Reply.IsError() && req.Spec.Flags&command.Scripted == 0:
 		panic("partition: " + req.Spec.Name + " changed something and failed")
-	case emitted > 0 && b.Bytes > r.opts.MaxEventBytes:
-		r.tooLarge(l, req, b, before)
+	case emitted > 0 && b.Bytes > ld.opts.MaxEventBytes:
+		ld.tooLarge(l, req, b, before)
 		return
 	case ctx.Ahead.Read != nil:
-		r.readAhead(l, req)
+		ld.readAhead(l, req)
 		return
-	case ctx.Block.Wanted && !r.overdue(l, req):
-		r.block(l, req, ctx.Block.Milliseconds)
+	case ctx.Block.Wanted && !l.overdue(req):
+		ld.block(l, req, ctx.Block.Milliseconds)
 		return
 	case emitted == 0 && !dirty && l.open > 1 && l.last != b && flags&command.Write != 0:
-		r.postpone(l, req) // else it would be answered before the lane's earlier writes
+		l.postpone(req) // else it would be answered before the lane's earlier writes
 		l.alone = true
 		return
 	}
 	if emitted > 0 {
-		r.lead.nextGroup++
+		ld.proposer.nextGroup++
 		b.noteWriter(req, before)
 	}
 	if ctx.More != nil {
-		r.runAgain(l, req, ctx.More)
+		ld.runAgain(l, req, ctx.More)
 		return
 	}
 	if emitted > 0 || dirty || l.last == b && l.open > 1 {
 		b.answers = append(b.answers, answer{lane: l, req: req})
 		l.last = b
 	} else {
-		r.answerRead(l, req)
+		ld.answerRead(l, req)
 	}
-	r.noteChanges(b, before)
+	ld.noteChanges(b, before)
 	if flags&command.Barrier != 0 && emitted+own > 0 {
-		b.barrier, r.flights.barrier = true, true
+		ld.flights.makeBarrier(b)
 	}
-	r.closeFull(b)
+	ld.proposer.closeFull(b)
 }
 
 // evaluate runs the command of a request, or all commands of a transaction.
-func (r *Replica) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
-	r.view.dirty = false
-	r.scripts.begin(req)
-	r.tx.command, r.tx.group = req.Spec.Name, r.lead.nextGroup
+func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
+	eval.view.dirty = false
+	eval.scripts.begin(req)
+	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
 	if isTransaction(req) {
-		return &r.ctx, r.runQueue(req, b)
+		return &eval.ctx, eval.runQueue(req, b)
 	}
 	b.whole = b.whole || req.Alone
-	c := r.prepare(req.Spec, req.Args, &req.Reply, b)
+	c := eval.prepare(req.Spec, req.Args, &req.Reply, b)
 	c.Resume, c.MayBlock = l.resume, req.Spec.Flags&command.Blocking != 0
 	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
 	l.resume, l.ahead = nil, nil
 	before := len(b.ev.Mutations)
 	err := req.Spec.Run(c)
-	r.figures.countLookups(c)
+	eval.figures.countLookups(c)
 	c.Ahead.Content = nil // it may be large
 	if req.Peek && len(b.ev.Mutations) > before {
-		r.rollback(b, before)
-		r.view.dirty = r.view.dirty && before > 0
+		eval.rollback(b, before)
+		eval.view.dirty = eval.view.dirty && before > 0
 	}
-	r.finishOverdue(l, req)
+	l.finishOverdue(req)
 	return c, err
 }
 
 // prepare sets up the context of an evaluation. The context is reused, because commands keep memory
 // in it.
-func (r *Replica) prepare(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) *command.Context {
-	c := &r.ctx
+func (eval *evaluator) prepare(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) *command.Context {
+	c := &eval.ctx
 	c.Spec, c.Args, c.Reply = spec, args, reply
 	c.Now, c.Random = b.ev.Wall, rand.Uint64()
-	r.peers.Prepare(c)
-	c.View, c.Tx = &r.view, nil
+	eval.peers.Prepare(c)
+	c.View, c.Tx = &eval.view, nil
 	if b.whole {
-		c.View = &r.whole
+		c.View = &eval.whole
 	}
 	if spec.Flags&command.Write != 0 {
-		c.Tx = &r.tx
+		c.Tx = &eval.tx
 		if b.whole {
-			c.Tx = &r.wholeTx
+			c.Tx = &eval.wholeTx
 		}
 	}
-	format := r.settings.Load().EventFormat
+	format := eval.settings.Load().EventFormat
 	c.Streams, c.JSON, c.FieldExpiry = format >= event.StreamFormat, format >= event.JSONFormat, format >= event.FieldExpiryFormat
 	c.Resume, c.More = nil, nil
 	c.MayBlock, c.Block, c.Ahead = false, command.Block{}, command.Ahead{}
@@ -291,17 +291,17 @@ func (r *Replica) prepare(spec *command.Spec, args [][]byte, reply *command.Repl
 
 // unreadable handles an engine error during an evaluation: it discards the request's changes,
 // answers with the error, and ends the replica.
-func (r *Replica) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
-	r.rollback(b, before)
+func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
+	ld.evaluator.rollback(b, before)
 	req.Reply.Buf = req.Reply.Buf[:0]
-	r.refuse(l, req, "ERR the state can't be read: "+err.Error())
-	r.opts.Fatal(err)
+	l.refuse(req, "ERR the state can't be read: "+err.Error())
+	ld.opts.Fatal(err)
 }
 
 // closeFull closes the open batch if it is full or a barrier.
-func (r *Replica) closeFull(b *batch) {
+func (p *proposer) closeFull(b *batch) {
 	if b.Bytes >= batchBytes || len(b.answers) >= batchRequests || b.barrier {
-		r.closeBatch()
+		p.closeBatch()
 	}
 }
 
@@ -309,20 +309,20 @@ const tooLargeText = "ERR the command needs an event larger than max_event_bytes
 
 // tooLarge discards the changes of a request that made the event too large. The request is run
 // again in the next batch, or refused if it had this one to itself.
-func (r *Replica) tooLarge(l *lane, req *command.Request, b *batch, before int) {
-	r.rollback(b, before)
+func (ld *leader) tooLarge(l *lane, req *command.Request, b *batch, before int) {
+	ld.evaluator.rollback(b, before)
 	b.whole, b.flushed = false, false
 	if before == 0 {
 		req.Reply.Buf = req.Reply.Buf[:0]
-		r.refuse(l, req, tooLargeText)
+		l.refuse(req, tooLargeText)
 		return
 	}
-	r.postpone(l, req)
-	r.closeBatch()
+	l.postpone(req)
+	ld.proposer.closeBatch()
 }
 
 // postpone makes an evaluated request the next one of its lane again.
-func (r *Replica) postpone(l *lane, req *command.Request) {
+func (l *lane) postpone(req *command.Request) {
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.next--
 	l.open--
@@ -330,133 +330,124 @@ func (r *Replica) postpone(l *lane, req *command.Request) {
 
 // runAgain continues a command that works in pages when its current page is applied. A barrier is one
 // until it is done.
-func (r *Replica) runAgain(l *lane, req *command.Request, more []byte) {
+func (ld *leader) runAgain(l *lane, req *command.Request, more []byte) {
 	l.resume = append([]byte(nil), more...)
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.next--
 	l.open--
 	if demands(req)&command.Barrier != 0 {
-		r.lead.open.barrier, r.flights.barrier = true, true
+		ld.flights.makeBarrier(ld.proposer.open)
 	}
-	r.lead.open.pageOf = l
-	r.closeBatch()
+	ld.proposer.open.pageOf = l
+	ld.proposer.closeBatch()
 }
 
 // answerRead answers a request that changed nothing: at once under a lease, otherwise when a quorum
 // has confirmed that this replica leads.
-func (r *Replica) answerRead(l *lane, req *command.Request) {
-	if !r.settings.Load().ReadQuorum && r.group.LeaseValid(r.term) {
-		r.resolve(answer{lane: l, req: req}, command.Answered)
+func (ld *leader) answerRead(l *lane, req *command.Request) {
+	if !ld.settings.Load().ReadQuorum && ld.group.LeaseValid(ld.proposer.term) {
+		l.resolve(req, command.Answered)
 		return
 	}
-	l.waiting = true
-	r.unconfirmed = append(r.unconfirmed, answer{lane: l, req: req})
+	ld.replies.awaitQuorum(l, req)
 }
 
 // refuse answers a request with an error text.
-func (r *Replica) refuse(l *lane, req *command.Request, text string) {
+func (l *lane) refuse(req *command.Request, text string) {
 	req.Published = nil
 	req.Reply.Error(text)
-	r.resolve(answer{lane: l, req: req}, command.Answered)
+	l.resolve(req, command.Answered)
 }
 
-// resolve sets a request's outcome and counts it as answered.
-func (r *Replica) resolve(a answer, outcome command.Outcome) {
-	a.req.Outcome = outcome
-	a.lane.open--
+// resolve sets the outcome of an evaluated request, and counts it as answered.
+func (l *lane) resolve(req *command.Request, outcome command.Outcome) {
+	req.Outcome = outcome
+	l.open--
 }
 
 // finishLane calls a lane's done function if all its requests have an outcome.
-func (r *Replica) finishLane(l *lane) {
+func (rs *replies) finishLane(l *lane) {
 	if l.finished() && l.done != nil {
 		done := l.done
 		l.done = nil
-		r.forgetBlockers(l)
+		rs.forgetBlockers(l)
 		if !l.uncounted {
-			r.box.answered(len(l.reqs))
+			rs.box.answered(len(l.reqs))
 		}
 		done()
 	}
 }
 
 // openBatch returns the batch into which commands are evaluated, and creates it if there is none.
-func (r *Replica) openBatch() *batch {
-	if r.lead.open != nil {
-		return r.lead.open
+func (eval *evaluator) openBatch() *batch {
+	if eval.proposer.open != nil {
+		return eval.proposer.open
 	}
-	b := r.newBatch()
-	now := r.opts.Clock()
-	b.opened = r.withoutScripts(now)
-	b.ev.Time = r.clock.Next(now.UnixNano(), 1)
-	b.ev.Wall = r.clock.Wall(now.UnixMilli())
-	b.ev.Term, b.ev.Format = r.term, r.settings.Load().EventFormat
-	r.clusters.AssignSelf(&b.Batch, r.store.State().Clusters)
-	b.Generation = r.flights.generation
-	b.proposal = batchProposal(b, r.term, b.Generation)
-	r.lead.nextGroup = 0
-	r.lead.open = b
-	r.ctx.Forget()
+	now := eval.opts.Clock()
+	b := eval.proposer.beginBatch(now)
+	b.opened = eval.withoutScripts(now)
+	eval.ctx.Forget()
 	return b
 }
 
 // closeBatch queues the open batch for the raft loop. Nothing is added to it after that.
-func (r *Replica) closeBatch() {
-	b := r.lead.open
+func (p *proposer) closeBatch() {
+	b := p.open
 	if b == nil || b.empty() {
 		return
 	}
-	r.lead.open = nil
-	r.peers.Finish(&b.Batch)
-	r.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
-	r.flights.add(b)
-	r.offer.Lock()
-	r.offer.closed = append(r.offer.closed, b)
-	r.offer.Unlock()
-	r.group.Wake()
+	p.open = nil
+	p.peers.Finish(&b.Batch)
+	p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
+	p.flights.add(b)
+	p.offer.Lock()
+	p.offer.closed = append(p.offer.closed, b)
+	p.offer.Unlock()
+	p.group.Wake()
 }
 
 // offerBatch lets the raft loop take the open batch when it is ready for one. Until then, more can
 // be added after takeBackOffer. So each round of the log gets one entry, however the commands
 // arrived.
-func (r *Replica) offerBatch() {
-	if r.lead.open == nil {
+func (p *proposer) offerBatch() {
+	if p.open == nil {
 		return
 	}
-	if r.lead.open.empty() {
-		r.recycle(r.lead.open)
-		r.lead.open = nil
+	if p.open.empty() {
+		p.recycle(p.open)
+		p.open = nil
 		return
 	}
-	r.peers.Finish(&r.lead.open.Batch)
-	r.offer.Lock()
-	r.offer.open = r.lead.open
-	r.offer.Unlock()
-	r.lead.offered = true
-	r.group.Wake()
+	p.peers.Finish(&p.open.Batch)
+	p.offer.Lock()
+	p.offer.open = p.open
+	p.offer.Unlock()
+	p.offered = true
+	p.group.Wake()
 }
 
 // takeBackOffer reclaims the offered batch, or notes that the raft loop has taken it.
-func (r *Replica) takeBackOffer() {
-	if !r.lead.offered {
+func (p *proposer) takeBackOffer() {
+	if !p.offered {
 		return
 	}
-	r.lead.offered = false
-	r.offer.Lock()
-	taken := r.offer.open == nil
-	r.offer.open = nil
-	r.offer.Unlock()
+	p.offered = false
+	p.offer.Lock()
+	taken := p.offer.open == nil
+	p.offer.open = nil
+	p.offer.Unlock()
 	if taken {
-		b := r.lead.open
-		r.lead.open = nil
-		r.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
-		r.flights.add(b)
+		b := p.open
+		p.open = nil
+		p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
+		p.flights.add(b)
 	}
 }
 
 // failLanes ends the requests of lanes because this replica doesn't lead.
-func (r *Replica) failLanes(lanes []*lane) {
+func (rs *replies) failLanes(lanes []*lane) {
 	for _, l := range lanes {
-		l.fail(r.leadership.Leader)
-		r.finishLane(l)
+		l.fail(rs.leader)
+		rs.finishLane(l)
 	}
 }

@@ -27,30 +27,30 @@ type expired struct {
 }
 
 // tellExpired tells OnApplied of the keys that have expired since the last call.
-func (r *Replica) tellExpired(now time.Time) error {
-	if !r.servingNow() || !r.peers.Replicates() {
+func (e *expirer) tellExpired(now time.Time) error {
+	if !e.servingNow() || !e.peers.Replicates() {
 		return nil
 	}
-	e, until := &r.expired, now.UnixMilli()
-	if e.term != r.term {
-		*e = expired{told: max(e.told, until-toldAgain.Milliseconds()), term: r.term}
+	x, until := &e.expired, now.UnixMilli()
+	if x.term != e.proposer.term {
+		*x = expired{told: max(x.told, until-toldAgain.Milliseconds()), term: e.proposer.term}
 	}
-	if !r.opts.Listened() {
-		e.told, e.row = until, nil
+	if !e.opts.Listened() {
+		x.told, x.row = until, nil
 		return nil
 	}
 	ev := event.Event{Wall: until}
-	next, err := r.store.ExpiringAfter(e.told, until, e.row, toldAtOnce, func(key []byte, at int64) {
+	next, err := e.applier.store.ExpiringAfter(x.told, until, x.row, toldAtOnce, func(key []byte, at int64) {
 		ev.Mutations = append(ev.Mutations, event.Mutation{Op: event.OpExpire, Key: bytes.Clone(key), Before: event.Before{Exists: true, ExpireAt: at}})
 	})
 	if err != nil {
-		return fmt.Errorf("partition %s: expired keys: %w", r.name, err)
+		return fmt.Errorf("partition %s: expired keys: %w", e.name, err)
 	}
 	if len(ev.Mutations) > 0 {
-		r.opts.OnApplied(&ev, nil, e.told)
+		e.opts.OnApplied(&ev, nil, x.told)
 	}
-	if e.row = next; next == nil {
-		e.told = until
+	if x.row = next; next == nil {
+		x.told = until
 	}
 	return nil
 }

@@ -20,14 +20,22 @@ const (
 	expirePause = 25 * time.Millisecond
 )
 
-// expiring is the state of the removal of expired keys.
-type expiring struct {
+// expirer proposes the removal of expired keys and fields.
+type expirer struct {
+	*wiring
+	applier   *applier
+	flights   *flights
+	proposer  *proposer
+	evaluator *evaluator
+	lead      *leader
+
 	pacer
 	more bool   // the last round left expired keys or fields
 	seen uint64 // the store's count of expiries at the last round
 	keys [][]byte
 	// hashes are those with fields that have expired.
-	hashes []expiredHash
+	hashes  []expiredHash
+	expired expired
 }
 
 // expiredHash names fields of a hash that have expired.
@@ -38,42 +46,40 @@ type expiredHash struct {
 }
 
 // expireMore runs the next round if the last one left expired keys or fields.
-func (r *Replica) expireMore() error {
-	if !r.expiring.more || !r.expiring.due(time.Now()) {
+func (e *expirer) expireMore() error {
+	if !e.more || !e.due(time.Now()) {
 		return nil
 	}
-	return r.expire(r.opts.Clock())
+	return e.expire(e.opts.Clock())
 }
 
 // expire runs a round. Keys that are in flight are left to a later one.
-func (r *Replica) expire(now time.Time) error {
-	e := &r.expiring
-	if e.more = r.servingNow(); !e.more {
+func (e *expirer) expire(now time.Time) error {
+	if e.more = e.servingNow(); !e.more {
 		return nil
 	}
-	if r.hasRoom() && r.group.Space() != multiraft.SpaceNone {
-		written := r.store.Expiries()
+	if e.lead.hasRoom() && e.group.Space() != multiraft.SpaceNone {
+		written := e.applier.store.Expiries()
 		limit := min(expireKeys+written-e.seen, expireMost)
 		e.seen = written
-		err := r.expireUpTo(int(limit), r.peers.ExpiryCutoff(now.UnixMilli()))
+		err := e.expireUpTo(int(limit), e.peers.ExpiryCutoff(now.UnixMilli()))
 		if err == nil {
-			err = r.expireFields(int(limit), now.UnixMilli())
+			err = e.expireFields(int(limit), now.UnixMilli())
 		}
 		if err != nil {
-			return fmt.Errorf("partition %s: expiry: %w", r.name, err)
+			return fmt.Errorf("partition %s: expiry: %w", e.name, err)
 		}
 	}
 	e.pause(expirePause, e.more)
 	return nil
 }
 
-func (r *Replica) expireUpTo(limit int, cutoff int64) error {
-	e := &r.expiring
-	r.takeBackOffer()
-	defer r.offerBatch()
+func (e *expirer) expireUpTo(limit int, cutoff int64) error {
+	e.proposer.takeBackOffer()
+	defer e.proposer.offerBatch()
 	e.keys, e.more = e.keys[:0], false
-	err := r.store.Expired(cutoff, math.MaxInt, func(key []byte, _ int64) bool {
-		if _, flying := r.flights.keys[string(key)]; flying {
+	err := e.applier.store.Expired(cutoff, math.MaxInt, func(key []byte, _ int64) bool {
+		if _, flying := e.flights.keys[string(key)]; flying {
 			return true
 		}
 		if e.more = len(e.keys) == limit; e.more {
@@ -86,36 +92,35 @@ func (r *Replica) expireUpTo(limit int, cutoff int64) error {
 		return err
 	}
 	for _, key := range e.keys {
-		if err := r.expireKey(key); err != nil {
+		if err := e.evaluator.expireKey(key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Replica) expireKey(key []byte) error {
-	b := r.openBatch()
-	r.tx.command, r.tx.group = "", r.lead.nextGroup
-	c := &r.ctx
-	c.Now, c.View, c.Tx = r.peers.ExpiryCutoff(b.ev.Wall), &r.view, &r.tx
-	r.peers.Prepare(c)
+func (eval *evaluator) expireKey(key []byte) error {
+	b := eval.openBatch()
+	eval.tx.command, eval.tx.group = "", eval.proposer.nextGroup
+	c := &eval.ctx
+	c.Now, c.View, c.Tx = eval.peers.ExpiryCutoff(b.ev.Wall), &eval.view, &eval.tx
+	eval.peers.Prepare(c)
 	emitted, err := c.Expire(key)
 	if emitted {
-		r.figures.expired.Add(1)
-		r.lead.nextGroup++
+		eval.figures.expired.Add(1)
+		eval.proposer.nextGroup++
 	}
 	return err
 }
 
 // expireFields removes at most limit fields that have expired at now.
-func (r *Replica) expireFields(limit int, now int64) error {
-	e := &r.expiring
+func (e *expirer) expireFields(limit int, now int64) error {
 	clear(e.hashes)
 	e.hashes = e.hashes[:0]
 	seen, size := 0, 0
-	err := r.store.ExpiredFields(now, limit, func(key []byte, generation uint64, field []byte) bool {
+	err := e.applier.store.ExpiredFields(now, limit, func(key []byte, generation uint64, field []byte) bool {
 		seen++
-		if _, flying := r.flights.keys[string(key)]; flying {
+		if _, flying := e.flights.keys[string(key)]; flying {
 			return true
 		}
 		if n := len(e.hashes); n == 0 || e.hashes[n-1].generation != generation || !bytes.Equal(e.hashes[n-1].key, key) {
@@ -130,25 +135,25 @@ func (r *Replica) expireFields(limit int, now int64) error {
 		return err
 	}
 	e.more = e.more || seen == limit || size >= expireBytes
-	r.takeBackOffer()
-	defer r.offerBatch()
+	e.proposer.takeBackOffer()
+	defer e.proposer.offerBatch()
 	for i := range e.hashes {
-		if err := r.expireHash(&e.hashes[i]); err != nil {
+		if err := e.evaluator.expireHash(&e.hashes[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Replica) expireHash(h *expiredHash) error {
-	b := r.openBatch()
-	r.tx.command, r.tx.group = "", r.lead.nextGroup
-	c := &r.ctx
-	c.Now, c.View, c.Tx = b.ev.Wall, &r.view, &r.tx
-	r.peers.Prepare(c)
+func (eval *evaluator) expireHash(h *expiredHash) error {
+	b := eval.openBatch()
+	eval.tx.command, eval.tx.group = "", eval.proposer.nextGroup
+	c := &eval.ctx
+	c.Now, c.View, c.Tx = b.ev.Wall, &eval.view, &eval.tx
+	eval.peers.Prepare(c)
 	removed, err := c.ExpireFields(h.key, h.generation, h.fields)
 	if removed > 0 {
-		r.lead.nextGroup++
+		eval.proposer.nextGroup++
 	}
 	return err
 }

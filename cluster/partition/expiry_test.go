@@ -49,7 +49,7 @@ func TestExpiry(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			if m.replica.lead.open != nil || m.replica.flights.count != 0 {
+			if m.replica.proposer.open != nil || m.replica.flights.count != 0 {
 				t.Error("they are removed a second time")
 			}
 		}))
@@ -69,16 +69,16 @@ func TestExpiryNotInFlight(t *testing.T) {
 		c.inTurn(func(r *Replica) {
 			var l *lane
 			l, done = newLane(write)
-			r.runLane(l)
-			r.closeBatch() // a is in flight
+			r.lead.runLane(l)
+			r.proposer.closeBatch() // a is in flight
 			clock.advance(61 * time.Second)
 			if err := r.tick(); err != nil {
 				t.Error(err)
 			}
-			if r.lead.open == nil && r.flights.count == 1 || r.lead.open != nil && (len(r.lead.open.ev.Mutations) != 1 || string(r.lead.open.ev.Mutations[0].Key) != "b") {
-				t.Errorf("the removal is %+v, want b's alone: a is in flight", r.lead.open)
+			if r.proposer.open == nil && r.flights.count == 1 || r.proposer.open != nil && (len(r.proposer.open.ev.Mutations) != 1 || string(r.proposer.open.ev.Mutations[0].Key) != "b") {
+				t.Errorf("the removal is %+v, want b's alone: a is in flight", r.proposer.open)
 			}
-			r.takeBackOffer()
+			r.proposer.takeBackOffer()
 		})
 		answered(t, "the write", done)
 		testkit.Eventually(t, "b is removed", func() bool { s, _ := m.replica.State(); return s.Keys == 1 })
@@ -103,26 +103,26 @@ func TestExpiryKeepsUp(t *testing.T) {
 		}
 		removed := func(r *Replica) int {
 			clock.advance(61 * time.Second) // here, so that no other round comes before this one
-			if err := r.expire(clock.now()); err != nil {
+			if err := r.expirer.expire(clock.now()); err != nil {
 				t.Error(err)
 			}
-			r.takeBackOffer()
-			return len(r.expiring.keys)
+			r.proposer.takeBackOffer()
+			return len(r.expirer.keys)
 		}
 		empty := func() bool { s, _ := c.leader().replica.State(); return s.Keys == 0 }
 		fill()
 		c.inTurn(func(r *Replica) {
-			r.expiring.seen = r.store.Expiries()
-			if n := removed(r); n != expireKeys || !r.expiring.more {
-				t.Errorf("a round removes %d keys, more: %v; want %d and more", n, r.expiring.more, expireKeys)
+			r.expirer.seen = r.store.Expiries()
+			if n := removed(r); n != expireKeys || !r.expirer.more {
+				t.Errorf("a round removes %d keys, more: %v; want %d and more", n, r.expirer.more, expireKeys)
 			}
 		})
 		testkit.Eventually(t, "all are removed", empty)
 		fill()
 		c.inTurn(func(r *Replica) {
-			r.expiring.seen = r.store.Expiries() - 1000
-			if n := removed(r); n != 1000 || r.expiring.more {
-				t.Errorf("a round after 1000 writes removes %d keys, more: %v; want all", n, r.expiring.more)
+			r.expirer.seen = r.store.Expiries() - 1000
+			if n := removed(r); n != 1000 || r.expirer.more {
+				t.Errorf("a round after 1000 writes removes %d keys, more: %v; want all", n, r.expirer.more)
 			}
 		})
 		testkit.Eventually(t, "all are removed", empty)

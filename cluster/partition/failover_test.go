@@ -97,14 +97,14 @@ func TestPageOfABarrierIsDropped(t *testing.T) {
 		l, done := newLane(flush)
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			r.runLane(l)
-			if len(r.offer.closed) != 1 || len(r.lead.waiting) != 1 {
-				t.Fatalf("%d pages offered, %d lanes wait, want one of each", len(r.offer.closed), len(r.lead.waiting))
+			r.lead.runLane(l)
+			if len(r.proposer.offer.closed) != 1 || len(r.lead.waiting) != 1 {
+				t.Fatalf("%d pages offered, %d lanes wait, want one of each", len(r.proposer.offer.closed), len(r.lead.waiting))
 			}
-			page := r.offer.closed[0]
-			r.offer.closed = nil
+			page := r.proposer.offer.closed[0]
+			r.proposer.offer.closed = nil
 			r.handleDropped(&page.proposal)
-			r.evaluateLanes(nil)
+			r.lead.evaluateLanes(nil)
 		}))
 		answered(t, "the command", done)
 		if flush.Outcome != command.Elsewhere {

@@ -53,9 +53,9 @@ const sampledExpiries = 16
 // AverageTTL estimates how many ms the keys with an expiry have left on average. It looks at stretches of time that
 // grow with their distance from the present. If one has more keys than it reads, they count as spread evenly over
 // it. So it reads some 2000 rows at most, and is wrong by a fifth in the usual case. Any goroutine may call it.
-func (r *Replica) AverageTTL() (average float64, err error) {
-	now := r.opts.Clock().UnixMilli()
-	err = r.read(func(s *store.Store) error {
+func (a *applier) AverageTTL() (average float64, err error) {
+	now := a.opts.Clock().UnixMilli()
+	err = a.read(func(s *store.Store) error {
 		keys, total := 0.0, 0.0
 		for from := now; from < math.MaxInt64; {
 			first := int64(0)

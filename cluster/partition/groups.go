@@ -12,7 +12,7 @@ import (
 
 // groupFeed implements command.Feed. It reads applied rows only, so one change of groups is in flight
 // at a time (flights.groups). Other commands go on meanwhile.
-type groupFeed struct{ r *Replica }
+type groupFeed struct{ eval *evaluator }
 
 // groupBytes ends a delivery when its events have this size in the log. That bounds the reply, and
 // the time for which the replica's goroutine reads.
@@ -20,20 +20,20 @@ const groupBytes = 1 << 20
 
 // Ends implements command.Feed.
 func (f groupFeed) Ends() (before, last event.Position, err error) {
-	before, err = f.r.logBase()
-	return before, f.r.store.State().LastEvent, err
+	before, err = f.eval.applier.logBase()
+	return before, f.eval.applier.store.State().LastEvent, err
 }
 
 // Has implements command.Feed.
 func (f groupFeed) Has(p event.Position) bool {
-	term, err := f.r.log.Term(p.Index)
-	return err == nil && term == p.Term && p.Index <= f.r.store.State().Applied.Index
+	term, err := f.eval.log.Term(p.Index)
+	return err == nil && term == p.Term && p.Index <= f.eval.applier.store.State().Applied.Index
 }
 
 // Events implements command.Feed.
 func (f groupFeed) Events(from uint64, visit func(event.Position) bool) error {
 	// The log may begin later than from, but only with entries that aren't events.
-	first := f.r.log.FirstIndex()
+	first := f.eval.log.FirstIndex()
 	before, last, err := f.Ends()
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (f groupFeed) Events(from uint64, visit func(event.Position) bool) error {
 	if from <= before.Index {
 		return command.ErrCompacted
 	}
-	reader := f.r.log.NewReader(max(from, first))
+	reader := f.eval.log.NewReader(max(from, first))
 	defer reader.Close()
 	var ev event.Event
 	for size := 0; reader.Index() <= last.Index; {
@@ -73,27 +73,27 @@ func (f groupFeed) Events(from uint64, visit func(event.Position) bool) error {
 
 // Row implements command.Feed.
 func (f groupFeed) Row(sub []byte) ([]byte, bool, error) {
-	return f.r.store.OwnValue(nil, event.OwnGroup, sub)
+	return f.eval.applier.store.OwnValue(nil, event.OwnGroup, sub)
 }
 
 // Rows implements command.Feed.
 func (f groupFeed) Rows(in command.Range, visit func(sub, value []byte) bool) error {
-	return f.r.store.OwnIn(event.OwnGroup, in, visit)
+	return f.eval.applier.store.OwnIn(event.OwnGroup, in, visit)
 }
 
 // Save implements command.Feed.
 func (f groupFeed) Save(rows []event.Element, consumer string, hold event.Position) (problem string, err error) {
-	r, b := f.r, f.r.lead.open
+	eval, b := f.eval, f.eval.proposer.open
 	size := b.Bytes
 	for i := range rows {
 		size += elementOverhead + len(rows[i].Sub) + len(rows[i].Value)
 	}
-	if size > r.opts.MaxEventBytes {
+	if size > eval.opts.MaxEventBytes {
 		return tooLargeText, nil
 	}
-	at, err := r.consumerAt(consumer)
+	at, err := eval.applier.consumerAt(consumer)
 	if err == nil && at != hold {
-		err = r.putConsumer(b, consumer, hold)
+		err = eval.proposer.putConsumer(b, consumer, hold)
 	}
 	if errors.Is(err, ErrConsumers) {
 		return "ERR " + err.Error(), nil
@@ -102,8 +102,8 @@ func (f groupFeed) Save(rows []event.Element, consumer string, hold event.Positi
 		return "", err
 	}
 	for i := range rows {
-		r.putOwn(b, event.OwnChange{Kind: event.OwnGroup, ID: rows[i].Sub, Value: rows[i].Value})
+		b.Put(event.OwnChange{Kind: event.OwnGroup, ID: rows[i].Sub, Value: rows[i].Value})
 	}
-	r.flights.groups, r.view.dirty = b, true
+	eval.flights.groups, eval.view.dirty = b, true
 	return "", nil
 }

@@ -19,7 +19,7 @@ func (r *Replica) HandOver(ctx context.Context, to uint64) error {
 	var outcome func(context.Context) error
 	err := r.runTask(ctx, &task{spec: handOver, run: func(l *lane, req *command.Request) {
 		outcome = r.group.HandOver(to)
-		r.resolve(answer{lane: l, req: req}, command.Answered)
+		l.resolve(req, command.Answered)
 	}})
 	if errors.Is(err, ErrNotLeader) && r.group.HandOver(to)(ctx) == nil {
 		return nil // the other one leads already, or this one hadn't begun to serve

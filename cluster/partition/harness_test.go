@@ -354,11 +354,11 @@ func (c *cluster) do(args ...string) string {
 // writeRows changes rows of the partition's own, and returns when that is applied.
 func (r *Replica) writeRows(ctx context.Context, changes ...event.OwnChange) error {
 	return r.runTask(ctx, &task{spec: writeTask, run: func(l *lane, req *command.Request) {
-		b := r.openBatch()
+		b := r.evaluator.openBatch()
 		for _, change := range changes {
-			r.putOwn(b, change)
+			b.Put(change)
 		}
-		r.answerWithBatch(l, req, b)
+		r.proposer.answerWithBatch(l, req, b)
 	}})
 }
 

@@ -15,17 +15,17 @@ import (
 //
 // The log can't get two ids. A leader checks for one only after it has applied all that earlier
 // leaders committed, and it has one proposal in flight at a time.
-func (r *Replica) beginHistory(state store.State) {
-	if r.birth != nil {
+func (ld *leader) beginHistory(state store.State) {
+	if ld.flights.birth != nil {
 		return
 	}
-	r.birth = r.openBatch()
-	born := r.birth.ev.Time
+	ld.flights.birth = ld.evaluator.openBatch()
+	born := ld.flights.birth.ev.Time
 	if state.Events > 0 {
 		born = 0
 	}
-	r.putOwn(r.birth, store.HistoryChange(drawHistory(), born))
-	r.closeBatch()
+	ld.flights.birth.Put(store.HistoryChange(drawHistory(), born))
+	ld.proposer.closeBatch()
 }
 
 // recovery returns the order to go on as the only replica of the group, or nil if there is none. The

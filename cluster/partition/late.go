@@ -47,7 +47,7 @@ const positionFixed = 17
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (a *applier) positionPath() string { return filepath.Join(a.dir, storeDir, positionFile) }
+func (a *applier) positionPath() string { return filepath.Join(a.opts.Dir, storeDir, positionFile) }
 
 // notePosition writes positionFile. The store must have the state durably. A failure costs the next
 // start some time, and nothing else.
@@ -71,16 +71,16 @@ func (a *applier) notedPosition() (s store.State, ok bool) {
 }
 
 // mayOpenLate returns the state with which the replica can join its group before its store is open.
-func (r *Replica) mayOpenLate() (store.State, bool) {
-	if r.opts.StoreTurns == nil {
+func (a *applier) mayOpenLate() (store.State, bool) {
+	if a.opts.StoreTurns == nil {
 		return store.State{}, false
 	}
-	s, ok := r.notedPosition()
-	return s, ok && !s.Applied.IsZero() && r.logHas(s.Applied)
+	s, ok := a.notedPosition()
+	return s, ok && !s.Applied.IsZero() && a.logHas(s.Applied)
 }
 
-func (r *Replica) logHas(p event.Position) bool {
-	term, err := r.log.Term(p.Index)
+func (a *applier) logHas(p event.Position) bool {
+	term, err := a.log.Term(p.Index)
 	return err == nil && term == p.Term
 }
 
@@ -120,7 +120,7 @@ func (r *Replica) openLate() bool {
 		r.noteApplied()
 		r.box.poke() // awaitNeed has left work there
 	} else {
-		r.failLanes(r.box.close())
+		r.replies.failLanes(r.box.close())
 	}
 	return open
 }
@@ -157,40 +157,40 @@ func (r *Replica) followsWithoutStore() bool {
 	for _, l := range leadership {
 		r.noteLeadership(l)
 	}
-	r.failLanes(lanes)
+	r.replies.failLanes(lanes)
 	return true
 }
 
 // openNoted opens the store of a replica that has told raft the noted position. If a snapshot has
 // arrived meanwhile, replaceStore installs it later.
-func (r *Replica) openNoted() error {
-	if err := r.openStore(); err != nil {
+func (a *applier) openNoted() error {
+	if err := a.openStore(); err != nil {
 		return err
 	}
-	err := r.checkNoted()
+	err := a.checkNoted()
 	if err == nil {
-		err = r.markStart()
+		err = a.markStart()
 	}
 	if err != nil {
-		err = closeAfter(err, r.state.engine)
-		r.store = nil
+		err = closeAfter(err, a.state.engine)
+		a.store = nil
 	}
 	return err
 }
 
 // checkNoted finds out whether raft could begin at the noted position.
-func (r *Replica) checkNoted() error {
-	state, noted := r.store.State(), r.applied.Load()
+func (a *applier) checkNoted() error {
+	state, noted := a.store.State(), a.applied.Load()
 	if state.Applied.Index < noted {
 		return fmt.Errorf("%w: it holds %s, and index %d was durable", multiraft.ErrStateLost, state.Applied, noted)
 	}
-	if !r.logHas(state.Applied) {
+	if !a.logHas(state.Applied) {
 		err := fmt.Errorf("the log lacks %s, which the store has. Start the node again: it will align the log", state.Applied)
-		return errors.Join(err, os.Remove(r.positionPath()))
+		return errors.Join(err, os.Remove(a.positionPath()))
 	}
 	if state.Applied.Index > noted {
-		r.notePosition(&state)
+		a.notePosition(&state)
 	}
-	r.flushed.Store(state.Applied.Index)
+	a.flushed.Store(state.Applied.Index)
 	return nil
 }

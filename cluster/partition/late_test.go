@@ -168,9 +168,10 @@ func TestNotedPositionIsTorn(t *testing.T) {
 		m.shutdown()
 		whole, err := os.ReadFile(m.positionFile())
 		must(t, err)
+		stopped := &newReplica(Options{Dir: filepath.Join(m.dir, "default-0")}).applier
 		for n := range whole {
 			must(t, os.WriteFile(m.positionFile(), whole[:n], 0o644))
-			if s, ok := (&applier{dir: filepath.Join(m.dir, "default-0")}).notedPosition(); ok {
+			if s, ok := stopped.notedPosition(); ok {
 				t.Errorf("%d of %d bytes are taken for %s", n, len(whole), s.Applied)
 			}
 		}

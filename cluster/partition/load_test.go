@@ -79,16 +79,16 @@ func TestTakenBackTwice(t *testing.T) {
 		req := request("set", "a", "2")
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			r.evaluateLanes([]*lane{{reqs: []*command.Request{req}}})
-			offered := r.lead.open
-			r.takeBackOffer()
-			r.takeBackOffer()
-			if r.lead.open == nil || r.lead.open != offered || r.flights.count != 0 || len(r.offer.closed) != 0 {
-				t.Errorf("open %p, want %p; %d flights, want 0", r.lead.open, offered, r.flights.count)
+			r.lead.evaluateLanes([]*lane{{reqs: []*command.Request{req}}})
+			offered := r.proposer.open
+			r.proposer.takeBackOffer()
+			r.proposer.takeBackOffer()
+			if r.proposer.open == nil || r.proposer.open != offered || r.flights.count != 0 || len(r.proposer.offer.closed) != 0 {
+				t.Errorf("open %p, want %p; %d flights, want 0", r.proposer.open, offered, r.flights.count)
 			}
-			r.offerBatch()
-			if r.offer.open != offered {
-				t.Errorf("offered %p, want %p", r.offer.open, offered)
+			r.proposer.offerBatch()
+			if r.proposer.offer.open != offered {
+				t.Errorf("offered %p, want %p", r.proposer.offer.open, offered)
 			}
 		}))
 	})

@@ -11,22 +11,22 @@ import (
 // Look calls read with a snapshot of the state as applied at the call. While read runs, no snapshot
 // of another node is installed, so read must be short. Its context also ends when the replica is
 // closed.
-func (r *Replica) Look(ctx context.Context, read func(context.Context, *store.Snapshot) error) error {
+func (a *applier) Look(ctx context.Context, read func(context.Context, *store.Snapshot) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		select {
-		case <-r.done:
+		case <-a.done:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	view, err := r.viewAt(ctx, event.Position{})
+	view, err := a.viewAt(ctx, event.Position{})
 	if err != nil {
-		return fmt.Errorf("partition %s: %w", r.name, err)
+		return fmt.Errorf("partition %s: %w", a.name, err)
 	}
 	defer view.close()
-	if err = read(ctx, view.snap); err != nil && r.ended() {
+	if err = read(ctx, view.snap); err != nil && a.ended() {
 		return ErrClosed
 	}
 	return err

@@ -4,29 +4,14 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/multiraft"
-	"github.com/zankv/zankv/cluster/partition/intake"
 )
 
 // This file implements multiraft.StateMachine. The raft loop calls these methods, so they must not
 // wait.
 
-func batchProposal(b *batch, term, generation uint64) multiraft.Proposal {
-	return multiraft.Proposal{Term: term, Generation: generation, Owner: b}
-}
-
 // TakeProposal implements multiraft.StateMachine.
 func (r *Replica) TakeProposal() *multiraft.Proposal {
-	r.offer.Lock()
-	var b *batch
-	switch {
-	case len(r.offer.closed) > 0:
-		b = r.offer.closed[0]
-		r.offer.closed = r.offer.closed[1:]
-	case r.offer.open != nil:
-		b = r.offer.open
-		r.offer.open = nil
-	}
-	r.offer.Unlock()
+	b := r.proposer.take()
 	if b == nil {
 		return nil
 	}
@@ -76,7 +61,7 @@ func (r *Replica) LeadershipChanged(l multiraft.Leadership) {
 // noteLeadership handles the raft loop's notice of a change of leadership.
 func (r *Replica) noteLeadership(l multiraft.Leadership) {
 	was := r.leadership
-	r.leadership = l
+	r.leadership, r.replies.leader = l, l.Leader
 	r.returning.lead(&l)
 	if was.Leading && (!l.Leading || l.Term != was.Term) {
 		r.stopServing()
@@ -91,20 +76,14 @@ func (r *Replica) noteLeadership(l multiraft.Leadership) {
 func (r *Replica) stopServing() {
 	r.serving.Store(0)
 	r.dropOpen()
-	was := r.lead
-	r.lead = newLeader()
-	r.failLanes(was.waiting)
-	r.failBlocked(&was.blocked)
-	r.failLanes(was.resumed)
+	r.evaluator.memo = newMemo()
+	r.lead.resign()
 }
 
 // dropOpen drops the open batch, unless the raft loop has already taken it.
 func (r *Replica) dropOpen() {
-	r.takeBackOffer()
-	if b := r.lead.open; b != nil {
-		r.lead.open = nil
-		r.flights.add(b) // because settle subtracts it
-		r.dropBatch(b)
+	if b := r.proposer.withdrawOpen(); b != nil {
+		r.settle(b, command.Elsewhere)
 	}
 }
 
@@ -120,12 +99,9 @@ func (r *Replica) startServing() {
 	if state.Applied.Term != l.Term {
 		return
 	}
-	r.term = l.Term
-	r.clock.Observe(state.Clock)
-	r.clock.Wall(state.Wall)
-	r.clusters = intake.NumberClusters(r.opts.Cluster, state.Clusters)
+	r.proposer.beginTerm(l.Term, &state)
 	if state.History == 0 {
-		r.beginHistory(state)
+		r.lead.beginHistory(state)
 		return
 	}
 	if err := r.readSettings(); err != nil {
@@ -138,43 +114,42 @@ func (r *Replica) startServing() {
 
 // readSettings reads the partition's own rows that affect how commands are evaluated.
 func (r *Replica) readSettings() error {
-	if err := r.peers.Begin(r.clusters); err != nil {
+	if err := r.peers.Begin(r.proposer.clusters); err != nil {
 		return err
 	}
-	return r.readRole()
+	return r.lead.readRole()
 }
 
-func (r *Replica) servingNow() bool { return r.serving.Load() != 0 }
+func (w *wiring) servingNow() bool { return w.serving.Load() != 0 }
 
 // handleDropped drops a batch that the raft loop refused. It drops the open batch as well, because
 // that must not overtake the refused one.
 func (r *Replica) handleDropped(p *multiraft.Proposal) {
 	r.dropOpen()
 	r.flights.generation = max(r.flights.generation, p.Generation+1)
-	r.dropBatch(p.Owner.(*batch))
+	r.settle(p.Owner.(*batch), command.Elsewhere)
 }
 
 // confirmReads asks a quorum whether this replica still leads, once for all reads that wait for the
 // answer.
-func (r *Replica) confirmReads() {
-	if len(r.unconfirmed) == 0 {
+func (ld *leader) confirmReads() {
+	number, ok := ld.replies.toConfirm()
+	if !ok {
 		return
 	}
-	r.confirms++
-	number := r.confirms
-	r.confirming[number] = r.unconfirmed
-	r.unconfirmed = nil
-	r.group.ReadIndex(r.term, func(ok bool) {
-		r.box.call(func() { r.confirmed(number, ok) })
+	ld.group.ReadIndex(ld.proposer.term, func(ok bool) {
+		ld.box.call(func() {
+			ld.retry = true
+			ld.replies.confirmed(number, ok)
+		})
 	})
 }
 
 // confirmed answers the reads that waited for a quorum. If ok, this replica still led in the same
 // term, so the state that they read held every write acknowledged before.
-func (r *Replica) confirmed(number uint64, ok bool) {
-	answers := r.confirming[number]
-	delete(r.confirming, number)
-	r.lead.retry = true
+func (rs *replies) confirmed(number uint64, ok bool) {
+	answers := rs.confirming[number]
+	delete(rs.confirming, number)
 	for _, a := range answers {
 		a.lane.waiting = false
 		outcome := command.Answered
@@ -183,14 +158,14 @@ func (r *Replica) confirmed(number uint64, ok bool) {
 			if a.lane.hasBlocked(a.req) {
 				unblockedByForce(a.req)
 			} else {
-				elsewhere(a.req, r.leadership.Leader)
+				elsewhere(a.req, rs.leader)
 				outcome = command.Elsewhere
 			}
 		}
-		r.resolve(a, outcome)
+		a.lane.resolve(a.req, outcome)
 		if a.lane.failed {
-			a.lane.fail(r.leadership.Leader)
+			a.lane.fail(rs.leader)
 		}
-		r.finishLane(a.lane)
+		rs.finishLane(a.lane)
 	}
 }

@@ -21,29 +21,29 @@ const (
 )
 
 // logsOldValues reports whether a consumer wants old values.
-func (r *Replica) logsOldValues() bool {
-	if r.lead.oldValues == nil {
-		all, err := r.consumers()
+func (eval *evaluator) logsOldValues() bool {
+	if eval.memo.oldValues == nil {
+		all, err := eval.applier.consumers()
 		if err != nil {
-			r.opts.Fatal(err)
+			eval.opts.Fatal(err)
 		}
-		r.lead.oldValues = new(slices.ContainsFunc(all, func(c event.Consumer) bool { return strings.HasSuffix(c.ID, event.OldValuesMark) }))
+		eval.memo.oldValues = new(slices.ContainsFunc(all, func(c event.Consumer) bool { return strings.HasSuffix(c.ID, event.OldValuesMark) }))
 	}
-	return *r.lead.oldValues
+	return *eval.memo.oldValues
 }
 
 // oldValue returns the Before.Content for the first mutation of a key in the open batch, or nil if
 // the content is too large. No other batch has the key in flight, so the store has that content.
-func (r *Replica) oldValue(b *batch, m *event.Mutation) []byte {
+func (eval *evaluator) oldValue(b *batch, m *event.Mutation) []byte {
 	switch {
 	case m.Op == event.OpRange:
 		return nil
 	case !m.Before.Exists:
 		return event.AppendContent(nil, nil)
 	}
-	whole, ok, err := r.wholeKey(m.Key, min(maxOldValue, r.opts.MaxEventBytes/oldValueShare-b.Bytes))
+	whole, ok, err := eval.applier.wholeKey(m.Key, min(maxOldValue, eval.opts.MaxEventBytes/oldValueShare-b.Bytes))
 	if err != nil {
-		r.opts.Fatal(err)
+		eval.opts.Fatal(err)
 	}
 	if !ok {
 		return nil
@@ -52,18 +52,18 @@ func (r *Replica) oldValue(b *batch, m *event.Mutation) []byte {
 }
 
 // wholeKey reads all that a key holds in the store. ok is false if that takes more than room bytes.
-func (r *Replica) wholeKey(key []byte, room int) (whole event.Mutation, ok bool, err error) {
+func (a *applier) wholeKey(key []byte, room int) (whole event.Mutation, ok bool, err error) {
 	if room <= 0 {
 		return whole, false, nil
 	}
-	meta, _, ok, err := r.store.Meta(nil, key)
+	meta, _, ok, err := a.store.Meta(nil, key)
 	room -= len(meta.Value)
 	if err != nil || !ok || room < 0 || meta.Type != event.TypeBitmap && meta.Count > uint64(room/elementOverhead) {
 		return whole, false, err
 	}
 	var elements []event.Element
 	if !meta.Type.OneValue() {
-		err = r.store.Live(nil).Elements(key, &meta, command.Range{}, func(sub []byte, e *command.Element) bool {
+		err = a.store.Live(nil).Elements(key, &meta, command.Range{}, func(sub []byte, e *command.Element) bool {
 			if room -= elementOverhead + len(sub) + len(e.Value); room >= 0 {
 				elements = append(elements, event.Element{Sub: slices.Clone(sub), Value: slices.Clone(e.Value), Score: e.Score})
 			}

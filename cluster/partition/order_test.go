@@ -36,10 +36,10 @@ func (c *cluster) inTurn(f func(r *Replica)) {
 	testkit.Eventually(c.t, "the leader has a lease, and nothing in flight", func() (ran bool) {
 		must(c.t, m.replica.do(c.t.Context(), func() {
 			r := m.replica
-			r.takeBackOffer()
-			if ran = r.group.LeaseValid(r.term) && r.flights.count == 0 && r.lead.open == nil; ran {
+			r.proposer.takeBackOffer()
+			if ran = r.group.LeaseValid(r.proposer.term) && r.flights.count == 0 && r.proposer.open == nil; ran {
 				f(r)
-				r.offerBatch()
+				r.proposer.offerBatch()
 			}
 		}))
 		return ran
@@ -64,19 +64,19 @@ func TestWritersOfAKeyWaitInOrder(t *testing.T) {
 		run := func(r *Replica, req *command.Request) {
 			l, done := newLane(req)
 			dones = append(dones, done)
-			r.runLane(l)
+			r.lead.runLane(l)
 		}
 		c.inTurn(func(r *Replica) {
 			run(r, first)
-			r.closeBatch()
+			r.proposer.closeBatch()
 			run(r, both)   // waits for a
 			run(r, second) // waits for a, behind both
 			run(r, third)  // c is free, but both reserves it
-			if len(r.lead.waiting) != 3 || r.lead.open != nil && !r.lead.open.empty() {
+			if len(r.lead.waiting) != 3 || r.proposer.open != nil && !r.proposer.open.empty() {
 				t.Errorf("%d lanes wait, want 3", len(r.lead.waiting))
 			}
 			run(r, other)
-			if len(r.lead.waiting) != 3 || r.lead.open.empty() {
+			if len(r.lead.waiting) != 3 || r.proposer.open.empty() {
 				t.Error("a writer of another key doesn't pass")
 			}
 		})
@@ -102,7 +102,7 @@ func TestBarrierStandsAlone(t *testing.T) {
 			for i, req := range []*command.Request{before, flush, after, read} {
 				l, done := newLane(req)
 				dones = append(dones, done)
-				r.runLane(l)
+				r.lead.runLane(l)
 				if want := max(0, i); len(r.lead.waiting) != want {
 					t.Errorf("after %s: %d lanes wait, want %d", req.Spec.Name, len(r.lead.waiting), want)
 				}
@@ -129,10 +129,10 @@ func TestNoOpWriteWaitsForItsLane(t *testing.T) {
 		write, noop := request("set", "a", "1"), request("setnx", "b", "x")
 		l, done := newLane(write)
 		c.inTurn(func(r *Replica) {
-			r.runLane(l)
-			r.closeBatch()
+			r.lead.runLane(l)
+			r.proposer.closeBatch()
 			l.reqs = append(l.reqs, noop)
-			r.runLane(l)
+			r.lead.runLane(l)
 			if noop.Outcome != command.Pending || len(r.lead.waiting) != 1 {
 				t.Errorf("outcome %d while the write before it is in flight, want pending", noop.Outcome)
 			}
@@ -158,9 +158,9 @@ func TestReadsDontMixBatches(t *testing.T) {
 			for _, reqs := range [][]*command.Request{{request("set", "x", "new")}, {request("set", "y", "new")}, {both}, {y, x}, {free}} {
 				l, done := newLane(reqs...)
 				dones = append(dones, done)
-				r.runLane(l)
+				r.lead.runLane(l)
 				if len(dones) == 1 {
-					r.closeBatch()
+					r.proposer.closeBatch()
 				}
 			}
 			if len(r.lead.waiting) != 2 {

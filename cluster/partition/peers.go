@@ -13,17 +13,14 @@ import (
 )
 
 // tickPeers lets the Receiver add its periodic changes to the open batch.
-func (r *Replica) tickPeers(now time.Time) error {
-	if !r.servingNow() || !r.hasRoom() {
+func (ld *leader) tickPeers(now time.Time) error {
+	if !ld.servingNow() || !ld.hasRoom() {
 		return nil
 	}
-	r.takeBackOffer()
-	defer r.offerBatch()
-	return r.peers.Tick(now)
+	ld.proposer.takeBackOffer()
+	defer ld.proposer.offerBatch()
+	return ld.peers.Tick(now)
 }
-
-// putOwn adds the change of an own row to the batch.
-func (r *Replica) putOwn(b *batch, row event.OwnChange) { b.Put(row) }
 
 // receiverCore is the replica as its Receiver sees it.
 type receiverCore struct{ r *Replica }
@@ -37,7 +34,7 @@ func (c receiverCore) Run(ctx context.Context, t *intake.Task) error {
 	}
 	return c.r.runTask(ctx, &task{spec: specs[t.Kind], free: t.Free, keys: t.Keys, run: func(l *lane, req *command.Request) {
 		before := 0
-		if b := c.r.lead.open; b != nil {
+		if b := c.r.proposer.open; b != nil {
 			before = len(b.ev.Mutations)
 		}
 		ending, err := t.Run()
@@ -52,23 +49,23 @@ func (c receiverCore) end(l *lane, req *command.Request, ending intake.Ending, e
 		if _, refused := err.(*intake.ReplayError); !refused {
 			r.opts.Fatal(err)
 		}
-		r.refuseTask(l, req, err)
+		r.lead.refuseTask(l, req, err)
 		return
 	}
 	switch ending {
 	case intake.Unchanged:
-		r.answerRead(l, req)
+		r.lead.answerRead(l, req)
 	case intake.Written:
-		r.noteChanges(r.lead.open, before)
-		r.answerWithBatch(l, req, r.lead.open)
+		r.lead.noteChanges(r.proposer.open, before)
+		r.proposer.answerWithBatch(l, req, r.proposer.open)
 	case intake.Again:
-		r.postpone(l, req)
+		l.postpone(req)
 	case intake.Apart:
-		r.postpone(l, req)
-		r.closeBatch()
+		l.postpone(req)
+		r.proposer.closeBatch()
 	case intake.Outdated:
 		elsewhere(req, 0)
-		r.resolve(answer{lane: l, req: req}, command.Elsewhere)
+		l.resolve(req, command.Elsewhere)
 	}
 }
 
@@ -82,52 +79,30 @@ func (c receiverCore) Leading() bool { return c.r.Leading() }
 func (c receiverCore) Store() *store.Store { return c.r.store }
 
 // Meta implements View.
-func (c receiverCore) Meta(key []byte) (event.Meta, bool, error) { return c.r.view.Meta(key) }
+func (c receiverCore) Meta(key []byte) (event.Meta, bool, error) { return c.r.evaluator.view.Meta(key) }
 
 // Element implements View.
 func (c receiverCore) Element(key []byte, m *event.Meta, sub []byte) (command.Element, bool, error) {
-	return c.r.view.Element(key, m, sub)
+	return c.r.evaluator.view.Element(key, m, sub)
 }
 
 // Rows implements View.
-func (c receiverCore) Rows(key []byte) *store.Snapshot { return c.r.view.elements(key) }
+func (c receiverCore) Rows(key []byte) *store.Snapshot { return c.r.evaluator.view.elements(key) }
 
 // Open implements Writer.
-func (c receiverCore) Open() *intake.Batch { return &c.r.openBatch().Batch }
+func (c receiverCore) Open() *intake.Batch { return &c.r.evaluator.openBatch().Batch }
 
 // OpenAbove implements Writer.
 func (c receiverCore) OpenAbove(highest int64) bool {
-	r := c.r
-	b := r.openBatch()
-	if highest < b.ev.Time+int64(len(b.ev.Mutations)) {
-		return true
-	}
-	r.clock.Observe(highest)
-	if !b.empty() {
-		r.closeBatch()
-		return false
-	}
-	r.recycle(b)
-	r.lead.open = nil
-	return true
+	c.r.evaluator.openBatch()
+	return c.r.proposer.above(highest)
 }
 
 // Emit implements Writer.
-func (c receiverCore) Emit(m *event.Mutation, begins bool) {
-	r := c.r
-	if begins {
-		r.lead.nextGroup++
-	}
-	e, _ := r.addMutation(r.lead.open, m)
-	e.Group, e.Origin = r.lead.nextGroup-1, r.arena.copyOrigin(m.Origin)
-	r.view.ends.noteEmitted(e)
-	if e.Op.OnElements() && !e.Whole && e.KeyVersion != e.Version {
-		r.older.written(e.Key)
-	}
-}
+func (c receiverCore) Emit(m *event.Mutation, begins bool) { c.r.evaluator.emitReplayed(m, begins) }
 
 // Rollback implements Writer.
-func (c receiverCore) Rollback(n int) { c.r.rollback(c.r.lead.open, n) }
+func (c receiverCore) Rollback(n int) { c.r.evaluator.rollback(c.r.proposer.open, n) }
 
 // Idle implements Writer.
 func (c receiverCore) Idle() bool { return c.r.flights.count == 0 }

@@ -111,9 +111,9 @@ var errReplaced = errors.New("partition: the state that was read from is being r
 
 // untilReplaced passes parts of a reply on until the store is about to be replaced. A slow client
 // must not hold up the replica.
-func (r *Replica) untilReplaced(spill func([]byte) error) func([]byte) error {
+func (a *applier) untilReplaced(spill func([]byte) error) func([]byte) error {
 	return func(part []byte) error {
-		if r.replacing.Load() {
+		if a.replacing.Load() {
 			return errReplaced
 		}
 		return spill(part)

@@ -131,7 +131,7 @@ func TestUnknownWithoutAQuorum(t *testing.T) {
 		for range 2 { // the first turn may wake something that the second one sees
 			must(t, old.replica.do(t.Context(), func() {
 				r := old.replica
-				if len(r.lead.waiting) != 1 || r.lead.open != nil || len(r.flights.batches) != 1 {
+				if len(r.lead.waiting) != 1 || r.proposer.open != nil || len(r.flights.batches) != 1 {
 					t.Errorf("%d lanes wait, %d batches in flight, want one of each: the next write waits for the first", len(r.lead.waiting), len(r.flights.batches))
 				}
 			}))
@@ -157,9 +157,9 @@ func TestEntryOfAnotherTermIsRejected(t *testing.T) {
 			last := m.replica.Applied()
 			c.inTurn(func(r *Replica) {
 				l, _ := newLane(request("set", "a", "wrong"))
-				r.runLane(l)
-				r.lead.open.ev.Term = wrong
-				r.lead.open.answers = nil
+				r.lead.runLane(l)
+				r.proposer.open.ev.Term = wrong
+				r.proposer.open.answers = nil
 			})
 			must(t, m.replica.WaitApplied(t.Context(), last))
 		}

@@ -21,9 +21,9 @@ import (
 
 // leaseTerm returns the term in which this replica leads with a valid lease, or 0. Its state then has
 // every write that was acknowledged before the call.
-func (r *Replica) leaseTerm() uint64 {
-	term := r.serving.Load()
-	if term == 0 || r.settings.Load().ReadQuorum || !r.group.LeaseValid(term) {
+func (w *wiring) leaseTerm() uint64 {
+	term := w.serving.Load()
+	if term == 0 || w.settings.Load().ReadQuorum || !w.group.LeaseValid(term) {
 		return 0
 	}
 	return term

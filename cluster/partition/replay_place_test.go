@@ -20,7 +20,7 @@ func (c *cluster) unchanged(what string, call func()) {
 	look := func() (s []any) {
 		must(c.t, m.replica.do(c.t.Context(), func() {
 			r := m.replica
-			s = []any{r.store.State().Applied, len(r.flights.keys), r.flights.count, r.lead.open == nil || r.lead.open.empty()}
+			s = []any{r.store.State().Applied, len(r.flights.keys), r.flights.count, r.proposer.open == nil || r.proposer.open.empty()}
 		}))
 		return s
 	}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/multiraft"
-	"github.com/zankv/zankv/cluster/partition/hlc"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/cluster/transport"
@@ -151,73 +149,60 @@ func (o *Options) setDefaults() {
 	o.Retention.setDefaults()
 }
 
-// Replica is this node's replica of one partition.
+// Replica is this node's replica of one partition. It runs the goroutine, and connects the objects that
+// do the work with the raft loop and the clients (see DESIGN.md).
 type Replica struct {
+	*wiring
 	applier
 	*intake.Receiver // takes the changes of other clusters
 
-	opts  Options
-	group *multiraft.Group
-	log   *wal.Group
-	box   *mailbox
-	stop  chan struct{}
+	stop      chan struct{}
+	snapshots snapshots
 
 	// Any goroutine may use the following fields without a lock.
-	serving   atomic.Uint64 // term in which this replica serves as leader, 0 if it doesn't
 	published atomic.Pointer[multiraft.Leadership]
-	members   atomic.Pointer[map[uint64]transport.NodeID]
 	missed    atomic.Uint64 // a read point that this replica didn't reach in time. Until it does, reads don't wait
-	tasks     sync.WaitGroup
-	figures   figures
-	demand    demand
-	reading   chan struct{} // holds a token while a collection is read ahead: one at a time
-
-	// offer holds the batches that the raft loop may take.
-	offer struct {
-		sync.Mutex
-		closed []*batch
-		open   *batch
-	}
-	snapshots outgoing
-	settings  atomic.Pointer[Settings]
 
 	// The replica's goroutine owns all fields below.
 	leadership multiraft.Leadership
 	returning  returning
-	lead       *leader
 	flights    flights
-	birth      *batch           // brings the history's id
-	term       uint64           // in which batches are evaluated
-	clusters   *intake.Clusters // numbers for versions
-	peers      intake.Hooks
-	clock      hlc.Clock
-	settled    []settlement
-	arena      arena
-	// reads whose answers wait for a quorum: not asked yet, and by the number of the request to it
-	unconfirmed []answer
-	confirming  map[uint64][]answer
-	confirms    uint64 // number of the last request to a quorum
-	view        flightView
-	tx          batchTx
-	ctx         command.Context
-	whole       wholeView
-	wholeTx     wholeTx
-	part        command.Reply // reply of one command of a transaction
-	scripts     scripts
-	older       older
-	blockers    map[*command.Request]*lane // unanswered requests that may block
-	armed       time.Time                  // deadline to which the timer of blocked commands is set
-	expiring    expiring
-	expired     expired
-	cleaning    pacer
-	lastRest    time.Time // see tidyRest
-	lastRetain  time.Time
-	holders     struct { // the registered consumers, as they were at an applied index
-		at  uint64
-		all []event.Consumer
+	proposer   proposer
+	evaluator  *evaluator
+	replies    replies
+	lead       leader
+	expirer    expirer
+	retainer   retainer
+	armed      time.Time // deadline to which the timer of blocked commands is set
+}
+
+// newReplica makes and connects the objects of a replica, which has no log, store or group yet.
+func newReplica(opts Options) *Replica {
+	opts.setDefaults()
+	w := &wiring{opts: opts, name: fmt.Sprintf("%s-%d", opts.Namespace, opts.Partition)}
+	w.box = newMailbox(opts.QueuedRequests)
+	w.settings.Store(&opts.Settings)
+	w.members.Store(&opts.Members)
+	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(), replies: newReplies(w.box)}
+	r.published.Store(&multiraft.Leadership{})
+	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
+		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
+		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Clock, Fatal: opts.Fatal,
+	})
+	a, f, p := &r.applier, &r.flights, &r.proposer
+	*a = applier{
+		wiring: w, logOnly: opts.LogOnly(opts.Replica), done: make(chan struct{}), needed: make(chan struct{}, 1),
 	}
-	farBehind bool // entries that are kept for their size lie far behind the log's head
-	free      []*batch
+	*p = proposer{wiring: w, applier: a, flights: f}
+	r.evaluator = newEvaluator(p)
+	r.lead = leader{
+		wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, replies: &r.replies,
+		returning: &r.returning, reading: make(chan struct{}, 1), settle: r.settle, tenure: newTenure(),
+	}
+	r.expirer = expirer{wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, lead: &r.lead}
+	r.snapshots = snapshots{wiring: w, applier: a}
+	r.retainer = retainer{wiring: w, applier: a, snapshots: &r.snapshots}
+	return r
 }
 
 // base is the position at which every new group starts. The log begins after it, so a replica that
@@ -227,28 +212,8 @@ var base = event.LogStart
 
 // Open opens a replica's store, creates it if the partition is new, and joins the raft group.
 func Open(opts Options) (*Replica, error) {
-	opts.setDefaults()
-	r := &Replica{
-		applier: applier{
-			name: fmt.Sprintf("%s-%d", opts.Namespace, opts.Partition), cache: opts.Cache, dir: opts.Dir, done: make(chan struct{}), needed: make(chan struct{}, 1),
-			id: store.Identity{Cluster: opts.Cluster, Namespace: opts.Namespace, Partition: opts.Partition}, logOnly: opts.LogOnly(opts.Replica), onChange: opts.OnChange,
-		},
-		opts: opts, box: newMailbox(opts.QueuedRequests), stop: make(chan struct{}), reading: make(chan struct{}, 1),
-		lead: newLeader(), flights: flights{keys: make(map[string]flightKey), moves: make(map[string]consumerMove), window: flightWindow{size: firstWindow}}, confirming: make(map[uint64][]answer), blockers: make(map[*command.Request]*lane), log: opts.Log.Group(opts.Group),
-	}
-	r.view.r, r.tx.r = r, r
-	r.Receiver, r.peers = intake.New(receiverCore{r}, intake.Options{
-		Cluster: opts.Cluster, Name: r.name, Partition: opts.Partition, Cut: opts.Cut, MaxEventBytes: opts.MaxEventBytes,
-		Replication: opts.Replication, Clock: opts.Clock, Fatal: opts.Fatal,
-	})
-	r.scripts.r = r
-	r.configure(&r.ctx)
-	r.ctx.Scripts, r.ctx.Feed = &r.scripts, groupFeed{r}
-	r.whole.flightView = &r.view
-	r.wholeTx.batchTx, r.wholeTx.view = &r.tx, &r.whole
-	r.settings.Store(&opts.Settings)
-	r.published.Store(&multiraft.Leadership{})
-	r.members.Store(&opts.Members)
+	r := newReplica(opts)
+	r.log = opts.Log.Group(opts.Group)
 	state, err := r.begin()
 	if err != nil {
 		return nil, fmt.Errorf("partition %s: %w", r.name, err)
@@ -292,54 +257,54 @@ func (r *Replica) join(state *store.State) error {
 }
 
 // markStart writes a chain mark at the applied position if the log begins there.
-func (r *Replica) markStart() error {
-	if applied := r.store.State().Applied; applied.IsZero() || r.log.FirstIndex() != applied.Index+1 {
+func (a *applier) markStart() error {
+	if applied := a.store.State().Applied; applied.IsZero() || a.log.FirstIndex() != applied.Index+1 {
 		return nil
 	}
-	return r.markBase()
+	return a.markBase()
 }
 
 // configure sets the fields that are the same for all evaluations.
-func (r *Replica) configure(c *command.Context) {
-	c.Limits, c.SinglePartition, c.HashTags, c.Database = r.opts.Limits, r.opts.SinglePartition, r.opts.HashTags, r.opts.Database
+func (w *wiring) configure(c *command.Context) {
+	c.Limits, c.SinglePartition, c.HashTags, c.Database = w.opts.Limits, w.opts.SinglePartition, w.opts.HashTags, w.opts.Database
 }
 
 // begin finishes an installation that a crash interrupted, and opens the store unless that can wait. It
 // returns the state from which raft goes on.
-func (r *Replica) begin() (state store.State, err error) {
-	if err := os.MkdirAll(r.opts.Dir, 0o755); err != nil {
+func (a *applier) begin() (state store.State, err error) {
+	if err := os.MkdirAll(a.opts.Dir, 0o755); err != nil {
 		return state, err
 	}
-	if err := removeLeftovers(r.opts.Dir); err != nil {
+	if err := removeLeftovers(a.opts.Dir); err != nil {
 		return state, err
 	}
-	if err := finishInstall(r.opts.Dir); err != nil {
+	if err := finishInstall(a.opts.Dir); err != nil {
 		return state, err
 	}
-	if state, ok := r.mayOpenLate(); ok {
-		r.late.Store(true)
-		r.state.Lock() // openLate unlocks it
+	if state, ok := a.mayOpenLate(); ok {
+		a.late.Store(true)
+		a.state.Lock() // openLate unlocks it
 		return state, nil
 	}
-	if err := r.openStore(); err != nil {
+	if err := a.openStore(); err != nil {
 		return state, err
 	}
-	if r.store.State().Applied.IsZero() && len(r.opts.Voters) > 0 {
-		if err := r.bootstrap(&raftpb.ConfState{Voters: r.opts.Voters}); err != nil {
-			return state, closeAfter(err, r.state.engine)
+	if a.store.State().Applied.IsZero() && len(a.opts.Voters) > 0 {
+		if err := a.bootstrap(&raftpb.ConfState{Voters: a.opts.Voters}); err != nil {
+			return state, closeAfter(err, a.state.engine)
 		}
 	}
-	state = r.store.State()
-	r.notePosition(&state)
+	state = a.store.State()
+	a.notePosition(&state)
 	return state, nil
 }
 
-func (r *Replica) openStore() error {
-	e, err := r.opts.OpenEngine(filepath.Join(r.opts.Dir, storeDir))
+func (a *applier) openStore() error {
+	e, err := a.opts.OpenEngine(filepath.Join(a.opts.Dir, storeDir))
 	if err != nil {
 		return err
 	}
-	if err := r.use(e); err != nil {
+	if err := a.use(e); err != nil {
 		return closeAfter(err, e)
 	}
 	return nil
@@ -410,8 +375,8 @@ func (r *Replica) run() {
 			tick = true
 		case <-r.cleaning.wake():
 			r.cleaning.woken()
-		case <-r.expiring.wake():
-			r.expiring.woken()
+		case <-r.expirer.wake():
+			r.expirer.woken()
 		case <-waits.C:
 			r.armed = time.Time{}
 		case <-r.box.wake:
@@ -433,11 +398,10 @@ func (r *Replica) run() {
 // handle processes one round of arrivals.
 func (r *Replica) handle(work *arrivals, tick bool) error {
 	for _, a := range work.assigned {
-		a.batch.index = a.index
-		r.flights.batches = append(r.flights.batches, a.batch)
+		r.flights.assign(a)
 	}
 	if len(work.assigned) > 0 {
-		r.takeBackOffer()
+		r.proposer.takeBackOffer()
 	}
 	for _, p := range work.dropped {
 		r.handleDropped(p)
@@ -453,19 +417,19 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 		r.noteLeadership(l)
 	}
 	r.startServing()
-	r.giveRole()
+	r.lead.giveRole()
 	for _, f := range work.calls {
 		f()
 	}
-	r.endOverdue()
-	r.evaluateLanes(work.lanes)
-	r.unblockAll(work.unblocks)
+	r.lead.endOverdue()
+	r.lead.evaluateLanes(work.lanes)
+	r.lead.unblockAll(work.unblocks)
 	if tick {
 		if err := r.tick(); err != nil {
 			return err
 		}
 	}
-	if err := r.expireMore(); err != nil {
+	if err := r.expirer.expireMore(); err != nil {
 		return err
 	}
 	return r.cleanUp()
@@ -474,74 +438,40 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 func (r *Replica) tick() error {
 	r.expireWaits()
 	r.flights.window.measure(time.Now())
-	r.refuseOverdue()
+	r.lead.refuseOverdue()
 	now := r.opts.Clock()
-	if err := r.expire(now); err != nil {
+	if err := r.expirer.expire(now); err != nil {
 		return err
 	}
-	if err := r.tellExpired(now); err != nil {
+	if err := r.expirer.tellExpired(now); err != nil {
 		return err
 	}
-	if err := r.tickPeers(now); err != nil {
+	if err := r.lead.tickPeers(now); err != nil {
 		return err
 	}
 	r.tendRankings(now)
 	r.tendCache(now)
 	r.snapshots.tidy(now)
-	r.tidyRest(now)
-	return r.retain(now)
+	r.snapshots.tidyRest(now)
+	return r.retainer.retain(now)
 }
 
 // abandon answers all waiting requests when the replica closes. The raft loop won't report the
 // outcome of the proposals that it has taken, so their requests end as Unknown.
 func (r *Replica) abandon(lanes []*lane) {
 	r.stopServing()
-	r.failLanes(lanes)
-	r.failLanes(r.box.close())
-	r.offer.Lock()
-	closed := r.offer.closed
-	r.offer.closed = nil
-	r.offer.Unlock()
-	for _, b := range closed {
-		r.resolveAnswers(b, command.Elsewhere)
+	r.replies.failLanes(lanes)
+	r.replies.failLanes(r.box.close())
+	for _, b := range r.proposer.withdrawClosed() {
+		r.replies.resolveAnswers(b, command.Elsewhere)
 	}
 	// clients wait only for batches with keys here; a task's caller also watches r.done
 	for _, at := range r.flights.keys {
-		r.resolveAnswers(at.batch, command.Unknown)
+		r.replies.resolveAnswers(at.batch, command.Unknown)
 	}
-	for number := range r.confirming {
-		r.confirmed(number, false)
+	for number := range r.replies.confirming {
+		r.replies.confirmed(number, false)
 	}
-}
-
-func (r *Replica) newBatch() *batch {
-	if n := len(r.free); n > 0 {
-		b := r.free[n-1]
-		r.free = r.free[:n-1]
-		return b
-	}
-	b := &batch{}
-	b.Event = &b.ev
-	return b
-}
-
-// recycle keeps a batch's memory for reuse, unless it grew large.
-func (r *Replica) recycle(b *batch) {
-	if r.view.over.batch == b {
-		r.view.over.forget()
-	}
-	if len(r.free) >= flightBatches || cap(b.ev.Mutations) > batchRequests {
-		return
-	}
-	clear(b.ev.Mutations)
-	clear(b.undo)
-	*b = batch{
-		Batch:   intake.Batch{Event: &b.ev},
-		ev:      event.Event{Mutations: b.ev.Mutations[:0]},
-		undo:    b.undo[:0],
-		answers: b.answers[:0],
-	}
-	r.free = append(r.free, b)
 }
 
 // LogStats describes this replica's part of the node's log.

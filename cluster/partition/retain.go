@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -52,84 +53,98 @@ const (
 	outlinePoints = 256
 )
 
-// retain truncates entries that nobody needs, and flushes the store when the log waits for that.
-func (r *Replica) retain(now time.Time) error {
-	stats := r.log.Stats()
-	if r.unflushed > flushBytes || stats.CapIndex > r.flushed.Load() {
-		r.flushSoon()
+// retainer truncates a replica's log.
+type retainer struct {
+	*wiring
+	applier   *applier
+	snapshots *snapshots
+
+	lastRetain time.Time
+	holders    struct { // the registered consumers, as they were at an applied index
+		at  uint64
+		all []event.Consumer
 	}
-	if now.Sub(r.lastRetain) < retainEvery {
+	farBehind bool // entries that are kept for their size lie far behind the log's head
+}
+
+// retain truncates entries that nobody needs, and flushes the store when the log waits for that.
+func (rt *retainer) retain(now time.Time) error {
+	stats := rt.log.Stats()
+	if rt.applier.unflushed > flushBytes || stats.CapIndex > rt.applier.flushed.Load() {
+		rt.applier.flushSoon()
+	}
+	if now.Sub(rt.lastRetain) < retainEvery {
 		return nil
 	}
-	r.lastRetain = now
-	index, err := r.retainIndex(now, stats)
+	rt.lastRetain = now
+	index, err := rt.retainIndex(now, stats)
 	if err != nil || index < stats.First {
 		return err
 	}
-	held, err := r.heldPositions()
+	held, err := rt.heldPositions()
 	if err != nil {
 		return err
 	}
-	if err := r.truncate(index); err != nil || len(held) == 0 {
+	if err := rt.truncate(index); err != nil || len(held) == 0 {
 		return err
 	}
-	return r.tellLost(slices.Min(held))
+	return rt.tellLost(slices.Min(held))
 }
 
 // tellLost logs which consumers a truncation has cost their position. furthest is the lowest index
 // that a consumer held before it.
-func (r *Replica) tellLost(furthest uint64) error {
-	base, err := r.logBase()
+func (rt *retainer) tellLost(furthest uint64) error {
+	base, err := rt.applier.logBase()
 	if err != nil || base.Index <= furthest {
 		return err
 	}
-	all, err := r.consumers()
+	all, err := rt.applier.consumers()
 	for _, c := range all {
 		if c.Position.Index >= furthest && c.Position.Index < base.Index {
-			r.opts.Logger.Warn("a consumer lost its place in the log: it has to read a snapshot; raise wal_consumer_bytes, wal_consumer_seconds or "+
+			rt.opts.Logger.Warn("a consumer lost its place in the log: it has to read a snapshot; raise wal_consumer_bytes, wal_consumer_seconds or "+
 				"wal_max_disk_bytes, or remove the consumer if it is gone",
-				"partition", r.name, "consumer", c.ID, "position", c.Position.String(), "oldest", base.String(), "leading", r.Leading())
+				"partition", rt.name, "consumer", c.ID, "position", c.Position.String(), "oldest", base.String(), "leading", rt.servingNow())
 		}
 	}
 	return err
 }
 
-func (r *Replica) retainIndex(now time.Time, stats wal.GroupStats) (uint64, error) {
-	positions, err := r.heldPositions()
+func (rt *retainer) retainIndex(now time.Time, stats wal.GroupStats) (uint64, error) {
+	positions, err := rt.heldPositions()
 	if err != nil {
 		return 0, err
 	}
-	t := r.settings.Load().Retention
-	if r.farBehind {
-		t.Bytes, r.farBehind = min(t.Bytes, wal.MaxRewriteBytes/2), false
+	t := rt.settings.Load().Retention
+	if rt.farBehind {
+		t.Bytes, rt.farBehind = min(t.Bytes, wal.MaxRewriteBytes/2), false
 	}
 	policy := wal.RetainPolicy{Consumers: true, ConsumerAge: t.ConsumerAge, Age: t.Age, Bytes: uint64(t.Bytes), MaxBytes: uint64(t.MaxBytes)}
 	index := policy.Index(wal.RetainState{
-		Now: now, Applied: r.store.State().Applied.Index, Flushed: r.flushed.Load(), Positions: positions,
-		Stats: stats, Outline: r.log.Outline(outlinePoints),
+		Now: now, Applied: rt.applier.store.State().Applied.Index, Flushed: rt.applier.flushed.Load(),
+		Positions: positions, Stats: stats, Outline: rt.log.Outline(outlinePoints),
 	})
-	if pinned := r.snapshots.pinned(); pinned > 0 {
+	if pinned := rt.snapshots.pinned(); pinned > 0 {
 		index = min(index, pinned)
 	}
-	return min(index, r.group.Reported()), nil
+	return min(index, rt.group.Reported()), nil
 }
 
 // heldPositions returns the indexes that consumers hold. A consumer that has lost its position
 // holds none: it has to read a snapshot, and continues from another position. Otherwise a consumer
 // that nobody removed would make every partition keep the maximum for ever.
-func (r *Replica) heldPositions() (positions []uint64, err error) {
-	if applied := r.store.State().Applied.Index; r.holders.at != applied { // only entries change the consumers
-		if r.holders.all, err = r.consumers(); err != nil {
+func (rt *retainer) heldPositions() (positions []uint64, err error) {
+	if applied := rt.applier.store.State().Applied.Index; rt.holders.at != applied { // only entries change the consumers
+		if rt.holders.all, err = rt.applier.consumers(); err != nil {
 			return nil, err
 		}
-		r.holders.at = applied
+		rt.holders.at = applied
 	}
-	if len(r.holders.all) == 0 {
+	if len(rt.holders.all) == 0 {
 		return nil, nil
 	}
-	base, err := r.logBase()
-	for i := range r.holders.all {
-		if p := r.holders.all[i].Position; p.Index >= base.Index {
+	base, err := rt.applier.logBase()
+	for i := range rt.holders.all {
+		if p := rt.holders.all[i].Position; p.Index >= base.Index {
 			positions = append(positions, p.Index)
 		}
 	}
@@ -138,51 +153,51 @@ func (r *Replica) heldPositions() (positions []uint64, err error) {
 
 // truncate removes entries up to the last chain mark at or before index, because readers of the
 // feed have to start at a mark.
-func (r *Replica) truncate(index uint64) error {
-	if index == r.store.State().Applied.Index {
-		r.apply.Mark()
-		if err := r.apply.Commit(); err != nil {
-			return fmt.Errorf("partition %s: %w", r.name, err)
+func (rt *retainer) truncate(index uint64) error {
+	if index == rt.applier.store.State().Applied.Index {
+		rt.applier.apply.Mark()
+		if err := rt.applier.apply.Commit(); err != nil {
+			return fmt.Errorf("partition %s: %w", rt.name, err)
 		}
 	}
-	mark, ok, err := r.store.MarkAtOrBefore(index)
+	mark, ok, err := rt.applier.store.MarkAtOrBefore(index)
 	if err != nil {
-		return fmt.Errorf("partition %s: chain mark at or before %d: %w", r.name, index, err)
+		return fmt.Errorf("partition %s: chain mark at or before %d: %w", rt.name, index, err)
 	}
-	if !ok || mark.Index < r.log.FirstIndex() {
+	if !ok || mark.Index < rt.log.FirstIndex() {
 		return nil
 	}
-	if err := r.log.Truncate(mark.Index); err != nil {
-		return fmt.Errorf("partition %s: truncate the log to %d: %w", r.name, mark.Index, err)
+	if err := rt.log.Truncate(mark.Index); err != nil {
+		return fmt.Errorf("partition %s: truncate the log to %d: %w", rt.name, mark.Index, err)
 	}
-	if err := r.apply.TrimMarks(mark.Index); err != nil {
-		return fmt.Errorf("partition %s: %w", r.name, err)
+	if err := rt.applier.apply.TrimMarks(mark.Index); err != nil {
+		return fmt.Errorf("partition %s: %w", rt.name, err)
 	}
-	return r.apply.Commit()
+	return rt.applier.apply.Commit()
 }
 
 // flushSoon starts a flush of the store on another goroutine, one at a time.
-func (r *Replica) flushSoon() {
-	if !r.flushing.CompareAndSwap(false, true) {
+func (a *applier) flushSoon() {
+	if !a.flushing.CompareAndSwap(false, true) {
 		return
 	}
-	r.unflushed = 0
-	r.tasks.Go(func() {
-		defer r.flushing.Store(false)
-		if err := r.Flush(); err != nil {
-			r.opts.Fatal(err)
+	a.unflushed = 0
+	a.tasks.Go(func() {
+		defer a.flushing.Store(false)
+		if err := a.Flush(); err != nil {
+			a.opts.Fatal(err)
 		}
 	})
 }
 
 // Flush makes applied state durable. After that, the log keeps those entries only for readers.
-func (r *Replica) Flush() error {
-	r.hold()
-	defer r.state.RUnlock()
-	if r.store == nil {
+func (a *applier) Flush() error {
+	a.hold()
+	defer a.state.RUnlock()
+	if a.store == nil {
 		return nil
 	}
-	return r.flush()
+	return a.flush()
 }
 
 // Release makes the replica truncate its log soon. It is called after a Flush, for a quiet
@@ -193,5 +208,5 @@ func (r *Replica) Flush() error {
 // would grow to its cap because of a few entries, and the cap truncates without regard to ages and
 // consumers.
 func (r *Replica) Release(far bool) {
-	r.box.call(func() { r.lastRetain, r.farBehind = time.Time{}, far })
+	r.box.call(func() { r.retainer.lastRetain, r.retainer.farBehind = time.Time{}, far })
 }

@@ -16,8 +16,8 @@ func (m *member) look() {
 	m.t.Helper()
 	must(m.t, m.replica.do(m.t.Context(), func() {
 		r := m.replica
-		r.lastRetain = time.Time{}
-		if err := r.retain(r.opts.Clock()); err != nil {
+		r.retainer.lastRetain = time.Time{}
+		if err := r.retainer.retain(r.opts.Clock()); err != nil {
 			m.t.Error(err)
 		}
 	}))

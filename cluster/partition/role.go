@@ -22,7 +22,7 @@ var switchRole = &command.Spec{Name: "role", Flags: command.Barrier}
 // the call can be repeated after each. If ctx ends before the switch's turn, the switch isn't made.
 func (r *Replica) SetRole(ctx context.Context, syncerOnly bool) (store.Role, error) {
 	var role store.Role
-	return r.roleAfter(ctx, r.switchTask(syncerOnly, &role), &role)
+	return r.roleAfter(ctx, r.lead.switchTask(syncerOnly, &role), &role)
 }
 
 // LeaderRole returns the partition's current role, after confirming that this replica leads. Errors
@@ -31,7 +31,7 @@ func (r *Replica) LeaderRole(ctx context.Context) (store.Role, error) {
 	var role store.Role
 	return r.roleAfter(ctx, &task{spec: readTask, run: func(l *lane, req *command.Request) {
 		role = r.lead.role
-		r.answerRead(l, req)
+		r.lead.answerRead(l, req)
 	}}, &role)
 }
 
@@ -55,78 +55,78 @@ func (r *Replica) roleAfter(ctx context.Context, e *task, found *store.Role) (st
 
 // switchTask returns a task that switches the role, and stores the resulting role in found. Nothing
 // is in flight when it runs.
-func (r *Replica) switchTask(syncerOnly bool, found *store.Role) *task {
+func (ld *leader) switchTask(syncerOnly bool, found *store.Role) *task {
 	return &task{spec: switchRole, run: func(l *lane, req *command.Request) {
-		if *found = r.lead.role; !r.lead.role.Since.IsZero() && r.lead.role.SyncerOnly == syncerOnly {
-			r.answerRead(l, req)
+		if *found = ld.role; !ld.role.Since.IsZero() && ld.role.SyncerOnly == syncerOnly {
+			ld.answerRead(l, req)
 			return
 		}
-		b := r.openBatch()
-		r.putOwn(b, store.RoleChange(syncerOnly))
+		b := ld.evaluator.openBatch()
+		b.Put(store.RoleChange(syncerOnly))
 		b.role = found
-		r.answerWithBatch(l, req, b)
+		ld.proposer.answerWithBatch(l, req, b)
 	}}
 }
 
 // settleRole updates the leader's copy of the role when a switch is applied.
-func (r *Replica) settleRole(b *batch, outcome command.Outcome) {
-	if r.lead.initial == b {
-		r.lead.initial = nil
-		r.lead.settled = outcome == command.Answered
+func (ld *leader) settleRole(b *batch, outcome command.Outcome) {
+	if ld.initial == b {
+		ld.initial = nil
+		ld.settled = outcome == command.Answered
 	}
 	if b.role == nil || outcome != command.Answered {
 		return
 	}
-	r.returning.maybe = false
-	if err := r.readRole(); err != nil {
-		r.opts.Fatal(err)
+	ld.returning.maybe = false
+	if err := ld.readRole(); err != nil {
+		ld.opts.Fatal(err)
 		return
 	}
-	*b.role = r.lead.role
-	if r.lead.role.SyncerOnly {
-		r.endWaits()
+	*b.role = ld.role
+	if ld.role.SyncerOnly {
+		ld.endWaits()
 	}
 }
 
-func (r *Replica) readRole() (err error) {
-	r.lead.role, err = r.store.Role()
-	r.lead.roleless = r.lead.role.Since.IsZero() && r.opts.SyncerOnly || r.returning.maybe && !r.lead.role.SyncerOnly
+func (ld *leader) readRole() (err error) {
+	ld.role, err = ld.applier.store.Role()
+	ld.roleless = ld.role.Since.IsZero() && ld.opts.SyncerOnly || ld.returning.maybe && !ld.role.SyncerOnly
 	return err
 }
 
 // giveRole proposes the configured role for a partition that never had a switch, or that was down.
 // It needs no barrier, because no write is admitted before the role is applied. If the partition
 // wasn't down, giveRole tells that to the other replicas. A dropped proposal is repeated.
-func (r *Replica) giveRole() {
-	continues := r.opts.StartClosed && !r.returning.maybe && !r.lead.settled
-	if !r.lead.roleless && !continues || r.lead.initial != nil || !r.servingNow() {
+func (ld *leader) giveRole() {
+	continues := ld.opts.StartClosed && !ld.returning.maybe && !ld.settled
+	if !ld.roleless && !continues || ld.initial != nil || !ld.servingNow() {
 		return
 	}
-	r.takeBackOffer()
-	b := r.openBatch()
-	if r.lead.roleless {
-		r.putOwn(b, store.RoleChange(true))
+	ld.proposer.takeBackOffer()
+	b := ld.evaluator.openBatch()
+	if ld.roleless {
+		b.Put(store.RoleChange(true))
 		b.role = new(store.Role)
 	} else {
-		state := r.store.State()
-		r.putOwn(b, store.HistoryChange(state.History, state.Born))
+		state := ld.applier.store.State()
+		b.Put(store.HistoryChange(state.History, state.Born))
 	}
-	r.lead.initial = b
-	r.offerBatch()
+	ld.initial = b
+	ld.proposer.offerBatch()
 }
 
 // refuseClient refuses a client's write while only the syncer may write. The refusal is answered
 // like a read, so that only the leader gives it.
-func (r *Replica) refuseClient(l *lane, req *command.Request) {
+func (ld *leader) refuseClient(l *lane, req *command.Request) {
 	req.Reply.Buf = req.Reply.Buf[:0]
 	req.Reply.Error(command.ErrSyncerOnly)
-	r.answerRead(l, req)
+	ld.answerRead(l, req)
 }
 
 // endWaits runs all blocked commands again. They are writes, so they are refused.
-func (r *Replica) endWaits() {
-	for _, w := range r.lead.blocked.waits {
-		r.again(w)
-		r.lead.resumed = append(r.lead.resumed, w.lane)
+func (ld *leader) endWaits() {
+	for _, w := range ld.blocked.waits {
+		ld.again(w)
+		ld.resumed = append(ld.resumed, w.lane)
 	}
 }

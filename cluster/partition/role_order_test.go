@@ -52,20 +52,20 @@ func TestRoleInitialIsDropped(t *testing.T) {
 			r.opts.SyncerOnly = true
 			must(t, r.readSettings())
 			for range 3 {
-				r.giveRole()
+				r.lead.giveRole()
 				first := r.lead.initial
 				if first == nil || m.replica.TakeProposal() != &first.proposal {
 					t.Fatal("the role isn't proposed")
 				}
-				r.evaluateLanes(nil)
-				r.runLane(one)
-				r.runLane(two)
-				r.giveRole()
-				if r.lead.initial != first || r.lead.open != nil {
+				r.lead.evaluateLanes(nil)
+				r.lead.runLane(one)
+				r.lead.runLane(two)
+				r.lead.giveRole()
+				if r.lead.initial != first || r.proposer.open != nil {
 					t.Fatal("it is proposed twice, or something was evaluated")
 				}
 				r.handleDropped(&first.proposal)
-				r.evaluateLanes(nil)
+				r.lead.evaluateLanes(nil)
 				if r.lead.initial != nil || write.Outcome != 0 || one.next != 0 || two.next != 0 {
 					t.Fatalf("dropped: %v is under way, the write has outcome %d", r.lead.initial, write.Outcome)
 				}
@@ -92,7 +92,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 		second, found, switched := c.newRoleLane()
 		c.inTurn(func(r *Replica) {
 			for _, l := range []*lane{first, second, last} {
-				r.runLane(l)
+				r.lead.runLane(l)
 			}
 		})
 		for _, done := range []chan struct{}{flushed, switched, wrote} {
@@ -111,7 +111,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 func (c *cluster) newRoleLane() (*lane, *store.Role, chan struct{}) {
 	l, done := newLane(&command.Request{Spec: switchRole})
 	found := &store.Role{}
-	l.task = c.leader().replica.switchTask(true, found)
+	l.task = c.leader().replica.lead.switchTask(true, found)
 	l.task.ctx = c.t.Context()
 	return l, found, done
 }
@@ -126,11 +126,11 @@ func TestRoleStandsAlone(t *testing.T) {
 			before, wrote := newLane(write)
 			l, found, switched := c.newRoleLane()
 			c.inTurn(func(r *Replica) {
-				r.runLane(before)
+				r.lead.runLane(before)
 				if proposed {
-					r.closeBatch()
+					r.proposer.closeBatch()
 				}
-				r.runLane(l)
+				r.lead.runLane(l)
 				if l.next != 0 {
 					t.Errorf("proposed %v: the switch didn't wait for the write before it", proposed)
 				}
@@ -155,8 +155,8 @@ func TestRoleCallerGone(t *testing.T) {
 		l, done := newLane(write)
 		m := c.leader()
 		c.inTurn(func(r *Replica) {
-			r.runLane(l)
-			r.closeBatch() // in flight, so the switch waits
+			r.lead.runLane(l)
+			r.proposer.closeBatch() // in flight, so the switch waits
 			go func() {
 				_, err := m.replica.SetRole(ctx, true)
 				result <- err

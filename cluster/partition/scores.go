@@ -23,12 +23,15 @@ func timed(s *store.Store, key []byte, m *event.Meta, read func() error) error {
 
 // Scores implements command.View.
 func (v *flightView) Scores(key []byte, m *event.Meta, in command.ScoreRange, visit func(float64, []byte) bool) error {
-	return timed(v.r.store, key, m, func() error { return v.scores(key, m, in, visit) })
+	return timed(v.eval.applier.store, key, m, func() error { return v.scores(key, m, in, visit) })
 }
 
 // CountScores implements command.View.
 func (v *flightView) CountScores(key []byte, m *event.Meta, in command.ScoreRange) (n int64, err error) {
-	err = timed(v.r.store, key, m, func() error { n, err = v.elements(key).CountScores(key, m, in); return err })
+	err = timed(v.eval.applier.store, key, m, func() error {
+		n, err = v.elements(key).CountScores(key, m, in)
+		return err
+	})
 	return n, err
 }
 
@@ -51,14 +54,14 @@ func (v *stateView) CountScores(key []byte, m *event.Meta, in command.ScoreRange
 
 // tendRankings keeps the rankings of sorted sets that are read often. A new one is read by another
 // goroutine.
-func (r *Replica) tendRankings(now time.Time) {
-	build := r.store.TendRankings(now)
+func (a *applier) tendRankings(now time.Time) {
+	build := a.store.TendRankings(now)
 	if build == nil {
 		return
 	}
-	of := r.store
-	r.tasks.Go(func() {
-		_ = r.read(func(s *store.Store) error { // ErrClosed needs no ranking
+	of := a.store
+	a.tasks.Go(func() {
+		_ = a.read(func(s *store.Store) error { // ErrClosed needs no ranking
 			if s == of {
 				build()
 			}

@@ -20,9 +20,9 @@ import (
 //
 // The commands of a transaction wait for their keys before they are evaluated. A script may use
 // keys that it didn't declare. If such a key is in flight in another batch, the script's changes
-// are reverted, and it runs again when nothing is in flight (see Replica.runAlone).
+// are reverted, and it runs again when nothing is in flight (see leader.runAlone).
 type scripts struct {
-	r       *Replica
+	eval    *evaluator
 	req     *command.Request // the request that is evaluated
 	sent    int              // bytes of the messages that it has published
 	ran     time.Duration    // all scripts so far
@@ -67,14 +67,14 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 
 // revertible runs a script, and reverts its changes if it exceeds its limits.
 func (s *scripts) revertible(reply *command.Reply, run func() error) error {
-	r, b := s.r, s.r.lead.open
+	eval, b := s.eval, s.eval.proposer.open
 	before, flushed, published := len(b.ev.Mutations), b.flushed, len(s.req.Published)
-	began := r.opts.Clock()
+	began := eval.opts.Clock()
 	err := run()
-	s.ran += r.opts.Clock().Sub(began)
+	s.ran += eval.opts.Clock().Sub(began)
 	switch {
 	case errors.Is(err, script.ErrLimit):
-		r.rollback(b, before)
+		eval.rollback(b, before)
 		b.flushed, s.req.Published = flushed, s.req.Published[:published]
 		reply.Error(err.Error())
 	case !errors.Is(err, errFull):
@@ -85,12 +85,12 @@ func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 
 // Run implements script.Host.
 func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) error {
-	r, b := s.r, s.r.lead.open
+	eval, b := s.eval, s.eval.proposer.open
 	switch {
 	case spec.Run == nil:
 		reply.Error(fmt.Sprintf(notInScript, spec.Name))
 		return nil
-	case spec.Scope == command.ScopeNamespace && r.opts.Cut.Partitions > 1:
+	case spec.Scope == command.ScopeNamespace && eval.opts.Cut.Partitions > 1:
 		reply.Error(fmt.Sprintf(wholeInScript, spec.Name))
 		return nil
 	case spec.Scope == command.ScopeNamespace && !b.whole:
@@ -102,8 +102,8 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 		if command.IsFeedKey(key) {
 			feed = key
 		}
-		local = r.opts.Cut.Partitions < 2 || r.opts.Cut.PartitionOf(key) == r.opts.Partition
-		at, flying := r.flights.keys[string(key)]
+		local = eval.opts.Cut.Partitions < 2 || eval.opts.Cut.PartitionOf(key) == eval.opts.Partition
+		at, flying := eval.flights.keys[string(key)]
 		landed = !flying || at.batch == b
 		return local && landed
 	})
@@ -117,14 +117,14 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 	case !landed:
 		return errAlone
 	}
-	r.tx.command = spec.Name
+	eval.tx.command = spec.Name
 	var err error
 	if at := cursorArgument(spec); at > 0 {
 		err = s.scan(spec, args, at, reply)
 	} else {
-		err = r.runPages(spec, args, reply, b)
+		err = eval.runPages(spec, args, reply, b)
 	}
-	if err == nil && b.Bytes > r.opts.MaxEventBytes {
+	if err == nil && b.Bytes > eval.opts.MaxEventBytes {
 		return errFull
 	}
 	return err
@@ -133,44 +133,45 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 // Log implements script.Host.
 func (s *scripts) Log(level int, text string) {
 	levels := [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}
-	if s.r.opts.Logger != nil {
-		s.r.opts.Logger.Log(context.Background(), levels[level], "a script says", "partition", s.r.name, "text", text)
+	if s.eval.opts.Logger != nil {
+		s.eval.opts.Logger.Log(context.Background(), levels[level], "a script says",
+			"partition", s.eval.name, "text", text)
 	}
 }
 
 // Publish implements script.Host. The messages leave with the answer, so the client's node sends them
 // in the order of its commands.
 func (s *scripts) Publish(m command.Publication) (receivers int64, err error) {
-	if s.sent += len(m.Channel) + len(m.Message) + mutationOverhead; s.sent > s.r.opts.MaxEventBytes {
+	if s.sent += len(m.Channel) + len(m.Message) + mutationOverhead; s.sent > s.eval.opts.MaxEventBytes {
 		return 0, errPublished
 	}
 	s.req.Published = append(s.req.Published, command.Publication{Sharded: m.Sharded, Channel: bytes.Clone(m.Channel), Message: bytes.Clone(m.Message)})
-	return s.r.opts.Subscribers(m.Sharded, m.Channel), nil
+	return s.eval.opts.Subscribers(m.Sharded, m.Channel), nil
 }
 
 // runAlone reverts what a request has changed. The request runs again when nothing is in flight.
-func (r *Replica) runAlone(l *lane, req *command.Request, b *batch, before int) {
-	r.rollback(b, before)
+func (ld *leader) runAlone(l *lane, req *command.Request, b *batch, before int) {
+	ld.evaluator.rollback(b, before)
 	b.whole, b.flushed = false, false
 	req.Alone = true
-	r.postpone(l, req)
+	l.postpone(req)
 }
 
 // runPages evaluates a command with all its pages, as a part of the open batch.
-func (r *Replica) runPages(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) error {
-	c, begin := r.prepare(spec, args, reply, b), len(reply.Buf)
+func (eval *evaluator) runPages(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) error {
+	c, begin := eval.prepare(spec, args, reply, b), len(reply.Buf)
 	for {
 		if err := spec.Run(c); err != nil {
 			return err
 		}
-		if c.More == nil || b.Bytes > r.opts.MaxEventBytes {
+		if c.More == nil || b.Bytes > eval.opts.MaxEventBytes {
 			break
 		}
 		c.Resume, reply.Buf = c.More, reply.Buf[:begin]
 	}
-	r.figures.countLookups(c)
+	eval.figures.countLookups(c)
 	c.Resume, c.More = nil, nil
-	return r.whole.takeError()
+	return eval.whole.takeError()
 }
 
 // The scripts that EVALSHA knows are rows of each partition: event.OwnScript, with the SHA-1 in
@@ -188,10 +189,10 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 		return run, problem, nil
 	}
 	sha := lowerCase(name)
-	if run = s.r.lead.scripts[string(sha)]; run != nil {
+	if run = s.eval.memo.scripts[string(sha)]; run != nil {
 		return run, "", nil
 	}
-	body, ok, err := s.r.store.OwnValue(nil, event.OwnScript, sha)
+	body, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, sha)
 	if err != nil || !ok {
 		return nil, command.ErrNoScript, err
 	}
@@ -202,7 +203,7 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 }
 
 func (s *scripts) remember(run *script.Script) {
-	known := s.r.lead.scripts
+	known := s.eval.memo.scripts
 	if known[run.SHA] != nil {
 		return
 	}
@@ -219,7 +220,7 @@ func (s *scripts) Load(c *command.Context, body []byte) error {
 		c.Reply.Error(problem)
 		return nil
 	}
-	_, stored, err := s.r.store.OwnValue(nil, event.OwnScript, []byte(run.SHA))
+	_, stored, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, []byte(run.SHA))
 	if err != nil {
 		return err
 	}
@@ -234,27 +235,27 @@ func (s *scripts) Load(c *command.Context, body []byte) error {
 // change writes the row of a script or of a library, or removes it if there is no code. The
 // client's answer then waits for the batch.
 func (s *scripts) change(kind event.OwnKind, name, code string) {
-	b := s.r.lead.open
+	b := s.eval.proposer.open
 	b.ev.Own = append(b.ev.Own, event.OwnChange{Kind: kind, ID: []byte(name), Value: []byte(code)})
 	b.Bytes += mutationOverhead + len(name) + len(code)
-	s.r.view.dirty = true
+	s.eval.view.dirty = true
 }
 
 // Exists implements command.Scripts.
 func (s *scripts) Exists(name []byte) (bool, error) {
 	sha := lowerCase(name)
-	if s.r.lead.scripts[string(sha)] != nil {
+	if s.eval.memo.scripts[string(sha)] != nil {
 		return true, nil
 	}
-	_, ok, err := s.r.store.OwnValue(nil, event.OwnScript, sha)
+	_, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, sha)
 	return ok, err
 }
 
 // Flush implements command.Scripts. The command is a barrier, so nobody reads the old rows before
 // they are removed.
 func (s *scripts) Flush(c *command.Context) error {
-	clear(s.r.lead.scripts)
-	err := s.r.store.Own(event.OwnScript, func(id, _ []byte) bool {
+	clear(s.eval.memo.scripts)
+	err := s.eval.applier.store.Own(event.OwnScript, func(id, _ []byte) bool {
 		s.change(event.OwnScript, string(id), "")
 		return true
 	})

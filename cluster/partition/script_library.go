@@ -14,12 +14,12 @@ import (
 
 // libraries returns the libraries. The leader reads them once after each change.
 func (s *scripts) libraries() (script.Libraries, error) {
-	if s.r.lead.libraries != nil {
-		return s.r.lead.libraries, nil
+	if s.eval.memo.libraries != nil {
+		return s.eval.memo.libraries, nil
 	}
 	all := script.Libraries{}
 	var problem string
-	err := s.r.store.Own(event.OwnLibrary, func(id, code []byte) bool {
+	err := s.eval.applier.store.Own(event.OwnLibrary, func(id, code []byte) bool {
 		all[string(id)], problem = script.NewLibrary(string(code))
 		return problem == ""
 	})
@@ -29,7 +29,7 @@ func (s *scripts) libraries() (script.Libraries, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.r.lead.libraries = all
+	s.eval.memo.libraries = all
 	return all, nil
 }
 
@@ -50,7 +50,7 @@ func (s *scripts) Function(c *command.Context) error {
 	}
 	all.Answer(c, func(name, code string) {
 		s.change(event.OwnLibrary, name, code)
-		s.r.lead.libraries = nil
+		s.eval.memo.libraries = nil
 	})
 	return nil
 }

@@ -43,7 +43,7 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	args = append([][]byte(nil), args...)
 	args[at] = text
 	s.page = command.Reply{Buf: s.page.Buf[:0], RESP3: reply.RESP3}
-	if err := s.r.runPages(spec, args, &s.page, s.r.lead.open); err != nil {
+	if err := s.eval.runPages(spec, args, &s.page, s.eval.proposer.open); err != nil {
 		return err
 	}
 	if s.page.IsError() {

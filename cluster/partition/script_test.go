@@ -70,12 +70,12 @@ func TestScriptWaitsForUndeclaredKeys(t *testing.T) {
 				for _, req := range []*command.Request{request("append", "b", "x"), late} {
 					l, done := newLane(req)
 					dones = append(dones, done)
-					r.runLane(l)
+					r.lead.runLane(l)
 					if req != late {
-						r.closeBatch()
+						r.proposer.closeBatch()
 					}
 				}
-				if len(r.lead.waiting) != 1 || r.lead.open != nil && !r.lead.open.empty() {
+				if len(r.lead.waiting) != 1 || r.proposer.open != nil && !r.proposer.open.empty() {
 					t.Error("the script doesn't wait")
 				}
 			})
@@ -235,9 +235,9 @@ func TestSlowScriptIsAnswered(t *testing.T) {
 			var batches []*batch
 			for _, req := range reqs {
 				l, done := newLane(req)
-				r.runLane(l)
-				dones, batches = append(dones, done), append(batches, r.lead.open)
-				r.closeBatch()
+				r.lead.runLane(l)
+				dones, batches = append(dones, done), append(batches, r.proposer.open)
+				r.proposer.closeBatch()
 			}
 			r.flights.batches = batches // as if raft had placed them, and a tick came before the commit
 			r.expireWaits()

@@ -12,16 +12,16 @@ const blockedText = "BUSY too many commands wait for keys of this partition; not
 // block makes a request that found nothing wait for its keys. A blocked lane doesn't count as
 // queued and holds no batch. If the lane has earlier requests in flight, the request is run again
 // when those are settled.
-func (r *Replica) block(l *lane, req *command.Request, milliseconds int64) {
+func (ld *leader) block(l *lane, req *command.Request, milliseconds int64) {
 	if l.open > 1 {
-		r.postpone(l, req)
+		l.postpone(req)
 		l.alone = true
 		return
 	}
 	if !l.hasBlocked(req) {
-		if r.lead.blocked.requests+len(l.reqs) > r.opts.BlockedRequests {
+		if ld.blocked.requests+len(l.reqs) > ld.opts.BlockedRequests {
 			req.Reply.Buf = req.Reply.Buf[:0]
-			r.refuse(l, req, blockedText)
+			l.refuse(req, blockedText)
 			return
 		}
 		l.wait = &wait{lane: l, req: req, kind: kindOf(req.Spec), keys: waitedKeys(req), at: -1, reply: append([]byte(nil), req.Reply.Buf...)}
@@ -31,11 +31,11 @@ func (r *Replica) block(l *lane, req *command.Request, milliseconds int64) {
 	}
 	if !l.uncounted {
 		l.uncounted = true
-		r.box.answered(len(l.reqs))
+		ld.box.answered(len(l.reqs))
 	}
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.blocked = true
-	r.lead.blocked.enter(l.wait)
+	ld.blocked.enter(l.wait)
 }
 
 // fills reports whether a mutation may have added an item that a blocked command waits for.
@@ -46,14 +46,14 @@ func fills(m *event.Mutation) bool {
 // wake serves the commands that wait for keys filled by the open batch's mutations from the n-th
 // on. That includes the mutations that the served commands add themselves. Who waits for a stream is
 // woken by any change of the key, because XREADGROUP fails when its group is gone.
-func (r *Replica) wake(b *batch, n int) {
-	for i := n; i < len(b.ev.Mutations) && r.lead.blocked.any(); i++ {
+func (ld *leader) wake(b *batch, n int) {
+	for i := n; i < len(b.ev.Mutations) && ld.blocked.any(); i++ {
 		m := &b.ev.Mutations[i]
-		if o := (offer{m.Type, asString(m.Key)}); fills(m) || r.lead.blocked.held[o] {
-			delete(r.lead.blocked.held, o)
-			r.serve(o)
+		if o := (offer{m.Type, asString(m.Key)}); fills(m) || ld.blocked.held[o] {
+			delete(ld.blocked.held, o)
+			ld.serve(o)
 		}
-		r.serve(offer{event.TypeStream, asString(m.Key)})
+		ld.serve(offer{event.TypeStream, asString(m.Key)})
 	}
 }
 
@@ -64,17 +64,17 @@ type offer struct {
 }
 
 // serve runs the commands that wait for a key, first come, first served, until the key is empty.
-func (r *Replica) serve(o offer) {
-	q := r.lead.blocked.queues(o.kind)[o.key]
+func (ld *leader) serve(o offer) {
+	q := ld.blocked.queues(o.kind)[o.key]
 	if q == nil {
 		return
 	}
 	for e := q.Front(); e != nil; {
 		w, next := e.Value.(*wait), e.Next()
-		if !r.landed(w.req) {
-			r.deferWait(w)
-		} else if r.holds(o) {
-			r.runWaiter(w, o)
+		if !ld.proposer.landed(w.req) {
+			ld.deferWait(w)
+		} else if ld.evaluator.holds(o) {
+			ld.runWaiter(w, o)
 		} else {
 			return
 		}
@@ -82,7 +82,7 @@ func (r *Replica) serve(o offer) {
 			return
 		}
 		if w.req.Peek && !w.lane.blocked && o.kind != event.TypeStream && next != nil {
-			r.lead.blocked.hold(o, time.Now())
+			ld.blocked.hold(o, time.Now())
 			return
 		}
 		e = next
@@ -90,11 +90,11 @@ func (r *Replica) serve(o offer) {
 }
 
 // landed reports whether none of a request's keys is in flight in a batch other than the open one.
-func (r *Replica) landed(req *command.Request) bool {
+func (p *proposer) landed(req *command.Request) bool {
 	landed := true
 	eachKey(req, func(key []byte) bool {
-		at, flying := r.flights.keys[string(key)]
-		landed = !flying || at.batch == r.lead.open
+		at, flying := p.flights.keys[string(key)]
+		landed = !flying || at.batch == p.open
 		return landed
 	})
 	return landed
@@ -102,13 +102,13 @@ func (r *Replica) landed(req *command.Request) bool {
 
 // holds reports whether a key has content of the offered type. Reading a stream takes nothing away, so
 // all who wait for it run.
-func (r *Replica) holds(o offer) bool {
+func (eval *evaluator) holds(o offer) bool {
 	if o.kind == event.TypeStream {
 		return true
 	}
-	m, ok, err := r.view.Meta([]byte(o.key))
+	m, ok, err := eval.view.Meta([]byte(o.key))
 	if err != nil {
-		r.opts.Fatal(err)
+		eval.opts.Fatal(err)
 		return false
 	}
 	return ok && m.Type == o.kind && m.Count > 0
@@ -117,38 +117,38 @@ func (r *Replica) holds(o offer) bool {
 // runWaiter evaluates a waiting command into the open batch, with a mutation group of its own. If
 // the command finds nothing, it continues to wait. If it waits for several keys, it sees only the offered
 // one: of the keys that a transaction fills, Redis serves the one that was filled first.
-func (r *Replica) runWaiter(w *wait, o offer) {
-	b := r.openBatch()
+func (ld *leader) runWaiter(w *wait, o offer) {
+	b := ld.evaluator.openBatch()
 	before := len(b.ev.Mutations)
 	w.req.Reply.Buf = w.req.Reply.Buf[:0]
 	if all := w.req.Args; len(w.keys) > 1 && o.kind != event.TypeStream {
 		w.req.Args = withOnly(w.req, o.key)
 		defer func() { w.req.Args = all }()
 	}
-	ctx, err := r.evaluate(w.lane, w.req, b)
+	ctx, err := ld.evaluator.evaluate(w.lane, w.req, b)
 	emitted := len(b.ev.Mutations) - before
 	switch {
 	case err != nil:
-		r.leaveWait(w)
-		r.unreadable(w.lane, w.req, b, before, err)
+		ld.leaveWait(w)
+		ld.unreadable(w.lane, w.req, b, before, err)
 		return
 	case ctx.Block.Wanted:
 		w.req.Reply.Buf = w.req.Reply.Buf[:0]
 		return
-	case b.Bytes > r.opts.MaxEventBytes:
-		r.rollback(b, before)
+	case b.Bytes > ld.opts.MaxEventBytes:
+		ld.evaluator.rollback(b, before)
 		w.req.Reply.Buf = w.req.Reply.Buf[:0]
-		r.deferWait(w)
+		ld.deferWait(w)
 		return
 	}
-	r.leaveWait(w)
-	r.lead.resumed = append(r.lead.resumed, w.lane)
-	if emitted == 0 && !r.view.dirty {
-		r.answerRead(w.lane, w.req)
+	ld.leaveWait(w)
+	ld.resumed = append(ld.resumed, w.lane)
+	if emitted == 0 && !ld.evaluator.view.dirty {
+		ld.answerRead(w.lane, w.req)
 		return
 	}
 	if emitted > 0 {
-		r.lead.nextGroup++
+		ld.proposer.nextGroup++
 	}
 	b.answers = append(b.answers, answer{lane: w.lane, req: w.req})
 	w.lane.last = b
@@ -165,92 +165,92 @@ func withOnly(req *command.Request, key string) [][]byte {
 }
 
 // leaveWait ends a wait, so that its lane can continue.
-func (r *Replica) leaveWait(w *wait) {
-	r.lead.blocked.leave(w)
+func (ld *leader) leaveWait(w *wait) {
+	ld.blocked.leave(w)
 	w.lane.blocked = false
 }
 
 // again ends a wait and makes its request the next one of the lane, to be run like any other.
-func (r *Replica) again(w *wait) {
-	r.leaveWait(w)
+func (ld *leader) again(w *wait) {
+	ld.leaveWait(w)
 	w.lane.next--
 	w.lane.open--
 }
 
 // deferWait queues a woken command as an ordinary writer, because it can't run before other batches
 // are settled. No other waiter passes it: those behind it are served after it has run.
-func (r *Replica) deferWait(w *wait) {
-	r.again(w)
+func (ld *leader) deferWait(w *wait) {
+	ld.again(w)
 	w.deferred = true
-	r.lead.retry = true
-	r.keepWaiting(w.lane, w.req)
+	ld.retry = true
+	ld.keepWaiting(w.lane, w.req)
 }
 
 // noteRun is called after a request has run. If it was a deferred waiter, noteRun offers its keys
 // to the waiters behind it.
-func (r *Replica) noteRun(l *lane) {
+func (ld *leader) noteRun(l *lane) {
 	w := l.wait
 	if w == nil || !w.deferred || l.next < len(l.reqs) && l.reqs[l.next] == w.req {
 		return
 	}
 	w.deferred = false
 	for _, key := range w.keys {
-		r.lead.offers = append(r.lead.offers, offer{w.kind, key})
+		ld.offers = append(ld.offers, offer{w.kind, key})
 	}
 }
 
 // offerAgain offers the keys of a dropped batch to their waiters again. The batch may have emptied
 // a key, and that didn't happen.
-func (r *Replica) offerAgain(b *batch) {
+func (ld *leader) offerAgain(b *batch) {
 	for i := range b.ev.Mutations {
 		for _, kind := range []event.Type{event.TypeList, event.TypeZSet, event.TypeStream} {
-			if key := asString(b.ev.Mutations[i].Key); r.lead.blocked.queues(kind)[key] != nil {
-				r.lead.offers = append(r.lead.offers, offer{kind, key})
+			if key := asString(b.ev.Mutations[i].Key); ld.blocked.queues(kind)[key] != nil {
+				ld.offers = append(ld.offers, offer{kind, key})
 			}
 		}
 	}
 }
 
 // resumeLanes serves the offered keys, and continues the lanes whose wait has ended.
-func (r *Replica) resumeLanes() {
-	for len(r.lead.resumed) > 0 || len(r.lead.offers) > 0 && r.hasRoom() {
-		offers, resumed := r.lead.offers, r.lead.resumed
-		r.lead.resumed = nil
-		if r.hasRoom() {
-			r.lead.offers = nil
+func (ld *leader) resumeLanes() {
+	for len(ld.resumed) > 0 || len(ld.offers) > 0 && ld.hasRoom() {
+		offers, resumed := ld.offers, ld.resumed
+		ld.resumed = nil
+		if ld.hasRoom() {
+			ld.offers = nil
 		} else {
 			offers = nil
 		}
 		for _, o := range offers {
-			b := r.openBatch()
+			b := ld.evaluator.openBatch()
 			before := len(b.ev.Mutations)
-			r.serve(o)
-			r.noteChanges(b, before)
-			r.closeFull(b)
+			ld.serve(o)
+			ld.noteChanges(b, before)
+			ld.proposer.closeFull(b)
 		}
 		for _, l := range resumed {
-			r.runLane(l)
+			ld.runLane(l)
 		}
 	}
 }
 
 // endOverdue ends the waits whose deadline has passed, and offers the keys that were held long enough.
-func (r *Replica) endOverdue() {
-	if r.lead.blocked.next().IsZero() {
+func (ld *leader) endOverdue() {
+	if ld.blocked.next().IsZero() {
 		return
 	}
 	now := time.Now()
-	r.lead.offers = append(r.lead.offers, r.lead.blocked.released(now)...)
-	for w := r.lead.blocked.overdue(now); w != nil; w = r.lead.blocked.overdue(now) {
-		r.endWait(w)
+	ld.offers = append(ld.offers, ld.blocked.released(now)...)
+	for w := ld.blocked.overdue(now); w != nil; w = ld.blocked.overdue(now) {
+		ld.endWait(w)
 	}
 }
 
 // endWait makes a waiting command run one last time.
-func (r *Replica) endWait(w *wait) {
-	r.again(w)
+func (ld *leader) endWait(w *wait) {
+	ld.again(w)
 	w.final = true
-	r.lead.resumed = append(r.lead.resumed, w.lane)
+	ld.resumed = append(ld.resumed, w.lane)
 }
 
 // armTimer sets the timer to the earliest time at which endOverdue has something to do.
@@ -268,24 +268,15 @@ func (r *Replica) armTimer(t *time.Timer) {
 }
 
 // overdue reports whether a request must be answered even if it finds nothing.
-func (r *Replica) overdue(l *lane, req *command.Request) bool {
+func (l *lane) overdue(req *command.Request) bool {
 	return l.hasBlocked(req) && l.wait.final || l.ends[req] == command.UnblockTimeout
 }
 
 // finishOverdue replaces an error from the last run of a timed-out request by the timeout reply.
 // The type of the keys matters only when the command is first run.
-func (r *Replica) finishOverdue(l *lane, req *command.Request) {
+func (l *lane) finishOverdue(req *command.Request) {
 	if l.hasBlocked(req) && l.wait.final && req.Reply.IsError() {
 		req.Reply.Buf = append(req.Reply.Buf[:0], l.wait.reply...)
-	}
-}
-
-// failBlocked ends all waits of a leadership that has ended. The replies say that the commands took
-// no effect.
-func (r *Replica) failBlocked(b *blocked) {
-	for _, w := range b.waits {
-		r.again(w)
-		r.failLanes([]*lane{w.lane})
 	}
 }
 

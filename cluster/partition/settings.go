@@ -28,15 +28,15 @@ func (r *Replica) Configure(s Settings) {
 		r.settings.Store(&s)
 		r.peers.SetReplication(s.Replication)
 		if s.Refusal != "" {
-			r.endWaits()
+			r.lead.endWaits()
 		}
 	})
 }
 
 // refuseAll answers a client's command with the refusal that the settings demand. It returns false
 // if they demand none.
-func (r *Replica) refuseAll(reply *command.Reply) bool {
-	text := r.settings.Load().Refusal
+func (w *wiring) refuseAll(reply *command.Reply) bool {
+	text := w.settings.Load().Refusal
 	if text != "" {
 		reply.Error(text)
 	}

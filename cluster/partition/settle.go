@@ -11,7 +11,7 @@ import (
 
 // ownEvent returns the event of an entry that this replica proposed, or nil.
 func (r *Replica) ownEvent(e *raftpb.Entry) *event.Event {
-	if b := r.ownBatch(e); b != nil {
+	if b := r.flights.ownBatch(e); b != nil {
 		r.writers = append(r.writers, b.writers...)
 		return &b.ev
 	}
@@ -25,15 +25,15 @@ func (r *Replica) ownEvent(e *raftpb.Entry) *event.Event {
 //
 // The second kind must be settled here. If this replica leads again over a shorter log, its new
 // batches get lower indexes than the old ones.
-func (r *Replica) ownBatch(e *raftpb.Entry) *batch {
-	for len(r.flights.batches) > 0 {
-		b := r.flights.batches[0]
+func (f *flights) ownBatch(e *raftpb.Entry) *batch {
+	for len(f.batches) > 0 {
+		b := f.batches[0]
 		if b.index > e.Index && b.proposal.Term >= e.Term {
 			return nil
 		}
-		r.flights.batches = r.flights.batches[1:]
+		f.batches = f.batches[1:]
 		happened := b.index == e.Index && b.proposal.Term == e.Term
-		r.settled = append(r.settled, settlement{batch: b, happened: happened})
+		f.settled = append(f.settled, settlement{batch: b, happened: happened})
 		if happened {
 			return b
 		}
@@ -47,79 +47,68 @@ type settlement struct {
 	happened bool
 }
 
-// settleApplied settles batches after their rows are written, so that every acknowledged change can
-// be read.
-func (r *Replica) settleApplied() {
-	for i, s := range r.settled {
+// report passes on the outcomes that ownBatch has found since the last call.
+func (f *flights) report(settle func(*batch, command.Outcome)) {
+	for i, s := range f.settled {
 		outcome := command.Answered
 		if !s.happened {
 			outcome = command.Elsewhere
 		}
-		r.settle(s.batch, outcome)
-		r.settled[i] = settlement{}
+		settle(s.batch, outcome)
+		f.settled[i] = settlement{}
 	}
-	r.settled = r.settled[:0]
+	f.settled = f.settled[:0]
+}
+
+// settleApplied settles batches after their rows are written, so that every acknowledged change can
+// be read.
+func (r *Replica) settleApplied() {
+	r.flights.report(r.settle)
 }
 
 // settle ends a batch: it frees the keys and gives the requests their outcome.
 func (r *Replica) settle(b *batch, outcome command.Outcome) {
-	for i := range b.ev.Mutations {
-		key := asString(b.ev.Mutations[i].Key)
-		if r.flights.keys[key].batch == b {
-			delete(r.flights.keys, key)
-		}
+	if movedConsumer := r.flights.remove(b); movedConsumer {
+		r.evaluator.memo.oldValues = nil
 	}
-	if b.barrier {
-		r.flights.barrier = false
-	}
-	if r.flights.groups == b {
-		r.flights.groups = nil
-	}
-	if r.birth == b {
-		r.birth = nil
-	}
-	r.forgetMoves(b)
-	r.settleRole(b, outcome)
+	r.lead.settleRole(b, outcome)
 	r.peers.Settle(&b.Batch, outcome == command.Answered)
 	if outcome != command.Answered {
-		r.view.ends.forget()
+		r.evaluator.view.ends.forget()
 	}
-	r.flights.count--
-	r.flights.bytes -= b.Bytes
-	r.flights.window.settled += b.Bytes
 	r.lead.retry = true
 	if outcome == command.Elsewhere {
-		r.offerAgain(b)
+		r.lead.offerAgain(b)
 	}
 	if outcome == command.Answered {
-		r.opts.OnApplied(&b.ev, b.writers, r.expired.told)
+		r.opts.OnApplied(&b.ev, b.writers, r.expirer.expired.told)
 	}
-	r.resolveAnswers(b, outcome)
-	r.recycle(b)
+	r.replies.resolveAnswers(b, outcome)
+	r.proposer.recycle(b)
 }
 
 // resolveAnswers gives a batch's requests their outcome.
-func (r *Replica) resolveAnswers(b *batch, outcome command.Outcome) {
+func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 	if b.pageOf != nil && outcome == command.Elsewhere {
-		b.pageOf.fail(r.leadership.Leader) // the next page depends on this one
-		r.finishLane(b.pageOf)
+		b.pageOf.fail(rs.leader) // the next page depends on this one
+		rs.finishLane(b.pageOf)
 	}
 	for _, a := range b.answers {
 		switch outcome {
 		case command.Elsewhere:
-			elsewhere(a.req, r.leadership.Leader)
+			elsewhere(a.req, rs.leader)
 			a.lane.failed = true
 		case command.Unknown:
 			a.req.Reply.Buf = a.req.Reply.Buf[:0]
 			a.req.Reply.Error(unknownText)
 		}
-		r.resolve(a, outcome)
+		a.lane.resolve(a.req, outcome)
 	}
 	for _, a := range b.answers {
 		if a.lane.failed && a.lane.next < len(a.lane.reqs) && a.lane.open == 0 {
-			a.lane.fail(r.leadership.Leader)
+			a.lane.fail(rs.leader)
 		}
-		r.finishLane(a.lane)
+		rs.finishLane(a.lane)
 	}
 	clear(b.answers)
 	b.answers = b.answers[:0]
@@ -127,36 +116,28 @@ func (r *Replica) resolveAnswers(b *batch, outcome command.Outcome) {
 
 const unknownText = "UNKNOWN the write was proposed but not confirmed in time: it may or may not take effect; read before you repeat it"
 
-// settleUnknown ends a batch whose outcome can't be determined here.
-func (r *Replica) settleUnknown(b *batch) { r.settle(b, command.Unknown) }
-
-// dropBatch ends a batch that will never take effect.
-func (r *Replica) dropBatch(b *batch) {
-	r.settle(b, command.Elsewhere)
-}
-
 // slowestDisk is the rate at which a large event may be written before its client is told that the
 // outcome is unknown.
 const slowestDisk = 10 << 20 // bytes a second
 
-// patience returns how long the clients of a batch wait for it.
-func (r *Replica) patience(b *batch) time.Duration {
-	return r.opts.ProposalTimeout + time.Duration(b.Bytes)*time.Second/slowestDisk
+// patience returns how long the clients of the batch wait for it, given Options.ProposalTimeout.
+func (b *batch) patience(timeout time.Duration) time.Duration {
+	return timeout + time.Duration(b.Bytes)*time.Second/slowestDisk
 }
 
 // withoutScripts converts a time to a clock that stands still while scripts run. Patience counts by it,
 // because nothing is applied meanwhile, and a script may take longer than ProposalTimeout.
-func (r *Replica) withoutScripts(t time.Time) time.Time { return t.Add(-r.scripts.ran) }
+func (eval *evaluator) withoutScripts(t time.Time) time.Time { return t.Add(-eval.scripts.ran) }
 
 // expireWaits tells the clients of batches that have been in flight for too long that the outcome
 // is unknown. The batches stay in flight, because their keys are free only when their index is
 // settled.
 func (r *Replica) expireWaits() {
-	now := r.withoutScripts(r.opts.Clock())
+	now := r.evaluator.withoutScripts(r.opts.Clock())
 	for _, b := range r.flights.batches {
-		if !b.unknown && now.Sub(b.opened) > r.patience(b) {
+		if !b.unknown && now.Sub(b.opened) > b.patience(r.opts.ProposalTimeout) {
 			b.unknown = true
-			r.resolveAnswers(b, command.Unknown)
+			r.replies.resolveAnswers(b, command.Unknown)
 		}
 	}
 }

@@ -34,14 +34,18 @@ const (
 	inPrefix    = "in-"
 )
 
-// outgoing holds the checkpoint for followers that are behind the log. Only the newest one is
-// offered.
-type outgoing struct {
-	sync.Mutex
-	number  int
-	making  bool
-	current *checkpoint
-	old     []*checkpoint // retired, but still being sent
+// snapshots has the files of a replica's snapshots. It makes checkpoints for followers that are behind
+// the log, and offers only the newest one.
+type snapshots struct {
+	*wiring
+	applier  *applier
+	lastRest time.Time // see tidyRest; the replica's goroutine owns it
+
+	sync.Mutex // guards the fields below
+	number     int
+	making     bool
+	current    *checkpoint
+	old        []*checkpoint // retired, but still being sent
 }
 
 // checkpoint is one copy of the state. Its position and configuration are read from the copy
@@ -57,38 +61,38 @@ type checkpoint struct {
 // snapshotIdle is how long a checkpoint is kept after its last use.
 const snapshotIdle = time.Minute
 
-// Snapshot implements multiraft.StateMachine. It returns the current checkpoint if that is recent
-// enough and the log continues after it. Otherwise it starts to make one, and reports that it isn't
-// available yet.
-func (r *Replica) Snapshot(from uint64) (raftpb.Snapshot, error) {
-	s := &r.snapshots
+// Snapshot implements multiraft.StateMachine.
+func (r *Replica) Snapshot(from uint64) (raftpb.Snapshot, error) { return r.snapshots.latest(from) }
+
+// latest returns the current checkpoint if that is recent enough and the log continues after it.
+// Otherwise it starts to make one, and reports that it isn't available yet.
+func (s *snapshots) latest(from uint64) (raftpb.Snapshot, error) {
 	s.Lock()
 	defer s.Unlock()
-	if c := s.current; c != nil && c.meta.Index+1 >= r.log.FirstIndex() && c.meta.Index >= from {
-		c.used = r.opts.Clock()
+	if c := s.current; c != nil && c.meta.Index+1 >= s.log.FirstIndex() && c.meta.Index >= from {
+		c.used = s.opts.Clock()
 		return raftpb.Snapshot{Metadata: c.meta}, nil
 	}
 	if !s.making {
 		s.making = true
 		s.number++
-		dir := filepath.Join(r.opts.Dir, fmt.Sprintf("%s%d", outPrefix, s.number))
-		r.tasks.Go(func() { r.makeCheckpoint(dir, from) })
+		dir := filepath.Join(s.opts.Dir, fmt.Sprintf("%s%d", outPrefix, s.number))
+		s.tasks.Go(func() { s.makeCheckpoint(dir, from) })
 	}
 	return raftpb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 }
 
 // makeCheckpoint makes a checkpoint when the entry at from is applied. Raft has committed that entry
 // already, but the store may be behind.
-func (r *Replica) makeCheckpoint(dir string, from uint64) {
+func (s *snapshots) makeCheckpoint(dir string, from uint64) {
 	var c *checkpoint
-	err := r.WaitApplied(context.Background(), max(from, 1)-1)
+	err := s.applier.WaitApplied(context.Background(), max(from, 1)-1)
 	if err == nil {
-		c, err = r.checkpoint(dir)
+		c, err = s.checkpoint(dir)
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
-		r.opts.Logger.Error("can't make a snapshot; followers that are behind have to wait", "partition", r.name, "error", err)
+		s.opts.Logger.Error("can't make a snapshot; followers that are behind have to wait", "partition", s.name, "error", err)
 	}
-	s := &r.snapshots
 	s.Lock()
 	defer s.Unlock()
 	s.making = false
@@ -98,15 +102,15 @@ func (r *Replica) makeCheckpoint(dir string, from uint64) {
 	}
 }
 
-func (r *Replica) checkpoint(dir string) (*checkpoint, error) {
-	if err := r.read(func(s *store.Store) error { return s.Checkpoint(dir) }); err != nil {
+func (s *snapshots) checkpoint(dir string) (*checkpoint, error) {
+	if err := s.applier.read(func(st *store.Store) error { return st.Checkpoint(dir) }); err != nil {
 		return nil, err
 	}
-	c := &checkpoint{dir: dir, used: r.opts.Clock()}
-	if r.feedsLogOnly() {
+	c := &checkpoint{dir: dir, used: s.opts.Clock()}
+	if s.feedsLogOnly() {
 		c.logOnly = dir + "-log"
 	}
-	state, err := r.stateOf(dir, c.logOnly)
+	state, err := s.stateOf(dir, c.logOnly)
 	if err != nil {
 		return nil, errors.Join(err, c.remove())
 	}
@@ -115,9 +119,9 @@ func (r *Replica) checkpoint(dir string) (*checkpoint, error) {
 }
 
 // feedsLogOnly reports whether another replica of the group keeps only the log.
-func (r *Replica) feedsLogOnly() bool {
-	for id := range r.Members() {
-		if id != r.opts.Replica && r.opts.LogOnly(id) {
+func (s *snapshots) feedsLogOnly() bool {
+	for id := range *s.members.Load() {
+		if id != s.opts.Replica && s.opts.LogOnly(id) {
 			return true
 		}
 	}
@@ -134,14 +138,14 @@ func (c *checkpoint) remove() error {
 
 // stateOf reads the state row of a checkpoint. It copies the checkpoint without its keys to the
 // folder logOnly, unless that is "".
-func (r *Replica) stateOf(dir, logOnly string) (store.State, error) {
-	e, err := r.opts.OpenEngine(dir)
+func (s *snapshots) stateOf(dir, logOnly string) (store.State, error) {
+	e, err := s.opts.OpenEngine(dir)
 	if err != nil {
 		return store.State{}, err
 	}
 	state, id, err := store.StateOfCheckpoint(e)
 	if err == nil && logOnly != "" {
-		err = r.copyLogOnly(e, logOnly)
+		err = s.copyLogOnly(e, logOnly)
 	}
 	if err != nil {
 		return state, closeAfter(err, e)
@@ -149,14 +153,14 @@ func (r *Replica) stateOf(dir, logOnly string) (store.State, error) {
 	if err := e.Close(); err != nil {
 		return state, err
 	}
-	if id.Namespace != r.opts.Namespace || id.Partition != r.opts.Partition {
-		return state, fmt.Errorf("snapshot in %s is of %s, not of %s", dir, id, r.name)
+	if id.Namespace != s.opts.Namespace || id.Partition != s.opts.Partition {
+		return state, fmt.Errorf("snapshot in %s is of %s, not of %s", dir, id, s.name)
 	}
 	return state, nil
 }
 
-func (r *Replica) copyLogOnly(from engine.Reader, dir string) error {
-	to, err := r.opts.OpenEngine(dir)
+func (s *snapshots) copyLogOnly(from engine.Reader, dir string) error {
+	to, err := s.opts.OpenEngine(dir)
 	if err != nil {
 		return err
 	}
@@ -168,7 +172,7 @@ func (r *Replica) copyLogOnly(from engine.Reader, dir string) error {
 
 // retire takes the current checkpoint out of use, and removes all retired ones that aren't being
 // sent. The caller holds the lock.
-func (s *outgoing) retire() {
+func (s *snapshots) retire() {
 	if s.current != nil {
 		s.old = append(s.old, s.current)
 		s.current = nil
@@ -186,7 +190,7 @@ func (s *outgoing) retire() {
 }
 
 // tidy retires a checkpoint that hasn't been used for snapshotIdle.
-func (s *outgoing) tidy(now time.Time) {
+func (s *snapshots) tidy(now time.Time) {
 	s.Lock()
 	defer s.Unlock()
 	if c := s.current; c != nil && (c.refs > 0 || now.Sub(c.used) <= snapshotIdle) {
@@ -197,7 +201,7 @@ func (s *outgoing) tidy(now time.Time) {
 
 // pinned returns the index after which the log must be kept for a follower that gets the
 // checkpoint, or 0.
-func (s *outgoing) pinned() uint64 {
+func (s *snapshots) pinned() uint64 {
 	s.Lock()
 	defer s.Unlock()
 	if s.current == nil {
@@ -208,18 +212,22 @@ func (s *outgoing) pinned() uint64 {
 
 // OpenSnapshot implements multiraft.StateMachine.
 func (r *Replica) OpenSnapshot(index, to uint64) (string, func(), error) {
-	s := &r.snapshots
+	return r.snapshots.lend(index, to)
+}
+
+// lend returns the folder of the current checkpoint, and keeps it until the returned function is called.
+func (s *snapshots) lend(index, to uint64) (string, func(), error) {
 	s.Lock()
 	defer s.Unlock()
 	c := s.current
 	if c == nil || c.meta.Index != index {
-		return "", nil, fmt.Errorf("partition %s: the snapshot at %d is gone", r.name, index)
+		return "", nil, fmt.Errorf("partition %s: the snapshot at %d is gone", s.name, index)
 	}
 	dir := c.dir
-	if r.opts.LogOnly(to) {
+	if s.opts.LogOnly(to) {
 		if dir = c.logOnly; dir == "" {
 			s.retire() // it was made before that replica was placed
-			return "", nil, fmt.Errorf("partition %s: the snapshot at %d is none for a replica without keys; another one is made", r.name, index)
+			return "", nil, fmt.Errorf("partition %s: the snapshot at %d is none for a replica without keys; another one is made", s.name, index)
 		}
 	}
 	c.refs++
@@ -227,23 +235,24 @@ func (r *Replica) OpenSnapshot(index, to uint64) (string, func(), error) {
 		s.Lock()
 		defer s.Unlock()
 		c.refs--
-		c.used = r.opts.Clock()
+		c.used = s.opts.Clock()
 	}, nil
 }
 
 // IncomingDir implements multiraft.StateMachine.
-func (r *Replica) IncomingDir() (string, error) {
-	s := &r.snapshots
+func (r *Replica) IncomingDir() (string, error) { return r.snapshots.incomingDir(), nil }
+
+func (s *snapshots) incomingDir() string {
 	s.Lock()
 	defer s.Unlock()
 	s.number++
-	return filepath.Join(r.opts.Dir, fmt.Sprintf("%s%d", inPrefix, s.number)), nil
+	return filepath.Join(s.opts.Dir, fmt.Sprintf("%s%d", inPrefix, s.number))
 }
 
 // Install implements multiraft.StateMachine. The files are durable already. Once dir is renamed to
 // store.new, a crash at any later moment ends with the new state (finishInstall).
 func (r *Replica) Install(meta raftpb.SnapshotMetadata, dir string) error {
-	state, err := r.stateOf(dir, "")
+	state, err := r.snapshots.stateOf(dir, "")
 	if err != nil {
 		return err
 	}
@@ -275,7 +284,7 @@ func (r *Replica) replaceStore() error {
 	}
 	r.flushed.Store(r.store.State().Applied.Index)
 	r.returning.settled = max(r.returning.settled, r.store.State().Applied.Term) // the snapshot hides the entry
-	r.lostToSnapshot()
+	r.flights.pass(r.store.State().Applied.Index, r.settle)
 	r.noteApplied()
 	if r.logOnly {
 		r.apply.DropKeys()
@@ -284,30 +293,21 @@ func (r *Replica) replaceStore() error {
 }
 
 // openEngine finishes an installation, if one has begun, and opens the engine of the store.
-func (r *Replica) openEngine() (engine.Engine, error) {
-	if err := finishInstall(r.opts.Dir); err != nil {
+func (a *applier) openEngine() (engine.Engine, error) {
+	if err := finishInstall(a.opts.Dir); err != nil {
 		return nil, err
 	}
-	return r.opts.OpenEngine(filepath.Join(r.opts.Dir, storeDir))
-}
-
-// lostToSnapshot settles the batches whose index the snapshot has passed. Their outcome is Unknown,
-// because nothing here tells whether the snapshot includes them.
-func (r *Replica) lostToSnapshot() {
-	applied := r.store.State().Applied.Index
-	for len(r.flights.batches) > 0 && r.flights.batches[0].index <= applied {
-		b := r.flights.batches[0]
-		r.flights.batches = r.flights.batches[1:]
-		r.settleUnknown(b)
-	}
+	return a.opts.OpenEngine(filepath.Join(a.opts.Dir, storeDir))
 }
 
 // Installed implements multiraft.StateMachine. The log continues after the snapshot, so the current
 // checkpoint is outdated.
-func (r *Replica) Installed() {
-	r.snapshots.Lock()
-	defer r.snapshots.Unlock()
-	r.snapshots.retire()
+func (r *Replica) Installed() { r.snapshots.outdate() }
+
+func (s *snapshots) outdate() {
+	s.Lock()
+	defer s.Unlock()
+	s.retire()
 }
 
 // finishInstall replaces the old state by a complete new one, if there is one. It can be repeated.

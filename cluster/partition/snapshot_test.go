@@ -40,7 +40,7 @@ func (m *member) forget() {
 	m.t.Helper()
 	must(m.t, m.replica.Flush())
 	must(m.t, m.replica.do(m.t.Context(), func() {
-		if err := m.replica.truncate(m.replica.flushed.Load()); err != nil {
+		if err := m.replica.retainer.truncate(m.replica.flushed.Load()); err != nil {
 			m.t.Error(err)
 		}
 	}))

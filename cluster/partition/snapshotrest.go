@@ -38,14 +38,14 @@ func removeLeftovers(dir string) error {
 }
 
 // tidyRest removes the files of a transfer that broke off if no other has gone on with them.
-func (r *Replica) tidyRest(now time.Time) {
-	if now.Sub(r.lastRest) < time.Minute {
+func (s *snapshots) tidyRest(now time.Time) {
+	if now.Sub(s.lastRest) < time.Minute {
 		return
 	}
-	r.lastRest = now
-	path := restDir(r.opts.Dir)
+	s.lastRest = now
+	path := restDir(s.opts.Dir)
 	if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) > restIdle {
-		dropRest(r.opts.Dir)
+		dropRest(s.opts.Dir)
 	}
 }
 

@@ -23,14 +23,14 @@ func TestRestOfASnapshot(t *testing.T) {
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
 		t.Errorf("%v is left (%v), want the store and the rest", entries, err)
 	}
-	r, now := &Replica{opts: Options{Dir: dir}}, time.Now()
-	r.tidyRest(now)
+	s, now := &snapshots{wiring: &wiring{opts: Options{Dir: dir}}}, time.Now()
+	s.tidyRest(now)
 	if _, err := os.Stat(restDir(dir)); err != nil {
 		t.Error(err)
 	}
 	old := now.Add(-restIdle - time.Second)
 	must(t, os.Chtimes(restDir(dir), old, old))
-	r.tidyRest(now.Add(time.Minute))
+	s.tidyRest(now.Add(time.Minute))
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("%v is left (%v), want the store", entries, err)
 	}

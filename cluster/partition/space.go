@@ -10,24 +10,24 @@ const othersFullText = "MISCONF the disks of most replicas of this partition are
 // lacksSpace reports whether a request with these flags is refused because the disks are full.
 // Commands that only remove content are taken as long as possible. Scripts that may write anything
 // aren't.
-func (r *Replica) lacksSpace(flags command.Flags) bool {
+func (w *wiring) lacksSpace(flags command.Flags) bool {
 	if flags&command.Write == 0 {
 		return false
 	}
-	space := r.group.Space()
+	space := w.group.Space()
 	return space == multiraft.SpaceNone || space == multiraft.SpaceLow && flags&(command.DenyOOM|command.MayWrite) != 0
 }
 
 // refuseForSpace answers a write that there is no space for. The refusal is answered like a read,
 // so that only the leader gives it.
-func (r *Replica) refuseForSpace(l *lane, req *command.Request) {
+func (ld *leader) refuseForSpace(l *lane, req *command.Request) {
 	req.Reply.Buf = req.Reply.Buf[:0]
-	req.Reply.Error(r.spaceText())
-	r.answerRead(l, req)
+	req.Reply.Error(ld.spaceText())
+	ld.answerRead(l, req)
 }
 
-func (r *Replica) spaceText() string {
-	if text := r.opts.DiskFull(); text != "" {
+func (w *wiring) spaceText() string {
+	if text := w.opts.DiskFull(); text != "" {
 		return text
 	}
 	return othersFullText

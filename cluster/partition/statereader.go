@@ -14,7 +14,7 @@ import (
 // holds no lock of the replica. When the store is about to be replaced or closed, the replica
 // closes the reader. Only one goroutine may use it, but any may call Close.
 type StateReader struct {
-	replica *Replica
+	applier *applier
 	state   store.State
 	reach   map[string]int64
 	gaps    map[string]event.Gap
@@ -62,23 +62,23 @@ func (s *stateReaders) end() {
 // OpenState opens a reader for the current rows of the keys after afterKey. Rows, position and
 // chain are from one engine snapshot. full selects the rows of store.Snapshot.FullRows instead of
 // Rows.
-func (r *Replica) OpenState(afterKey []byte, full bool) (*StateReader, error) {
-	r.hold()
-	defer r.state.RUnlock()
-	if r.store == nil {
+func (a *applier) OpenState(afterKey []byte, full bool) (*StateReader, error) {
+	a.hold()
+	defer a.state.RUnlock()
+	if a.store == nil {
 		return nil, ErrClosed
 	}
-	if r.logOnly {
+	if a.logOnly {
 		return nil, ErrLogOnly
 	}
-	snap := r.store.Sweep()
-	s, err := openRows(snap, r.opts.Cut, afterKey, full)
+	snap := a.store.Sweep()
+	s, err := openRows(snap, a.opts.Cut, afterKey, full)
 	if err != nil {
 		snap.Close()
-		return nil, fmt.Errorf("partition %s: %w", r.name, err)
+		return nil, fmt.Errorf("partition %s: %w", a.name, err)
 	}
-	s.replica = r
-	r.readers.add(s)
+	s.applier = a
+	a.readers.add(s)
 	return s, nil
 }
 
@@ -114,7 +114,7 @@ func (s *StateReader) Libraries() (codes [][]byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rows == nil {
-		return nil, fmt.Errorf("partition %s: %w", s.replica.name, errStateClosed)
+		return nil, fmt.Errorf("partition %s: %w", s.applier.name, errStateClosed)
 	}
 	err = s.snap.Own(event.OwnLibrary, func(_, code []byte) bool {
 		codes = append(codes, bytes.Clone(code))
@@ -150,9 +150,9 @@ func (s *StateReader) Next() ([]event.Mutation, error) {
 	case s.rows != nil:
 		return s.rows.Next()
 	case s.lost:
-		return nil, fmt.Errorf("partition %s: %w", s.replica.name, errReplaced)
+		return nil, fmt.Errorf("partition %s: %w", s.applier.name, errReplaced)
 	}
-	return nil, fmt.Errorf("partition %s: %w", s.replica.name, errStateClosed)
+	return nil, fmt.Errorf("partition %s: %w", s.applier.name, errStateClosed)
 }
 
 // Omitted is store.RowReader.Omitted.
@@ -168,7 +168,7 @@ func (s *StateReader) Omitted() uint64 {
 // Close releases the engine's resources. It waits for a running Next.
 func (s *StateReader) Close() {
 	s.close(false)
-	s.replica.readers.remove(s) // last: the store must not be closed before the snapshot is
+	s.applier.readers.remove(s) // last: the store must not be closed before the snapshot is
 }
 
 func (s *StateReader) close(lost bool) {

@@ -41,7 +41,7 @@ func (r *Replica) runTask(ctx context.Context, e *task) error {
 	done := make(chan struct{})
 	req := &command.Request{Spec: e.spec}
 	l := &lane{reqs: []*command.Request{req}, task: e, uncounted: true, done: func() { close(done) }}
-	r.box.call(func() { r.evaluateLanes([]*lane{l}) })
+	r.box.call(func() { r.lead.evaluateLanes([]*lane{l}) })
 	select {
 	case <-done:
 	case <-r.done:
@@ -85,7 +85,7 @@ func (r *Replica) leaveTask(e *task, done chan struct{}) (answered bool) {
 }
 
 // admitsTask reports whether a task and its keys are free, so that it may be evaluated.
-func (r *Replica) admitsTask(e *task) bool {
+func (ld *leader) admitsTask(e *task) bool {
 	if e.gone {
 		return true
 	}
@@ -93,9 +93,9 @@ func (r *Replica) admitsTask(e *task) bool {
 		return false
 	}
 	free := true
-	if e.keys != nil && len(r.flights.keys)+len(r.lead.waitedFor) > 0 {
+	if e.keys != nil && len(ld.flights.keys)+len(ld.waitedFor) > 0 {
 		e.keys(func(key []byte) bool {
-			free = r.keyFree(key)
+			free = ld.keyFree(key)
 			return free
 		})
 	}
@@ -103,28 +103,28 @@ func (r *Replica) admitsTask(e *task) bool {
 }
 
 // runTaskNow evaluates an admitted task.
-func (r *Replica) runTaskNow(l *lane, req *command.Request) {
+func (ld *leader) runTaskNow(l *lane, req *command.Request) {
 	if l.task.gone || l.task.ctx.Err() != nil {
-		elsewhere(req, r.leadership.Leader)
-		r.resolve(answer{lane: l, req: req}, command.Elsewhere)
+		elsewhere(req, ld.replies.leader)
+		l.resolve(req, command.Elsewhere)
 		return
 	}
 	l.task.run(l, req)
 }
 
 // refuseTask ends a task that changes nothing; why is nil if it succeeded.
-func (r *Replica) refuseTask(l *lane, req *command.Request, why error) {
+func (ld *leader) refuseTask(l *lane, req *command.Request, why error) {
 	l.task.refused = why
-	r.answerRead(l, req)
+	ld.answerRead(l, req)
 }
 
 // answerWithBatch makes a task's answer depend on the open batch, which holds its changes. It
 // closes the batch if that is full or a barrier.
-func (r *Replica) answerWithBatch(l *lane, req *command.Request, b *batch) {
+func (p *proposer) answerWithBatch(l *lane, req *command.Request, b *batch) {
 	b.answers = append(b.answers, answer{lane: l, req: req})
 	l.last = b
 	if req.Spec.Flags&command.Barrier != 0 {
-		b.barrier, r.flights.barrier = true, true
+		p.flights.makeBarrier(b)
 	}
-	r.closeFull(b)
+	p.closeFull(b)
 }

@@ -14,9 +14,9 @@ const errNotQueued = "ERR this command isn't available within a transaction"
 // runQueue evaluates all commands of a transaction into the open batch, or none if a watched key
 // has changed. An error reply of one command is one of the replies. If runQueue returns an engine
 // error, the caller reverts the mutations.
-func (r *Replica) runQueue(req *command.Request, b *batch) error {
+func (eval *evaluator) runQueue(req *command.Request, b *batch) error {
 	b.whole = demands(req)&command.Barrier != 0
-	holds, err := r.watchesHold(req, b)
+	holds, err := eval.watchesHold(req, b)
 	if err != nil {
 		return err
 	}
@@ -26,18 +26,18 @@ func (r *Replica) runQueue(req *command.Request, b *batch) error {
 	}
 	req.Reply.Array(len(req.Queue))
 	for i := range req.Queue {
-		if err := r.runQueued(&req.Queue[i], req, b); err != nil {
+		if err := eval.runQueued(&req.Queue[i], req, b); err != nil {
 			return err
 		}
-		if b.Bytes > r.opts.MaxEventBytes {
+		if b.Bytes > eval.opts.MaxEventBytes {
 			return nil // the caller reverts the mutations
 		}
 	}
 	return nil
 }
 
-func (r *Replica) watchesHold(req *command.Request, b *batch) (bool, error) {
-	c := r.prepare(command.WatchRead, nil, nil, b)
+func (eval *evaluator) watchesHold(req *command.Request, b *batch) (bool, error) {
+	c := eval.prepare(command.WatchRead, nil, nil, b)
 	for i := range req.Watched {
 		if holds, err := c.WatchHolds(&req.Watched[i]); err != nil || !holds {
 			return false, err
@@ -48,16 +48,16 @@ func (r *Replica) watchesHold(req *command.Request, b *batch) (bool, error) {
 
 // runQueued evaluates one command of a transaction. If the command works in pages, all pages run at
 // once, because a transaction is one event.
-func (r *Replica) runQueued(q *command.Queued, req *command.Request, b *batch) error {
-	part := &r.part
+func (eval *evaluator) runQueued(q *command.Queued, req *command.Request, b *batch) error {
+	part := &eval.part
 	*part = command.Reply{Buf: part.Buf[:0], RESP3: req.Reply.RESP3}
 	if q.Spec.Run == nil {
 		req.Reply.Error(errNotQueued)
 		return nil
 	}
-	r.tx.command = q.Spec.Name
+	eval.tx.command = q.Spec.Name
 	before := len(b.ev.Mutations)
-	if err := r.runPages(q.Spec, q.Args, part, b); err != nil {
+	if err := eval.runPages(q.Spec, q.Args, part, b); err != nil {
 		return err
 	}
 	if len(b.ev.Mutations) > before && part.IsError() && q.Spec.Flags&command.Scripted == 0 {
@@ -87,9 +87,9 @@ type wholeView struct {
 
 // Meta implements command.View.
 func (v *wholeView) Meta(key []byte) (event.Meta, bool, error) {
-	at, ok := v.r.flights.keys[string(key)]
-	own := ok && at.batch == v.r.lead.open && at.batch.ev.Mutations[at.mutation].Op != event.OpRange
-	if !own && v.r.lead.open.flushed {
+	at, ok := v.eval.flights.keys[string(key)]
+	own := ok && at.batch == v.eval.proposer.open && at.batch.ev.Mutations[at.mutation].Op != event.OpRange
+	if !own && v.eval.proposer.open.flushed {
 		v.dirty = true
 		return event.Meta{}, false, nil
 	}
@@ -97,16 +97,16 @@ func (v *wholeView) Meta(key []byte) (event.Meta, bool, error) {
 }
 
 // Len implements command.View.
-func (v *wholeView) Len() int64 { return v.r.store.State().Keys + v.delta(1, 0) }
+func (v *wholeView) Len() int64 { return v.eval.applier.store.State().Keys + v.delta(1, 0) }
 
 // Expiring implements command.ExpiringCounter.
-func (v *wholeView) Expiring() int64 { return v.r.store.State().Expiring + v.delta(0, 1) }
+func (v *wholeView) Expiring() int64 { return v.eval.applier.store.State().Expiring + v.delta(0, 1) }
 
 // delta returns the open batch's change of the number of keys, multiplied by keys, plus that of the
 // number of keys with an expiry, multiplied by expiring.
 func (v *wholeView) delta(keys, expiring int64) (n int64) {
-	for i := range v.r.lead.open.ev.Mutations {
-		m := &v.r.lead.open.ev.Mutations[i]
+	for i := range v.eval.proposer.open.ev.Mutations {
+		m := &v.eval.proposer.open.ev.Mutations[i]
 		v.dirty = true
 		if m.Op == event.OpRange {
 			n -= keys*int64(m.Count) + expiring*int64(m.Before.Expiring)
@@ -131,7 +131,7 @@ func weigh(exists bool, expireAt, keys, expiring int64) int64 {
 
 // ownKeys returns the keys that the open batch has changed, sorted, starting at from.
 func (v *wholeView) ownKeys(from []byte) [][]byte {
-	b := v.r.lead.open
+	b := v.eval.proposer.open
 	if v.of != b || v.sorted != len(b.ev.Mutations) {
 		v.keys = v.keys[:0]
 		for i := range b.ev.Mutations {
@@ -163,7 +163,7 @@ func (v *wholeView) Keys(from []byte, visit func([]byte, *event.Meta) bool) erro
 		}
 		more = more && err == nil
 	}
-	if !v.r.lead.open.flushed {
+	if !v.eval.proposer.open.flushed {
 		walked := v.flightView.Keys(from, func(key []byte, m *event.Meta) bool {
 			for more && len(own) > 0 && bytes.Compare(own[0], key) < 0 {
 				show(own[0])
@@ -217,16 +217,16 @@ func (t *wholeTx) Emit(m *event.Mutation) {
 		m.Count, m.Before.Expiring = uint64(n), uint64(t.view.Expiring())
 		t.batchTx.Emit(m)
 	}
-	t.r.lead.open.flushed = true
+	t.eval.proposer.open.flushed = true
 }
 
 var del = command.Lookup([]byte("del"))
 
 func (t *wholeTx) removeOwn() error {
 	c := &t.ctx
-	b := t.r.lead.open
+	b := t.eval.proposer.open
 	c.Spec, c.View, c.Tx, c.Now = del, t.view, t.batchTx, b.ev.Wall
-	t.r.peers.Prepare(c)
+	t.eval.peers.Prepare(c)
 	c.Reply = &command.Reply{}
 	for _, key := range slices.Clone(t.view.ownKeys(nil)) {
 		c.Args = [][]byte{[]byte(del.Name), key}

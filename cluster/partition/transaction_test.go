@@ -114,9 +114,9 @@ func TestTransactionWaitsForItsKeys(t *testing.T) {
 				for i, req := range []*command.Request{request("append", "b", "x"), exec(queue...), request("append", "a", "y")} {
 					l, done := newLane(req)
 					dones = append(dones, done)
-					r.runLane(l)
+					r.lead.runLane(l)
 					if i == 0 {
-						r.closeBatch()
+						r.proposer.closeBatch()
 					} else if len(r.lead.waiting) != i {
 						t.Errorf("%v: %d lanes wait, want %d", queue, len(r.lead.waiting), i)
 					}
@@ -133,8 +133,8 @@ func TestTransactionWaitsForItsKeys(t *testing.T) {
 			for _, req := range []*command.Request{request("set", "w", "x"), onWatched} {
 				l, done := newLane(req)
 				dones = append(dones, done)
-				r.runLane(l)
-				r.closeBatch()
+				r.lead.runLane(l)
+				r.proposer.closeBatch()
 			}
 			if len(r.lead.waiting) != 1 {
 				t.Error("a transaction doesn't wait for the key that it watches")

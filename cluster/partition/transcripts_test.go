@@ -114,7 +114,7 @@ func (p *pair) pass(by time.Duration) {
 	for _, s := range p.sides {
 		r := s.parts[0].leader().replica
 		testkit.Eventually(p.t, "no batch is open", func() (none bool) {
-			must(p.t, r.do(p.t.Context(), func() { none = r.lead.open == nil }))
+			must(p.t, r.do(p.t.Context(), func() { none = r.proposer.open == nil }))
 			return none
 		})
 	}

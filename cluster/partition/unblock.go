@@ -24,56 +24,56 @@ func (r *Replica) Unblock(req *command.Request, how command.UnblockHow) {
 }
 
 // expect records the lane of each request that may block.
-func (r *Replica) expect(l *lane) {
+func (rs *replies) expect(l *lane) {
 	for _, req := range l.reqs {
 		if req.Spec.Flags&command.Blocking != 0 {
 			l.blockers = true
-			r.blockers[req] = l
+			rs.blockers[req] = l
 		}
 	}
 }
 
-func (r *Replica) forgetBlockers(l *lane) {
+func (rs *replies) forgetBlockers(l *lane) {
 	if l.blockers {
 		for _, req := range l.reqs {
-			delete(r.blockers, req)
+			delete(rs.blockers, req)
 		}
 	}
 }
 
 // unblockAll executes calls of Unblock. All requests submitted before the calls are known by then.
-func (r *Replica) unblockAll(calls []unblock) {
+func (ld *leader) unblockAll(calls []unblock) {
 	for _, u := range calls {
-		l := r.blockers[u.req]
+		l := ld.replies.blockers[u.req]
 		switch {
 		case l == nil: // already answered
 		case l.blocked && l.wait.req == u.req:
-			r.unblockNow(l.wait, u.how)
+			ld.unblockNow(l.wait, u.how)
 		case l.blocked && u.how == command.UnblockGone: // an earlier request of the lane is blocked
-			r.unblockNow(l.wait, u.how)
+			ld.unblockNow(l.wait, u.how)
 		default:
-			r.unblockLater(l, u)
+			ld.unblockLater(l, u)
 		}
 	}
 	if len(calls) > 0 {
-		r.evaluateLanes(nil)
+		ld.evaluateLanes(nil)
 	}
 }
 
-func (r *Replica) unblockNow(w *wait, how command.UnblockHow) {
+func (ld *leader) unblockNow(w *wait, how command.UnblockHow) {
 	if how == command.UnblockTimeout {
-		r.endWait(w)
+		ld.endWait(w)
 		return
 	}
-	r.again(w)
+	ld.again(w)
 	w.lane.end(w.req, how)
-	r.lead.resumed = append(r.lead.resumed, w.lane)
+	ld.resumed = append(ld.resumed, w.lane)
 }
 
 // unblockLater records the call until the request's turn comes.
-func (r *Replica) unblockLater(l *lane, u unblock) {
+func (ld *leader) unblockLater(l *lane, u unblock) {
 	l.end(u.req, u.how)
-	r.lead.retry = true
+	ld.retry = true
 }
 
 func (l *lane) end(req *command.Request, how command.UnblockHow) {
@@ -85,14 +85,14 @@ func (l *lane) end(req *command.Request, how command.UnblockHow) {
 
 // endUnrun ends an unblocked request without running it. It returns false if the request has to be
 // run.
-func (r *Replica) endUnrun(l *lane, req *command.Request) bool {
+func (l *lane) endUnrun(req *command.Request) bool {
 	how := l.ends[req]
 	if how != command.UnblockError && how != command.UnblockGone {
 		return false
 	}
 	l.next++
 	l.open++
-	r.refuse(l, req, command.ErrUnblocked)
+	l.refuse(req, command.ErrUnblocked)
 	if how == command.UnblockGone {
 		l.fail(0)
 	}

@@ -10,24 +10,23 @@ import (
 // changes of the open batch. It never shows changes that other batches have in flight, because
 // commands on those keys wait.
 type flightView struct {
-	r   *Replica
-	buf []byte
+	eval *evaluator
+	buf  []byte
 	// dirty is set by a read of something that the open batch has changed.
 	dirty bool
-	over  flightElements
 	ends  ends
 }
 
 // Meta implements command.View.
 func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
-	if at, ok := v.r.flights.keys[string(key)]; ok && at.batch == v.r.lead.open {
+	if at, ok := v.eval.flights.keys[string(key)]; ok && at.batch == v.eval.proposer.open {
 		v.dirty = true
 		m, ok := after(&at.batch.ev.Mutations[at.mutation])
 		return m, ok, nil
 	}
-	m, buf, ok, err := v.r.store.Meta(v.buf[:0], key)
-	if err == nil && !ok && v.r.peers.Replicates() {
-		m, buf, ok, err = v.r.store.Tombstone(buf[:0], key)
+	m, buf, ok, err := v.eval.applier.store.Meta(v.buf[:0], key)
+	if err == nil && !ok && v.eval.peers.Replicates() {
+		m, buf, ok, err = v.eval.applier.store.Tombstone(buf[:0], key)
 	}
 	v.buf = buf
 	return m, ok, err
@@ -36,25 +35,25 @@ func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
 // Keys implements command.View on applied state. That is enough, because a request that walks over
 // keys runs only when its lane has nothing in flight.
 func (v *flightView) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
-	snap := v.r.store.Snapshot()
+	snap := v.eval.applier.store.Snapshot()
 	defer snap.Close()
 	return snap.Keys(from, visit)
 }
 
 // KeysReverse implements command.View on applied state, like Keys.
 func (v *flightView) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	snap := v.r.store.Snapshot()
+	snap := v.eval.applier.store.Snapshot()
 	defer snap.Close()
 	return snap.KeysReverse(before, visit)
 }
 
 // Len implements command.View on applied state, like Keys.
 func (v *flightView) Len() int64 {
-	return v.r.store.State().Keys
+	return v.eval.applier.store.State().Keys
 }
 
 // Expiring returns the number of keys with an expiry. FLUSHDB, a barrier, needs it.
-func (v *flightView) Expiring() int64 { return v.r.store.State().Expiring }
+func (v *flightView) Expiring() int64 { return v.eval.applier.store.State().Expiring }
 
 // after returns the meta row that a mutation leaves, or false if it leaves none.
 func after(m *event.Mutation) (event.Meta, bool) {
@@ -85,34 +84,48 @@ func removed(m *event.Mutation) (event.Meta, bool) {
 
 // batchTx adds the mutations of one evaluation to the open batch.
 type batchTx struct {
-	r       *Replica
+	eval    *evaluator
 	command string
 	group   uint32
 }
 
 // Emit implements command.Tx.
 func (t *batchTx) Emit(m *event.Mutation) {
-	r, b := t.r, t.r.lead.open
-	e, n := r.addMutation(b, m)
+	eval, b := t.eval, t.eval.proposer.open
+	e, n := eval.addMutation(b, m)
 	e.Group, e.Command = t.group, t.command
-	command.Stamp(e, event.Version{Time: b.ev.Time + int64(n), Cluster: r.clusters.Self})
-	r.view.ends.noteEmitted(e)
-	r.peers.Wrote(&b.Batch, e)
+	command.Stamp(e, event.Version{Time: b.ev.Time + int64(n), Cluster: eval.proposer.clusters.Self})
+	eval.view.ends.noteEmitted(e)
+	eval.peers.Wrote(&b.Batch, e)
+}
+
+// emitReplayed adds another cluster's mutation to the open batch. With begins, it begins a group.
+func (eval *evaluator) emitReplayed(m *event.Mutation, begins bool) {
+	if begins {
+		eval.proposer.nextGroup++
+	}
+	e, _ := eval.addMutation(eval.proposer.open, m)
+	e.Group, e.Origin = eval.proposer.nextGroup-1, eval.flights.arena.copyOrigin(m.Origin)
+	eval.view.ends.noteEmitted(e)
+	if e.Op.OnElements() && !e.Whole && e.KeyVersion != e.Version {
+		eval.older.written(e.Key)
+	}
 }
 
 // addMutation copies a mutation into the open batch, which puts its key in flight.
-func (r *Replica) addMutation(b *batch, m *event.Mutation) (e *event.Mutation, n int) {
+func (eval *evaluator) addMutation(b *batch, m *event.Mutation) (e *event.Mutation, n int) {
 	b.ev.Mutations = append(b.ev.Mutations, *m)
 	n = len(b.ev.Mutations) - 1
 	e = &b.ev.Mutations[n]
-	e.Key, e.Value, e.Before.Value = r.arena.copy(m.Key), r.arena.copy(m.Value), r.arena.copy(m.Before.Value)
-	e.Elements = r.arena.copyElements(m.Elements)
-	last := r.flights.keys[asString(e.Key)]
-	if e.Before.Content = nil; last.batch != b && r.logsOldValues() {
-		e.Before.Content = r.oldValue(b, e)
+	arena := &eval.flights.arena
+	e.Key, e.Value, e.Before.Value = arena.copy(m.Key), arena.copy(m.Value), arena.copy(m.Before.Value)
+	e.Elements = arena.copyElements(m.Elements)
+	last := eval.flights.keys[asString(e.Key)]
+	if e.Before.Content = nil; last.batch != b && eval.logsOldValues() {
+		e.Before.Content = eval.oldValue(b, e)
 	}
 	b.undo = append(b.undo, last)
-	r.flights.keys[asString(e.Key)] = flightKey{batch: b, mutation: n}
+	eval.flights.keys[asString(e.Key)] = flightKey{batch: b, mutation: n}
 	b.Bytes += mutationSize(e)
 	return e, n
 }
@@ -134,20 +147,10 @@ func mutationSize(m *event.Mutation) int {
 }
 
 // rollback reverts all mutations of the batch after the first n.
-func (r *Replica) rollback(b *batch, n int) {
-	r.peers.Revert(&b.Batch, n)
-	r.view.over.forget()
-	r.view.ends.forget()
-	r.ctx.Forget()
-	for i := len(b.ev.Mutations) - 1; i >= n; i-- {
-		m := &b.ev.Mutations[i]
-		b.Bytes -= mutationSize(m)
-		if b.undo[i].batch == nil {
-			delete(r.flights.keys, asString(m.Key))
-		} else {
-			r.flights.keys[asString(m.Key)] = b.undo[i]
-		}
-	}
-	clear(b.ev.Mutations[n:])
-	b.ev.Mutations, b.undo = b.ev.Mutations[:n], b.undo[:n]
+func (eval *evaluator) rollback(b *batch, n int) {
+	eval.peers.Revert(&b.Batch, n)
+	eval.proposer.over.forget()
+	eval.view.ends.forget()
+	eval.ctx.Forget()
+	eval.flights.revert(b, n)
 }

@@ -121,10 +121,10 @@ func TestWokenForNothingKeepsItsPlace(t *testing.T) {
 		c.inTurn(func(r *Replica) {
 			var l *lane
 			l, busy = newLane(request("set", "b", "1"), request("del", "b"))
-			r.runLane(l)
-			r.closeBatch()
+			r.lead.runLane(l)
+			r.proposer.closeBatch()
 			l, pushed = newLane(exec("push a 1", "pop a 0"))
-			r.runLane(l)
+			r.lead.runLane(l)
 			if len(r.lead.blocked.waits) != 1 {
 				t.Errorf("%d are blocked, want the second alone", len(r.lead.blocked.waits))
 			}
@@ -160,7 +160,7 @@ func TestBlocksBehindItsLane(t *testing.T) {
 		m.running.Wait() // the raft loop takes no more proposals
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			r.evaluateLanes([]*lane{l})
+			r.lead.evaluateLanes([]*lane{l})
 			if len(r.lead.blocked.waits) != 0 || len(r.lead.waiting) != 1 {
 				t.Errorf("%d blocked, %d lanes wait", len(r.lead.blocked.waits), len(r.lead.waiting))
 			}

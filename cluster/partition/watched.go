@@ -53,10 +53,10 @@ func (a *absences) written(key []byte) {
 func (a *absences) any() bool { return len(a.young)+len(a.old) > 0 }
 
 // WatchTerm implements command.Watcher.
-func (v *flightView) WatchTerm() uint64 { return v.r.term }
+func (v *flightView) WatchTerm() uint64 { return v.eval.proposer.term }
 
 // WatchAbsent implements command.Watcher.
-func (v *flightView) WatchAbsent(key []byte) uint64 { return v.r.lead.absent.number(key) }
+func (v *flightView) WatchAbsent(key []byte) uint64 { return v.eval.memo.absent.number(key) }
 
 // older counts the writes from other clusters that change an element but leave the key's version as
 // it is. It has one count per hash of a key. Keys that share a count can make EXEC fail without
@@ -82,17 +82,17 @@ func (o older) number(key []byte) uint64 {
 }
 
 // WatchOlder implements command.Watcher.
-func (v *flightView) WatchOlder(key []byte) uint64 { return v.r.older.number(key) }
+func (v *flightView) WatchOlder(key []byte) uint64 { return v.eval.older.number(key) }
 
 // noteChanges handles the mutations that the open batch has got from the n-th on. It wakes the
 // commands that wait for their keys, and records the writes for WATCH. If the batch is dropped, a
 // watched key counts as written all the same.
-func (r *Replica) noteChanges(b *batch, n int) {
-	r.wake(b, n)
-	if r.lead.absent.any() {
+func (ld *leader) noteChanges(b *batch, n int) {
+	ld.wake(b, n)
+	if ld.evaluator.memo.absent.any() {
 		for i := n; i < len(b.ev.Mutations); i++ {
 			if m := &b.ev.Mutations[i]; m.Op != event.OpExpire && m.Op != event.OpRange {
-				r.lead.absent.written(m.Key)
+				ld.evaluator.memo.absent.written(m.Key)
 			}
 		}
 	}

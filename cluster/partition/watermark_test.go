@@ -33,11 +33,11 @@ func (c *cluster) own(changes ...event.OwnChange) {
 	c.t.Helper()
 	var at uint64
 	c.onLeader(func(r *Replica) error {
-		r.takeBackOffer()
-		b := r.openBatch()
+		r.proposer.takeBackOffer()
+		b := r.evaluator.openBatch()
 		b.ev.Own = append(b.ev.Own, changes...)
 		at = r.Applied()
-		r.offerBatch()
+		r.proposer.offerBatch()
 		return nil
 	})
 	for _, m := range c.members {
@@ -58,9 +58,9 @@ func (c *cluster) onLeader(f func(r *Replica) error) {
 func (m *member) tickPeers() {
 	m.t.Helper()
 	r := m.replica
-	must(m.t, r.do(m.t.Context(), func() { must(m.t, r.tickPeers(r.opts.Clock())) }))
+	must(m.t, r.do(m.t.Context(), func() { must(m.t, r.lead.tickPeers(r.opts.Clock())) }))
 	testkit.Eventually(m.t, "the watermark is applied", func() (idle bool) {
-		must(m.t, r.do(m.t.Context(), func() { idle = r.lead.open == nil && r.flights.count == 0 }))
+		must(m.t, r.do(m.t.Context(), func() { idle = r.proposer.open == nil && r.flights.count == 0 }))
 		return idle
 	})
 }

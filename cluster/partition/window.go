@@ -58,28 +58,28 @@ func isLarge(req *command.Request) bool { return size(req) >= largeWrite }
 
 // refusesBusy refuses a lane's next request if it is a large write that has waited for room for
 // too long.
-func (r *Replica) refusesBusy(l *lane, req *command.Request) bool {
-	if l.task != nil || demands(req)&command.Write == 0 || l.hasBlocked(req) || !r.flights.full(true) || !isLarge(req) {
+func (ld *leader) refusesBusy(l *lane, req *command.Request) bool {
+	if l.task != nil || demands(req)&command.Write == 0 || l.hasBlocked(req) || !ld.flights.full(true) || !isLarge(req) {
 		return false
 	}
 	now := time.Now()
 	if l.waits != req {
 		l.waits, l.since = req, now
 	}
-	if now.Sub(l.since) < r.opts.ProposalTimeout/2 {
+	if now.Sub(l.since) < ld.opts.ProposalTimeout/2 {
 		return false
 	}
 	l.next++
 	l.open++
-	r.refuse(l, req, tooMuchText)
+	l.refuse(req, tooMuchText)
 	return true
 }
 
 // refuseOverdue looks at the waiting lanes again, so that those are refused that have waited for
 // too long.
-func (r *Replica) refuseOverdue() {
-	if len(r.lead.waiting) > 0 && r.flights.full(true) {
-		r.lead.retry = true
-		r.box.poke()
+func (ld *leader) refuseOverdue() {
+	if len(ld.waiting) > 0 && ld.flights.full(true) {
+		ld.retry = true
+		ld.box.poke()
 	}
 }

@@ -44,11 +44,10 @@ func TestFlightWindow(t *testing.T) {
 
 // TestPatience checks that the clients of a large event wait longer for it.
 func TestPatience(t *testing.T) {
-	r := Replica{opts: Options{ProposalTimeout: 4 * time.Second}}
 	for bytes, want := range map[int]time.Duration{0: 4 * time.Second, 1 << 20: 4100 * time.Millisecond, 60 << 20: 10 * time.Second} {
 		b := batch{}
 		b.Bytes = bytes
-		if got := r.patience(&b); got != want {
+		if got := b.patience(4 * time.Second); got != want {
 			t.Errorf("%d bytes: %v, want %v", bytes, got, want)
 		}
 	}

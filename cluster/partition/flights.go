@@ -1,0 +1,130 @@
+package partition
+
+import (
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/partition/intake"
+)
+
+// flights are the batches that aren't settled. They outlive a leadership: only the log tells what
+// became of them.
+type flights struct {
+	batches []*batch     // proposed, in order of index
+	settled []settlement // their entries are being applied
+	// count and bytes are those of all batches that are closed or taken.
+	count, bytes int
+	window       flightWindow
+	// keys has the newest change of each key, in these batches and in the open one.
+	keys       map[string]flightKey
+	barrier    bool // a barrier is among them
+	generation uint64
+	birth      *batch                  // brings the history's id
+	groups     *batch                  // has the change of a consumer group of the feed
+	moves      map[string]consumerMove // consumers whose new position isn't applied yet
+
+	arena arena
+	free  []*batch
+}
+
+func newFlights() flights {
+	return flights{
+		keys: make(map[string]flightKey), moves: make(map[string]consumerMove), window: flightWindow{size: firstWindow},
+	}
+}
+
+func (f *flights) newBatch() *batch {
+	if n := len(f.free); n > 0 {
+		b := f.free[n-1]
+		f.free = f.free[:n-1]
+		return b
+	}
+	b := &batch{}
+	b.Event = &b.ev
+	return b
+}
+
+// keep keeps a batch's memory for reuse, unless it grew large.
+func (f *flights) keep(b *batch) {
+	if len(f.free) >= flightBatches || cap(b.ev.Mutations) > batchRequests {
+		return
+	}
+	clear(b.ev.Mutations)
+	clear(b.undo)
+	*b = batch{
+		Batch:   intake.Batch{Event: &b.ev},
+		ev:      event.Event{Mutations: b.ev.Mutations[:0]},
+		undo:    b.undo[:0],
+		answers: b.answers[:0],
+	}
+	f.free = append(f.free, b)
+}
+
+// revert removes all mutations of the open batch after the first n, and frees their keys.
+func (f *flights) revert(b *batch, n int) {
+	for i := len(b.ev.Mutations) - 1; i >= n; i-- {
+		m := &b.ev.Mutations[i]
+		b.Bytes -= mutationSize(m)
+		if b.undo[i].batch == nil {
+			delete(f.keys, asString(m.Key))
+		} else {
+			f.keys[asString(m.Key)] = b.undo[i]
+		}
+	}
+	clear(b.ev.Mutations[n:])
+	b.ev.Mutations, b.undo = b.ev.Mutations[:n], b.undo[:n]
+}
+
+// makeBarrier holds up all evaluation until the batch is settled.
+func (f *flights) makeBarrier(b *batch) { b.barrier, f.barrier = true, true }
+
+// add counts a batch that nothing is added to any more.
+func (f *flights) add(b *batch) {
+	f.count++
+	f.bytes += b.Bytes
+}
+
+// assign notes the index that the raft loop has given a batch.
+func (f *flights) assign(a assignment) {
+	a.batch.index = a.index
+	f.batches = append(f.batches, a.batch)
+}
+
+// remove undoes add, and frees all that the batch held. It reports whether that includes the latest
+// move of a consumer.
+func (f *flights) remove(b *batch) (movedConsumer bool) {
+	for i := range b.ev.Mutations {
+		key := asString(b.ev.Mutations[i].Key)
+		if f.keys[key].batch == b {
+			delete(f.keys, key)
+		}
+	}
+	if b.barrier {
+		f.barrier = false
+	}
+	if f.groups == b {
+		f.groups = nil
+	}
+	if f.birth == b {
+		f.birth = nil
+	}
+	for i := range b.ev.Own {
+		if own := &b.ev.Own[i]; own.Kind == event.OwnConsumer && f.moves[string(own.ID)].batch == b {
+			delete(f.moves, string(own.ID))
+			movedConsumer = true
+		}
+	}
+	f.count--
+	f.bytes -= b.Bytes
+	f.window.settled += b.Bytes
+	return movedConsumer
+}
+
+// pass settles the batches up to the index of an installed snapshot. Their outcome is Unknown,
+// because nothing here tells whether the snapshot includes them.
+func (f *flights) pass(index uint64, settle func(*batch, command.Outcome)) {
+	for len(f.batches) > 0 && f.batches[0].index <= index {
+		b := f.batches[0]
+		f.batches = f.batches[1:]
+		settle(b, command.Unknown)
+	}
+}
