@@ -2,9 +2,7 @@ package partition
 
 import (
 	"errors"
-	"math/rand/v2"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -240,55 +238,6 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	ld.proposer.closeFull(b)
 }
 
-// evaluate runs the command of a request, or all commands of a transaction.
-func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
-	eval.view.dirty = false
-	eval.scripts.begin(req)
-	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
-	if isTransaction(req) {
-		return &eval.ctx, eval.runQueue(req, b)
-	}
-	b.whole = b.whole || req.Alone
-	c := eval.prepare(req.Spec, req.Args, &req.Reply, b)
-	c.Resume, c.MayBlock = l.resume, req.Spec.Flags&command.Blocking != 0
-	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
-	l.resume, l.ahead = nil, nil
-	before := len(b.ev.Mutations)
-	err := req.Spec.Run(c)
-	eval.figures.countLookups(c)
-	c.Ahead.Content = nil // it may be large
-	if req.Peek && len(b.ev.Mutations) > before {
-		eval.rollback(b, before)
-		eval.view.dirty = eval.view.dirty && before > 0
-	}
-	l.finishOverdue(req)
-	return c, err
-}
-
-// prepare sets up the context of an evaluation. The context is reused, because commands keep memory
-// in it.
-func (eval *evaluator) prepare(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) *command.Context {
-	c := &eval.ctx
-	c.Spec, c.Args, c.Reply = spec, args, reply
-	c.Now, c.Random = b.ev.Wall, rand.Uint64()
-	eval.peers.Prepare(c)
-	c.View, c.Tx = &eval.view, nil
-	if b.whole {
-		c.View = &eval.whole
-	}
-	if spec.Flags&command.Write != 0 {
-		c.Tx = &eval.tx
-		if b.whole {
-			c.Tx = &eval.wholeTx
-		}
-	}
-	format := eval.settings.Load().EventFormat
-	c.Streams, c.JSON, c.FieldExpiry = format >= event.StreamFormat, format >= event.JSONFormat, format >= event.FieldExpiryFormat
-	c.Resume, c.More = nil, nil
-	c.MayBlock, c.Block, c.Ahead = false, command.Block{}, command.Ahead{}
-	return c
-}
-
 // unreadable handles an engine error during an evaluation: it discards the request's changes,
 // answers with the error, and ends the replica.
 func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
@@ -296,13 +245,6 @@ func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.refuse(req, "ERR the state can't be read: "+err.Error())
 	ld.opts.Fatal(err)
-}
-
-// closeFull closes the open batch if it is full or a barrier.
-func (p *proposer) closeFull(b *batch) {
-	if b.Bytes >= batchBytes || len(b.answers) >= batchRequests || b.barrier {
-		p.closeBatch()
-	}
 }
 
 const tooLargeText = "ERR the command needs an event larger than max_event_bytes; nothing was changed"
@@ -319,13 +261,6 @@ func (ld *leader) tooLarge(l *lane, req *command.Request, b *batch, before int) 
 	}
 	l.postpone(req)
 	ld.proposer.closeBatch()
-}
-
-// postpone makes an evaluated request the next one of its lane again.
-func (l *lane) postpone(req *command.Request) {
-	req.Reply.Buf = req.Reply.Buf[:0]
-	l.next--
-	l.open--
 }
 
 // runAgain continues a command that works in pages when its current page is applied. A barrier is one
@@ -352,102 +287,17 @@ func (ld *leader) answerRead(l *lane, req *command.Request) {
 	ld.replies.awaitQuorum(l, req)
 }
 
-// refuse answers a request with an error text.
-func (l *lane) refuse(req *command.Request, text string) {
-	req.Published = nil
-	req.Reply.Error(text)
-	l.resolve(req, command.Answered)
-}
-
-// resolve sets the outcome of an evaluated request, and counts it as answered.
-func (l *lane) resolve(req *command.Request, outcome command.Outcome) {
-	req.Outcome = outcome
-	l.open--
-}
-
-// finishLane calls a lane's done function if all its requests have an outcome.
-func (rs *replies) finishLane(l *lane) {
-	if l.finished() && l.done != nil {
-		done := l.done
-		l.done = nil
-		rs.forgetBlockers(l)
-		if !l.uncounted {
-			rs.box.answered(len(l.reqs))
-		}
-		done()
-	}
-}
-
-// openBatch returns the batch into which commands are evaluated, and creates it if there is none.
-func (eval *evaluator) openBatch() *batch {
-	if eval.proposer.open != nil {
-		return eval.proposer.open
-	}
-	now := eval.opts.Clock()
-	b := eval.proposer.beginBatch(now)
-	b.opened = eval.withoutScripts(now)
-	eval.ctx.Forget()
-	return b
-}
-
-// closeBatch queues the open batch for the raft loop. Nothing is added to it after that.
-func (p *proposer) closeBatch() {
-	b := p.open
-	if b == nil || b.empty() {
+// confirmReads asks a quorum whether this replica still leads, once for all reads that wait for the
+// answer.
+func (ld *leader) confirmReads() {
+	number, ok := ld.replies.toConfirm()
+	if !ok {
 		return
 	}
-	p.open = nil
-	p.peers.Finish(&b.Batch)
-	p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
-	p.flights.add(b)
-	p.offer.Lock()
-	p.offer.closed = append(p.offer.closed, b)
-	p.offer.Unlock()
-	p.group.Wake()
-}
-
-// offerBatch lets the raft loop take the open batch when it is ready for one. Until then, more can
-// be added after takeBackOffer. So each round of the log gets one entry, however the commands
-// arrived.
-func (p *proposer) offerBatch() {
-	if p.open == nil {
-		return
-	}
-	if p.open.empty() {
-		p.recycle(p.open)
-		p.open = nil
-		return
-	}
-	p.peers.Finish(&p.open.Batch)
-	p.offer.Lock()
-	p.offer.open = p.open
-	p.offer.Unlock()
-	p.offered = true
-	p.group.Wake()
-}
-
-// takeBackOffer reclaims the offered batch, or notes that the raft loop has taken it.
-func (p *proposer) takeBackOffer() {
-	if !p.offered {
-		return
-	}
-	p.offered = false
-	p.offer.Lock()
-	taken := p.offer.open == nil
-	p.offer.open = nil
-	p.offer.Unlock()
-	if taken {
-		b := p.open
-		p.open = nil
-		p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
-		p.flights.add(b)
-	}
-}
-
-// failLanes ends the requests of lanes because this replica doesn't lead.
-func (rs *replies) failLanes(lanes []*lane) {
-	for _, l := range lanes {
-		l.fail(rs.leader)
-		rs.finishLane(l)
-	}
+	ld.group.ReadIndex(ld.proposer.term, func(ok bool) {
+		ld.box.call(func() {
+			ld.retry = true
+			ld.replies.confirmed(number, ok)
+		})
+	})
 }

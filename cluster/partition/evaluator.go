@@ -1,6 +1,9 @@
 package partition
 
 import (
+	"math/rand/v2"
+
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
 )
@@ -42,4 +45,65 @@ func newEvaluator(p *proposer) *evaluator {
 	eval.configure(&eval.ctx)
 	eval.ctx.Scripts, eval.ctx.Feed = &eval.scripts, groupFeed{eval}
 	return eval
+}
+
+// openBatch returns the batch into which commands are evaluated, and creates it if there is none.
+func (eval *evaluator) openBatch() *batch {
+	if eval.proposer.open != nil {
+		return eval.proposer.open
+	}
+	now := eval.opts.Clock()
+	b := eval.proposer.beginBatch(now)
+	b.opened = eval.withoutScripts(now)
+	eval.ctx.Forget()
+	return b
+}
+
+// evaluate runs the command of a request, or all commands of a transaction.
+func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
+	eval.view.dirty = false
+	eval.scripts.begin(req)
+	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
+	if isTransaction(req) {
+		return &eval.ctx, eval.runQueue(req, b)
+	}
+	b.whole = b.whole || req.Alone
+	c := eval.prepare(req.Spec, req.Args, &req.Reply, b)
+	c.Resume, c.MayBlock = l.resume, req.Spec.Flags&command.Blocking != 0
+	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
+	l.resume, l.ahead = nil, nil
+	before := len(b.ev.Mutations)
+	err := req.Spec.Run(c)
+	eval.figures.countLookups(c)
+	c.Ahead.Content = nil // it may be large
+	if req.Peek && len(b.ev.Mutations) > before {
+		eval.rollback(b, before)
+		eval.view.dirty = eval.view.dirty && before > 0
+	}
+	l.finishOverdue(req)
+	return c, err
+}
+
+// prepare sets up the context of an evaluation. The context is reused, because commands keep memory
+// in it.
+func (eval *evaluator) prepare(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) *command.Context {
+	c := &eval.ctx
+	c.Spec, c.Args, c.Reply = spec, args, reply
+	c.Now, c.Random = b.ev.Wall, rand.Uint64()
+	eval.peers.Prepare(c)
+	c.View, c.Tx = &eval.view, nil
+	if b.whole {
+		c.View = &eval.whole
+	}
+	if spec.Flags&command.Write != 0 {
+		c.Tx = &eval.tx
+		if b.whole {
+			c.Tx = &eval.wholeTx
+		}
+	}
+	format := eval.settings.Load().EventFormat
+	c.Streams, c.JSON, c.FieldExpiry = format >= event.StreamFormat, format >= event.JSONFormat, format >= event.FieldExpiryFormat
+	c.Resume, c.More = nil, nil
+	c.MayBlock, c.Block, c.Ahead = false, command.Block{}, command.Ahead{}
+	return c
 }

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"go.etcd.io/etcd/raft/v3/raftpb"
+
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -127,4 +129,46 @@ func (f *flights) pass(index uint64, settle func(*batch, command.Outcome)) {
 		f.batches = f.batches[1:]
 		settle(b, command.Unknown)
 	}
+}
+
+// ownBatch returns the batch that this replica proposed as entry e, or nil. It also settles the
+// batches that can't be committed any more: their index went to another entry, or an entry of a
+// later term is committed before them. Terms never fall within a log, so nothing of an earlier term
+// follows that entry.
+//
+// The second kind must be settled here. If this replica leads again over a shorter log, its new
+// batches get lower indexes than the old ones.
+func (f *flights) ownBatch(e *raftpb.Entry) *batch {
+	for len(f.batches) > 0 {
+		b := f.batches[0]
+		if b.index > e.Index && b.proposal.Term >= e.Term {
+			return nil
+		}
+		f.batches = f.batches[1:]
+		happened := b.index == e.Index && b.proposal.Term == e.Term
+		f.settled = append(f.settled, settlement{batch: b, happened: happened})
+		if happened {
+			return b
+		}
+	}
+	return nil
+}
+
+// settlement is the outcome of a batch. It is reported after the rows are written.
+type settlement struct {
+	batch    *batch
+	happened bool
+}
+
+// report passes on the outcomes that ownBatch has found since the last call.
+func (f *flights) report(settle func(*batch, command.Outcome)) {
+	for i, s := range f.settled {
+		outcome := command.Answered
+		if !s.happened {
+			outcome = command.Elsewhere
+		}
+		settle(s.batch, outcome)
+		f.settled[i] = settlement{}
+	}
+	f.settled = f.settled[:0]
 }

@@ -120,52 +120,10 @@ func (r *Replica) readSettings() error {
 	return r.lead.readRole()
 }
 
-func (w *wiring) servingNow() bool { return w.serving.Load() != 0 }
-
 // handleDropped drops a batch that the raft loop refused. It drops the open batch as well, because
 // that must not overtake the refused one.
 func (r *Replica) handleDropped(p *multiraft.Proposal) {
 	r.dropOpen()
 	r.flights.generation = max(r.flights.generation, p.Generation+1)
 	r.settle(p.Owner.(*batch), command.Elsewhere)
-}
-
-// confirmReads asks a quorum whether this replica still leads, once for all reads that wait for the
-// answer.
-func (ld *leader) confirmReads() {
-	number, ok := ld.replies.toConfirm()
-	if !ok {
-		return
-	}
-	ld.group.ReadIndex(ld.proposer.term, func(ok bool) {
-		ld.box.call(func() {
-			ld.retry = true
-			ld.replies.confirmed(number, ok)
-		})
-	})
-}
-
-// confirmed answers the reads that waited for a quorum. If ok, this replica still led in the same
-// term, so the state that they read held every write acknowledged before.
-func (rs *replies) confirmed(number uint64, ok bool) {
-	answers := rs.confirming[number]
-	delete(rs.confirming, number)
-	for _, a := range answers {
-		a.lane.waiting = false
-		outcome := command.Answered
-		if !ok {
-			a.lane.failed = true
-			if a.lane.hasBlocked(a.req) {
-				unblockedByForce(a.req)
-			} else {
-				elsewhere(a.req, rs.leader)
-				outcome = command.Elsewhere
-			}
-		}
-		a.lane.resolve(a.req, outcome)
-		if a.lane.failed {
-			a.lane.fail(rs.leader)
-		}
-		rs.finishLane(a.lane)
-	}
 }

@@ -2,9 +2,7 @@ package partition
 
 import (
 	"sync"
-	"time"
 
-	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 
@@ -108,60 +106,4 @@ func (m *mailbox) answered(requests int) {
 	m.Lock()
 	m.requests -= requests
 	m.Unlock()
-}
-
-// lane holds the requests that one connection sent to this partition together. They are evaluated
-// in order, and done is called once, when all have an outcome.
-type lane struct {
-	reqs []*command.Request
-	done func()
-	next int    // index of the first request that isn't evaluated
-	open int    // number of requests that are evaluated but not answered
-	last *batch // newest batch on which one of their answers depends
-	// resume is the point at which the next request continues, if it works in pages.
-	resume []byte
-	// waiting: an evaluated request is answered only when a quorum confirms that this replica still
-	// leads.
-	waiting bool
-	failed  bool // a request ended Elsewhere, so all later ones must, too
-	alone   bool // the next request changes nothing: run it when all before it are answered
-	// uncounted: mailbox.requests doesn't include this lane's requests.
-	uncounted bool
-	blocked   bool // the newest evaluated request waits for its keys, see wait
-	// wait belongs to the request that blocked last.
-	wait *wait
-	// blockers: some requests may block. ends says how a request ends that was unblocked before it
-	// was run.
-	blockers bool
-	ends     map[*command.Request]command.UnblockHow
-	// waits is the request that waits for room in flight, since that time (window.go).
-	waits *command.Request
-	since time.Time
-	// ahead is what was read for the next request (ahead.go).
-	ahead *command.Elements
-	task  *task // set if the lane's only request isn't a client's command
-}
-
-// finished reports whether every request has its outcome.
-func (l *lane) finished() bool { return l.open == 0 && l.next == len(l.reqs) }
-
-// fail ends every request that wasn't evaluated as Elsewhere.
-func (l *lane) fail(leader uint64) {
-	l.failed = true
-	for ; l.next < len(l.reqs); l.next++ {
-		if req := l.reqs[l.next]; l.hasBlocked(req) {
-			unblockedByForce(req)
-		} else {
-			elsewhere(req, leader)
-		}
-	}
-}
-
-// hasBlocked reports whether a request has waited for its keys. When the leadership ends, such a
-// request gets an error instead of the outcome Elsewhere, because its timeout is already running.
-func (l *lane) hasBlocked(req *command.Request) bool { return l.wait != nil && l.wait.req == req }
-
-func elsewhere(req *command.Request, leader uint64) {
-	req.Reply.Buf = req.Reply.Buf[:0]
-	req.Outcome, req.Leader = command.Elsewhere, leader
 }

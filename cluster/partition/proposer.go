@@ -111,3 +111,64 @@ func (p *proposer) recycle(b *batch) {
 	}
 	p.flights.keep(b)
 }
+
+// closeFull closes the open batch if it is full or a barrier.
+func (p *proposer) closeFull(b *batch) {
+	if b.Bytes >= batchBytes || len(b.answers) >= batchRequests || b.barrier {
+		p.closeBatch()
+	}
+}
+
+// closeBatch queues the open batch for the raft loop. Nothing is added to it after that.
+func (p *proposer) closeBatch() {
+	b := p.open
+	if b == nil || b.empty() {
+		return
+	}
+	p.open = nil
+	p.peers.Finish(&b.Batch)
+	p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
+	p.flights.add(b)
+	p.offer.Lock()
+	p.offer.closed = append(p.offer.closed, b)
+	p.offer.Unlock()
+	p.group.Wake()
+}
+
+// offerBatch lets the raft loop take the open batch when it is ready for one. Until then, more can
+// be added after takeBackOffer. So each round of the log gets one entry, however the commands
+// arrived.
+func (p *proposer) offerBatch() {
+	if p.open == nil {
+		return
+	}
+	if p.open.empty() {
+		p.recycle(p.open)
+		p.open = nil
+		return
+	}
+	p.peers.Finish(&p.open.Batch)
+	p.offer.Lock()
+	p.offer.open = p.open
+	p.offer.Unlock()
+	p.offered = true
+	p.group.Wake()
+}
+
+// takeBackOffer reclaims the offered batch, or notes that the raft loop has taken it.
+func (p *proposer) takeBackOffer() {
+	if !p.offered {
+		return
+	}
+	p.offered = false
+	p.offer.Lock()
+	taken := p.offer.open == nil
+	p.offer.open = nil
+	p.offer.Unlock()
+	if taken {
+		b := p.open
+		p.open = nil
+		p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
+		p.flights.add(b)
+	}
+}

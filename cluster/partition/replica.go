@@ -264,11 +264,6 @@ func (a *applier) markStart() error {
 	return a.markBase()
 }
 
-// configure sets the fields that are the same for all evaluations.
-func (w *wiring) configure(c *command.Context) {
-	c.Limits, c.SinglePartition, c.HashTags, c.Database = w.opts.Limits, w.opts.SinglePartition, w.opts.HashTags, w.opts.Database
-}
-
 // begin finishes an installation that a crash interrupted, and opens the store unless that can wait. It
 // returns the state from which raft goes on.
 func (a *applier) begin() (state store.State, err error) {

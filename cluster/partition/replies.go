@@ -35,3 +35,76 @@ func (rs *replies) toConfirm() (number uint64, ok bool) {
 	rs.confirming[rs.confirms], rs.unconfirmed = rs.unconfirmed, nil
 	return rs.confirms, true
 }
+
+// confirmed answers the reads that waited for a quorum. If ok, this replica still led in the same
+// term, so the state that they read held every write acknowledged before.
+func (rs *replies) confirmed(number uint64, ok bool) {
+	answers := rs.confirming[number]
+	delete(rs.confirming, number)
+	for _, a := range answers {
+		a.lane.waiting = false
+		outcome := command.Answered
+		if !ok {
+			a.lane.failed = true
+			if a.lane.hasBlocked(a.req) {
+				unblockedByForce(a.req)
+			} else {
+				elsewhere(a.req, rs.leader)
+				outcome = command.Elsewhere
+			}
+		}
+		a.lane.resolve(a.req, outcome)
+		if a.lane.failed {
+			a.lane.fail(rs.leader)
+		}
+		rs.finishLane(a.lane)
+	}
+}
+
+// resolveAnswers gives a batch's requests their outcome.
+func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
+	if b.pageOf != nil && outcome == command.Elsewhere {
+		b.pageOf.fail(rs.leader) // the next page depends on this one
+		rs.finishLane(b.pageOf)
+	}
+	for _, a := range b.answers {
+		switch outcome {
+		case command.Elsewhere:
+			elsewhere(a.req, rs.leader)
+			a.lane.failed = true
+		case command.Unknown:
+			a.req.Reply.Buf = a.req.Reply.Buf[:0]
+			a.req.Reply.Error(unknownText)
+		}
+		a.lane.resolve(a.req, outcome)
+	}
+	for _, a := range b.answers {
+		if a.lane.failed && a.lane.next < len(a.lane.reqs) && a.lane.open == 0 {
+			a.lane.fail(rs.leader)
+		}
+		rs.finishLane(a.lane)
+	}
+	clear(b.answers)
+	b.answers = b.answers[:0]
+}
+
+// failLanes ends the requests of lanes because this replica doesn't lead.
+func (rs *replies) failLanes(lanes []*lane) {
+	for _, l := range lanes {
+		l.fail(rs.leader)
+		rs.finishLane(l)
+	}
+}
+
+// finishLane calls a lane's done function if all its requests have an outcome.
+func (rs *replies) finishLane(l *lane) {
+	if l.finished() && l.done != nil {
+		done := l.done
+		l.done = nil
+		rs.forgetBlockers(l)
+		if !l.uncounted {
+			rs.box.answered(len(l.reqs))
+		}
+		done()
+	}
+}

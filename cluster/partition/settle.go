@@ -18,48 +18,6 @@ func (r *Replica) ownEvent(e *raftpb.Entry) *event.Event {
 	return nil
 }
 
-// ownBatch returns the batch that this replica proposed as entry e, or nil. It also settles the
-// batches that can't be committed any more: their index went to another entry, or an entry of a
-// later term is committed before them. Terms never fall within a log, so nothing of an earlier term
-// follows that entry.
-//
-// The second kind must be settled here. If this replica leads again over a shorter log, its new
-// batches get lower indexes than the old ones.
-func (f *flights) ownBatch(e *raftpb.Entry) *batch {
-	for len(f.batches) > 0 {
-		b := f.batches[0]
-		if b.index > e.Index && b.proposal.Term >= e.Term {
-			return nil
-		}
-		f.batches = f.batches[1:]
-		happened := b.index == e.Index && b.proposal.Term == e.Term
-		f.settled = append(f.settled, settlement{batch: b, happened: happened})
-		if happened {
-			return b
-		}
-	}
-	return nil
-}
-
-// settlement is the outcome of a batch. It is reported after the rows are written.
-type settlement struct {
-	batch    *batch
-	happened bool
-}
-
-// report passes on the outcomes that ownBatch has found since the last call.
-func (f *flights) report(settle func(*batch, command.Outcome)) {
-	for i, s := range f.settled {
-		outcome := command.Answered
-		if !s.happened {
-			outcome = command.Elsewhere
-		}
-		settle(s.batch, outcome)
-		f.settled[i] = settlement{}
-	}
-	f.settled = f.settled[:0]
-}
-
 // settleApplied settles batches after their rows are written, so that every acknowledged change can
 // be read.
 func (r *Replica) settleApplied() {
@@ -85,33 +43,6 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 	}
 	r.replies.resolveAnswers(b, outcome)
 	r.proposer.recycle(b)
-}
-
-// resolveAnswers gives a batch's requests their outcome.
-func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
-	if b.pageOf != nil && outcome == command.Elsewhere {
-		b.pageOf.fail(rs.leader) // the next page depends on this one
-		rs.finishLane(b.pageOf)
-	}
-	for _, a := range b.answers {
-		switch outcome {
-		case command.Elsewhere:
-			elsewhere(a.req, rs.leader)
-			a.lane.failed = true
-		case command.Unknown:
-			a.req.Reply.Buf = a.req.Reply.Buf[:0]
-			a.req.Reply.Error(unknownText)
-		}
-		a.lane.resolve(a.req, outcome)
-	}
-	for _, a := range b.answers {
-		if a.lane.failed && a.lane.next < len(a.lane.reqs) && a.lane.open == 0 {
-			a.lane.fail(rs.leader)
-		}
-		rs.finishLane(a.lane)
-	}
-	clear(b.answers)
-	b.answers = b.answers[:0]
 }
 
 const unknownText = "UNKNOWN the write was proposed but not confirmed in time: it may or may not take effect; read before you repeat it"

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/transport"
@@ -26,4 +27,11 @@ type wiring struct {
 	members  atomic.Pointer[map[uint64]transport.NodeID]
 	tasks    sync.WaitGroup // the goroutines that Close waits for
 	figures  figures
+}
+
+func (w *wiring) servingNow() bool { return w.serving.Load() != 0 }
+
+// configure sets the fields that are the same for all evaluations.
+func (w *wiring) configure(c *command.Context) {
+	c.Limits, c.SinglePartition, c.HashTags, c.Database = w.opts.Limits, w.opts.SinglePartition, w.opts.HashTags, w.opts.Database
 }
