@@ -46,7 +46,9 @@ func (n *Node) openChangefeeds() error {
 		return nil
 	}
 	address := net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC)))
-	far, err := worker.NewFeedSource(worker.FeedSourceOptions{Cluster: n.opts.ClusterID, Nodes: []string{address}, Logger: n.opts.Logger})
+	far, err := worker.NewFeedSource(worker.FeedSourceOptions{
+		Cluster: n.opts.ClusterID, Nodes: []string{address}, Dial: n.opts.dialOptions(), Logger: n.opts.Logger,
+	})
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,13 @@ type Options struct {
 	LeaderReturn time.Duration
 	// Snapshots configures how the files of partitions reach other nodes.
 	Snapshots Snapshots
+	// Dial connects to the nodes of this cluster and of others; nil means TCP. Sinks and rsync make
+	// their own connections.
+	Dial direct.Dial
 }
+
+// dialOptions returns the options that make a gRPC client connect with Dial.
+func (o *Options) dialOptions() []grpc.DialOption { return []grpc.DialOption{o.Dial.Option()} }
 
 func (o *Options) setDefaults() {
 	o.Limits.SetDefaults()
@@ -195,7 +201,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.cache, n.large = store.NewCache(opts.RowCacheBytes), partition.NewLargeWrites()
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: opts.ClusterID, Listener: n.access.Listener(opts.Listeners.Raft),
-		Resolve: n.raftAddress, Logger: opts.Logger, LogSyncs: n.logSyncs,
+		Resolve: n.raftAddress, Dial: opts.Dial, Logger: opts.Logger, LogSyncs: n.logSyncs,
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
 	opts.Snapshots.configure(&link, opts.DataDir)
@@ -210,7 +216,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.syncing.init(opts.SyncRole)
 	n.monitor.init(n.id)
 	n.lookAtSpace()
-	n.feed = feed.NewServer(directory{n}, feed.Options{})
+	n.feed = feed.NewServer(directory{n}, feed.Options{PeerDial: opts.dialOptions()})
 	if err := n.openChangefeeds(); err != nil {
 		return nil, fmt.Errorf("changefeeds: %w", err)
 	}
@@ -226,11 +232,12 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		MaxClients: may.redis, MostClients: may.redis,
 		Backend: backend{n}, Feed: streams{n}, Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger), Guard: n.access, NodeID: uint64(n.id), Version: opts.Version, Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs,
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
+		DialOptions: opts.dialOptions(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
-	n.peers = direct.HTTP(rolesAtOnce, nil)
+	n.peers = direct.HTTP(rolesAtOnce, opts.Dial)
 	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.routes()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
 	n.grpc = n.services()
 	return n, nil

@@ -132,7 +132,7 @@ func initStatus(err error) int {
 }
 
 func (n *Node) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
-	source, err := equal.Dial(want.source)
+	source, err := equal.DialWith(n.opts.Dial, want.source)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (n *Node) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, er
 
 // dialSelf connects to this cluster in the same way as another cluster does.
 func (n *Node) dialSelf() (*equal.Cluster, error) {
-	return equal.Dial([]string{net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC)))})
+	return equal.DialWith(n.opts.Dial, []string{net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC)))})
 }
 
 // setIndex answers ZanKV's POST /syncer/setindex/<cluster> with an error. A position set by hand
