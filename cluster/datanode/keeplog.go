@@ -13,9 +13,9 @@ const (
 	// pinEvery is the interval at which the log is checked for quiet partitions that keep old
 	// segments.
 	pinEvery = 10 * time.Second
-	// pinBytes is how far a partition may be behind the log's head, in bytes, before it is flushed
+	// pinSegments is how many segments a partition may be behind the log's head before it is flushed
 	// or rewritten.
-	pinBytes = 128 << 20
+	pinSegments = 2
 	// A partition is far behind if it lags by 1/farShare of the log's disk cap.
 	farShare = 4
 )
@@ -40,7 +40,7 @@ func (n *Node) keepLog(ctx context.Context) error {
 
 func (n *Node) unpin() error {
 	for _, pin := range n.log.Pinning() {
-		if pin.Behind < pinBytes {
+		if pin.Behind < pinSegments*n.opts.LogSegmentBytes {
 			return nil // the list is sorted, the furthest behind first
 		}
 		if r := n.replicaOfGroup(pin.Group); r != nil {

@@ -64,7 +64,9 @@ type Options struct {
 	// LogDiskBytes caps the log's disk space (default 16 GiB). It overrides every reason to keep
 	// entries.
 	LogDiskBytes int64
-	Retention    partition.Retention
+	// LogSegmentBytes is the size of each of the log's files (default 64 MiB).
+	LogSegmentBytes int64
+	Retention       partition.Retention
 	// Limits bounds the arguments of commands (command.DefaultLimits for fields that are 0).
 	Limits command.Limits
 	// Changefeeds configures the node's part in changefeeds.
@@ -124,6 +126,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.LogDiskBytes == 0 {
 		o.LogDiskBytes = 16 << 30
+	}
+	if o.LogSegmentBytes == 0 {
+		o.LogSegmentBytes = 64 << 20
 	}
 }
 

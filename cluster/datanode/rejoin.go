@@ -50,7 +50,8 @@ func (n *Node) openLog() error {
 	}
 	n.log, err = wal.Open(wal.Options{
 		Dir: filepath.Join(dir, logFolder), Bound: bound, Existing: partitions && !n.rejoin.asked,
-		CacheBytes: n.opts.LogCacheBytes, MaxDiskBytes: n.opts.LogDiskBytes, Logger: n.opts.Logger,
+		SegmentBytes: n.opts.LogSegmentBytes, CacheBytes: n.opts.LogCacheBytes, MaxDiskBytes: n.opts.LogDiskBytes,
+		Logger: n.opts.Logger,
 	})
 	if err != nil {
 		return n.withRemedy(fmt.Errorf("log: %w", err))
