@@ -27,7 +27,7 @@ func (s streams) OpenFeed(ctx context.Context, namespace string, partition int, 
 // FeedEnds implements resp.Feed. It asks the partition's leader.
 func (s streams) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
 	own := net.JoinHostPort(s.n.opts.Advertise, strconv.Itoa(port(s.n.opts.Listeners.GRPC)))
-	asked := feed.NewConsumers([]string{own})
+	asked := feed.NewConsumers([]string{own}, s.n.opts.Dial.Option())
 	defer asked.Close()
 	log, err := asked.Retained(ctx, namespace, uint32(partition))
 	if err != nil {
@@ -175,6 +175,7 @@ func (s *stream) connect(follow bool) (err error) {
 	s.stop = stop
 	s.far, err = feed.Open(ctx, feed.Config{
 		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition, From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.n.opts.Logger,
+		Dial: s.n.opts.dialOptions(),
 	})
 	if err != nil {
 		stop()

@@ -51,7 +51,7 @@ func (l *link) ping(ctx context.Context) error {
 }
 
 func (s *Source) changes(ctx context.Context, l *link, namespace string, p feed.Partition, from feed.From, alone bool) error {
-	in, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: from, Follow: true, Logger: s.logger})
+	in, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: from, Follow: true, Dial: s.dial, Logger: s.logger})
 	if err != nil {
 		return err
 	}

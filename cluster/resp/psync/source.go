@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
@@ -42,13 +44,14 @@ type Source struct {
 	dir       string
 	room      func() bool
 	logger    *slog.Logger
+	dial      []grpc.DialOption
 	slots     chan struct{}
 }
 
 // New returns a Source that keeps its files in a folder while they are needed. room reports whether the
-// disk may take more of them.
-func New(directory feed.Directory, dir string, room func() bool, logger *slog.Logger) *Source {
-	return &Source{directory: directory, dir: dir, room: room, logger: logger, slots: make(chan struct{}, copies)}
+// disk may take more of them. dial is for the connections to nodes.
+func New(directory feed.Directory, dir string, room func() bool, logger *slog.Logger, dial ...grpc.DialOption) *Source {
+	return &Source{directory: directory, dir: dir, room: room, logger: logger, dial: dial, slots: make(chan struct{}, copies)}
 }
 
 // Copy sends a namespace to a client, and then its changes, until the client or ctx ends. With
@@ -150,7 +153,7 @@ func (s *Source) save(ctx context.Context, namespace string, parts []feed.Partit
 
 func (s *Source) partition(ctx context.Context, namespace string, p feed.Partition, w *writer) (from feed.From, err error) {
 	// The state must have everything that was acknowledged before. The leader's log ends with that.
-	end, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: feed.Latest(), GiveUp: giveUp, Logger: s.logger})
+	end, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: feed.Latest(), GiveUp: giveUp, Dial: s.dial, Logger: s.logger})
 	if err != nil {
 		return from, err
 	}
@@ -162,7 +165,7 @@ func (s *Source) partition(ctx context.Context, namespace string, p feed.Partiti
 		return from, err
 	}
 	least, _ := end.Position()
-	in, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, AtLeast: least, Libraries: p.Number == 0, GiveUp: giveUp, Logger: s.logger})
+	in, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, AtLeast: least, Libraries: p.Number == 0, GiveUp: giveUp, Dial: s.dial, Logger: s.logger})
 	if err != nil {
 		return from, err
 	}
