@@ -9,29 +9,46 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 )
 
-// These tests connect from 127.0.0.2 to play a stranger at 10.9.0.2.
-var (
-	strangersHome = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}
-	stranger      = &net.TCPAddr{IP: net.IPv4(10, 9, 0, 2), Port: 1}
-)
+// stranger connects so that nodes see the address 10.9.0.2.
+type stranger struct {
+	*network
+	mu   sync.Mutex
+	from map[string]bool // the local addresses of its connections
+}
 
-type strangers struct{ net.Listener }
+func (s *stranger) dialContext(ctx context.Context, _, addr string) (net.Conn, error) {
+	s.mu.Lock() // until the address is known, because the node may accept before dial returns
+	defer s.mu.Unlock()
+	conn, err := s.dial(ctx, addr)
+	if err == nil {
+		s.from[conn.LocalAddr().String()] = true
+	}
+	return conn, err
+}
 
-func (l strangers) Accept() (net.Conn, error) {
+type strangersListener struct {
+	net.Listener
+	stranger *stranger
+}
+
+func (l strangersListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if err == nil && conn.RemoteAddr().(*net.TCPAddr).IP.Equal(strangersHome.IP) {
+	l.stranger.mu.Lock()
+	defer l.stranger.mu.Unlock()
+	if err == nil && l.stranger.from[conn.RemoteAddr().String()] {
 		return strangersConn{conn}, nil
 	}
 	return conn, err
@@ -39,18 +56,17 @@ func (l strangers) Accept() (net.Conn, error) {
 
 type strangersConn struct{ net.Conn }
 
-func (strangersConn) RemoteAddr() net.Addr { return stranger }
-
-func dialAsStranger(ctx context.Context, _, addr string) (net.Conn, error) {
-	return (&net.Dialer{LocalAddr: strangersHome}).DialContext(ctx, "tcp", addr)
-}
+func (strangersConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 9, 0, 2), Port: 1} }
 
 // startGuarded starts a node with the namespaces default and secret. The latter has a password.
-func startGuarded(t *testing.T, tune func(*Options)) *testCluster {
-	c := startTuned(t, 1, 1, 1, 1, func(o *Options) {
+func startGuarded(t *testing.T, tune func(*Options)) (*testNode, *stranger) {
+	s := &stranger{network: inMemory(t), from: map[string]bool{}}
+	c := s.startCluster(1, 1, 1, 1, func(o *Options) {
 		l := &o.Listeners
-		l.Redis, l.HTTP, l.GRPC, l.Raft = strangers{l.Redis}, strangers{l.HTTP}, strangers{l.GRPC}, strangers{l.Raft}
-		l.Namespace["default"] = strangers{l.Namespace["default"]}
+		for _, port := range []*net.Listener{&l.Redis, &l.HTTP, &l.GRPC, &l.Raft} {
+			*port = strangersListener{*port, s}
+		}
+		l.Namespace["default"] = strangersListener{l.Namespace["default"], s}
 		if tune != nil {
 			tune(o)
 		}
@@ -62,12 +78,14 @@ func startGuarded(t *testing.T, tune func(*Options)) *testCluster {
 	must(t, metaadmin.WaitReady(t.Context(), c.store, "secret"))
 	must(t, c.nodes[0].Serves(t.Context(), "secret"))
 	c.fill(c.nodes[0], 0, 1)
-	return c
+	return c.nodes[0], s
 }
 
 // tail reads a namespace's changes and returns the error.
-func tail(n *testNode, namespace string, as ...grpc.DialOption) error {
-	r, err := feed.Open(context.Background(), feed.Config{Nodes: []string{n.grpc}, Namespace: namespace, From: feed.Earliest(), GiveUp: 1, Dial: as})
+func tail(n *testNode, namespace string, dial direct.Dial) error {
+	r, err := feed.Open(context.Background(), feed.Config{
+		Nodes: []string{n.grpc}, Namespace: namespace, From: feed.Earliest(), GiveUp: 1, Dial: []grpc.DialOption{dial.Option()},
+	})
 	if err != nil {
 		return err
 	}
@@ -99,17 +117,15 @@ func wants(t *testing.T, what string, err error, want string) {
 }
 
 // checkStranger checks what a stranger gets on each port. refusal is "" if the node lets everybody in.
-func checkStranger(t *testing.T, n *testNode, refusal string) {
+func checkStranger(t *testing.T, n *testNode, s *stranger, refusal string) {
 	t.Helper()
 	ctx := t.Context()
-	bound := redis.NewClient(&redis.Options{Addr: n.bound, Dialer: dialAsStranger, MaxRetries: -1})
-	defer bound.Close()
+	bound := n.connect(redis.Options{Addr: n.bound, Dialer: s.dialContext, MaxRetries: -1})
 	wants(t, "SET", bound.Set(ctx, "k", "v", 0).Err(), refusal)
-	with := redis.NewClient(&redis.Options{Addr: n.redis, Dialer: dialAsStranger, MaxRetries: -1, Username: "secret", Password: "sésame"})
-	defer with.Close()
+	with := n.connect(redis.Options{Addr: n.redis, Dialer: s.dialContext, MaxRetries: -1, Username: "secret", Password: "sésame"})
 	wants(t, "SET with a password", with.Set(ctx, "k", "v", 0).Err(), "")
 
-	from := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return dialAsStranger(ctx, "", addr) })
+	from := func(ctx context.Context, addr string) (net.Conn, error) { return s.dialContext(ctx, "", addr) }
 	wants(t, "tail", tail(n, "default", from), refusal)
 	protected := direct.PasswordEnv
 	if refusal == "" {
@@ -119,9 +135,9 @@ func checkStranger(t *testing.T, n *testNode, refusal string) {
 	t.Setenv(direct.PasswordEnv, "sésame")
 	wants(t, "tail with the password", tail(n, "secret", from), "")
 	t.Setenv(direct.PasswordEnv, "")
-	wants(t, "tail on the node's machine", tail(n, "secret"), "")
+	wants(t, "tail on the node's machine", tail(n, "secret", n.dial), "")
 
-	client := &http.Client{Transport: &http.Transport{DialContext: dialAsStranger}}
+	client := &http.Client{Transport: &http.Transport{DialContext: s.dialContext}}
 	want := http.StatusOK
 	if refusal != "" {
 		want = http.StatusForbidden
@@ -133,7 +149,7 @@ func checkStranger(t *testing.T, n *testNode, refusal string) {
 	must(t, err)
 	must(t, resp.Body.Close())
 
-	conn, err := dialAsStranger(ctx, "", n.opts.Listeners.Raft.Addr().String())
+	conn, err := s.dialContext(ctx, "", n.opts.Listeners.Raft.Addr().String())
 	must(t, err)
 	defer conn.Close()
 	_, _ = conn.Write(make([]byte, 1000)) // no hello: the transport answers that
@@ -143,50 +159,57 @@ func checkStranger(t *testing.T, n *testNode, refusal string) {
 }
 
 func TestStrangers(t *testing.T) {
-	c := startGuarded(t, nil)
-	checkStranger(t, c.nodes[0], `add "allow": ["10.9.0.2"]`)
+	testkit.Bubble(t, func(t *testing.T) {
+		n, s := startGuarded(t, nil)
+		checkStranger(t, n, s, `add "allow": ["10.9.0.2"]`)
+	})
 }
 
 // A node whose folder an older version made lets everybody in until its configuration says otherwise.
 func TestStrangersAfterAnUpgrade(t *testing.T) {
-	c := startGuarded(t, func(o *Options) {
-		must(t, os.WriteFile(filepath.Join(o.DataDir, "myid"), []byte("7 dc-a\n"), 0o600))
+	testkit.Bubble(t, func(t *testing.T) {
+		n, s := startGuarded(t, func(o *Options) {
+			must(t, os.WriteFile(filepath.Join(o.DataDir, "myid"), []byte("7 dc-a\n"), 0o600))
+		})
+		checkStranger(t, n, s, "")
 	})
-	checkStranger(t, c.nodes[0], "")
 }
 
 // Web pages can't change anything, other programs can.
 func TestForeignPages(t *testing.T) {
-	n := startGuarded(t, nil).nodes[0]
-	_, port, err := net.SplitHostPort(n.http)
-	must(t, err)
-	byName := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", n.http)
-	}}}
-	page := []string{"Origin", "http://page.example", "Sec-Fetch-Site", "cross-site"}
-	for _, c := range []struct {
-		client  *http.Client
-		host    string
-		headers []string
-		want    int
-	}{
-		{http.DefaultClient, "127.0.0.1", nil, 200},
-		{http.DefaultClient, "127.0.0.1", page, 403},
-		{http.DefaultClient, "127.0.0.1", page[2:], 403},
-		{direct.HTTP(0, nil), "127.0.0.1", page, 200},
-		{byName, "page.example", append([]string{direct.Header, "1"}, page...), 403}, // its name leads here
-		{byName, "node.example", nil, 200},
-	} {
-		if got := postFrom(t, c.client, "http://"+c.host+":"+port+"/synceronly?enable=false", c.headers...); got != c.want {
-			t.Errorf("%s %q: %d, want %d", c.host, c.headers, got, c.want)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		n, _ := startGuarded(t, nil)
+		_, port, err := net.SplitHostPort(n.http)
+		must(t, err)
+		byName := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return n.dial(ctx, n.http)
+		}}}
+		page := []string{"Origin", "http://page.example", "Sec-Fetch-Site", "cross-site"}
+		for _, c := range []struct {
+			client  *http.Client
+			host    string
+			headers []string
+			want    int
+		}{
+			{n.web, "127.0.0.1", nil, 200},
+			{n.web, "127.0.0.1", page, 403},
+			{n.web, "127.0.0.1", page[2:], 403},
+			{direct.HTTP(0, n.dial), "127.0.0.1", page, 200},
+			{byName, "page.example", append([]string{direct.Header, "1"}, page...), 403}, // its name leads here
+			{byName, "node.example", nil, 200},
+		} {
+			if got := postFrom(t, c.client, "http://"+c.host+":"+port+"/synceronly?enable=false", c.headers...); got != c.want {
+				t.Errorf("%s %q: %d, want %d", c.host, c.headers, got, c.want)
+			}
 		}
-	}
-	resp, err := http.Post("http://"+n.bound, "text/plain", strings.NewReader("SET t:page was-here\r\n"))
-	if err == nil {
-		_ = resp.Body.Close()
-		t.Errorf("HTTP on the Redis port: %s", resp.Status)
-	}
-	if got := ask(t, n, "GET", "default:t:page"); got != "" {
-		t.Errorf("a page wrote %q", got)
-	}
+		resp, err := n.web.Post("http://"+n.bound, "text/plain", strings.NewReader("SET t:page was-here\r\n"))
+		if err == nil {
+			_ = resp.Body.Close()
+			t.Errorf("HTTP on the Redis port: %s", resp.Status)
+		}
+		if got := ask(t, n, "GET", "default:t:page"); got != "" {
+			t.Errorf("a page wrote %q", got)
+		}
+	})
 }

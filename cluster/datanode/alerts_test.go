@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"gopkg.in/yaml.v2"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
@@ -75,42 +76,48 @@ func exported(t *testing.T, n *testNode) map[string][]string {
 // TestAlerts checks that every rule is valid, uses only metrics that a node exports, and has
 // instructions.
 func TestAlerts(t *testing.T) {
-	c := startCluster(t, 1, 1, 1, 0)
-	n := c.nodes[0]
-	if _, err := c.admin(n).Create(t.Context(), spec("f")); err != nil {
-		t.Fatal(err)
-	}
-	c.fill(n, 0, 3)
-	if err := n.cdc.source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
-		t.Fatal(err)
-	}
-	seen := checkAlerts(t, alertFile, exported(t, n))
-	for _, want := range []string{"Failed", "PlaceAtRisk", "NoOwner", "FarBehind", "Behind", "Stuck", "MemoryFull", "MemoryOver"} {
-		if !seen["ZanKVChangefeed"+want] {
-			t.Errorf("there is no ZanKVChangefeed%s", want)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		n := c.nodes[0]
+		if _, err := c.admin(n).Create(t.Context(), spec("f")); err != nil {
+			t.Fatal(err)
 		}
-	}
+		c.fill(n, 0, 3)
+		if err := n.cdc.source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
+			t.Fatal(err)
+		}
+		seen := checkAlerts(t, alertFile, exported(t, n))
+		for _, want := range []string{"Failed", "PlaceAtRisk", "NoOwner", "FarBehind", "Behind", "Stuck", "MemoryFull", "MemoryOver"} {
+			if !seen["ZanKVChangefeed"+want] {
+				t.Errorf("there is no ZanKVChangefeed%s", want)
+			}
+		}
+	})
 }
 
 // TestReplayAlerts checks the same for the rules about replication. Its partition exports every
 // metric: it has a sender that is refused for its clock, a peer, and conflicts.
 func TestReplayAlerts(t *testing.T) {
-	c := startCluster(t, 1, 1, 1, 0)
-	n, _ := c.leading(0, nil)
-	f := c.far(n)
-	f.adopt(0)
-	if _, err := f.replay.Confirm(f.context(), &replaypb.ConfirmRequest{Namespace: "default", Peer: "dc-b", Time: f.clock}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.send(0, set("t:1", "x", time.Now().Add(time.Hour).UnixNano())); err == nil {
-		t.Fatal("it was taken")
-	}
-	seen := checkAlerts(t, replayAlertFile, exported(t, n))
-	for _, want := range []string{"ReplayClock", "ReplayNeedsSync", "DivergedKeys", "ConflictLogFull", "ReplayBehind", "ReplayRefused", "PeerBehind"} {
-		if !seen["ZanKV"+want] {
-			t.Errorf("there is no ZanKV%s", want)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		n, _ := c.leading(0, nil)
+		f := c.far(n)
+		f.adopt(0)
+		if _, err := f.replay.Confirm(f.context(), &replaypb.ConfirmRequest{Namespace: "default", Peer: "dc-b", Time: f.clock}); err != nil {
+			t.Fatal(err)
 		}
-	}
+		if _, err := f.send(0, set("t:1", "x", time.Now().Add(time.Hour).UnixNano())); err == nil {
+			t.Fatal("it was taken")
+		}
+		seen := checkAlerts(t, replayAlertFile, exported(t, n))
+		for _, want := range []string{"ReplayClock", "ReplayNeedsSync", "DivergedKeys", "ConflictLogFull", "ReplayBehind", "ReplayRefused", "PeerBehind"} {
+			if !seen["ZanKV"+want] {
+				t.Errorf("there is no ZanKV%s", want)
+			}
+		}
+	})
 }
 
 // checkAlerts checks all rules of a file, and returns their names.

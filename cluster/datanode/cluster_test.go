@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
@@ -28,19 +29,26 @@ import (
 )
 
 // limit bounds every wait for something that happens without further action.
-const limit = 30 * time.Second
+const limit = testkit.Patience
+
+// segmentBytes is the size of the nodes' log files. A node fills two with zeros when it starts.
+const segmentBytes = 256 << 10
 
 // testCluster is a set of nodes in this process with in-memory stores and the namespace "default".
 type testCluster struct {
-	t     *testing.T
+	*network
 	store *memmeta.Store
 	sink  *recorder
 	nodes []*testNode
 	tune  func(*Options) // may be nil
+	// opened is closed when the first replicas are open. It is nil if there are none to wait for.
+	opened chan struct{}
+	pace   pace // of the writers; nil without any
 }
 
 type testNode struct {
 	*Node
+	*network
 	stop context.CancelFunc
 	done chan error
 	// addresses of the node's ports
@@ -48,7 +56,7 @@ type testNode struct {
 	bound             string // address of the port that is bound to the namespace
 }
 
-// startCluster starts nodes. The first off nodes run no changefeeds.
+// startCluster starts nodes in a bubble. The first off nodes run no changefeeds.
 func startCluster(t *testing.T, nodes, partitions, replicas, off int) *testCluster {
 	t.Helper()
 	return startTuned(t, nodes, partitions, replicas, off, nil)
@@ -57,8 +65,21 @@ func startCluster(t *testing.T, nodes, partitions, replicas, off int) *testClust
 // startTuned is startCluster with tune applied to each node's options.
 func startTuned(t *testing.T, nodes, partitions, replicas, off int, tune func(*Options)) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, store: memmeta.New(), sink: newRecorder(), tune: tune}
-	t.Cleanup(func() { _ = c.store.Close() })
+	return inMemory(t).startCluster(nodes, partitions, replicas, off, tune)
+}
+
+// newCluster returns a cluster without nodes.
+func (w *network) newCluster(tune func(*Options)) *testCluster {
+	c := &testCluster{network: w, store: memmeta.New(), sink: newRecorder(), tune: tune}
+	w.t.Cleanup(func() { _ = c.store.Close() })
+	return c
+}
+
+// startCluster is startTuned on this network.
+func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*Options)) *testCluster {
+	t, c := w.t, w.newCluster(tune)
+	t.Helper()
+	c.opened = make(chan struct{})
 	for i := range nodes {
 		c.nodes = append(c.nodes, c.start(t.TempDir(), i < off))
 	}
@@ -69,31 +90,48 @@ func startTuned(t *testing.T, nodes, partitions, replicas, off int, tune func(*O
 	if _, err := metaadmin.CreateNamespace(ctx, c.store, metaadmin.CreateOptions{Namespace: ns, MinNodes: nodes}); err != nil {
 		t.Fatal(err)
 	}
+	testkit.Eventually(t, "the replicas are open", func() bool {
+		view := c.store.View().Namespaces["default"]
+		for _, n := range c.nodes {
+			here := n.table.lookup("default")
+			for i := range view.Partitions {
+				if here == nil || view.Partitions[i].Placement.Has(n.id) && here.replicas[i].Load() == nil {
+					return false
+				}
+			}
+		}
+		return true
+	})
+	close(c.opened)
 	if err := metaadmin.WaitReady(ctx, c.store, "default"); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+// dialOnceOpened is the nodes' Dial. A new group's first campaign is lost if another replica isn't
+// open yet, and the next one comes after an election timeout.
+func (c *testCluster) dialOnceOpened(ctx context.Context, address string) (net.Conn, error) {
+	if c.opened != nil {
+		select {
+		case <-c.opened:
+		case <-ctx.Done():
+		}
 	}
-	return l
+	return c.dial(ctx, address)
 }
 
 func (c *testCluster) start(dir string, off bool) *testNode {
 	c.t.Helper()
-	l := Listeners{Redis: listen(c.t), HTTP: listen(c.t), GRPC: listen(c.t), Raft: listen(c.t), Namespace: map[string]net.Listener{"default": listen(c.t)}}
+	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen(), Namespace: map[string]net.Listener{"default": c.listen()}}
 	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}})
 	known.Open["record"] = func(*changefeed.Spec) (changefeed.Sink, error) { return c.sink, nil }
 	known.Check["record"] = func(context.Context, *changefeed.Spec) error { return nil }
 	opts := Options{
 		ClusterID: "dc-a", DataDir: dir, Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Tick: 20 * time.Millisecond, ElectionTicks: 10, RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30,
+		Logger: slog.New(slog.DiscardHandler), Dial: c.dialOnceOpened, Tick: tick, ElectionTicks: c.electionTicks,
+		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: segmentBytes,
 		DiskReserveBytes: 1, // whatever this machine's disk has left
 		Changefeeds: Changefeeds{
 			Registry: c.store.Changefeeds(), MemoryBytes: 8 << 20, Off: off, Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive,
@@ -108,7 +146,7 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 		c.t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	n := &testNode{Node: node, stop: stop, done: make(chan error, 1), redis: l.Redis.Addr().String(), grpc: l.GRPC.Addr().String(), http: l.HTTP.Addr().String(),
+	n := &testNode{Node: node, network: c.network, stop: stop, done: make(chan error, 1), redis: l.Redis.Addr().String(), grpc: l.GRPC.Addr().String(), http: l.HTTP.Addr().String(),
 		bound: l.Namespace["default"].Addr().String()}
 	go func() { n.done <- node.Run(ctx) }()
 	c.t.Cleanup(func() { n.end(c.t) })
@@ -124,11 +162,7 @@ func (c *testCluster) addresses() (all []string) {
 }
 
 // client returns a client of the first node's bound port.
-func (c *testCluster) client() *redis.Client {
-	client := redis.NewClient(&redis.Options{Addr: c.nodes[0].bound, ReadTimeout: limit})
-	c.t.Cleanup(func() { _ = client.Close() })
-	return client
-}
+func (c *testCluster) client() *redis.Client { return c.connect(redis.Options{Addr: c.nodes[0].bound}) }
 
 // end stops the node. Further calls do nothing.
 func (n *testNode) end(t *testing.T) {
@@ -147,12 +181,20 @@ func (n *testNode) end(t *testing.T) {
 // leads returns a partition's leader and one of its followers, if there is one.
 func (c *testCluster) leads(number uint32) (leader, follower *testNode) {
 	c.t.Helper()
-	until(c.t, "the partition has a leader", func() bool {
+	return c.leading(number, nil)
+}
+
+// leading waits until a node other than gone leads a partition. It also returns a follower.
+func (c *testCluster) leading(number uint32, gone *testNode) (leader, follower *testNode) {
+	c.t.Helper()
+	testkit.Eventually(c.t, "the partition has a leader", func() bool {
 		leader, follower = nil, nil
 		for _, n := range c.nodes {
-			if r := n.replica("default", number); r != nil && r.Leading() {
+			if r := n.replica("default", number); n == gone || r == nil {
+				continue
+			} else if r.Leading() {
 				leader = n
-			} else if r != nil {
+			} else {
 				follower = n
 			}
 		}
@@ -165,7 +207,7 @@ func (c *testCluster) leads(number uint32) (leader, follower *testNode) {
 // of a bulk string.
 func ask(t *testing.T, n *testNode, args ...string) string {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", n.redis, limit)
+	conn, err := n.dial(t.Context(), n.redis)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,9 +248,20 @@ func (c *testCluster) fill(n *testNode, from, to int) {
 	}
 }
 
+// eventuallyHas waits until the shown text contains want.
+func eventuallyHas(t *testing.T, what string, show func() string, want string) {
+	t.Helper()
+	testkit.Await(t, what, func() error {
+		if got := show(); !strings.Contains(got, want) {
+			return fmt.Errorf("no %q in %s", want, got)
+		}
+		return nil
+	})
+}
+
 func get(t *testing.T, n *testNode, path string) string {
 	t.Helper()
-	resp, err := http.Get("http://" + n.http + path)
+	resp, err := n.web.Get("http://" + n.http + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +275,7 @@ func get(t *testing.T, n *testNode, path string) string {
 
 func (c *testCluster) admin(n *testNode) *admin.Client {
 	c.t.Helper()
-	client, err := admin.Dial([]string{n.grpc})
+	client, err := admin.Dial([]string{n.grpc}, c.dial.Option())
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -25,30 +26,33 @@ type dashboard struct {
 // TestDashboard checks that each panel is valid and uses only metrics and labels that a node exports.
 // The node has a follower, a finding, a changefeed, a sender and a peer.
 func TestDashboard(t *testing.T) {
-	text, err := os.ReadFile("../../deployments/dashboards/zankv.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var d dashboard
-	if err := json.Unmarshal(text, &d); err != nil {
-		t.Fatal(err)
-	}
-	c := startCluster(t, 3, 1, 3, 0)
-	n, follower := c.leading(0, nil)
-	if _, err := c.admin(n).Create(t.Context(), spec("f")); err != nil {
-		t.Fatal(err)
-	}
-	ask(t, n, "PING")
-	f := c.far(n)
-	f.adopt(0)
-	if _, err := f.replay.Confirm(f.context(), &replaypb.ConfirmRequest{Namespace: "default", Peer: "dc-b", Time: f.clock}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.send(0, set("t:1", "x", time.Now().Add(time.Hour).UnixNano())); err == nil {
-		t.Fatal("it was taken")
-	}
-	follower.end(t)
-	eventuallyHas(t, "faults of the dashboard", func() string { return fmt.Sprintf("%q", d.faults(exported(t, n))) }, "[]")
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		text, err := os.ReadFile("../../deployments/dashboards/zankv.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var d dashboard
+		if err := json.Unmarshal(text, &d); err != nil {
+			t.Fatal(err)
+		}
+		c := startCluster(t, 3, 1, 3, 0)
+		n, follower := c.leading(0, nil)
+		if _, err := c.admin(n).Create(t.Context(), spec("f")); err != nil {
+			t.Fatal(err)
+		}
+		ask(t, n, "PING")
+		f := c.far(n)
+		f.adopt(0)
+		if _, err := f.replay.Confirm(f.context(), &replaypb.ConfirmRequest{Namespace: "default", Peer: "dc-b", Time: f.clock}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.send(0, set("t:1", "x", time.Now().Add(time.Hour).UnixNano())); err == nil {
+			t.Fatal("it was taken")
+		}
+		follower.end(t)
+		eventuallyHas(t, "faults of the dashboard", func() string { return fmt.Sprintf("%q", d.faults(exported(t, n))) }, "[]")
+	})
 }
 
 // faults lists what is wrong with the panels and variables, given the metrics with their labels.

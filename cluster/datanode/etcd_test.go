@@ -16,12 +16,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
-	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
 )
 
@@ -52,10 +52,11 @@ func newHome(t *testing.T) *home {
 	return h
 }
 
-func startEtcdCluster(t *testing.T, nodes int) *etcdCluster {
+func startEtcdCluster(w *network, nodes int) *etcdCluster {
+	t := w.t
 	port, err := freeport.Range(1)
 	must(t, err)
-	c := &etcdCluster{testCluster: &testCluster{t: t}, conf: etcdserver.Options{DataDir: filepath.Join(t.TempDir(), "etcd"), ClientPort: port}}
+	c := &etcdCluster{testCluster: w.newCluster(nil), conf: etcdserver.Options{DataDir: filepath.Join(t.TempDir(), "etcd"), ClientPort: port}}
 	c.startEtcd()
 	t.Cleanup(func() { c.etcd.Close() })
 	for range nodes {
@@ -101,9 +102,6 @@ func (c *etcdCluster) startNode(h *home) {
 		listen("grpc", &o.Listeners.GRPC)
 		listen("raft", &o.Listeners.Raft)
 	}
-	if c.store == nil {
-		c.store = memmeta.New() // unused
-	}
 	h.testNode = c.start(h.dir, true)
 	h.redis, h.http, h.grpc = h.addresses["redis"], h.addresses["http"], h.addresses["grpc"]
 }
@@ -140,26 +138,20 @@ func (c *etcdCluster) create(name string) (meta.Namespace, error) {
 // answers waits until a command has the wanted answer.
 func answers(t *testing.T, n *testNode, want string, args ...string) {
 	t.Helper()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	got := ""
-	for timeout := time.After(limit); ; {
-		if got = ask(t, n, args...); got == want {
-			return
+	testkit.Await(t, fmt.Sprint("the answer to ", args), func() error {
+		if got := ask(t, n, args...); got != want {
+			return fmt.Errorf("%q, want %q", got, want)
 		}
-		select {
-		case <-ticker.C:
-		case <-timeout:
-			t.Fatalf("%v: %q, want %q", args, got, want)
-		}
-	}
+		return nil
+	})
 }
 
 // TestEtcdRestored restores etcd from a backup that is older than a namespace. The node keeps its
 // id. A new namespace gets raft groups of its own and is empty. The lost namespace's data is kept
 // and reported, and can be restored.
 func TestEtcdRestored(t *testing.T) {
-	c := startEtcdCluster(t, 1)
+	t.Parallel()
+	c := startEtcdCluster(onSockets(t), 1)
 	n := c.homes[0]
 	_, err := c.create("before")
 	must(t, err)
@@ -223,7 +215,7 @@ func TestEtcdRestored(t *testing.T) {
 
 func post(t *testing.T, n *testNode, path string, want int) {
 	t.Helper()
-	resp, err := http.Post("http://"+n.http+path, "", nil)
+	resp, err := n.web.Post("http://"+n.http+path, "", nil)
 	must(t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode != want {
@@ -235,7 +227,10 @@ func post(t *testing.T, n *testNode, path string, want int) {
 // continue when it is back.
 func TestStartWithoutEtcd(t *testing.T) {
 	t.Parallel()
-	c := startEtcdCluster(t, 3)
+	w := onSockets(t)
+	// The nodes elect leaders after each start. A needless election only delays an answer.
+	w.electionTicks = int(time.Second / tick)
+	c := startEtcdCluster(w, 3)
 	_, err := c.create("orders")
 	must(t, err)
 	answers(t, c.homes[0].testNode, "+OK", "SET", "orders:t:k", "1")
@@ -265,7 +260,8 @@ func TestStartWithoutEtcd(t *testing.T) {
 // TestStartWithFullEtcd checks that a node can start and serve while etcd is full and takes no
 // writes, not even the node's registration.
 func TestStartWithFullEtcd(t *testing.T) {
-	c := startEtcdCluster(t, 1)
+	t.Parallel()
+	c := startEtcdCluster(onSockets(t), 1)
 	_, err := c.create("orders")
 	must(t, err)
 	c.stopNodes()
@@ -285,7 +281,8 @@ func TestStartWithFullEtcd(t *testing.T) {
 
 // TestNewNodeWithoutEtcd checks that a new node waits for etcd, because it needs an id.
 func TestNewNodeWithoutEtcd(t *testing.T) {
-	c := startEtcdCluster(t, 0)
+	t.Parallel()
+	c := startEtcdCluster(onSockets(t), 0)
 	c.etcd.Close()
 	c.homes = []*home{newHome(t)}
 	started := make(chan struct{})

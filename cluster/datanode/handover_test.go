@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -21,17 +22,16 @@ import (
 func (c *testCluster) anywhere(first int) *redis.Client {
 	var next atomic.Int64
 	next.Store(int64(first))
-	client := redis.NewClient(&redis.Options{ReadTimeout: limit, PoolSize: 1, Dialer: func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
+	// Without an Addr, go-redis looks up "localhost", and a bubble can't use the resolver.
+	return c.connect(redis.Options{Addr: c.nodes[0].bound, Dialer: func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
 		for range c.nodes {
 			at := c.nodes[int(next.Add(1)-1)%len(c.nodes)].bound
-			if conn, err = new(net.Dialer).DialContext(ctx, network, at); err == nil {
+			if conn, err = c.dial(ctx, at); err == nil {
 				return conn, nil
 			}
 		}
 		return nil, err
 	}})
-	c.t.Cleanup(func() { _ = client.Close() })
-	return client
 }
 
 // preferred returns the nodes by id, and for each partition of the namespace the preferred leader.
@@ -46,124 +46,124 @@ func (c *testCluster) preferred() (leaders []*testNode) {
 	return leaders
 }
 
-// await calls ok until it returns true.
-func (c *testCluster) await(what string, ok func() bool) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			c.t.Fatalf("still not: %s", what)
-		}
-	}
-}
-
 // Nodes stop while clients write. No client gets an error, and no write happens twice. The last node
 // doesn't wait for others that could lead.
 func TestPlannedStop(t *testing.T) {
-	c := startTuned(t, 3, 4, 3, 0, func(o *Options) { o.HandOver = time.Hour })
-	var done atomic.Bool
-	var writes [6]atomic.Int64
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer done.Store(true)
-	for i := range writes {
-		client := c.anywhere(i)
-		clients.Go(func() {
-			for n := int64(1); !done.Load(); n++ {
-				if got, err := client.Incr(t.Context(), fmt.Sprint("counter", i)).Result(); err != nil || got != n {
-					t.Errorf("client %d, write %d: %d, %v", i, n, got, err)
-					return
-				}
-				writes[i].Store(n)
-			}
-		})
-	}
-	goOn := func() {
-		t.Helper()
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startTuned(t, 3, 4, 3, 0, func(o *Options) { o.HandOver = time.Hour })
+		var done atomic.Bool
+		var writes [6]atomic.Int64
+		var clients sync.WaitGroup
+		pace := newPace()
+		defer clients.Wait()
+		defer done.Store(true)
 		for i := range writes {
-			from := writes[i].Load()
-			c.await("clients go on", func() bool { return t.Failed() || writes[i].Load() > from+20 })
+			client := c.anywhere(i)
+			clients.Go(func() {
+				for n := int64(1); !done.Load(); n++ {
+					pace.pause()
+					if got, err := client.Incr(t.Context(), fmt.Sprint("counter", i)).Result(); err != nil || got != n {
+						t.Errorf("client %d, write %d: %d, %v", i, n, got, err)
+						return
+					}
+					writes[i].Store(n)
+				}
+			})
 		}
-	}
-	goOn()
-	leader, _ := c.leads(0)
-	leader.end(t)
-	for i := range uint32(4) { // without an election after the stop
-		if !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n != leader && n.replica("default", i).Leadership().Leading }) {
-			t.Errorf("partition %d was led by the stopped node until its end", i)
+		goOn := func() {
+			t.Helper()
+			var from [len(writes)]int64
+			for i := range writes {
+				from[i] = writes[i].Load()
+			}
+			for i := range writes {
+				testkit.Eventually(t, "clients go on", func() bool { return t.Failed() || writes[i].Load() > from[i]+20 })
+			}
 		}
-	}
-	goOn()
-	done.Store(true)
-	clients.Wait()
-	for _, n := range c.nodes {
-		n.end(t)
-	}
+		goOn()
+		leader, _ := c.leads(0)
+		pace.hurry()
+		leader.end(t)
+		for i := range uint32(4) { // without an election after the stop
+			if !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n != leader && n.replica("default", i).Leadership().Leading }) {
+				t.Errorf("partition %d was led by the stopped node until its end", i)
+			}
+		}
+		goOn()
+		done.Store(true)
+		clients.Wait()
+		for _, n := range c.nodes {
+			n.end(t)
+		}
+	})
 }
 
 // A partition with one replica stays until the node is gone, and nobody waits for another.
 func TestStopWithOneReplica(t *testing.T) {
-	c := startTuned(t, 2, 4, 1, 0, func(o *Options) { o.HandOver = time.Hour })
-	c.fill(c.nodes[0], 0, 10)
-	for _, n := range c.nodes {
-		n.end(t)
-	}
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startTuned(t, 2, 4, 1, 0, func(o *Options) { o.HandOver = time.Hour })
+		c.fill(c.nodes[0], 0, 10)
+		for _, n := range c.nodes {
+			n.end(t)
+		}
+	})
 }
 
 // Clients that wait for an item go on waiting at the next leader.
 func TestBlockedClientsOutliveTheLeader(t *testing.T) {
-	c := startTuned(t, 3, 1, 3, 0, func(o *Options) { o.HandOver = time.Hour })
-	c.fill(c.nodes[0], 0, 1) // from now on a leader serves
-	leader, follower := c.leads(0)
-	there, here := redis.NewClient(&redis.Options{Addr: follower.bound, ReadTimeout: limit, MaxRetries: -1}), redis.NewClient(&redis.Options{Addr: leader.bound, ReadTimeout: limit, MaxRetries: -1})
-	defer there.Close()
-	defer here.Close()
-	popped, cut := make(chan error, 1), make(chan error, 1)
-	go func() {
-		got, err := there.BLPop(t.Context(), 0, "queue").Result()
-		if err == nil && got[1] != "item" {
-			err = fmt.Errorf("popped %q", got)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startTuned(t, 3, 1, 3, 0, func(o *Options) { o.HandOver = time.Hour })
+		c.fill(c.nodes[0], 0, 1) // from now on a leader serves
+		leader, follower := c.leads(0)
+		there, here := boundClient(follower, 3), boundClient(leader, 3)
+		popped, cut := make(chan error, 1), make(chan error, 1)
+		go func() {
+			got, err := there.BLPop(t.Context(), 0, "queue").Result()
+			if err == nil && got[1] != "item" {
+				err = fmt.Errorf("popped %q", got)
+			}
+			popped <- err
+		}()
+		go func() { cut <- here.BLPop(t.Context(), 0, "queue").Err() }()
+		testkit.Eventually(t, "both wait", func() bool { return follower.front.Stats().Blocked+leader.front.Stats().Blocked == 2 })
+		leader.end(t)
+		var reply redis.Error
+		if err := <-cut; err == nil || errors.As(err, &reply) {
+			t.Errorf("the client of the stopped node: %v, want a closed connection", err)
 		}
-		popped <- err
-	}()
-	go func() { cut <- here.BLPop(t.Context(), 0, "queue").Err() }()
-	c.await("both wait", func() bool { return follower.front.Stats().Blocked+leader.front.Stats().Blocked == 2 })
-	leader.end(t)
-	var reply redis.Error
-	if err := <-cut; err == nil || errors.As(err, &reply) {
-		t.Errorf("the client of the stopped node: %v, want a closed connection", err)
-	}
-	must(t, there.RPush(t.Context(), "queue", "item").Err())
-	must(t, <-popped)
+		must(t, there.RPush(t.Context(), "queue", "item").Err())
+		must(t, <-popped)
+	})
 }
 
 // Partitions return to their preferred leaders, but not to one that is gone.
 func TestPreferredLeaders(t *testing.T) {
-	c := startTuned(t, 3, 4, 3, 0, func(o *Options) { o.HandOver, o.LeaderReturn = time.Hour, 20*time.Millisecond })
-	preferred := c.preferred()
-	home := func() bool {
-		for i, n := range preferred {
-			if !n.replica("default", uint32(i)).Leading() {
-				return false
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startTuned(t, 3, 4, 3, 0, func(o *Options) { o.HandOver, o.LeaderReturn = time.Hour, 20*time.Millisecond })
+		preferred := c.preferred()
+		home := func() bool {
+			for i, n := range preferred {
+				if !n.replica("default", uint32(i)).Leading() {
+					return false
+				}
+			}
+			return true
+		}
+		testkit.Eventually(t, "each partition has its preferred leader", home)
+		for _, l := range preferred[0].leaderships(t.Context()) {
+			for _, id := range l.placement.Nodes[1:] {
+				if preferred[0].ready(&l, id) {
+					preferred[0].transfer(t.Context(), &l, id)
+					break
+				}
 			}
 		}
-		return true
-	}
-	c.await("each partition has its preferred leader", home)
-	for _, l := range preferred[0].leaderships(t.Context()) {
-		for _, id := range l.placement.Nodes[1:] {
-			if preferred[0].ready(&l, id) {
-				preferred[0].transfer(t.Context(), &l, id)
-				break
-			}
-		}
-	}
-	c.await("they return", home)
-	preferred[0].end(t)
-	c.fill(preferred[1], 0, 50) // every partition has a leader that stays
+		testkit.Eventually(t, "they return", home)
+		preferred[0].end(t)
+		c.fill(preferred[1], 0, 50) // every partition has a leader that stays
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,12 +18,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"gopkg.in/yaml.v2"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
-	"github.com/zankv/zankv/cluster/meta/memmeta"
 )
 
 const clusterAlertFile = "../../deployments/alerts/zankv-cluster.rules.yml"
@@ -33,7 +32,7 @@ const clusterAlertFile = "../../deployments/alerts/zankv-cluster.rules.yml"
 // finding.
 func healthOf(t *testing.T, n *testNode) string {
 	t.Helper()
-	resp, err := http.Get("http://" + n.http + "/health")
+	resp, err := n.web.Get("http://" + n.http + "/health")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,131 +156,149 @@ func (c *testCluster) fires(want string, nodes ...*testNode) {
 // TestClusterAlerts checks that every rule for the cluster is valid and uses exported metrics, and
 // that there is a rule for each finding that needs action.
 func TestClusterAlerts(t *testing.T) {
-	// causes a finding
-	c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.DiskReserveBytes = 1 << 60 })
-	c.reports(c.nodes[0], "200 disk-full.")
-	metrics := exported(t, c.nodes[0])
-	metrics["up"] = []string{"job", "instance"} // exported by Prometheus itself
-	checkAlerts(t, clusterAlertFile, metrics)
-	text, err := os.ReadFile(clusterAlertFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, code := range health.Codes {
-		if code != health.Starting && !regexp.MustCompile(`code=~?"[a-z|-]*\b`+string(code)+`\b`).Match(text) {
-			t.Errorf("no rule asks for %s", code)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		// causes a finding
+		c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.DiskReserveBytes = 1 << 60 })
+		c.reports(c.nodes[0], "200 disk-full.")
+		metrics := exported(t, c.nodes[0])
+		metrics["up"] = []string{"job", "instance"} // exported by Prometheus itself
+		checkAlerts(t, clusterAlertFile, metrics)
+		text, err := os.ReadFile(clusterAlertFile)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, code := range health.Codes {
+			if code != health.Starting && !regexp.MustCompile(`code=~?"[a-z|-]*\b`+string(code)+`\b`).Match(text) {
+				t.Errorf("no rule asks for %s", code)
+			}
+		}
+	})
 }
 
 // TestMonitoringManual checks that the manual has a row for each alert, with its severity, and for
 // each finding, and that all its metrics exist.
 func TestMonitoringManual(t *testing.T) {
-	b, err := os.ReadFile("../../deployments/manual/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(b)
-	for _, r := range clusterRules(t) {
-		if !strings.Contains(text, fmt.Sprintf("\n| `%s` | %s | ", r.Alert, r.Labels["severity"])) {
-			t.Errorf("there is no row for %s", r.Alert)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		b, err := os.ReadFile("../../deployments/manual/monitoring.md")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, code := range health.Codes {
-		if !regexp.MustCompile("\n\\| (`[a-z-]+`, )?`" + string(code) + "`(, `[a-z-]+`)? \\| ").MatchString(text) {
-			t.Errorf("there is no row for %s", code)
-		}
-	}
-	c := startCluster(t, 2, 1, 2, 0)
-	leader, _ := c.leading(0, nil)
-	c.reports(leader, "200.")
-	eventuallyHas(t, "metrics of the manual that no node exports", func() string {
-		metrics, missing := exported(t, leader), []string{}
-		for _, name := range regexp.MustCompile(`zankv_[a-z_]*[a-z]`).FindAllString(text, -1) {
-			if !has(metrics, name) && name != "zankv_health_finding" {
-				missing = append(missing, name)
+		text := string(b)
+		for _, r := range clusterRules(t) {
+			if !strings.Contains(text, fmt.Sprintf("\n| `%s` | %s | ", r.Alert, r.Labels["severity"])) {
+				t.Errorf("there is no row for %s", r.Alert)
 			}
 		}
-		return fmt.Sprintf("missing: %d %s", len(missing), missing)
-	}, "missing: 0")
+		for _, code := range health.Codes {
+			if !regexp.MustCompile("\n\\| (`[a-z-]+`, )?`" + string(code) + "`(, `[a-z-]+`)? \\| ").MatchString(text) {
+				t.Errorf("there is no row for %s", code)
+			}
+		}
+		c := startCluster(t, 2, 1, 2, 0)
+		leader, _ := c.leading(0, nil)
+		c.reports(leader, "200.")
+		eventuallyHas(t, "metrics of the manual that no node exports", func() string {
+			metrics, missing := exported(t, leader), []string{}
+			for _, name := range regexp.MustCompile(`zankv_[a-z_]*[a-z]`).FindAllString(text, -1) {
+				if !has(metrics, name) && name != "zankv_health_finding" {
+					missing = append(missing, name)
+				}
+			}
+			return fmt.Sprintf("missing: %d %s", len(missing), missing)
+		}, "missing: 0")
+	})
 }
 
 // TestHealthWithoutFollowerAndWithoutMajority stops a follower of a healthy cluster, then the
 // majority. The other nodes report it. The last node is no longer ready, but stays alive.
 func TestHealthWithoutFollowerAndWithoutMajority(t *testing.T) {
-	c := startCluster(t, 3, 2, 3, 0)
-	for _, n := range c.nodes {
-		c.reports(n, "200.")
-		if got := get(t, n, "/ping"); got != "OK" {
-			t.Errorf("/ping: %q", got)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 2, 3, 0)
+		for _, n := range c.nodes {
+			c.reports(n, "200.")
+			if got := get(t, n, "/ping"); got != "OK" {
+				t.Errorf("/ping: %q", got)
+			}
 		}
-	}
-	if got := firing(t, c.nodes...); len(got) > 0 {
-		t.Errorf("all is well, and there are alerts: %v", got)
-	}
-	leader, follower := c.leading(0, nil)
-	follower.end(t)
-	c.reports(leader, "200 node-down replica-silent")
-	rest := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return n == follower })
-	c.fires("[NodeDown ReplicaSilent]", rest...)
-	if got := get(t, leader, "/ping"); got != "OK" {
-		t.Errorf("two of three are there, and /ping says %q", got)
-	}
-	leader.end(t)
-	last := rest[0]
-	if last == leader {
-		last = rest[1]
-	}
-	c.reports(last, "503 no-leader no-leader node-down node-down.")
-	c.fires("[PartitionWithoutLeader NodeNotReady NodeDown]", last)
-	if got := get(t, last, "/ping"); !strings.HasPrefix(got, "not ready: node ") || !strings.Contains(got, "knows no leader of default-") {
-		t.Errorf("one of three is there, and /ping says %q", got)
-	}
-	// A second node restores the majority.
-	c.start(leader.opts.DataDir, false)
-	c.reports(last, "200 node-down.")
+		if got := firing(t, c.nodes...); len(got) > 0 {
+			t.Errorf("all is well, and there are alerts: %v", got)
+		}
+		leader, follower := c.leading(0, nil)
+		follower.end(t)
+		c.reports(leader, "200 node-down replica-silent")
+		rest := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return n == follower })
+		c.fires("[NodeDown ReplicaSilent]", rest...)
+		if got := get(t, leader, "/ping"); got != "OK" {
+			t.Errorf("two of three are there, and /ping says %q", got)
+		}
+		leader.end(t)
+		last := rest[0]
+		if last == leader {
+			last = rest[1]
+		}
+		c.reports(last, "503 no-leader no-leader node-down node-down.")
+		c.fires("[PartitionWithoutLeader NodeNotReady NodeDown]", last)
+		if got := get(t, last, "/ping"); !strings.HasPrefix(got, "not ready: node ") || !strings.Contains(got, "knows no leader of default-") {
+			t.Errorf("one of three is there, and /ping says %q", got)
+		}
+		// A second node restores the majority.
+		c.start(leader.opts.DataDir, false)
+		c.reports(last, "200 node-down.")
+	})
 }
 
 // TestHealthOfPartitionsWithoutNode checks that nodes also report partitions that they don't hold
 // themselves if none of the partitions' nodes is running.
 func TestHealthOfPartitionsWithoutNode(t *testing.T) {
-	c := startCluster(t, 2, 2, 1, 0)
-	c.nodes[0].end(t)
-	c.reports(c.nodes[1], "200 no-replica node-down.")
-	c.fires("[PartitionWithoutNode NodeDown]", c.nodes[1])
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 2, 2, 1, 0)
+		c.nodes[0].end(t)
+		c.reports(c.nodes[1], "200 no-replica node-down.")
+		c.fires("[PartitionWithoutNode NodeDown]", c.nodes[1])
+	})
 }
 
 // TestHealthOfADisk checks the findings about the disk with different reserves.
 func TestHealthOfADisk(t *testing.T) {
-	for want, reserve := range map[string]func(free uint64) uint64{
-		"200 disk-full.": func(free uint64) uint64 { return 10 * free },
-		"200 disk-low.":  func(free uint64) uint64 { return 2 * free },
-	} {
-		c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-			n := Node{opts: Options{DataDir: o.DataDir}}
-			o.DiskReserveBytes = int64(reserve(n.disk().Free))
-		})
-		c.reports(c.nodes[0], want)
-		refused := strings.HasPrefix(ask(t, c.nodes[0], "SET", "default:t:k", "v"), "-MISCONF the disk of "+c.nodes[0].opts.DataDir+" is full: ")
-		if got := ask(t, c.nodes[0], "GET", "default:t:k"); refused != (want == "200 disk-full.") || got != map[bool]string{true: "", false: "v"}[refused] {
-			t.Errorf("%s: a write is refused: %v; then the key is %q", want, refused, got)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		for want, reserve := range map[string]func(free uint64) uint64{
+			"200 disk-full.": func(free uint64) uint64 { return 10 * free },
+			"200 disk-low.":  func(free uint64) uint64 { return 2 * free },
+		} {
+			c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
+				n := Node{opts: Options{DataDir: o.DataDir}}
+				o.DiskReserveBytes = int64(reserve(n.disk().Free))
+			})
+			c.reports(c.nodes[0], want)
+			refused := strings.HasPrefix(ask(t, c.nodes[0], "SET", "default:t:k", "v"), "-MISCONF the disk of "+c.nodes[0].opts.DataDir+" is full: ")
+			if got := ask(t, c.nodes[0], "GET", "default:t:k"); refused != (want == "200 disk-full.") || got != map[bool]string{true: "", false: "v"}[refused] {
+				t.Errorf("%s: a write is refused: %v; then the key is %q", want, refused, got)
+			}
+			c.fires(map[string]string{"200 disk-full.": "[DiskFull]", "200 disk-low.": "[DiskLow]"}[want], c.nodes[0])
 		}
-		c.fires(map[string]string{"200 disk-full.": "[DiskFull]", "200 disk-low.": "[DiskLow]"}[want], c.nodes[0])
-	}
+	})
 }
 
 // TestHealthOfANodeThatHangs checks that a node whose loops have stopped reports it, though its
 // last check found nothing.
 func TestHealthOfANodeThatHangs(t *testing.T) {
-	c := startCluster(t, 1, 1, 1, 0)
-	n := c.nodes[0]
-	c.reports(n, "200.")
-	n.end(t)
-	if !n.look(t.Context()).Stalled {
-		t.Error("a new look doesn't see it")
-	}
-	eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health()) }, "Status:critical Ready:false Findings:[{Code:stalled")
-	c.fires("[NodeNotReady NodeStalled]", n)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		n := c.nodes[0]
+		c.reports(n, "200.")
+		n.end(t)
+		if !n.look(t.Context()).Stalled {
+			t.Error("a new look doesn't see it")
+		}
+		eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health()) }, "Status:critical Ready:false Findings:[{Code:stalled")
+		c.fires("[NodeNotReady NodeStalled]", n)
+	})
 }
 
 // TestHealthOfEtcd fills etcd up to its quota, where it stops taking writes.
@@ -294,7 +311,10 @@ func TestHealthOfEtcd(t *testing.T) {
 	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: []string{server.Endpoint()}, ClusterID: "dc-a", QuotaBytes: quota, RequestTimeout: time.Second})
 	must(t, err)
 	defer store.Close()
-	c := &testCluster{t: t, store: memmeta.New(), tune: func(o *Options) { o.Meta, o.Changefeeds = store, Changefeeds{} }}
+	c := onSockets(t).newCluster(func(o *Options) {
+		o.Meta, o.Changefeeds = store, Changefeeds{}
+		o.Tick, o.ElectionTicks = 2*time.Millisecond, 10 // it has no replicas, and asks etcd every askEtcdEvery timeouts
+	})
 	n := c.start(t.TempDir(), true)
 	defer n.end(t)
 	c.reports(n, "200.")
@@ -308,8 +328,7 @@ func TestHealthOfEtcd(t *testing.T) {
 	i := 0
 	for u := (meta.Usage{}); u.Bytes < quota*3/4; i++ {
 		must(t, put(i))
-		u, err = store.Usage(t.Context())
-		must(t, err)
+		testkit.Await(t, "etcd's size", func() error { u, err = store.Usage(t.Context()); return err })
 	}
 	c.reports(n, "200 etcd-low.")
 	c.fires("[EtcdLow]", n)
@@ -325,28 +344,31 @@ func TestHealthOfEtcd(t *testing.T) {
 // TestHealthOfLostHistory checks a node that lost its log and can't recover it completely while
 // another node is away.
 func TestHealthOfLostHistory(t *testing.T) {
-	c := startCluster(t, 3, 1, 3, 0)
-	c.fill(c.nodes[0], 0, 5)
-	lost := c.nodes[2]
-	lost.end(t)
-	c.nodes[1].end(t)
-	must(t, os.RemoveAll(filepath.Join(lost.opts.DataDir, logFolder)))
-	must(t, os.WriteFile(filepath.Join(lost.opts.DataDir, rejoinFile), nil, 0o600))
-	back := c.start(lost.opts.DataDir, false)
-	c.reports(back, " lost-history ")
-	c.fires("ReplicaLostHistory", back)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1, 3, 0)
+		c.fill(c.nodes[0], 0, 5)
+		lost := c.nodes[2]
+		lost.end(t)
+		c.nodes[1].end(t)
+		must(t, os.RemoveAll(filepath.Join(lost.opts.DataDir, logFolder)))
+		must(t, os.WriteFile(filepath.Join(lost.opts.DataDir, rejoinFile), nil, 0o600))
+		back := c.start(lost.opts.DataDir, false)
+		c.reports(back, " lost-history ")
+		c.fires("ReplicaLostHistory", back)
+	})
 }
 
-// slowEngine takes writes only while its gate is open.
+// slowEngine takes writes only while nobody else holds its gate.
 type slowEngine struct {
 	engine.Engine
-	gate *sync.RWMutex
+	gate chan struct{} // unlike a mutex, it lets a bubble's clock advance
 	ill  *atomic.Bool
 }
 
 func (e slowEngine) Write(b *engine.Batch) error {
-	e.gate.RLock()
-	defer e.gate.RUnlock()
+	e.gate <- struct{}{}
+	defer func() { <-e.gate }()
 	return e.Engine.Write(b)
 }
 
@@ -362,35 +384,37 @@ func (e slowEngine) Metrics() engine.Metrics {
 // no follower confirms the leader's writes.
 func TestHealthOfStoresThatStandStill(t *testing.T) {
 	t.Parallel()
-	gates, ills := make([]sync.RWMutex, 3), make([]atomic.Bool, 3)
-	opened := 0
-	c := startTuned(t, 3, 1, 3, 0, func(o *Options) {
-		open, i := o.OpenEngine, opened
-		opened++
-		o.OpenEngine = func(dir string) (engine.Engine, error) {
-			e, err := open(dir)
-			return slowEngine{e, &gates[i], &ills[i]}, err
+	testkit.Bubble(t, func(t *testing.T) {
+		var gates []chan struct{}
+		ills := make([]atomic.Bool, 3)
+		c := startTuned(t, 3, 1, 3, 0, func(o *Options) {
+			open, gate, ill := o.OpenEngine, make(chan struct{}, 1), &ills[len(gates)]
+			gates = append(gates, gate)
+			o.LogSegmentBytes = 8 << 20
+			o.OpenEngine = func(dir string) (engine.Engine, error) {
+				e, err := open(dir)
+				return slowEngine{e, gate, ill}, err
+			}
+		})
+		leader, follower := c.leading(0, nil)
+		for i, n := range c.nodes {
+			if n != leader {
+				gates[i] <- struct{}{}
+				defer func() { <-gates[i] }()
+			} else {
+				ills[i].Store(true)
+			}
 		}
+		value := strings.Repeat("x", 2<<20)
+		for got := "+OK"; got == "+OK"; { // until multiraft's MaxBacklog is reached
+			got = ask(t, leader, "SET", "default:t:k", value)
+		}
+		if !leader.replica("default", 0).Leading() {
+			t.Fatal("another node leads")
+		}
+		c.reports(follower, "200 apply-stuck")
+		c.fires("ApplyStuck", follower)
+		c.reports(leader, "200 commit-stuck write-stopped engine-error replica-behind replica-behind.")
+		c.fires("[ReplicaBehind CommitsStuck StoreTrouble]", leader)
 	})
-	leader, follower := c.leading(0, nil)
-	for i, n := range c.nodes {
-		if n != leader {
-			gates[i].Lock()
-			defer gates[i].Unlock()
-		} else {
-			ills[i].Store(true)
-		}
-	}
-	// small, so that no disk is busy for a whole election timeout
-	value := strings.Repeat("x", 256<<10)
-	for got := "+OK"; got == "+OK"; { // until multiraft's MaxBacklog is reached
-		got = ask(t, leader, "SET", "default:t:k", value)
-	}
-	if !leader.replica("default", 0).Leading() {
-		t.Fatal("another one leads: this machine is too busy for the test")
-	}
-	c.reports(follower, "200 apply-stuck")
-	c.fires("ApplyStuck", follower)
-	c.reports(leader, "200 commit-stuck write-stopped engine-error replica-behind replica-behind.")
-	c.fires("[ReplicaBehind CommitsStuck StoreTrouble]", leader)
 }

@@ -9,13 +9,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -24,7 +22,7 @@ func postJSON(t *testing.T, n *testNode, path string, body any) (int, string) {
 	t.Helper()
 	data, err := json.Marshal(body)
 	must(t, err)
-	resp, err := http.Post("http://"+n.http+path, "application/json", bytes.NewReader(data))
+	resp, err := n.web.Post("http://"+n.http+path, "application/json", bytes.NewReader(data))
 	must(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
@@ -32,41 +30,29 @@ func postJSON(t *testing.T, n *testNode, path string, body any) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// until repeats f until it returns true.
-func until(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	timeout := time.After(time.Minute)
-	for !f() {
-		select {
-		case <-ticker.C:
-		case <-timeout:
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
-}
-
 // raft returns what a partition's leader says about the raft group, and its node.
-func (c *testCluster) raft(id meta.PartitionID) (*testNode, raftReply) {
+func (c *testCluster) raft(id meta.PartitionID) (leader *testNode, group raftReply) {
 	c.t.Helper()
-	for {
-		leader, _ := c.leads(uint32(id.Number))
+	testkit.Eventually(c.t, "the leader shows the raft group", func() bool {
+		leader, _ = c.leads(uint32(id.Number))
 		var all []raftReply
 		must(c.t, json.Unmarshal([]byte(get(c.t, leader, "/raft/stats?namespace="+id.Namespace)), &all))
-		for _, r := range all {
-			if r.Partition == id.String() {
-				return leader, r
+		for _, group = range all {
+			if group.Partition == id.String() {
+				return true
 			}
 		}
-	}
+		return false
+	})
+	return leader, group
 }
 
 // change asks a partition's leader for one change of the raft group, until it is made.
 func (c *testCluster) change(id meta.PartitionID, path string, node meta.NodeID, replica uint64) {
 	c.t.Helper()
-	until(c.t, fmt.Sprintf("%s of replica %d", path, replica), func() bool {
+	testkit.Eventually(c.t, fmt.Sprintf("%s of replica %d", path, replica), func() bool {
 		leader, r := c.raft(id)
+		c.pace.hurry()
 		status, text := postJSON(c.t, leader, path, memberChange{
 			Partition: id.String(), Group: r.GroupID, Node: node, Replica: replica, Term: r.Stat.Term, ConfIndex: r.Conf.Index,
 		})
@@ -79,6 +65,7 @@ func (c *testCluster) change(id meta.PartitionID, path string, node meta.NodeID,
 
 func (c *testCluster) place(id meta.PartitionID, change func(*meta.Placement)) meta.Placement {
 	c.t.Helper()
+	c.pace.hurry()
 	p, err := c.store.UpdatePlacement(c.t.Context(), id, func(p *meta.Placement) error { change(p); return nil })
 	must(c.t, err)
 	return p
@@ -94,7 +81,7 @@ func (c *testCluster) bring(id meta.PartitionID, to *testNode) {
 	})
 	replica := p.RaftIDs[to.id]
 	c.change(id, "/cluster/node/addlearner", to.id, replica)
-	until(c.t, "the new replica has caught up", func() bool {
+	testkit.Eventually(c.t, "the new replica has caught up", func() bool {
 		status, _ := c.fetch(to, "/cluster/israftsynced/"+id.String())
 		return status == http.StatusOK
 	})
@@ -108,11 +95,12 @@ func (c *testCluster) bring(id meta.PartitionID, to *testNode) {
 // dismiss removes a node's replica. heir leads afterwards if the node has led.
 func (c *testCluster) dismiss(id meta.PartitionID, from, heir *testNode) {
 	c.t.Helper()
-	until(c.t, "another node leads", func() bool {
+	testkit.Eventually(c.t, "another node leads", func() bool {
 		leader, _ := c.raft(id)
 		if leader != from {
 			return true
 		}
+		c.pace.hurry()
 		status, _ := postJSON(c.t, leader, fmt.Sprintf("/cluster/leader/transfer/%s?to=%d", id, heir.id), nil)
 		return status == http.StatusOK
 	})
@@ -138,7 +126,7 @@ func (c *testCluster) order(id meta.PartitionID, from meta.NodeID) {
 // fetch returns the status and the body of a page.
 func (c *testCluster) fetch(n *testNode, path string) (int, string) {
 	c.t.Helper()
-	resp, err := http.Get("http://" + n.http + path)
+	resp, err := n.web.Get("http://" + n.http + path)
 	must(c.t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
@@ -149,7 +137,7 @@ func (c *testCluster) fetch(n *testNode, path string) (int, string) {
 // gone waits until nothing of a node's replica is left.
 func (n *testNode) gone(t *testing.T, id meta.PartitionID, group uint64) {
 	t.Helper()
-	until(t, "the replica's files are gone", func() bool {
+	testkit.Eventually(t, "the replica's files are gone", func() bool {
 		left, err := filepath.Glob(filepath.Join(n.opts.DataDir, id.String()+"*"))
 		must(t, err)
 		return len(left) == 0
@@ -163,7 +151,7 @@ func (n *testNode) gone(t *testing.T, id meta.PartitionID, group uint64) {
 // position meanwhile, it takes a later one.
 func (c *testCluster) sums(id meta.PartitionID, nodes ...*testNode) (all []string) {
 	c.t.Helper()
-	until(c.t, "the replicas have told their checksums", func() bool {
+	testkit.Eventually(c.t, "the replicas have told their checksums", func() bool {
 		leader, _ := c.leads(uint32(id.Number))
 		state, _ := leader.replica(id.Namespace, uint32(id.Number)).State()
 		all = nil
@@ -181,24 +169,18 @@ func (c *testCluster) sums(id meta.PartitionID, nodes ...*testNode) (all []strin
 }
 
 // writers increments a counter of its own for each client, through all nodes, and checks each
-// answer. stop returns the last counts. The only error that a client may see is that the outcome of
-// a write is unknown, because a busy machine may interrupt a leader. Then the counter tells.
+// answer. stop returns the last counts.
 func (c *testCluster) writers(clients int) (stop func() []int64) {
+	c.pace = newPace()
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var group sync.WaitGroup
 	counts := make([]int64, clients)
 	for i := range clients {
 		group.Go(func() {
-			client := redis.NewClient(&redis.Options{Addr: c.nodes[i%len(c.nodes)].bound, ReadTimeout: time.Minute, MaxRetries: -1})
-			defer client.Close()
+			client := boundClient(c.nodes[i%len(c.nodes)], 3)
 			for ctx.Err() == nil {
-				key := fmt.Sprint("counter:", i)
-				got, err := client.Incr(context.Background(), key).Result()
-				if err != nil && strings.HasPrefix(err.Error(), "UNKNOWN") {
-					if got, err = client.IncrBy(context.Background(), key, 0).Result(); err == nil && got == counts[i] {
-						continue
-					}
-				}
+				c.pace.pause()
+				got, err := client.Incr(context.Background(), fmt.Sprint("counter:", i)).Result()
 				if err != nil || got != counts[i]+1 {
 					c.t.Errorf("client %d: %d, %v; want %d", i, got, err, counts[i]+1)
 					return
@@ -218,129 +200,133 @@ func (c *testCluster) writers(clients int) (stop func() []int64) {
 // write through every node and a changefeed runs. No client may see an error, nothing acknowledged
 // may be missing, and the changefeed must deliver all.
 func TestEachReplicaMoves(t *testing.T) {
-	c := startCluster(t, 6, 1, 3, 0)
-	id := meta.PartitionID{Namespace: "default"}
-	_, err := c.admin(c.nodes[0]).Create(t.Context(), spec("moving"))
-	must(t, err)
-	var old, fresh []*testNode
-	for _, n := range c.nodes {
-		if c.store.View().Partition(id).Placement.Has(n.id) {
-			old = append(old, n)
-		} else {
-			fresh = append(fresh, n)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 6, 1, 3, 0)
+		id := meta.PartitionID{Namespace: "default"}
+		_, err := c.admin(c.nodes[0]).Create(t.Context(), spec("moving"))
+		must(t, err)
+		var old, fresh []*testNode
+		for _, n := range c.nodes {
+			if c.store.View().Partition(id).Placement.Has(n.id) {
+				old = append(old, n)
+			} else {
+				fresh = append(fresh, n)
+			}
 		}
-	}
-	group := c.store.View().Namespaces["default"].GroupID(0)
-	stop := c.writers(6)
-	for i := range old {
-		c.bring(id, fresh[i])
-		c.dismiss(id, old[i], fresh[i])
-		old[i].gone(t, id, group)
-	}
-	counts := stop()
-	gapless(t, c.sink.until(t, "at the end", 0, caughtUp(c.applied(0))))
-	sums := c.sums(id, fresh...)
-	if sums[0] != sums[1] || sums[0] != sums[2] {
-		t.Errorf("the replicas differ: %q", sums)
-	}
-	for i, want := range counts {
-		if got := ask(t, old[0], "GET", fmt.Sprint("default:counter:", i)); got != fmt.Sprint(want) {
-			t.Errorf("counter %d is %s, want %d", i, got, want)
+		group := c.store.View().Namespaces["default"].GroupID(0)
+		stop := c.writers(6)
+		for i := range old {
+			c.bring(id, fresh[i])
+			c.dismiss(id, old[i], fresh[i])
+			old[i].gone(t, id, group)
 		}
-		if want == 0 {
-			t.Errorf("client %d wrote nothing", i)
+		counts := stop()
+		gapless(t, c.sink.until(t, "at the end", 0, caughtUp(c.applied(0))))
+		sums := c.sums(id, fresh...)
+		if sums[0] != sums[1] || sums[0] != sums[2] {
+			t.Errorf("the replicas differ: %q", sums)
 		}
-	}
-	if left := c.store.View().Partition(id).Placement; len(left.Nodes) != 3 || left.MaxRaftID != 6 {
-		t.Errorf("the placement is %+v", left)
-	}
+		for i, want := range counts {
+			if got := ask(t, old[0], "GET", fmt.Sprint("default:counter:", i)); got != fmt.Sprint(want) {
+				t.Errorf("counter %d is %s, want %d", i, got, want)
+			}
+			if want == 0 {
+				t.Errorf("client %d wrote nothing", i)
+			}
+		}
+		if left := c.store.View().Partition(id).Placement; len(left.Nodes) != 3 || left.MaxRaftID != 6 {
+			t.Errorf("the placement is %+v", left)
+		}
+	})
 }
 
 // TestRemovedWhileAway removes the replica of a node that is down. When the node starts again, it
 // deletes the data as soon as metadata orders that, and may get a new replica.
 func TestRemovedWhileAway(t *testing.T) {
-	c := startCluster(t, 3, 1, 3, 0)
-	id := meta.PartitionID{Namespace: "default"}
-	c.fill(c.nodes[0], 0, 10)
-	leader, away := c.leads(0)
-	dir, group := away.opts.DataDir, c.store.View().Namespaces["default"].GroupID(0)
-	away.end(t)
-	c.change(id, "/cluster/node/remove", away.id, c.store.View().Partition(id).Placement.RaftIDs[away.id])
-	// a placement that merely lacks the node deletes nothing
-	order := c.store.View().Partition(id).Placement.RaftIDs[away.id]
-	c.place(id, func(p *meta.Placement) {
-		var nodes []meta.NodeID
-		for _, n := range p.Nodes {
-			if n != away.id {
-				nodes = append(nodes, n)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1, 3, 0)
+		id := meta.PartitionID{Namespace: "default"}
+		c.fill(c.nodes[0], 0, 10)
+		leader, away := c.leads(0)
+		dir, group := away.opts.DataDir, c.store.View().Namespaces["default"].GroupID(0)
+		away.end(t)
+		c.change(id, "/cluster/node/remove", away.id, c.store.View().Partition(id).Placement.RaftIDs[away.id])
+		// a placement that merely lacks the node deletes nothing
+		order := c.store.View().Partition(id).Placement.RaftIDs[away.id]
+		c.place(id, func(p *meta.Placement) {
+			var nodes []meta.NodeID
+			for _, n := range p.Nodes {
+				if n != away.id {
+					nodes = append(nodes, n)
+				}
 			}
+			p.Nodes = nodes
+			delete(p.RaftIDs, away.id)
+		})
+		back := c.start(dir, false)
+		testkit.Eventually(t, "it has opened its partitions", func() bool { status, _ := c.fetch(back, "/node/allready"); return status == http.StatusOK })
+		if _, err := os.Stat(filepath.Join(dir, id.String(), "store")); err != nil {
+			t.Errorf("the data was deleted without an order: %v", err)
 		}
-		p.Nodes = nodes
-		delete(p.RaftIDs, away.id)
+		if got := ask(t, back, "GET", "default:t:3"); got != "3" {
+			t.Errorf("a node without a replica answers %q", got)
+		}
+		c.place(id, func(p *meta.Placement) { p.Removings = map[meta.NodeID]meta.Removal{away.id: {RaftID: order}} })
+		back.gone(t, id, group)
+		back.end(t)
+		again := c.start(dir, false)
+		c.bring(id, again) // the node gets a new replica, with a new raft id
+		if sums := c.sums(id, leader, again); sums[0] != sums[1] {
+			t.Errorf("the replicas differ: %q", sums)
+		}
 	})
-	back := c.start(dir, false)
-	until(t, "it has opened its partitions", func() bool { status, _ := c.fetch(back, "/node/allready"); return status == http.StatusOK })
-	if _, err := os.Stat(filepath.Join(dir, id.String(), "store")); err != nil {
-		t.Errorf("the data was deleted without an order: %v", err)
-	}
-	if got := ask(t, back, "GET", "default:t:3"); got != "3" {
-		t.Errorf("a node without a replica answers %q", got)
-	}
-	c.place(id, func(p *meta.Placement) { p.Removings = map[meta.NodeID]meta.Removal{away.id: {RaftID: order}} })
-	back.gone(t, id, group)
-	back.end(t)
-	again := c.start(dir, false)
-	c.bring(id, again) // the node gets a new replica, with a new raft id
-	if sums := c.sums(id, leader, again); sums[0] != sums[1] {
-		t.Errorf("the replicas differ: %q", sums)
-	}
 }
 
 // TestRemovalIsFinishedAfterACrash starts a node whose removal of a replica was interrupted after
 // each of its steps.
 func TestRemovalIsFinishedAfterACrash(t *testing.T) {
-	c := startCluster(t, 2, 1, 2, 0)
-	id := meta.PartitionID{Namespace: "default"}
-	c.fill(c.nodes[0], 0, 10)
-	leader, n := c.leads(0)
-	dir, group := n.opts.DataDir, c.store.View().Namespaces["default"].GroupID(0)
-	replica := c.store.View().Partition(id).Placement.RaftIDs[n.id]
-	n.end(t)
-	c.place(id, func(p *meta.Placement) {
-		p.Nodes = []meta.NodeID{leader.id}
-		delete(p.RaftIDs, n.id)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 2, 1, 2, 0)
+		id := meta.PartitionID{Namespace: "default"}
+		c.fill(c.nodes[0], 0, 10)
+		leader, n := c.leads(0)
+		dir, group := n.opts.DataDir, c.store.View().Namespaces["default"].GroupID(0)
+		replica := c.store.View().Partition(id).Placement.RaftIDs[n.id]
+		n.end(t)
+		c.place(id, func(p *meta.Placement) {
+			p.Nodes = []meta.NodeID{leader.id}
+			delete(p.RaftIDs, n.id)
+		})
+		removed := filepath.Join(dir, fmt.Sprintf("%s%s%d", id, removedMark, replica))
+		must(t, os.Rename(filepath.Join(dir, id.String()), removed))
+		n = c.start(dir, false)
+		n.gone(t, id, group)
+		n.end(t)
+		// the group's part of the log is free already, and may belong to a new replica
+		must(t, os.MkdirAll(filepath.Join(removed, "store"), 0o755))
+		n = c.start(dir, false)
+		n.gone(t, id, group)
 	})
-	removed := filepath.Join(dir, fmt.Sprintf("%s%s%d", id, removedMark, replica))
-	must(t, os.Rename(filepath.Join(dir, id.String()), removed))
-	n = c.start(dir, false)
-	n.gone(t, id, group)
-	n.end(t)
-	// the group's part of the log is free already, and may belong to a new replica
-	must(t, os.MkdirAll(filepath.Join(removed, "store"), 0o755))
-	n = c.start(dir, false)
-	n.gone(t, id, group)
 }
 
 // TestNonsenseAboutMembers sends requests that no driver should send. They change nothing.
 func TestNonsenseAboutMembers(t *testing.T) {
-	c := startCluster(t, 2, 1, 2, 0)
-	id := meta.PartitionID{Namespace: "default"}
-	for {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 2, 1, 2, 0)
+		id := meta.PartitionID{Namespace: "default"}
 		leader, before := c.raft(id)
-		problems := c.sendNonsense(leader, &before)
-		if now, after := c.raft(id); now != leader || after.Stat.Term != before.Stat.Term {
-			continue // on a busy machine a leader may lose its office at any time
-		} else if fmt.Sprint(after.Conf) != fmt.Sprint(before.Conf) {
-			t.Errorf("the configuration was %+v, and is %+v", before.Conf, after.Conf)
+		c.sendNonsense(leader, &before)
+		if now, after := c.raft(id); now != leader || fmt.Sprint(after.Conf) != fmt.Sprint(before.Conf) {
+			t.Errorf("node %d led with the configuration %+v, and node %d leads with %+v", leader.id, before.Conf, now.id, after.Conf)
 		}
-		for _, problem := range problems {
-			t.Error(problem)
-		}
-		return
-	}
+	})
 }
 
-func (c *testCluster) sendNonsense(leader *testNode, group *raftReply) (problems []string) {
+func (c *testCluster) sendNonsense(leader *testNode, group *raftReply) {
 	follower := c.nodes[0]
 	if follower == leader {
 		follower = c.nodes[1]
@@ -376,8 +362,7 @@ func (c *testCluster) sendNonsense(leader *testNode, group *raftReply) (problems
 		"to an unknown node":   {leader, "leader/transfer/default-0?to=999999", nil, http.StatusConflict},
 	} {
 		if status, text := postJSON(c.t, test.to, "/cluster/"+test.path, test.body); status != test.want {
-			problems = append(problems, fmt.Sprintf("%s: %d, want %d: %s", name, status, test.want, text))
+			c.t.Errorf("%s: %d, want %d: %s", name, status, test.want, text)
 		}
 	}
-	return problems
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -13,38 +14,41 @@ import (
 // TestNearRows checks that single keys come from this node's replica, with the same rows and the
 // same position as over gRPC, and that a replica isn't read before it has the changes asked for.
 func TestNearRows(t *testing.T) {
-	c := startCluster(t, 1, 1, 1, 1)
-	n := c.nodes[0]
-	c.fill(n, 0, 10)
-	last := c.applied(0)
-	if got := ask(t, n, "HSET", "default:t:hash", "a", "1", "b", "2"); got != ":2" {
-		t.Fatal(got)
-	}
-	want := changefeed.Want{AtLeast: last, Keys: [][]byte{[]byte("t:2"), []byte("t:5"), []byte("t:99"), []byte("t:hash")}}
-	near, err := n.cdc.source.Snapshot(t.Context(), "default", 0, want)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer near.Close()
-	if _, ok := near.(*nearRows); !ok {
-		t.Errorf("the keys come from a %T", near)
-	}
-	far, err := n.cdc.source.far.Snapshot(t.Context(), "default", 0, want)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer far.Close()
-	if got, want := near.Base().Stamp, far.Base().Stamp; got != want {
-		t.Errorf("the rows are of %+v, over gRPC of %+v", got, want)
-	}
-	got := contents(t, near)
-	if over := contents(t, far); got != over || got == "" {
-		t.Errorf("got %s\nover gRPC %s", got, over)
-	}
-	want.AtLeast = event.Position{Term: 1, Index: c.applied(0).Index + 100}
-	if n.cdc.source.openKeys("default", 0, want) != nil {
-		t.Error("a replica that lacks changes is read")
-	}
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 1)
+		n := c.nodes[0]
+		c.fill(n, 0, 10)
+		last := c.applied(0)
+		if got := ask(t, n, "HSET", "default:t:hash", "a", "1", "b", "2"); got != ":2" {
+			t.Fatal(got)
+		}
+		want := changefeed.Want{AtLeast: last, Keys: [][]byte{[]byte("t:2"), []byte("t:5"), []byte("t:99"), []byte("t:hash")}}
+		near, err := n.cdc.source.Snapshot(t.Context(), "default", 0, want)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer near.Close()
+		if _, ok := near.(*nearRows); !ok {
+			t.Errorf("the keys come from a %T", near)
+		}
+		far, err := n.cdc.source.far.Snapshot(t.Context(), "default", 0, want)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer far.Close()
+		if got, want := near.Base().Stamp, far.Base().Stamp; got != want {
+			t.Errorf("the rows are of %+v, over gRPC of %+v", got, want)
+		}
+		got := contents(t, near)
+		if over := contents(t, far); got != over || got == "" {
+			t.Errorf("got %s\nover gRPC %s", got, over)
+		}
+		want.AtLeast = event.Position{Term: 1, Index: c.applied(0).Index + 100}
+		if n.cdc.source.openKeys("default", 0, want) != nil {
+			t.Error("a replica that lacks changes is read")
+		}
+	})
 }
 
 // contents describes all rows.

@@ -2,10 +2,11 @@ package datanode
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -15,7 +16,6 @@ import (
 type recorder struct {
 	mu      sync.Mutex
 	streams map[uint32]*recorded
-	changed chan struct{}
 }
 
 type recorded struct {
@@ -26,7 +26,7 @@ type recorded struct {
 }
 
 func newRecorder() *recorder {
-	return &recorder{streams: map[uint32]*recorded{}, changed: make(chan struct{})}
+	return &recorder{streams: map[uint32]*recorded{}}
 }
 
 func (r *recorder) Close() error { return nil }
@@ -46,30 +46,20 @@ func (r *recorder) Open(_ context.Context, t changefeed.Target) (changefeed.Writ
 	}, failed: make(chan struct{})}, nil
 }
 
-func (r *recorder) changedLocked() {
-	close(r.changed)
-	r.changed = make(chan struct{})
-}
-
 // until waits until a partition's stream fulfils ok.
-func (r *recorder) until(t *testing.T, what string, partition uint32, ok func(*recorded) bool) recorded {
+func (r *recorder) until(t *testing.T, what string, partition uint32, ok func(*recorded) bool) (found recorded) {
 	t.Helper()
-	timeout := time.After(limit)
-	for {
+	testkit.Await(t, what, func() error {
 		r.mu.Lock()
-		s, changed := r.streams[partition], r.changed
-		if s != nil && ok(s) {
-			c := *s
-			r.mu.Unlock()
-			return c
+		defer r.mu.Unlock()
+		s := r.streams[partition]
+		if s == nil || !ok(s) {
+			return fmt.Errorf("partition %d is %+v", partition, s)
 		}
-		r.mu.Unlock()
-		select {
-		case <-changed:
-		case <-timeout:
-			t.Fatalf("partition %d: never %s; it is %+v", partition, what, s)
-		}
-	}
+		found = *s
+		return nil
+	})
+	return found
 }
 
 type recordWriter struct {
@@ -89,7 +79,6 @@ func (w *recordWriter) take(change func(*recorded)) error {
 		return errFenced
 	}
 	change(w.stream)
-	w.recorder.changedLocked()
 	return nil
 }
 

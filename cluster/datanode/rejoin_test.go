@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/wal"
@@ -18,12 +19,13 @@ import (
 // refused opens a node on a folder that it must refuse, and returns the error.
 func (c *testCluster) refused(dir string) error {
 	c.t.Helper()
-	l := Listeners{Redis: listen(c.t), HTTP: listen(c.t), GRPC: listen(c.t), Raft: listen(c.t)}
+	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen()}
 	for _, ln := range []io.Closer{l.Redis, l.HTTP, l.GRPC, l.Raft} {
 		defer ln.Close()
 	}
 	node, err := Open(c.t.Context(), Options{
 		ClusterID: "dc-a", DataDir: dir, Advertise: "127.0.0.1", Listeners: l, Meta: c.store, Logger: slog.New(slog.DiscardHandler),
+		Dial: c.dial, LogSegmentBytes: segmentBytes,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) },
 	})
 	if err == nil {
@@ -37,59 +39,65 @@ func (c *testCluster) refused(dir string) error {
 // bound file, and says what to do. After that the node recovers the lost entries from the others,
 // and is an ordinary member again.
 func TestNodeThatLostItsLog(t *testing.T) {
-	c := startCluster(t, 3, 2, 3, 0)
-	c.fill(c.nodes[0], 0, 50)
-	lost := c.nodes[2]
-	dir := lost.opts.DataDir
-	lost.end(t)
-	c.fill(c.nodes[0], 50, 60)
-	bound := filepath.Join(dir, "wal.bound")
-	content, err := os.ReadFile(bound)
-	must(t, err)
-	must(t, os.WriteFile(bound, content[1:], 0o600))
-	if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") {
-		t.Errorf("with a damaged bound: %v, want its own remedy", err)
-	}
-	must(t, os.WriteFile(bound, content, 0o600))
-	must(t, os.RemoveAll(filepath.Join(dir, "wal")))
-	marker := filepath.Join(dir, "rejoin")
-	for _, bounded := range []bool{true, false} {
-		if !bounded {
-			must(t, os.Remove(bound))
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 2, 3, 0)
+		c.fill(c.nodes[0], 0, 50)
+		lost := c.nodes[2]
+		dir := lost.opts.DataDir
+		lost.end(t)
+		c.fill(c.nodes[0], 50, 60)
+		bound := filepath.Join(dir, "wal.bound")
+		content, err := os.ReadFile(bound)
+		must(t, err)
+		must(t, os.WriteFile(bound, content[1:], 0o600))
+		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") {
+			t.Errorf("with a damaged bound: %v, want its own remedy", err)
 		}
-		err := c.refused(dir)
-		if !errors.Is(err, wal.ErrLost) || !strings.Contains(err.Error(), filepath.Join(dir, "wal")) || !strings.Contains(err.Error(), marker) {
-			t.Fatalf("%v, want an error that names the log and the file %s", err, marker)
-		}
+		must(t, os.WriteFile(bound, content, 0o600))
 		must(t, os.RemoveAll(filepath.Join(dir, "wal")))
-	}
-	must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
-	must(t, os.WriteFile(marker, nil, 0o600))
-	c.nodes[2] = c.start(dir, false)
-	eventuallyHas(t, "the folder", func() string {
-		must(t, c.nodes[2].maybeRejoined())
-		_, err := os.Stat(marker)
-		return fmt.Sprint(err)
-	}, "no such file")
-	eventuallyHas(t, "/metrics", func() string { return get(t, c.nodes[2], "/metrics") }, `zankv_replica_lost_history{partition="default-0"} 0`)
-	c.nodes[0].end(t) // from now on every quorum needs the node that lost its log
-	eventuallyHas(t, "SET", func() string { return ask(t, c.nodes[2], "SET", "default:t:after", "x") }, "+OK")
-	if got := ask(t, c.nodes[2], "GET", "default:t:55"); got != "55" {
-		t.Errorf("GET: %q, want 55", got)
-	}
+		marker := filepath.Join(dir, "rejoin")
+		for _, bounded := range []bool{true, false} {
+			if !bounded {
+				must(t, os.Remove(bound))
+			}
+			err := c.refused(dir)
+			if !errors.Is(err, wal.ErrLost) || !strings.Contains(err.Error(), filepath.Join(dir, "wal")) || !strings.Contains(err.Error(), marker) {
+				t.Fatalf("%v, want an error that names the log and the file %s", err, marker)
+			}
+			must(t, os.RemoveAll(filepath.Join(dir, "wal")))
+		}
+		must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
+		must(t, os.WriteFile(marker, nil, 0o600))
+		c.nodes[2] = c.start(dir, false)
+		eventuallyHas(t, "the folder", func() string {
+			must(t, c.nodes[2].maybeRejoined())
+			_, err := os.Stat(marker)
+			return fmt.Sprint(err)
+		}, "no such file")
+		eventuallyHas(t, "/metrics", func() string { return get(t, c.nodes[2], "/metrics") }, `zankv_replica_lost_history{partition="default-0"} 0`)
+		c.nodes[0].end(t) // from now on every quorum needs the node that lost its log
+		eventuallyHas(t, "SET", func() string { return ask(t, c.nodes[2], "SET", "default:t:after", "x") }, "+OK")
+		if got := ask(t, c.nodes[2], "GET", "default:t:55"); got != "55" {
+			t.Errorf("GET: %q, want 55", got)
+		}
+	})
 }
 
 // TestNodeThatLostAFolder checks that a partition whose folder is gone isn't created anew while the
 // log still has its raft group. The node serves its other partitions.
 func TestNodeThatLostAFolder(t *testing.T) {
-	c := startCluster(t, 3, 2, 3, 0)
-	c.fill(c.nodes[0], 0, 50)
-	dir := c.nodes[2].opts.DataDir
-	c.nodes[2].end(t)
-	must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
-	c.nodes[2] = c.start(dir, false)
-	<-c.nodes[2].placed
-	if here := c.nodes[2].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
-		t.Fatal("want partition 0 open, and 1 not")
-	}
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 2, 3, 0)
+		c.fill(c.nodes[0], 0, 50)
+		dir := c.nodes[2].opts.DataDir
+		c.nodes[2].end(t)
+		must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
+		c.nodes[2] = c.start(dir, false)
+		<-c.nodes[2].placed
+		if here := c.nodes[2].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
+			t.Fatal("want partition 0 open, and 1 not")
+		}
+	})
 }

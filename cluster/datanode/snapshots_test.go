@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/transport/rsynctest"
 )
@@ -14,12 +15,14 @@ import (
 // With rsync, a new replica gets the partition's files from the daemon that serves the leader's
 // data folder as in deployments/rsync. Nothing else can be read there.
 func TestReplicaComesByRsync(t *testing.T) {
-	c := startTuned(t, 2, 1, 1, 0, func(o *Options) {
+	t.Parallel()
+	c := onSockets(t).startCluster(2, 1, 1, 0, func(o *Options) {
 		o.Snapshots.RsyncModule = "zanredisdb"
 		o.Snapshots.RsyncPort, _ = rsynctest.ServeAs(t, "../../deployments/rsync/rsyncd.conf", o.DataDir)
 	})
+	client := c.client()
 	for i := range 100 {
-		must(t, c.client().Set(t.Context(), fmt.Sprint("key:", i), i, 0).Err())
+		must(t, client.Set(t.Context(), fmt.Sprint("key:", i), i, 0).Err())
 	}
 	id := meta.PartitionID{Namespace: "default"}
 	old, _ := c.raft(id)
@@ -46,27 +49,30 @@ func TestReplicaComesByRsync(t *testing.T) {
 
 // The limit can be changed while the node runs.
 func TestSnapshotLimit(t *testing.T) {
-	c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.Snapshots.KiBPerSecond = 51200 })
-	n := c.nodes[0]
-	for _, step := range []struct {
-		limit  string
-		status int
-		want   string
-	}{
-		{"100", http.StatusOK, `"rsync_limit": 100`},
-		{"63", http.StatusBadRequest, "want 64 to"},
-		{"-1", http.StatusBadRequest, "want 64 to"},
-		{"fast", http.StatusBadRequest, "want a number"},
-		{"", http.StatusBadRequest, "want a number"},
-		{"0", http.StatusOK, `"rsync_limit": 0`},
-	} {
-		before := get(t, n, "/rsynclimit")
-		status, text := postJSON(t, n, "/rsynclimit?limit="+step.limit, nil)
-		if status != step.status || !strings.Contains(text, step.want) {
-			t.Errorf("limit=%s: %d %s, want %d %s", step.limit, status, text, step.status, step.want)
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.Snapshots.KiBPerSecond = 51200 })
+		n := c.nodes[0]
+		for _, step := range []struct {
+			limit  string
+			status int
+			want   string
+		}{
+			{"100", http.StatusOK, `"rsync_limit": 100`},
+			{"63", http.StatusBadRequest, "want 64 to"},
+			{"-1", http.StatusBadRequest, "want 64 to"},
+			{"fast", http.StatusBadRequest, "want a number"},
+			{"", http.StatusBadRequest, "want a number"},
+			{"0", http.StatusOK, `"rsync_limit": 0`},
+		} {
+			before := get(t, n, "/rsynclimit")
+			status, text := postJSON(t, n, "/rsynclimit?limit="+step.limit, nil)
+			if status != step.status || !strings.Contains(text, step.want) {
+				t.Errorf("limit=%s: %d %s, want %d %s", step.limit, status, text, step.status, step.want)
+			}
+			if after := get(t, n, "/rsynclimit"); (after == before) != (status != http.StatusOK) {
+				t.Errorf("limit=%s: it was %s and is %s", step.limit, before, after)
+			}
 		}
-		if after := get(t, n, "/rsynclimit"); (after == before) != (status != http.StatusOK) {
-			t.Errorf("limit=%s: it was %s and is %s", step.limit, before, after)
-		}
-	}
+	})
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // cachingClient keeps the value of the key n in a cache, as client libraries do with CLIENT TRACKING.
@@ -21,13 +23,13 @@ type cachingClient struct {
 	cached int // -1: nothing
 }
 
-func newCachingClient(t *testing.T, addr string) *cachingClient {
-	conn, err := net.DialTimeout("tcp", addr, limit)
+func newCachingClient(t *testing.T, n *testNode) *cachingClient {
+	conn, err := n.dial(t.Context(), n.bound)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(4 * limit))
+	_ = conn.SetDeadline(time.Now().Add(limit))
 	c := &cachingClient{t: t, conn: conn, in: bufio.NewReader(conn), cached: -1}
 	fmt.Fprint(conn, "HELLO 3\r\nCLIENT TRACKING ON OPTIN\r\nPING\r\n")
 	for c.line() != "+PONG" {
@@ -89,79 +91,85 @@ func (c *cachingClient) fill() {
 // TestClientCache checks that a client's cache never has an older value than a reply that the client
 // has received, and that values stay in the cache until they change.
 func TestClientCache(t *testing.T) {
-	c := startCluster(t, 2, 1, 2, 0)
-	writer := c.client()
-	if err := writer.Set(t.Context(), "n", 0, 0).Err(); err != nil {
-		t.Fatal(err)
-	}
-	const last = 500
-	var group errgroup.Group
-	group.Go(func() error {
-		for range last {
-			if err := writer.Incr(t.Context(), "n").Err(); err != nil {
-				return err
-			}
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 2, 1, 2, 0)
+		writer := c.client()
+		if err := writer.Set(t.Context(), "n", 0, 0).Err(); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	})
-	var clients []*cachingClient
-	for _, n := range c.nodes {
-		client := newCachingClient(t, n.bound)
-		clients = append(clients, client)
+		const last = 500
+		var group errgroup.Group
 		group.Go(func() error {
-			for now := 0; now < last && !t.Failed(); {
-				if client.cached < 0 {
-					client.fill()
-				}
-				if now = client.read(); client.cached >= 0 && client.cached < now {
-					return fmt.Errorf("the cache has %d after a reply of %d", client.cached, now)
+			for range last {
+				if err := writer.Incr(t.Context(), "n").Err(); err != nil {
+					return err
 				}
 			}
 			return nil
 		})
-	}
-	if err := group.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	leader, _ := c.leads(0)
-	for i, client := range clients {
-		client.fill()
-		if client.read(); client.cached < 0 && c.nodes[i] == leader {
-			t.Error("the leader's client can't keep a value that doesn't change")
+		var clients []*cachingClient
+		for _, n := range c.nodes {
+			client := newCachingClient(t, n)
+			clients = append(clients, client)
+			group.Go(func() error {
+				for now := 0; now < last && !t.Failed(); {
+					if client.cached < 0 {
+						client.fill()
+					}
+					if now = client.read(); client.cached >= 0 && client.cached < now {
+						return fmt.Errorf("the cache has %d after a reply of %d", client.cached, now)
+					}
+				}
+				return nil
+			})
 		}
-		if err := writer.Incr(t.Context(), "n").Err(); err != nil {
+		if err := group.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		if client.read(); client.cached >= 0 {
-			t.Error("a client keeps a value that has changed")
+		leader, _ := c.leads(0)
+		for i, client := range clients {
+			client.fill()
+			if client.read(); client.cached < 0 && c.nodes[i] == leader {
+				t.Error("the leader's client can't keep a value that doesn't change")
+			}
+			if err := writer.Incr(t.Context(), "n").Err(); err != nil {
+				t.Fatal(err)
+			}
+			if client.read(); client.cached >= 0 {
+				t.Error("a client keeps a value that has changed")
+			}
 		}
-	}
+	})
 }
 
 // TestNoLoop checks that a client with NOLOOP hears of others' changes only, whichever keys it tracks.
 func TestNoLoop(t *testing.T) {
-	c := startCluster(t, 1, 1, 1, 0)
-	for _, mode := range []string{"", " BCAST"} {
-		client := newCachingClient(t, c.nodes[0].bound)
-		fmt.Fprint(client.conn, "CLIENT TRACKING OFF\r\nCLIENT TRACKING ON NOLOOP"+mode+"\r\n")
-		// heard returns what comes up to the answer to a second PING. Messages may come behind the first.
-		heard := func(commands ...string) (lines []string) {
-			for _, command := range append(commands, "PING", "PING") {
-				fmt.Fprint(client.conn, command+"\r\n"+"ECHO end\r\n")
-				for line := ""; line != "end" && !t.Failed(); lines = append(lines, line) {
-					line = client.line()
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		for _, mode := range []string{"", " BCAST"} {
+			client := newCachingClient(t, c.nodes[0])
+			fmt.Fprint(client.conn, "CLIENT TRACKING OFF\r\nCLIENT TRACKING ON NOLOOP"+mode+"\r\n")
+			// heard returns what comes up to the answer to a second PING. Messages may come behind the first.
+			heard := func(commands ...string) (lines []string) {
+				for _, command := range append(commands, "PING", "PING") {
+					fmt.Fprint(client.conn, command+"\r\n"+"ECHO end\r\n")
+					for line := ""; line != "end" && !t.Failed(); lines = append(lines, line) {
+						line = client.line()
+					}
 				}
+				return lines
 			}
-			return lines
+			if got := heard("SET k 1", "GET k", "SET k 2", "GET k", "MULTI\r\nINCR k\r\nSET k 4\r\nEXEC", "GET k"); slices.Contains(got, ">2") {
+				t.Errorf("%s: it hears of its own changes: %q", mode, got)
+			}
+			if err := c.client().Incr(t.Context(), "k").Err(); err != nil {
+				t.Fatal(err)
+			}
+			if got := heard(); !slices.Contains(got, ">2") {
+				t.Errorf("%s: it doesn't hear of another client's change: %q", mode, got)
+			}
 		}
-		if got := heard("SET k 1", "GET k", "SET k 2", "GET k", "MULTI\r\nINCR k\r\nSET k 4\r\nEXEC", "GET k"); slices.Contains(got, ">2") {
-			t.Errorf("%s: it hears of its own changes: %q", mode, got)
-		}
-		if err := c.client().Incr(t.Context(), "k").Err(); err != nil {
-			t.Fatal(err)
-		}
-		if got := heard(); !slices.Contains(got, ">2") {
-			t.Errorf("%s: it doesn't hear of another client's change: %q", mode, got)
-		}
-	}
+	})
 }

@@ -31,10 +31,14 @@ func keyOfEach() (keys []string) {
 // several of them at the same time, waits time out, clients disconnect and leaders change. No item may be
 // popped twice, and none may be lost unless its client had gone.
 func TestWaitsOverPartitions(t *testing.T) {
+	t.Parallel()
 	seed := testkit.Seed(t)
-	c := startCluster(t, 3, 4, 3, 0)
-	t.Run("staying", func(t *testing.T) { waitAndPush(t, c, seed, false) })
-	t.Run("leaving", func(t *testing.T) { waitAndPush(t, c, seed, true) })
+	for name, leaving := range map[string]bool{"staying": false, "leaving": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) { waitAndPush(t, startCluster(t, 3, 4, 3, 0), seed, leaving) })
+		})
+	}
 }
 
 // waitAndPush lets one client disconnect now and then, if leaving is true.
@@ -46,9 +50,7 @@ func waitAndPush(t *testing.T, c *testCluster, seed uint64, leaving bool) {
 	defer end()
 	var consumers, producers sync.WaitGroup
 	dial := func(n *testNode) *redis.Client {
-		client := redis.NewClient(&redis.Options{Addr: n.bound, ReadTimeout: limit, MaxRetries: -1, PoolSize: 1, ContextTimeoutEnabled: true})
-		t.Cleanup(func() { _ = client.Close() })
-		return client
+		return c.connect(redis.Options{Addr: n.bound, MaxRetries: -1, ContextTimeoutEnabled: true})
 	}
 	for i := range 9 {
 		consumers.Go(func() {
@@ -92,6 +94,8 @@ func waitAndPush(t *testing.T, c *testCluster, seed uint64, leaving bool) {
 			r := rand.New(rand.NewPCG(seed, uint64(100+i)))
 			client := dial(c.nodes[i])
 			for n := range 80 {
+				// Waits time out only while the clock advances. Whole milliseconds make pushes coincide with that.
+				time.Sleep(time.Duration(r.IntN(3)*r.IntN(10)) * time.Millisecond)
 				_, err := client.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
 					for part := range 1 + r.IntN(4) {
 						p.RPush(t.Context(), queues[r.IntN(4)], fmt.Sprint(i, "-", n, "-", part))
@@ -109,6 +113,7 @@ func waitAndPush(t *testing.T, c *testCluster, seed uint64, leaving bool) {
 		})
 	}
 	for i := range 8 {
+		time.Sleep(40 * time.Millisecond) // spreads the transfers over the pushes
 		id := meta.PartitionID{Namespace: "default", Number: i % 4}
 		leader, _ := c.leads(uint32(i % 4))
 		to := c.nodes[(slices.Index(c.nodes, leader)+1)%3]
@@ -116,7 +121,7 @@ func waitAndPush(t *testing.T, c *testCluster, seed uint64, leaving bool) {
 	}
 	producers.Wait()
 	client := dial(c.nodes[0])
-	c.await("all items are popped", func() bool {
+	testkit.Eventually(t, "all items are popped", func() bool {
 		n, err := client.Exists(t.Context(), queues...).Result()
 		return err == nil && n == 0
 	})
