@@ -104,7 +104,15 @@ func TestRecoverPartition(t *testing.T) {
 			t.Fatalf("status %d, %v", status, why)
 		}
 		given := c.store.View().Partition(id).Placement.RaftIDs
-		call[map[string]any](c, "POST", driver, order+"&force=true") // changes nothing, or comes too late
+		call[map[string]any](c, "POST", driver, order+"&force=true") // changes nothing
+		testkit.Eventually(t, "the survivor has followed the order", func() bool {
+			have, err := readReplica(survivor.replicaDir(id))
+			return err == nil && have.Raft == given[survivor.id]
+		})
+		// It campaigns after an election timeout. Until then, a repeated order isn't refused.
+		if status, why := call[map[string]any](c, "POST", driver, order+"&force=true"); status != http.StatusOK {
+			t.Fatalf("before the survivor leads: status %d, %v", status, why)
+		}
 		testkit.Eventually(t, "the survivor leads", func() bool {
 			_, left = call[placedriver.Recovery](c, "GET", driver, path)
 			return left.Leader == survivor.id

@@ -160,6 +160,9 @@ func (l *remains) leader() meta.NodeID {
 
 func (e *replicaEnd) empty() bool { return e.Replica == 0 || e.Last.Term == 0 }
 
+// sound reports whether the replica can take part in an election.
+func (e *replicaEnd) sound() bool { return !e.empty() && e.Applied != "" && !e.LostHistory }
+
 // compare orders replicas as raft does: by the last entry's term, then by its index. A replica that
 // lost a part of its log comes before the others.
 func (e *replicaEnd) compare(other *replicaEnd) int {
@@ -197,7 +200,7 @@ func (l *remains) wait() []string {
 		away := l.at.Sub(l.awaySince(node))
 		switch {
 		case end != nil:
-			if !end.empty() && end.Applied != "" && !end.LostHistory && end.Replica == p.RaftIDs[node] {
+			if end.sound() && end.Replica == p.RaftIDs[node] {
 				sound++
 			}
 		case n != nil && n.Live:
@@ -279,12 +282,25 @@ func (l *leader) recover(r *http.Request) (any, error) {
 	return map[string]any{"partition": id.String(), "survivor": best, "raft_replica_id": p.RaftIDs[best]}, nil
 }
 
-// order returns the change of metadata that makes a node's replica the only one. Repeating it while
-// the node hasn't followed yet changes nothing.
+// underWay reports whether an earlier order in p will give the partition a leader on the survivor.
+// Either the node has yet to follow that order, or its replica is alone and waits for its election
+// timeout. If a replica was added since the order, the partition may have lost its quorum again.
+func (l *remains) underWay(p *meta.Placement, survivor meta.NodeID) bool {
+	r, end := p.Recovery, l.ends[survivor]
+	if r.Replica == 0 || r.Replica != p.RaftIDs[survivor] {
+		return false
+	}
+	// The placement that was examined counts, because p may show replicas that the new leader has added.
+	alone := l.part.Placement.MaxRaftID <= r.Replica
+	return end.Replica == r.From || end.Replica == r.Replica && alone && end.sound()
+}
+
+// order returns the change of metadata that makes a node's replica the only one. Repeating it before
+// the node leads changes nothing.
 func (l *remains) order(survivor meta.NodeID, now time.Time) func(*meta.Placement) error {
 	end := l.ends[survivor]
 	return func(p *meta.Placement) error {
-		if r := p.Recovery; r.Replica != 0 && r.Replica == p.RaftIDs[survivor] && r.From == end.Replica {
+		if l.underWay(p, survivor) {
 			return nil
 		}
 		used, term := p.MaxRaftID, max(l.part.Leader.Term, p.Recovery.Term)
