@@ -49,7 +49,7 @@ func (b backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 	if !ok || c.Partitions != len(ns.Partitions) || c.Hash != ns.PartitionHash {
 		return resp.Node{}, false
 	}
-	leader := b.n.leaderOf(c.Name, number, &ns.Partitions[number])
+	leader := b.n.table.leaderOf(c.Name, number, &ns.Partitions[number])
 	return b.node(view, leader, c.Name)
 }
 
@@ -114,21 +114,10 @@ func (b backend) Info(c *resp.Namespace, section string) []resp.InfoField {
 	return nil
 }
 
-// eachOf visits this node's replicas of a namespace with its databases, or of all namespaces if c is nil. It leaves out those whose
-// stores aren't open yet, because INFO must not wait for them.
-func (n *Node) eachOf(c *resp.Namespace, visit func(*partition.Replica)) {
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
-		if !r.Late() && (c == nil || ns.config.Name == c.Name || database.Home(ns.config.Name, ns.config.Database) == c.Name) {
-			visit(r)
-		}
-		return true
-	})
-}
-
 // statsInfo sums up what this node's replicas have counted. A command counts where it is evaluated.
 func (n *Node) statsInfo(c *resp.Namespace) []resp.InfoField {
 	var sum partition.Figures
-	n.eachOf(c, func(r *partition.Replica) {
+	n.table.eachOf(c, func(r *partition.Replica) {
 		f := r.Figures()
 		sum.Hits += f.Hits
 		sum.Misses += f.Misses
@@ -142,7 +131,7 @@ func (n *Node) statsInfo(c *resp.Namespace) []resp.InfoField {
 
 // resetStats sets the counters of statsInfo to 0, for all namespaces.
 func (n *Node) resetStats() {
-	n.eachOf(nil, (*partition.Replica).ResetFigures)
+	n.table.eachOf(nil, (*partition.Replica).ResetFigures)
 }
 
 func (n *Node) persistenceInfo() []resp.InfoField {
@@ -159,7 +148,7 @@ func (n *Node) persistenceInfo() []resp.InfoField {
 
 func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 	led, followed, closed := 0, 0, 0
-	n.eachOf(c, func(r *partition.Replica) {
+	n.table.eachOf(c, func(r *partition.Replica) {
 		if w, ok := r.Role(); ok && w.SyncerOnly {
 			closed++
 		}
@@ -179,7 +168,7 @@ func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 		// 1 if clients can't write to any partition of this node
 		{Name: "syncer_write_only", Value: strconv.Itoa(int(number(closed > 0 && closed == led+followed)))},
 		{Name: "partitions_syncer_only", Value: strconv.Itoa(closed)},
-	}, n.syncInfo(c)...)
+	}, n.clusters.info(c)...)
 }
 
 // askedForTTL bounds the partitions that are asked for their keys' average TTL. A hash spreads the keys, so
@@ -193,7 +182,7 @@ func (n *Node) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 		asked         int
 		left          float64
 	}
-	n.eachOf(c, func(r *partition.Replica) {
+	n.table.eachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok || !r.Leading() {
 			return
@@ -221,7 +210,7 @@ func (n *Node) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 
 func (n *Node) raftInfo(c *resp.Namespace) []resp.InfoField {
 	var fields []resp.InfoField
-	n.eachOf(c, func(r *partition.Replica) {
+	n.table.eachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok {
 			return

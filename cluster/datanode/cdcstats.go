@@ -31,7 +31,7 @@ func (c collector) changefeeds(out chan<- prometheus.Metric, gauge func(*prometh
 		gauge(feedUnowned, float64(s.unowned), id)
 	}
 	metrics.Memory(out, c.n.cdc.budget)
-	for _, r := range c.n.running() {
+	for _, r := range c.n.cdc.running() {
 		metrics.Running(out, &r)
 	}
 }
@@ -79,7 +79,7 @@ func (n *Node) cdcInfo(c *resp.Namespace) []resp.InfoField {
 		}
 	}
 	var lines []resp.InfoField
-	for _, r := range n.running() {
+	for _, r := range n.cdc.running() {
 		if c == nil || r.Namespace == c.Name {
 			lines = append(lines, infoOf(&r))
 		}
@@ -107,7 +107,7 @@ func infoOf(r *worker.Running) resp.InfoField {
 func (n *Node) cdcStats() any {
 	m := n.feed.Metrics()
 	running := []metrics.Stats{}
-	for _, r := range n.running() {
+	for _, r := range n.cdc.running() {
 		running = append(running, metrics.StatsOf(&r))
 	}
 	stats := map[string]any{

@@ -60,7 +60,7 @@ const (
 
 // Preference implements changefeed.Source.
 func (s *feedSource) Preference(namespace string, number uint32) time.Duration {
-	r := s.n.replica(namespace, number)
+	r := s.n.table.replica(namespace, number)
 	switch {
 	case r == nil:
 		return noReplicaDelay
@@ -70,22 +70,13 @@ func (s *feedSource) Preference(namespace string, number uint32) time.Duration {
 	return 0
 }
 
-// replica returns this node's replica of a partition, or nil if it has none that can be read.
-func (n *Node) replica(namespace string, number uint32) *partition.Replica {
-	ns := n.table.lookup(namespace)
-	if ns == nil || int64(number) >= int64(len(ns.replicas)) {
-		return nil
-	}
-	return ns.replica(int(number))
-}
-
 // Open implements changefeed.Source.
 func (s *feedSource) Open(ctx context.Context, namespace string, number uint32, at changefeed.Place) (changefeed.Stream, error) {
 	from, err := worker.ReadFrom(at)
 	if err != nil {
 		return nil, err
 	}
-	r := s.n.replica(namespace, number)
+	r := s.n.table.replica(namespace, number)
 	if r == nil {
 		return s.far.Open(ctx, namespace, number, at)
 	}
@@ -111,7 +102,7 @@ func (s *feedSource) Snapshot(ctx context.Context, namespace string, number uint
 // Head implements changefeed.Source. If this node has a replica, it answers without gRPC, and for
 // the replica that is read from.
 func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
-	r := s.n.replica(namespace, number)
+	r := s.n.table.replica(namespace, number)
 	if r == nil {
 		return s.far.Head(ctx, namespace, number)
 	}
@@ -135,7 +126,7 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
 func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
-	if r := s.n.replica(namespace, number); r != nil && r.Leading() {
+	if r := s.n.table.replica(namespace, number); r != nil && r.Leading() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err

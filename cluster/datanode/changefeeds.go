@@ -2,12 +2,11 @@ package datanode
 
 import (
 	"context"
-	"net"
-	"strconv"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/remote"
 )
 
@@ -32,11 +31,12 @@ type Changefeeds struct {
 // changefeeds holds the node's changefeed services. Without a Registry all are nil; manager is nil
 // if this node runs no partitions.
 type changefeeds struct {
-	source  *feedSource
-	admin   *admin.Server
-	remote  *remote.Server
-	manager *worker.Manager
-	budget  *changefeed.Budget
+	registry changefeed.Registry
+	source   *feedSource
+	admin    *admin.Server
+	remote   *remote.Server
+	manager  *worker.Manager
+	budget   *changefeed.Budget
 }
 
 // openChangefeeds creates the manager for runChangefeeds and the services for the gRPC port.
@@ -45,18 +45,22 @@ func (n *Node) openChangefeeds() error {
 	if o.Registry == nil {
 		return nil
 	}
-	address := net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC)))
+	address := n.opts.grpcAddress()
 	far, err := worker.NewFeedSource(worker.FeedSourceOptions{
 		Cluster: n.opts.ClusterID, Nodes: []string{address}, Dial: n.opts.dialOptions(), Logger: n.opts.Logger,
 	})
 	if err != nil {
 		return err
 	}
+	n.cdc.registry = o.Registry
 	n.cdc.source = &feedSource{n: n, far: far, patience: patience}
 	n.cdc.admin = admin.NewServer(admin.Options{
 		Registry: o.Registry, Source: n.cdc.source, Partitions: n.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: n.opts.Logger,
 	})
-	n.cdc.remote = remote.NewServer(remote.ServerOptions{Registry: o.Registry, Cluster: n.opts.ClusterID, Nodes: n.grpcAddresses, Logger: n.opts.Logger})
+	n.cdc.remote = remote.NewServer(remote.ServerOptions{
+		Registry: o.Registry, Cluster: n.opts.ClusterID, Logger: n.opts.Logger,
+		Nodes: func() []string { return grpcAddresses(n.opts.Meta.View()) },
+	})
 	if o.Off || n.opts.SyncRole != nil {
 		return nil
 	}
@@ -72,8 +76,7 @@ func (n *Node) openChangefeeds() error {
 }
 
 // grpcAddresses returns the addresses of the cluster's running nodes that hold data.
-func (n *Node) grpcAddresses() []string {
-	view := n.opts.Meta.View()
+func grpcAddresses(view *meta.View) []string {
 	var all []string
 	for id, node := range view.Nodes {
 		if node.Live && node.Role == "" {
@@ -98,9 +101,9 @@ func (n *Node) runChangefeeds(ctx context.Context) error {
 }
 
 // running returns the changefeeds' partitions that this node runs.
-func (n *Node) running() []worker.Running {
-	if n.cdc.manager == nil {
+func (c *changefeeds) running() []worker.Running {
+	if c.manager == nil {
 		return nil
 	}
-	return n.cdc.manager.Feeds()
+	return c.manager.Feeds()
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
+	"github.com/zankv/zankv/cluster/partition"
 	_ "github.com/zankv/zankv/replay" // the sink zankv://
 )
 
@@ -163,6 +164,10 @@ func (c *testCluster) addresses() (all []string) {
 
 // client returns a client of the first node's bound port.
 func (c *testCluster) client() *redis.Client { return c.connect(redis.Options{Addr: c.nodes[0].bound}) }
+
+func (n *testNode) replica(namespace string, number uint32) *partition.Replica {
+	return n.table.replica(namespace, number)
+}
 
 // end stops the node. Further calls do nothing.
 func (n *testNode) end(t *testing.T) {

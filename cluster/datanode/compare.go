@@ -8,7 +8,7 @@ import (
 )
 
 // compareDirectory gives the service Compare this node's replicas.
-type compareDirectory struct{ n *Node }
+type compareDirectory replayDirectory
 
 // Partition implements compare.Directory.
 func (d compareDirectory) Partition(namespace string, number uint32) (compare.Partition, string, error) {

@@ -13,6 +13,11 @@
 // A node with a SyncRole has no vote and no keys. It sends the cluster's changes to another
 // cluster, and whether it runs or not changes nothing for the others (syncrole.go).
 //
+// Three parts have objects of their own, which get what they need instead of the Node: roles switches
+// who may write to partitions (role.go), clusters is the node's part in replication with other
+// clusters (clusters.go), and learner runs the syncer of a node with a SyncRole (learner.go). They
+// find replicas and leaders in the table (lookup.go).
+//
 // # Invariants
 //
 //  1. A data folder belongs to one process at a time (a lock) and to one node id for ever (the file

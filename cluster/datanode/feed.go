@@ -48,7 +48,7 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	parts := make([]feed.Partition, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.n.leaderOf(namespace, i, p))}
+		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.n.table.leaderOf(namespace, i, p))}
 		for _, id := range p.Placement.Nodes {
 			if addr := grpcAddress(view, id); addr != "" {
 				parts[i].Replicas = append(parts[i].Replicas, addr)
@@ -62,19 +62,6 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 // ends them.
 func deletedFeed(m *meta.Namespace) error {
 	return &feed.Error{Kind: feed.Unknown, What: "feed: " + m.WhyDeleted()}
-}
-
-// leaderOf returns a partition's leader. A replica on this node hears of a new leader first, so it
-// is asked first. Otherwise the announced leader counts.
-func (n *Node) leaderOf(namespace string, number int, p *meta.PartitionView) meta.NodeID {
-	if here := n.table.lookup(namespace); here != nil && number < len(here.replicas) {
-		if r := here.replica(number); r != nil {
-			if l := r.Leadership(); l.Term >= p.Leader.Term {
-				return p.Placement.NodeOf(l.Leader)
-			}
-		}
-	}
-	return p.Leader.Node
 }
 
 func grpcAddress(view *meta.View, id meta.NodeID) string {

@@ -26,23 +26,23 @@ type forgetReply struct {
 // cluster that no longer exists: nothing here waits for it any more. If it comes back, it needs a
 // full sync. Its syncers should have ended, because a running one registers itself again. The
 // request can be repeated.
-func (n *Node) forget(w http.ResponseWriter, req *http.Request) {
+func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 	answer := forgetReply{Cluster: req.PathValue("cluster"), Namespace: req.URL.Query().Get("namespace")}
 	if err := errors.Join(meta.ValidateClusterID(answer.Cluster), meta.ValidateNamespaceName(answer.Namespace)); err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	if err := n.forgetCluster(req.Context(), &answer); err != nil {
+	if err := c.forgetCluster(req.Context(), &answer); err != nil {
 		answer.Message = fmt.Sprintf("not all partitions have forgotten it; repeat the request: %v", err)
 		replyStatus(w, initStatus(err), answer)
 		return
 	}
-	n.opts.Logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace, "senders", answer.Senders, "peers", answer.Peers)
+	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace, "senders", answer.Senders, "peers", answer.Peers)
 	reply(w, answer)
 }
 
-func (n *Node) forgetCluster(ctx context.Context, answer *forgetReply) (err error) {
-	here, err := n.dialSelf()
+func (c *clusters) forgetCluster(ctx context.Context, answer *forgetReply) (err error) {
+	here, err := c.dialSelf()
 	if err != nil {
 		return err
 	}

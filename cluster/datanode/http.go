@@ -32,22 +32,14 @@ func (n *Node) routes() http.Handler {
 	})
 	mux.HandleFunc("GET /cluster/checksum/{partition}", n.checksum)
 	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
-	mux.HandleFunc("GET /synceronly", n.role)
-	mux.HandleFunc("POST /synceronly", n.role)
-	mux.HandleFunc("GET /synceronly/{partition}", n.roleHere)
-	mux.HandleFunc("POST /synceronly/{partition}", n.roleHere)
-	mux.HandleFunc("GET /logsync/stats", n.logSync)
-	mux.HandleFunc("GET /syncer/runnings", n.runnings)
-	mux.HandleFunc("GET /syncer/normalinit", n.tellNormalInit)
-	mux.HandleFunc("POST /syncer/normalinit", n.doNormalInit)
-	mux.HandleFunc("POST /syncer/forget/{cluster}", n.forget)
-	mux.HandleFunc("POST /syncer/setindex/{cluster}", setIndex)
 	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)
 	mux.HandleFunc("POST /rsynclimit", n.snapshotLimit)
 	mux.HandleFunc("GET /namespaces/lost", n.lostNamespaces)
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
 	mux.Handle("GET /metrics", n.metrics())
 	n.memberRoutes(mux)
+	n.roles.routes(mux)
+	n.clusters.routes(mux, n.learner)
 	return mux
 }
 
@@ -176,7 +168,7 @@ func (n *Node) stats(leadersOnly bool) any {
 	disk := n.disk()
 	return map[string]any{
 		"version": n.opts.Version, "up_time": int64(time.Since(n.started).Seconds()), "disk": map[string]uint64{"size": disk.Size, "free": disk.Free},
-		"stats": map[string]any{"ns_stats": parts, "front_end": n.front.Stats(), "log": n.log.Stats(), "row_cache": n.cache.Stats(), "cdc": n.cdcStats(), "replay": n.replayStats()},
+		"stats": map[string]any{"ns_stats": parts, "front_end": n.front.Stats(), "log": n.log.Stats(), "row_cache": n.cache.Stats(), "cdc": n.cdcStats(), "replay": n.clusters.stats()},
 	}
 }
 
@@ -270,7 +262,7 @@ type checksumReply struct {
 // checksum of the current state. watermark (ns) and wall (ms) can be given so that the checksums of
 // two clusters use the same ones.
 func (n *Node) checksum(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.replicaOf(req.PathValue("partition"))
+	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		refuse(w, status, err)
 		return
@@ -314,28 +306,12 @@ func checksumOf(query url.Values) (of partition.ChecksumOf, err error) {
 	return of, nil
 }
 
-func (n *Node) replicaOf(name string) (*partition.Replica, int, error) {
-	id, err := meta.ParsePartitionID(name)
-	if err != nil {
-		return nil, http.StatusBadRequest, err
-	}
-	ns := n.table.lookup(id.Namespace)
-	if ns == nil || id.Number >= len(ns.replicas) {
-		return nil, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", name)
-	}
-	r := ns.replicas[id.Number].Load()
-	if r == nil {
-		return nil, http.StatusNotFound, fmt.Errorf("partition %s has no replica on this node", name)
-	}
-	return r, 0, nil
-}
-
 // setConsumer answers POST
 // /cdc/consumer/<namespace>-<n>?id=<name>&position=<term-index>[@<history>] on the partition's
 // leader. The log then keeps all events after the position for that consumer. Without a position
 // the consumer is removed.
 func (n *Node) setConsumer(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.replicaOf(req.PathValue("partition"))
+	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		refuse(w, status, err)
 		return

@@ -79,24 +79,20 @@ type logSyncReply struct {
 // logSync answers GET /logsync/stats?cluster=<id>&leader_only=true|false. log_synced shows changes
 // received from other clusters. log_confirmed, log_consumers and log_sent show how far they have
 // this cluster's changes.
-func (n *Node) logSync(w http.ResponseWriter, req *http.Request) {
+func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	cluster := req.URL.Query().Get("cluster")
-	if n.opts.SyncRole != nil {
-		n.logSyncRole(w, req, cluster)
-		return
-	}
-	m := n.replay.Metrics()
+	m := c.server.Metrics()
 	sizes := m.Sizes.Counts()
 	answer := logSyncReply{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
-		Synced: []logSynced{}, Peers: []logPeer{}, Consumers: []json.RawMessage{}, Sent: n.logSent(),
+		Synced: []logSynced{}, Peers: []logPeer{}, Consumers: []json.RawMessage{}, Sent: c.sent(),
 	}
-	active := n.activities()
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	active := c.activities()
+	c.table.each(func(ns *namespace, r *partition.Replica) bool {
 		if leaderOnly(req) && !r.Leading() {
 			return true
 		}
-		n.logPlaces(ns, r, cluster, active, &answer)
+		c.logPlaces(ns, r, cluster, active, &answer)
 		return true
 	})
 	reply(w, answer)
@@ -109,9 +105,9 @@ type activityKey struct {
 	sender    store.SenderID
 }
 
-func (n *Node) activities() map[activityKey]*serve.Activity {
+func (c *clusters) activities() map[activityKey]*serve.Activity {
 	all := map[activityKey]*serve.Activity{}
-	list := n.replay.Senders()
+	list := c.server.Senders()
 	for i := range list {
 		a := &list[i]
 		all[activityKey{a.Namespace, a.Partition, a.Sender}] = a
@@ -119,12 +115,12 @@ func (n *Node) activities() map[activityKey]*serve.Activity {
 	return all
 }
 
-func (n *Node) logPlaces(ns *namespace, r *partition.Replica, cluster string, active map[activityKey]*serve.Activity, answer *logSyncReply) {
+func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string, active map[activityKey]*serve.Activity, answer *logSyncReply) {
 	p, err := r.ReplicationStatus()
 	if err != nil {
 		return // the replica is being closed
 	}
-	now := n.opts.clock()()
+	now := c.clock()
 	for i := range p.Senders {
 		s := &p.Senders[i]
 		if cluster != "" && s.ID.Cluster != cluster {
@@ -144,9 +140,9 @@ func (n *Node) logPlaces(ns *namespace, r *partition.Replica, cluster string, ac
 		}
 	}
 	if h, err := r.Holding(); err == nil {
-		for _, c := range h.Consumers {
-			if cluster == "" || strings.HasSuffix(c.ID, "-to-"+cluster) {
-				answer.Consumers = append(answer.Consumers, consumerJSON(c, "name", r.Name(), "is_leader", p.Leading))
+		for _, one := range h.Consumers {
+			if cluster == "" || strings.HasSuffix(one.ID, "-to-"+cluster) {
+				answer.Consumers = append(answer.Consumers, consumerJSON(one, "name", r.Name(), "is_leader", p.Leading))
 			}
 		}
 	}
@@ -185,10 +181,11 @@ func eta(a *serve.Activity) float64 {
 	return a.ETA.Seconds()
 }
 
-func (n *Node) logSent() []logSent {
+// logSent returns the partitions that this node sends to other clusters.
+func (c *changefeeds) logSent() []logSent {
 	all := []logSent{}
-	for _, r := range n.running() {
-		if !n.toCluster(r.Feed) {
+	for _, r := range c.running() {
+		if !c.toCluster(r.Feed) {
 			continue
 		}
 		g, f := &r.Progress, &r.Progress.Figures
@@ -202,8 +199,8 @@ func (n *Node) logSent() []logSent {
 }
 
 // toCluster reports whether a changefeed's sink is another cluster.
-func (n *Node) toCluster(id string) bool {
-	f := n.opts.Changefeeds.Registry.View().Feeds[id]
+func (c *changefeeds) toCluster(id string) bool {
+	f := c.registry.View().Feeds[id]
 	return f != nil && strings.HasPrefix(f.Spec.SinkURI, "zankv://")
 }
 
@@ -230,15 +227,11 @@ type runningSender struct {
 }
 
 // runnings answers GET /syncer/runnings with the senders that are active in this node's
-// partitions, or with the partitions that this node's own syncer sends.
-func (n *Node) runnings(w http.ResponseWriter, _ *http.Request) {
-	if s := n.syncing.current(); s != nil {
-		reply(w, s.Runnings())
-		return
-	}
+// partitions.
+func (c *clusters) runnings(w http.ResponseWriter, _ *http.Request) {
 	all := []runningSender{}
-	now := n.opts.clock()()
-	for _, a := range n.replay.Senders() {
+	now := c.clock()
+	for _, a := range c.server.Senders() {
 		if now.Sub(a.Last) > serve.Running {
 			continue
 		}

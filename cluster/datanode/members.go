@@ -73,7 +73,7 @@ func (n *Node) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 }
 
 func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind, c *memberChange) (conf multiraft.Conf, err error) {
-	r, status, err := n.replicaOf(c.Partition)
+	r, status, err := n.table.replicaOf(c.Partition)
 	if err != nil {
 		if status == http.StatusNotFound && n.opts.Meta.View().Partition(partitionID(c.Partition)) != nil {
 			return conf, fmt.Errorf("%w: %w", multiraft.ErrNotLeader, err)
@@ -138,7 +138,7 @@ func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
 		refuse(w, http.StatusBadRequest, fmt.Errorf("to: %w: want the id of a node", err))
 		return
 	}
-	r, status, err := n.replicaOf(req.PathValue("partition"))
+	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		refuse(w, status, err)
 		return
@@ -161,12 +161,12 @@ func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
 // isSynced answers GET /cluster/israftsynced/<namespace>-<n>: 200 if this node's replica has applied
 // everything that its leader has committed, else 406.
 func (n *Node) isSynced(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.replicaOf(req.PathValue("partition"))
+	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		refuse(w, status, err)
 		return
 	}
-	groups, err := n.groups(req.Context())
+	groups, err := surveyGroups(req.Context(), n.raft)
 	if err == nil && !synced(r, groups[n.groupID(r)]) {
 		err = fmt.Errorf("the replica of %s hasn't applied everything that its leader has committed", r.Name())
 	}
@@ -190,7 +190,7 @@ func answerReady(w http.ResponseWriter, err error) {
 
 // waitsFor returns an error that says what keeps the node from being ready, or nil.
 func (n *Node) waitsFor(ctx context.Context) error {
-	groups, err := n.groups(ctx)
+	groups, err := surveyGroups(ctx, n.raft)
 	if err != nil {
 		return err
 	}
@@ -219,9 +219,9 @@ func (n *Node) waitsFor(ctx context.Context) error {
 	return nil
 }
 
-// groups returns the state of the raft groups by their ids.
-func (n *Node) groups(ctx context.Context) (map[uint64]*multiraft.GroupState, error) {
-	all, err := n.raft.Survey(ctx)
+// surveyGroups returns the state of the raft groups by their ids.
+func surveyGroups(ctx context.Context, raft *multiraft.Node) (map[uint64]*multiraft.GroupState, error) {
+	all, err := raft.Survey(ctx)
 	byID := make(map[uint64]*multiraft.GroupState, len(all))
 	for i := range all {
 		byID[all[i].Group] = &all[i]

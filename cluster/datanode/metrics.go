@@ -89,17 +89,19 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	gauge(up, time.Since(c.n.started).Seconds())
 	c.health(gauge)
 	c.log(out, gauge)
-	active := c.n.activities()
+	active := c.n.clusters.activities()
 	c.n.table.each(func(ns *namespace, r *partition.Replica) bool {
 		c.partition(r, gauge)
-		c.replicated(ns, r, out, active, gauge)
+		c.n.clusters.collectPartition(ns, r, out, active, gauge)
 		return true
 	})
-	c.replay(out, gauge)
+	c.n.clusters.collect(out, gauge)
 	c.feed(out, gauge)
 	c.frontEnd(out, gauge)
 	c.changefeeds(out, gauge)
-	c.n.syncing.Collect(out)
+	if c.n.learner != nil {
+		c.n.learner.Collect(out)
+	}
 }
 
 func (c collector) feed(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -23,7 +24,6 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/peer/serve"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/resp/psync"
 	"github.com/zankv/zankv/cluster/store"
@@ -113,6 +113,11 @@ type Options struct {
 // dialOptions returns the options that make a gRPC client connect with Dial.
 func (o *Options) dialOptions() []grpc.DialOption { return []grpc.DialOption{o.Dial.Option()} }
 
+// grpcAddress returns the address under which others reach the node's gRPC port.
+func (o *Options) grpcAddress() string {
+	return net.JoinHostPort(o.Advertise, strconv.Itoa(port(o.Listeners.GRPC)))
+}
+
 func (o *Options) setDefaults() {
 	o.Limits.SetDefaults()
 	if o.RowCacheBytes == 0 {
@@ -134,35 +139,34 @@ func (o *Options) setDefaults() {
 
 // Node is one data node.
 type Node struct {
-	opts       Options
-	id         meta.NodeID
-	started    time.Time
-	lock       *os.File
-	known      *knownMeta // also opts.Meta
-	log        *wal.Log
-	cache      *store.Cache
-	large      *partition.LargeWrites
-	transport  *transport.Transport
-	raft       *multiraft.Node
-	front      *resp.Server
-	http       *http.Server
-	grpc       *grpc.Server
-	feed       *feed.Server
-	cdc        changefeeds
-	replay     *serve.Server
-	normalInit initState
-	syncing    syncing
-	table      table
-	refused    sync.Map // partitions and namespaces whose refusal has been logged
-	announcer  announcer
-	stores     stores
-	access     nodeAccess
-	rejoin     rejoin
-	monitor    monitor
-	space      space
-	removals   removals
-	databases  sync.Mutex   // held while a database is created
-	peers      *http.Client // client for the other nodes' HTTP APIs
+	opts      Options
+	id        meta.NodeID
+	started   time.Time
+	lock      *os.File
+	known     *knownMeta // also opts.Meta
+	log       *wal.Log
+	cache     *store.Cache
+	large     *partition.LargeWrites
+	transport *transport.Transport
+	raft      *multiraft.Node
+	front     *resp.Server
+	http      *http.Server
+	grpc      *grpc.Server
+	feed      *feed.Server
+	cdc       changefeeds
+	clusters  *clusters
+	roles     *roles
+	learner   *learner // nil without a SyncRole
+	table     table
+	refused   sync.Map // partitions and namespaces whose refusal has been logged
+	announcer announcer
+	stores    stores
+	access    nodeAccess
+	rejoin    rejoin
+	monitor   monitor
+	space     space
+	removals  removals
+	databases sync.Mutex // held while a database is created
 	// routed is closed when the node knows the namespaces, placed when all partitions placed here at
 	// the start are open.
 	routed, placed chan struct{}
@@ -218,16 +222,17 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
 	n.announcer.init()
-	n.syncing.init(opts.SyncRole)
 	n.monitor.init(n.id)
 	n.lookAtSpace()
 	n.feed = feed.NewServer(directory{n}, feed.Options{PeerDial: opts.dialOptions()})
 	if err := n.openChangefeeds(); err != nil {
 		return nil, fmt.Errorf("changefeeds: %w", err)
 	}
-	n.replay = serve.NewServer(replayDirectory{n}, serve.Options{
-		MemoryBytes: opts.replayMemory(), MaxEventBytes: opts.Limits.Event, Clock: opts.clock(), Logger: opts.Logger,
-	})
+	n.clusters = newClusters(&n.opts, &n.table, n.cdc.logSent)
+	n.roles = newRoles(n.id, n.opts.Meta, &n.table, opts.Dial)
+	if opts.SyncRole != nil {
+		n.learner = newLearner(&n.opts, n.id, &n.table, n.raft, n.cdc.source)
+	}
 	if opts.ClockOffset != 0 {
 		opts.Logger.Error("THE CLOCK IS OFF ON PURPOSE: that is for tests; versions and expiries are wrong by this", "offset", opts.ClockOffset)
 	}
@@ -242,7 +247,6 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
-	n.peers = direct.HTTP(rolesAtOnce, opts.Dial)
 	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.routes()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
 	n.grpc = n.services()
 	return n, nil
@@ -295,7 +299,9 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.deleteRemoved(ctx) })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })
 	group.Go(func() error { return n.runChangefeeds(ctx) })
-	group.Go(func() error { return n.runSyncer(ctx) })
+	if n.learner != nil {
+		group.Go(func() error { return n.learner.run(ctx, n.placed) })
+	}
 	n.serve(ctx, group)
 	err := group.Wait()
 	stopInner()
@@ -328,7 +334,7 @@ func (n *Node) serve(ctx context.Context, group *errgroup.Group) {
 	group.Go(func() error { return n.front.Run(ctx) })
 	redis := func(ln net.Listener, kind resp.PortKind, namespace string) {
 		if n.opts.SyncRole != nil {
-			n.refuseClients(ctx, group, ln)
+			refuseClients(ctx, group, ln)
 			return
 		}
 		group.Go(func() error {
@@ -352,7 +358,7 @@ func (n *Node) serve(ctx context.Context, group *errgroup.Group) {
 		}
 		_ = n.front.Close() // answers what other nodes have forwarded here; it returns no error
 		n.grpc.Stop()
-		n.replay.Wait()
+		n.clusters.server.Wait()
 		return n.http.Close()
 	})
 }
@@ -384,8 +390,8 @@ func (n *Node) Close() error {
 	if n.opts.Changefeeds.CloseSinks != nil {
 		errs = append(errs, n.opts.Changefeeds.CloseSinks())
 	}
-	if n.peers != nil {
-		n.peers.CloseIdleConnections()
+	if n.roles != nil {
+		n.roles.close()
 	}
 	if n.transport != nil {
 		n.transport.Close()

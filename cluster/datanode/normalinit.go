@@ -3,7 +3,6 @@ package datanode
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -33,14 +32,10 @@ type initReply struct {
 }
 
 // tellNormalInit answers GET /syncer/normalinit with the latest normal init that was started here.
-func (n *Node) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
-	if n.opts.SyncRole != nil {
-		n.tellRoleInit(w)
-		return
-	}
-	n.normalInit.Lock()
-	defer n.normalInit.Unlock()
-	reply(w, n.normalInit.last)
+func (c *clusters) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
+	c.normalInit.Lock()
+	defer c.normalInit.Unlock()
+	reply(w, c.normalInit.last)
 }
 
 // begin records the start of a normal init. It returns false if another one is running.
@@ -94,26 +89,22 @@ func parseInit(req *http.Request) (r initRequest, err error) {
 // It is for two clusters with equal content: this one then continues from the source's current
 // positions, without a full sync. Any node can be asked. Status 409 means that the contents differ.
 // Then nothing was adopted, unless force was given.
-func (n *Node) doNormalInit(w http.ResponseWriter, req *http.Request) {
-	if n.opts.SyncRole != nil {
-		n.switchRoleInit(w, req)
-		return
-	}
+func (c *clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	want, err := parseInit(req)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	if !n.normalInit.begin(strings.Join(want.source, ","), time.Now()) {
+	if !c.normalInit.begin(strings.Join(want.source, ","), time.Now()) {
 		refuse(w, http.StatusConflict, errors.New("another normal init is running here: GET /syncer/normalinit tells"))
 		return
 	}
-	done, err := n.adopt(req, &want)
-	answer := n.normalInit.end(done, err, time.Now())
+	done, err := c.adopt(req, &want)
+	answer := c.normalInit.end(done, err, time.Now())
 	if err != nil {
-		n.opts.Logger.Warn("normal init failed", "source", want.source, "namespace", want.namespace, "error", err)
+		c.logger.Warn("normal init failed", "source", want.source, "namespace", want.namespace, "error", err)
 	} else {
-		n.opts.Logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
+		c.logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
 	}
 	replyStatus(w, initStatus(err), answer)
 }
@@ -131,13 +122,13 @@ func initStatus(err error) int {
 	return http.StatusServiceUnavailable
 }
 
-func (n *Node) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
-	source, err := equal.DialWith(n.opts.Dial, want.source)
+func (c *clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
+	source, err := equal.DialWith(c.dial, want.source)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
-	here, err := n.dialSelf()
+	here, err := c.dialSelf()
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +137,8 @@ func (n *Node) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, er
 }
 
 // dialSelf connects to this cluster in the same way as another cluster does.
-func (n *Node) dialSelf() (*equal.Cluster, error) {
-	return equal.DialWith(n.opts.Dial, []string{net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC)))})
+func (c *clusters) dialSelf() (*equal.Cluster, error) {
+	return equal.DialWith(c.dial, []string{c.address})
 }
 
 // setIndex answers ZanKV's POST /syncer/setindex/<cluster> with an error. A position set by hand

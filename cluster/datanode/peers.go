@@ -22,7 +22,7 @@ const (
 )
 
 // askPeer sends a request to another node's HTTP API and decodes the answer into got.
-func (n *Node) askPeer(ctx context.Context, method string, node *meta.NodeView, path string, query url.Values, got any) error {
+func askPeer(ctx context.Context, client *http.Client, method string, node *meta.NodeView, path string, query url.Values, got any) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	at := url.URL{Scheme: "http", Host: net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(node.HTTPPort)), Path: path, RawQuery: query.Encode()}
@@ -30,7 +30,7 @@ func (n *Node) askPeer(ctx context.Context, method string, node *meta.NodeView, 
 	if err != nil {
 		return err
 	}
-	resp, err := n.peers.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", node.ID, err)
 	}

@@ -30,14 +30,19 @@ func (o *Options) replayMemory() int64 {
 }
 
 // replayDirectory describes this cluster to other clusters' senders.
-type replayDirectory struct{ n *Node }
+type replayDirectory struct {
+	cluster string
+	meta    meta.Watcher
+	table   *table
+	logOnly bool // the node's replicas have no keys
+}
 
 // Cluster implements serve.Directory.
-func (d replayDirectory) Cluster() string { return d.n.opts.ClusterID }
+func (d replayDirectory) Cluster() string { return d.cluster }
 
 // Target implements serve.Directory.
 func (d replayDirectory) Target(name string, number uint32) (serve.Target, string, error) {
-	view := d.n.opts.Meta.View()
+	view := d.meta.View()
 	ns := view.Namespaces[name]
 	if ns == nil || int64(number) >= int64(len(ns.Partitions)) {
 		return nil, "", serve.ErrUnknown
@@ -45,13 +50,13 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 	if ns.Deleted() {
 		return nil, "", deletedTarget(&ns.Namespace)
 	}
-	leader := grpcAddress(view, d.n.leaderOf(name, int(number), &ns.Partitions[number]))
-	here := d.n.table.lookup(name)
+	leader := grpcAddress(view, d.table.leaderOf(name, int(number), &ns.Partitions[number]))
+	here := d.table.lookup(name)
 	if here == nil || here.meta.MagicCode != ns.MagicCode {
 		return nil, leader, nil
 	}
 	r := here.replicas[number].Load()
-	if r == nil || d.n.opts.SyncRole != nil {
+	if r == nil || d.logOnly {
 		return nil, leader, nil
 	}
 	return target{r, number, store.Partitioning{Hash: here.meta.PartitionHash, Partitions: uint32(len(here.replicas))}}, leader, nil
@@ -59,11 +64,11 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 
 // Topology implements serve.Directory.
 func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.TopologyResponse, error) {
-	view := d.n.opts.Meta.View()
+	view := d.meta.View()
 	if view.Revision == 0 {
-		return nil, status.Errorf(codes.Unavailable, "replay: this node of cluster %s hasn't reached its metadata yet", d.n.opts.ClusterID)
+		return nil, status.Errorf(codes.Unavailable, "replay: this node of cluster %s hasn't reached its metadata yet", d.cluster)
 	}
-	resp := &replaypb.TopologyResponse{Cluster: d.n.opts.ClusterID, Namespaces: existing(view)}
+	resp := &replaypb.TopologyResponse{Cluster: d.cluster, Namespaces: existing(view)}
 	for _, id := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if node := view.Nodes[id]; node.Role == "" {
 			resp.Nodes = append(resp.Nodes, nodePB(node))
@@ -82,7 +87,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.n.leaderOf(name, i, p))}
+		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.table.leaderOf(name, i, p))}
 		for _, id := range p.Placement.Nodes {
 			if addr := grpcAddress(view, id); addr != "" {
 				one.Replicas = append(one.Replicas, addr)

@@ -49,14 +49,14 @@ var (
 	replayAll       = desc("replay_seconds", "Age of changes when they were here for good")
 )
 
-// replay exports the figures of the whole node.
-func (c collector) replay(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
-	m := c.n.replay.Metrics()
+// collect exports the figures of the whole node.
+func (c *clusters) collect(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
+	m := c.server.Metrics()
 	counter := func(d *prometheus.Desc, v uint64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
 	}
-	gauge(replayCalls, float64(c.n.replay.Calls()))
-	used, total := c.n.replay.Memory()
+	gauge(replayCalls, float64(c.server.Calls()))
+	used, total := c.server.Memory()
 	gauge(replayMemory, float64(total))
 	gauge(replayUsed, float64(used))
 	counter(replayRanges, m.Ranges.Load(), "log")
@@ -87,8 +87,8 @@ func latency(d *prometheus.Desc, l *writestats.Latency) prometheus.Metric {
 	return prometheus.MustNewConstHistogram(d, sum, l.Total().Seconds(), buckets)
 }
 
-// replicated exports the figures of one partition.
-func (c collector) replicated(ns *namespace, r *partition.Replica, out chan<- prometheus.Metric, active map[activityKey]*serve.Activity, gauge func(*prometheus.Desc, float64, ...string)) {
+// collectPartition exports the figures of one partition.
+func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, out chan<- prometheus.Metric, active map[activityKey]*serve.Activity, gauge func(*prometheus.Desc, float64, ...string)) {
 	if !r.Leading() {
 		return
 	}
@@ -97,18 +97,18 @@ func (c collector) replicated(ns *namespace, r *partition.Replica, out chan<- pr
 		return
 	}
 	name := r.Name()
-	now := c.n.opts.clock()()
+	now := c.clock()
 	gauge(replayWatermark, float64(p.Watermark)/1e9, name)
 	gauge(conflictRows, float64(p.ConflictRows), name)
 	gauge(conflictBytes, float64(p.ConflictBytes), name)
-	gauge(conflictLimit, float64(c.n.opts.Replication.ConflictBytes), name)
+	gauge(conflictLimit, c.conflictLimit, name)
 	gauge(divergedKeys, float64(p.Diverged), name)
 	for _, reason := range conflict.Reasons() {
 		out <- prometheus.MustNewConstMetric(conflictsTotal, prometheus.CounterValue, float64(p.Outcomes[reason.String()]), name, reason.String())
 	}
 	for i := range p.Senders {
 		s := &p.Senders[i]
-		c.sender(name, &p, s, active[activityKey{ns.meta.Name, r.Partition(), s.ID}], now, gauge)
+		collectSender(name, &p, s, active[activityKey{ns.meta.Name, r.Partition(), s.ID}], now, gauge)
 	}
 	for _, peer := range p.Peers {
 		gauge(peerTime, float64(peer.Confirmed)/1e9, name, peer.Cluster)
@@ -118,7 +118,7 @@ func (c collector) replicated(ns *namespace, r *partition.Replica, out chan<- pr
 	}
 }
 
-func (c collector) sender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time, gauge func(*prometheus.Desc, float64, ...string)) {
+func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time, gauge func(*prometheus.Desc, float64, ...string)) {
 	id := s.ID.String()
 	gauge(replayIndex, float64(s.Reached.Position.Index), name, id)
 	gauge(replayTime, float64(s.Time)/1e9, name, id)
@@ -183,10 +183,10 @@ func replicationOf(r *partition.Replica, now time.Time) *replicationStats {
 	return out
 }
 
-// replayStats returns the node's figures about changes from other clusters, for /stats.
-func (n *Node) replayStats() any {
-	m := n.replay.Metrics()
-	used, total := n.replay.Memory()
+// stats returns the node's figures about changes from other clusters, for /stats.
+func (c *clusters) stats() any {
+	m := c.server.Metrics()
+	used, total := c.server.Memory()
 	refusals := map[string]uint64{}
 	for kind, calls := range m.Refusals() {
 		if calls > 0 {
@@ -194,7 +194,7 @@ func (n *Node) replayStats() any {
 		}
 	}
 	return map[string]any{
-		"memory_used": used, "memory_max": total, "calls": n.replay.Calls(), "ranges": m.Ranges.Load(), "chunks": m.Chunks.Load(),
+		"memory_used": used, "memory_max": total, "calls": c.server.Calls(), "ranges": m.Ranges.Load(), "chunks": m.Chunks.Load(),
 		"bytes": m.Bytes.Load(), "plain_bytes": m.Plain.Load(), "applied": m.Applied.Load(), "skipped": m.Skipped.Load(), "conflicts": m.Conflicts.Load(),
 		"refusals": refusals,
 	}
@@ -220,12 +220,12 @@ func (s *clusterSum) add(p *intake.SenderState, watermark int64) {
 	}
 }
 
-// syncInfo returns the lines about other clusters in INFO's section "replication", summed over the
-// partitions that this node leads. If c isn't nil, only its namespace counts.
-func (n *Node) syncInfo(c *resp.Namespace) []resp.InfoField {
+// info returns the lines about other clusters in INFO's section "replication", summed over the
+// partitions that this node leads. If only isn't nil, only that namespace counts.
+func (c *clusters) info(only *resp.Namespace) []resp.InfoField {
 	replicating, rows, size, diverged := 0, uint64(0), uint64(0), uint64(0)
 	reasons, senders, peers := map[string]uint64{}, map[string]*clusterSum{}, map[string]int64{}
-	n.eachOf(c, func(r *partition.Replica) {
+	c.table.eachOf(only, func(r *partition.Replica) {
 		p, err := r.ReplicationStatus()
 		if err != nil || !p.Leading || !p.Replicates {
 			return
@@ -254,7 +254,7 @@ func (n *Node) syncInfo(c *resp.Namespace) []resp.InfoField {
 	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
 		fields = append(fields, resp.InfoField{Name: "conflicts_" + reason, Value: fmt.Sprint(reasons[reason])})
 	}
-	now := n.opts.clock()()
+	now := c.clock()
 	for _, id := range slices.Sorted(maps.Keys(senders)) {
 		s := senders[id]
 		fields = append(fields, resp.InfoField{

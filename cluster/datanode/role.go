@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -27,6 +28,28 @@ const (
 	// rolePause is the pause before a partition's leader is asked again.
 	rolePause = 50 * time.Millisecond
 )
+
+// roles shows and switches who may write to the cluster's partitions: clients, or only the syncer.
+// Each partition keeps its role in its log, so roles asks the leaders.
+type roles struct {
+	self  meta.NodeID
+	meta  meta.Watcher
+	table *table
+	nodes *http.Client // for the other nodes' HTTP APIs
+}
+
+func newRoles(self meta.NodeID, m meta.Watcher, t *table, dial direct.Dial) *roles {
+	return &roles{self: self, meta: m, table: t, nodes: direct.HTTP(rolesAtOnce, dial)}
+}
+
+func (s *roles) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /synceronly", s.role)
+	mux.HandleFunc("POST /synceronly", s.role)
+	mux.HandleFunc("GET /synceronly/{partition}", s.roleHere)
+	mux.HandleFunc("POST /synceronly/{partition}", s.roleHere)
+}
+
+func (s *roles) close() { s.nodes.CloseIdleConnections() }
 
 // roleReply is one partition's role: who may write to it.
 type roleReply struct {
@@ -81,13 +104,13 @@ func parseRole(req *http.Request) (want roleRequest, err error) {
 // enable=true|false switches who may write; GET returns the current role. A repeated request
 // changes nothing, and any node can be asked. Status 503 means that some partitions couldn't be
 // reached; the others have been switched.
-func (n *Node) role(w http.ResponseWriter, req *http.Request) {
+func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ids, err := n.partitionsNamed(req.URL.Query().Get("namespace"))
+	ids, err := partitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
 	if err != nil {
 		refuse(w, http.StatusNotFound, err)
 		return
@@ -99,7 +122,7 @@ func (n *Node) role(w http.ResponseWriter, req *http.Request) {
 	group.SetLimit(rolesAtOnce)
 	for i, id := range ids {
 		group.Go(func() error {
-			all[i] = n.roleOf(ctx, id, want)
+			all[i] = s.roleOf(ctx, id, want)
 			return nil
 		})
 	}
@@ -133,9 +156,8 @@ func summarize(all []roleReply) rolesReply {
 
 // partitionsNamed returns a namespace's partitions in order, or those of all namespaces if the name
 // is empty.
-func (n *Node) partitionsNamed(namespace string) ([]meta.PartitionID, error) {
+func partitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, error) {
 	var ids []meta.PartitionID
-	view := n.opts.Meta.View()
 	for name, ns := range view.Namespaces {
 		if namespace != "" && name != namespace {
 			continue
@@ -153,9 +175,9 @@ func (n *Node) partitionsNamed(namespace string) ([]meta.PartitionID, error) {
 
 // roleOf asks a partition's leader, and tries again until ctx ends. The request can safely be
 // repeated.
-func (n *Node) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) roleReply {
+func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) roleReply {
 	for {
-		got, err := n.askLeader(ctx, id, want)
+		got, err := s.askLeader(ctx, id, want)
 		if err == nil {
 			return got
 		}
@@ -167,19 +189,19 @@ func (n *Node) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest
 	}
 }
 
-func (n *Node) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (roleReply, error) {
-	view := n.opts.Meta.View()
+func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (roleReply, error) {
+	view := s.meta.View()
 	ns := view.Namespaces[id.Namespace]
 	if ns == nil || id.Number >= len(ns.Partitions) {
 		return roleReply{}, fmt.Errorf("partition %s was removed", id)
 	}
-	leader := n.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
-	if leader == n.id {
-		r, _, err := n.replicaOf(id.String())
+	leader := s.table.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
+	if leader == s.self {
+		r, _, err := s.table.replicaOf(id.String())
 		if err != nil {
 			return roleReply{}, err
 		}
-		return n.askReplica(ctx, r, want)
+		return s.askReplica(ctx, r, want)
 	}
 	node := view.Nodes[leader]
 	if node == nil {
@@ -192,14 +214,14 @@ func (n *Node) askLeader(ctx context.Context, id meta.PartitionID, want roleRequ
 		query.Set("enable", strconv.FormatBool(want.syncerOnly))
 	}
 	var got roleReply
-	err := n.askPeer(ctx, method, node, "/synceronly/"+id.String(), query, &got)
+	err := askPeer(ctx, s.nodes, method, node, "/synceronly/"+id.String(), query, &got)
 	if err == nil && got.Partition != id.String() {
 		err = fmt.Errorf("node %d answered for %q", leader, got.Partition)
 	}
 	return got, err
 }
 
-func (n *Node) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (roleReply, error) {
+func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (roleReply, error) {
 	role := r.LeaderRole
 	if want.change {
 		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.syncerOnly) }
@@ -208,25 +230,25 @@ func (n *Node) askReplica(ctx context.Context, r *partition.Replica, want roleRe
 	if err != nil {
 		return roleReply{}, err
 	}
-	return roleReply{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: n.id}, nil
+	return roleReply{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: s.self}, nil
 }
 
 // roleHere answers /synceronly/<namespace>-<n> like role, for one partition that is led here. On
 // any other node the status is 421.
-func (n *Node) roleHere(w http.ResponseWriter, req *http.Request) {
+func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	r, status, err := n.replicaOf(req.PathValue("partition"))
+	r, status, err := s.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		refuse(w, status, err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), roleWait)
 	defer cancel()
-	switch got, err := n.askReplica(ctx, r, want); {
+	switch got, err := s.askReplica(ctx, r, want); {
 	case errors.Is(err, partition.ErrNotLeader):
 		refuse(w, http.StatusMisdirectedRequest, err)
 	case err != nil:

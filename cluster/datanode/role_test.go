@@ -125,7 +125,7 @@ func TestSyncerOnlyWithoutALeader(t *testing.T) {
 		var all []roleReply
 		for i := range partitions {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			all = append(all, left.roleOf(ctx, meta.PartitionID{Namespace: "default", Number: i}, want))
+			all = append(all, left.roles.roleOf(ctx, meta.PartitionID{Namespace: "default", Number: i}, want))
 			cancel()
 		}
 		answer := summarize(all)

@@ -14,8 +14,8 @@ func (n *Node) services() *grpc.Server {
 	s := grpc.NewServer(append(options, n.guardGRPC()...)...)
 	n.front.RegisterForward(s)
 	n.feed.Register(s)
-	n.replay.Register(s)
-	compare.NewServer(compareDirectory{n}).Register(s)
+	n.clusters.server.Register(s)
+	compare.NewServer(compareDirectory(n.clusters.directory)).Register(s)
 	if n.cdc.admin != nil {
 		n.cdc.admin.Register(s)
 		n.cdc.remote.Register(s)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
-	"strconv"
 	"time"
 
 	"github.com/zankv/zankv/cdc/feed"
@@ -26,7 +24,7 @@ func (s streams) OpenFeed(ctx context.Context, namespace string, partition int, 
 
 // FeedEnds implements resp.Feed. It asks the partition's leader.
 func (s streams) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
-	own := net.JoinHostPort(s.n.opts.Advertise, strconv.Itoa(port(s.n.opts.Listeners.GRPC)))
+	own := s.n.opts.grpcAddress()
 	asked := feed.NewConsumers([]string{own}, s.n.opts.Dial.Option())
 	defer asked.Close()
 	log, err := asked.Retained(ctx, namespace, uint32(partition))

@@ -11,17 +11,20 @@ import (
 
 // learnerFeed is how a node with a SyncRole reads its cluster. It reads the node's own log
 // whenever that has the next change.
-type learnerFeed struct{ *feedSource }
+type learnerFeed struct {
+	*feedSource
+	learner *learner
+}
 
 // Preference implements changefeed.Source. It leaves partitions to the active node as long as that
 // claims them.
 func (f learnerFeed) Preference(namespace string, number uint32) time.Duration {
-	p := f.n.opts.Meta.View().Partition(meta.PartitionID{Namespace: namespace, Number: int(number)})
+	p := f.learner.meta.View().Partition(meta.PartitionID{Namespace: namespace, Number: int(number)})
 	if p == nil {
 		return standbyDelay
 	}
-	learners := p.Placement.Learners[f.n.opts.roleName()]
-	at := slices.Index(learners, f.n.id)
+	learners := p.Placement.Learners[f.learner.role.Name]
+	at := slices.Index(learners, f.learner.self)
 	if at < 0 {
 		at = len(learners)
 	}
@@ -79,7 +82,7 @@ func (s *learnerStream) maybeReturn(ctx context.Context) {
 	if near, ok := s.Stream.(*nearStream); ok && near.local != nil || s.at.After.IsZero() {
 		return
 	}
-	r := s.source.n.replica(s.namespace, s.number)
+	r := s.source.n.table.replica(s.namespace, s.number)
 	if r == nil || r.Applied() < s.at.After.Index || r.FirstIndex() > s.at.After.Index+1 {
 		return
 	}

@@ -8,20 +8,35 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-// logSyncRole answers GET /logsync/stats on a node with a SyncRole: with its syncer's positions,
+// routes adds the routes that a node with a SyncRole answers in its own way. While no syncer runs,
+// idle answers GET /syncer/runnings.
+func (l *learner) routes(mux *http.ServeMux, idle http.HandlerFunc) {
+	mux.HandleFunc("GET /logsync/stats", l.logSync)
+	mux.HandleFunc("GET /syncer/normalinit", l.tellNormalInit)
+	mux.HandleFunc("POST /syncer/normalinit", l.switchNormalInit)
+	mux.HandleFunc("GET /syncer/runnings", func(w http.ResponseWriter, req *http.Request) {
+		if s := l.current(); s != nil {
+			reply(w, s.Runnings())
+			return
+		}
+		idle(w, req)
+	})
+}
+
+// logSync answers GET /logsync/stats on a node with a SyncRole: with its syncer's positions,
 // and the state of each raft group, which tells how far the source is.
-func (n *Node) logSyncRole(w http.ResponseWriter, req *http.Request, cluster string) {
+func (l *learner) logSync(w http.ResponseWriter, req *http.Request) {
 	answer := map[string]any{"log_synced": []any{}, "log_received": []any{}}
-	if s := n.syncing.current(); s != nil {
-		answer = s.LogSync(cluster)
+	if s := l.current(); s != nil {
+		answer = s.LogSync(req.URL.Query().Get("cluster"))
 	}
-	groups, err := n.groups(req.Context())
+	groups, err := surveyGroups(req.Context(), l.raft)
 	if err != nil {
 		refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	view, leaders := n.opts.Meta.View(), map[string]raftStat{}
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	view, leaders := l.meta.View(), map[string]raftStat{}
+	l.table.each(func(ns *namespace, r *partition.Replica) bool {
 		g := groups[ns.meta.GroupID(int(r.Partition()))]
 		if p := view.Partition(partitionID(r.Name())); g != nil && p != nil {
 			leaders[r.Name()] = raftStat{ID: g.Leader, Term: g.Term, Commit: g.LeaderCommit, Lead: g.Leader, Applied: r.Applied()}
@@ -39,21 +54,21 @@ type roleInit struct {
 	Active int `json:"active_partitions"`
 }
 
-func (n *Node) tellRoleInit(w http.ResponseWriter) {
-	on, _ := n.syncing.wanted()
-	_, active := n.learns(n.opts.Meta.View())
+func (l *learner) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
+	on, _ := l.wanted()
+	_, active := l.learns(l.meta.View())
 	reply(w, roleInit{NormalInit: on, Active: active})
 }
 
-// switchRoleInit answers POST /syncer/normalinit?enable=true|false on a node with a SyncRole. The
+// switchNormalInit answers POST /syncer/normalinit?enable=true|false on a node with a SyncRole. The
 // syncer begins again, unless the value is the same. The next start of the node follows the
 // configuration.
-func (n *Node) switchRoleInit(w http.ResponseWriter, req *http.Request) {
+func (l *learner) switchNormalInit(w http.ResponseWriter, req *http.Request) {
 	on, err := strconv.ParseBool(req.URL.Query().Get("enable"))
 	if err != nil {
 		refuse(w, http.StatusBadRequest, errors.New("enable is missing: want true, if the other cluster has the same content already, or false"))
 		return
 	}
-	n.syncing.setNormalInit(on)
-	n.tellRoleInit(w)
+	l.setNormalInit(on)
+	l.tellNormalInit(w, req)
 }

@@ -9,9 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,65 +55,6 @@ type Syncer interface {
 	LogSync(cluster string) map[string]any
 	Runnings() any
 	prometheus.Collector
-}
-
-const (
-	// syncerReach is how long both clusters may take to answer a syncer that starts, syncerPause
-	// the time until the next attempt.
-	syncerReach = 30 * time.Second
-	syncerPause = 2 * time.Second
-	// standbyDelay is how long a node leaves a partition to the node before it in the placement.
-	// An active node claims its partitions in less time, however many they are.
-	standbyDelay = 3 * time.Second
-)
-
-// syncing is the syncer of a node with a SyncRole.
-type syncing struct {
-	sync.Mutex
-	running    Syncer // nil while there is none
-	normalInit bool
-	changed    chan struct{} // closed when normalInit changes
-}
-
-func (s *syncing) init(role *SyncRole) {
-	s.changed = make(chan struct{})
-	s.normalInit = role != nil && role.NormalInit
-}
-
-func (s *syncing) set(running Syncer) {
-	s.Lock()
-	defer s.Unlock()
-	s.running = running
-}
-
-func (s *syncing) current() Syncer {
-	s.Lock()
-	defer s.Unlock()
-	return s.running
-}
-
-// setNormalInit starts the syncer again if the value changes.
-func (s *syncing) setNormalInit(on bool) {
-	s.Lock()
-	defer s.Unlock()
-	if s.normalInit != on {
-		s.normalInit = on
-		close(s.changed)
-		s.changed = make(chan struct{})
-	}
-}
-
-func (s *syncing) wanted() (normalInit bool, changed <-chan struct{}) {
-	s.Lock()
-	defer s.Unlock()
-	return s.normalInit, s.changed
-}
-
-// Collect adds the syncer's metrics to the node's.
-func (s *syncing) Collect(out chan<- prometheus.Metric) {
-	if running := s.current(); running != nil {
-		running.Collect(out)
-	}
 }
 
 // roleName returns the node's learner role, "" if it holds data.
@@ -166,111 +105,12 @@ func (n *Node) logOnly(id meta.PartitionID) func(replica uint64) bool {
 	}
 }
 
-// learns returns the number of partitions in which this node is a learner of its role, and of
-// those in which it is the active one.
-func (n *Node) learns(v *meta.View) (all, active int) {
-	for _, ns := range v.Namespaces {
-		for i := range ns.Partitions {
-			if at := slices.Index(ns.Partitions[i].Placement.Learners[n.opts.roleName()], n.id); at >= 0 {
-				if all++; at == 0 {
-					active++
-				}
-			}
-		}
-	}
-	return all, active
-}
-
-// runSyncer runs the syncer while metadata places learners here, until ctx ends.
-func (n *Node) runSyncer(ctx context.Context) error {
-	if n.opts.SyncRole == nil {
-		return nil
-	}
-	said := ""
-	select {
-	case <-n.placed:
-	case <-ctx.Done():
-	}
-	for ctx.Err() == nil {
-		normalInit, changed := n.syncing.wanted()
-		// Only one node may set the other cluster's positions.
-		due := func(v *meta.View) bool { all, active := n.learns(v); return active > 0 || all > 0 && !normalInit }
-		if !n.awaitView(ctx, changed, due) {
-			continue
-		}
-		run, stop := context.WithCancel(ctx)
-		var watch sync.WaitGroup
-		watch.Go(func() {
-			n.awaitView(run, changed, func(v *meta.View) bool { return !due(v) })
-			stop()
-		})
-		err := n.syncOnce(run, normalInit)
-		over := run.Err() != nil
-		stop()
-		watch.Wait()
-		if err == nil || over {
-			said = ""
-			continue
-		}
-		if err.Error() != said {
-			said = err.Error()
-			n.opts.Logger.Warn("no changes are sent to the other cluster; it is tried again and again", "err", err)
-		}
-		_ = wait.For(ctx, syncerPause) // the loop looks at ctx
-	}
-	return nil
-}
-
-// awaitView waits until a view satisfies ok. It returns false if ctx or changed ended the wait.
-func (n *Node) awaitView(ctx context.Context, changed <-chan struct{}, ok func(*meta.View) bool) bool {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	views := n.opts.Meta.Watch(ctx)
-	for {
-		select {
-		case v, open := <-views:
-			if !open {
-				return false
-			}
-			if ok(v) {
-				return true
-			}
-		case <-changed:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-func (n *Node) syncOnce(ctx context.Context, normalInit bool) (err error) {
-	reach, cancel := context.WithTimeout(ctx, syncerReach)
-	defer cancel()
-	// This node isn't among them, because the claims of a process that dies are free at once if
-	// another node holds them.
-	nodes := n.grpcAddresses()
-	if len(nodes) == 0 {
-		return errors.New("no data node of the cluster is up")
-	}
-	s, err := n.opts.SyncRole.Open(reach, SyncSource{
-		Process: net.JoinHostPort(n.opts.Advertise, strconv.Itoa(port(n.opts.Listeners.GRPC))), Nodes: nodes,
-		Feed: learnerFeed{n.cdc.source}, NormalInit: normalInit,
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	n.syncing.set(s)
-	defer n.syncing.set(nil)
-	return s.Run(ctx)
-}
-
 // refusedAtOnce bounds the connections that are being refused.
 const refusedAtOnce = 64
 
 // refuseClients answers the first command of each connection to a Redis port with an error, until
 // ctx ends.
-func (n *Node) refuseClients(ctx context.Context, group *errgroup.Group, ln net.Listener) {
+func refuseClients(ctx context.Context, group *errgroup.Group, ln net.Listener) {
 	group.Go(func() error {
 		<-ctx.Done()
 		return ignoreClosed(ln.Close())

@@ -164,7 +164,7 @@ func TestSyncRoleEnds(t *testing.T) {
 		if s.from.NormalInit || s.from.Process != n.grpc || fmt.Sprint(s.from.Nodes) != fmt.Sprint([]string{c.nodes[0].grpc}) {
 			t.Errorf("it was opened with %+v", s.from)
 		}
-		n.syncing.setNormalInit(true)
+		n.learner.setNormalInit(true)
 		<-s.over
 		if s = running(t, runs); !s.from.NormalInit {
 			t.Error("it doesn't compare the clusters")
