@@ -42,9 +42,7 @@ type testCluster struct {
 	sink  *recorder
 	nodes []*testNode
 	tune  func(*Options) // may be nil
-	// opened is closed when the first replicas are open. It is nil if there are none to wait for.
-	opened chan struct{}
-	pace   pace // of the writers; nil without any
+	pace  pace           // of the writers; nil without any
 }
 
 type testNode struct {
@@ -80,7 +78,6 @@ func (w *network) newCluster(tune func(*Options)) *testCluster {
 func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*Options)) *testCluster {
 	t, c := w.t, w.newCluster(tune)
 	t.Helper()
-	c.opened = make(chan struct{})
 	for i := range nodes {
 		c.nodes = append(c.nodes, c.start(t.TempDir(), i < off))
 	}
@@ -91,35 +88,14 @@ func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*
 	if _, err := metaadmin.CreateNamespace(ctx, c.store, metaadmin.CreateOptions{Namespace: ns, MinNodes: nodes}); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "the replicas are open", func() bool {
-		view := c.store.View().Namespaces["default"]
-		for _, n := range c.nodes {
-			here := n.table.lookup("default")
-			for i := range view.Partitions {
-				if here == nil || view.Partitions[i].Placement.Has(n.id) && here.replicas[i].Load() == nil {
-					return false
-				}
-			}
-		}
-		return true
-	})
-	close(c.opened)
 	if err := metaadmin.WaitReady(ctx, c.store, "default"); err != nil {
 		t.Fatal(err)
 	}
-	return c
-}
-
-// dialOnceOpened is the nodes' Dial. A new group's first campaign is lost if another replica isn't
-// open yet, and the next one comes after an election timeout.
-func (c *testCluster) dialOnceOpened(ctx context.Context, address string) (net.Conn, error) {
-	if c.opened != nil {
-		select {
-		case <-c.opened:
-		case <-ctx.Done():
-		}
+	for _, n := range c.nodes {
+		must(t, n.Serves(ctx, "default"))
 	}
-	return c.dial(ctx, address)
+	c.settle() // a majority elects a leader, and the other replicas may still be opening
+	return c
 }
 
 func (c *testCluster) start(dir string, off bool) *testNode {
@@ -131,7 +107,7 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 	opts := Options{
 		ClusterID: "dc-a", DataDir: dir, Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Dial: c.dialOnceOpened, Tick: tick, ElectionTicks: c.electionTicks,
+		Logger: slog.New(slog.DiscardHandler), Dial: c.dial, Tick: tick, ElectionTicks: c.electionTicks,
 		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: segmentBytes,
 		DiskReserveBytes: 1, // whatever this machine's disk has left
 		Changefeeds: Changefeeds{
@@ -193,6 +169,7 @@ func (c *testCluster) leads(number uint32) (leader, follower *testNode) {
 func (c *testCluster) leading(number uint32, gone *testNode) (leader, follower *testNode) {
 	c.t.Helper()
 	testkit.Eventually(c.t, "the partition has a leader", func() bool {
+		c.settle() // so that the followers know the leader
 		leader, follower = nil, nil
 		for _, n := range c.nodes {
 			if r := n.replica("default", number); n == gone || r == nil {

@@ -17,14 +17,19 @@ import (
 // TestDatabasesLikeRedis compares two clients of different nodes that select databases with those of Redis.
 func TestDatabasesLikeRedis(t *testing.T) {
 	t.Parallel()
-	c := onSockets(t).startCluster(2, 2, 2, 0, nil)
-	next := 0
-	ours := func() *conformance.Conn {
-		next++
-		return conformance.Dial(t, c.nodes[next%2].bound)
-	}
+	// Redis runs outside the bubble. The bubble's clock stands still while the test waits for its answer.
 	addr := conformance.StartRedis(t)
-	conformance.RunDatabases(t, ours, func() *conformance.Conn { return conformance.Dial(t, addr) }, testkit.Seed(t))
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 2, 2, 2, 0)
+		next := 0
+		ours := func() *conformance.Conn {
+			next++
+			conn, err := c.dial(t.Context(), c.nodes[next%2].bound)
+			must(t, err)
+			return conformance.Over(t, conn)
+		}
+		conformance.RunDatabases(t, ours, func() *conformance.Conn { return conformance.Dial(t, addr) }, testkit.Seed(t))
+	})
 }
 
 // database returns a client that selects a database of the first node's namespace.

@@ -32,6 +32,8 @@ type etcdCluster struct {
 	etcd  *etcdserver.Server
 	conf  etcdserver.Options
 	homes []*home
+	// requestTimeout is how long nodes wait for an answer of etcd.
+	requestTimeout time.Duration
 }
 
 // home holds the folder and the addresses that a node keeps over a restart.
@@ -57,6 +59,7 @@ func startEtcdCluster(w *network, nodes int) *etcdCluster {
 	port, err := freeport.Range(1)
 	must(t, err)
 	c := &etcdCluster{testCluster: w.newCluster(nil), conf: etcdserver.Options{DataDir: filepath.Join(t.TempDir(), "etcd"), ClientPort: port}}
+	c.requestTimeout = limit
 	c.startEtcd()
 	t.Cleanup(func() { c.etcd.Close() })
 	for range nodes {
@@ -75,6 +78,17 @@ func (c *etcdCluster) startEtcd() {
 	must(c.t, err)
 }
 
+func (c *etcdCluster) openStore(requestTimeout time.Duration) *etcdmeta.Store {
+	c.t.Helper()
+	store, err := etcdmeta.Open(etcdmeta.Options{
+		Endpoints: []string{net.JoinHostPort("127.0.0.1", strconv.Itoa(c.conf.ClientPort))}, ClusterID: "dc-a",
+		LeaseTTL: 30 * time.Second, RequestTimeout: requestTimeout,
+	})
+	must(c.t, err)
+	c.t.Cleanup(func() { _ = store.Close() })
+	return store
+}
+
 func (c *etcdCluster) startNodes() {
 	c.t.Helper()
 	for _, h := range c.homes {
@@ -85,11 +99,7 @@ func (c *etcdCluster) startNodes() {
 func (c *etcdCluster) startNode(h *home) {
 	c.t.Helper()
 	var err error
-	h.store, err = etcdmeta.Open(etcdmeta.Options{
-		Endpoints: []string{net.JoinHostPort("127.0.0.1", strconv.Itoa(c.conf.ClientPort))}, ClusterID: "dc-a", LeaseTTL: 3 * time.Second, RequestTimeout: 2 * time.Second,
-	})
-	must(c.t, err)
-	c.t.Cleanup(func() { _ = h.store.Close() })
+	h.store = c.openStore(c.requestTimeout)
 	listen := func(name string, l *net.Listener) {
 		must(c.t, (*l).Close())
 		*l, err = net.Listen("tcp", h.addresses[name])
@@ -127,10 +137,16 @@ func (c *etcdCluster) create(name string) (meta.Namespace, error) {
 	defer cancel()
 	ns := meta.DefaultNamespace()
 	ns.Name, ns.Partitions, ns.Replicas = name, 2, len(c.homes)
-	store := c.homes[0].store
+	store := c.openStore(limit)
+	defer store.Close()
 	ns, err := metaadmin.CreateNamespace(ctx, store, metaadmin.CreateOptions{Namespace: ns})
 	if err == nil {
 		err = metaadmin.WaitReady(ctx, store, name)
+	}
+	for _, h := range c.homes {
+		if err == nil {
+			err = h.Serves(ctx, name)
+		}
 	}
 	return ns, err
 }
@@ -240,6 +256,7 @@ func TestStartWithoutEtcd(t *testing.T) {
 		t.Fatalf("saved placement: %v, %v", info, err)
 	}
 
+	c.requestTimeout = time.Second // nodes repeat their requests
 	c.startNodes()
 	for i, h := range c.homes {
 		answers(t, h.testNode, strconv.Itoa(1+i), "GET", "orders:t:k")
@@ -284,7 +301,7 @@ func TestNewNodeWithoutEtcd(t *testing.T) {
 	t.Parallel()
 	c := startEtcdCluster(onSockets(t), 0)
 	c.etcd.Close()
-	c.homes = []*home{newHome(t)}
+	c.homes, c.requestTimeout = []*home{newHome(t)}, time.Second
 	started := make(chan struct{})
 	go func() {
 		defer close(started)

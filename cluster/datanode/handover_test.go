@@ -55,7 +55,7 @@ func TestPlannedStop(t *testing.T) {
 		var done atomic.Bool
 		var writes [6]atomic.Int64
 		var clients sync.WaitGroup
-		pace := newPace()
+		pace := newPace(60)
 		defer clients.Wait()
 		defer done.Store(true)
 		for i := range writes {

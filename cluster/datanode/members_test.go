@@ -171,7 +171,7 @@ func (c *testCluster) sums(id meta.PartitionID, nodes ...*testNode) (all []strin
 // writers increments a counter of its own for each client, through all nodes, and checks each
 // answer. stop returns the last counts.
 func (c *testCluster) writers(clients int) (stop func() []int64) {
-	c.pace = newPace()
+	c.pace = newPace(30)
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var group sync.WaitGroup
 	counts := make([]int64, clients)

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -23,6 +24,8 @@ type network struct {
 	web *http.Client
 	// electionTicks is the nodes' election timeout.
 	electionTicks int
+	// settle waits until the nodes have done all that needs no time. On sockets it does nothing.
+	settle func()
 }
 
 // tick is the nodes' Options.Tick.
@@ -33,7 +36,9 @@ func inMemory(t *testing.T) *network {
 	// The clock stops when the test ends, and go-redis has goroutines that end only after a pause.
 	t.Cleanup(func() { time.Sleep(time.Minute) })
 	host := memnet.New().Host()
-	return newNetwork(t, host.Listen, host.Dial, 10)
+	w := newNetwork(t, host.Listen, host.Dial)
+	w.electionTicks, w.settle = 10, synctest.Wait
+	return w
 }
 
 // onSockets returns the network for a test that needs etcd or another program, and so the real
@@ -43,11 +48,13 @@ func onSockets(t *testing.T) *network {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	return newNetwork(t, bind, dial, int(20*time.Second/tick))
+	w := newNetwork(t, bind, dial)
+	w.electionTicks, w.settle = int(20*time.Second/tick), func() {}
+	return w
 }
 
-func newNetwork(t *testing.T, bind func(string) (net.Listener, error), dial direct.Dial, electionTicks int) *network {
-	w := &network{t: t, bind: bind, dial: dial, electionTicks: electionTicks}
+func newNetwork(t *testing.T, bind func(string) (net.Listener, error), dial direct.Dial) *network {
+	w := &network{t: t, bind: bind, dial: dial}
 	w.web = &http.Client{Transport: &http.Transport{DialContext: w.dialContext}}
 	t.Cleanup(w.web.CloseIdleConnections)
 	return w
@@ -87,7 +94,8 @@ func (w *network) connect(o redis.Options) *redis.Client {
 // that takes no time.
 type pace chan struct{}
 
-func newPace() pace { return make(pace, 60) }
+// newPace returns a pace at which hurry releases a number of requests.
+func newPace(burst int) pace { return make(pace, burst) }
 
 // pause comes before each request.
 func (p pace) pause() {

@@ -87,7 +87,7 @@ func TestSnapshotAndLogOfARunningCluster(t *testing.T) {
 		_, err := pipe.Exec(ctx)
 		must(t, err)
 		stop, stopped := make(chan struct{}), make(chan error, 1)
-		pace := newPace()
+		pace := newPace(15)
 		go func() {
 			for i := 0; ; i++ {
 				pace.pause()
@@ -146,7 +146,7 @@ func equalFolds(t *testing.T, what string, got, want *event.Fold) {
 			t.Fatalf("%s: %q is %+v, want %+v", what, key, g, w)
 		}
 		if g, w := elementsOf(got, key), elementsOf(want, key); g != w {
-			t.Fatalf("%s: %q has\n%.2000s\nwant\n%.2000s", what, key, g, w)
+			t.Fatalf("%s: %q has\n%.2000q\nwant\n%.2000q", what, key, g, w)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func equalFolds(t *testing.T, what string, got, want *event.Fold) {
 func elementsOf(fold *event.Fold, key string) string {
 	var b strings.Builder
 	for e := range fold.Elements([]byte(key)) {
-		fmt.Fprintf(&b, "%q %q %v\n", e.Sub, e.Value, e.Score)
+		fmt.Fprintf(&b, "%d:%s %d:%s %v\n", len(e.Sub), e.Sub, len(e.Value), e.Value, e.Score)
 	}
 	return b.String()
 }

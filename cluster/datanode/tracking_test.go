@@ -100,8 +100,10 @@ func TestClientCache(t *testing.T) {
 		}
 		const last = 500
 		var group errgroup.Group
+		pace := newPace(6)
 		group.Go(func() error {
 			for range last {
+				pace.hurry()
 				if err := writer.Incr(t.Context(), "n").Err(); err != nil {
 					return err
 				}
@@ -114,6 +116,7 @@ func TestClientCache(t *testing.T) {
 			clients = append(clients, client)
 			group.Go(func() error {
 				for now := 0; now < last && !t.Failed(); {
+					pace.pause()
 					if client.cached < 0 {
 						client.fill()
 					}

@@ -44,6 +44,12 @@ func Dial(tb testing.TB, addr string, first ...string) *Conn {
 	if err != nil {
 		tb.Fatalf("conformance: %v", err)
 	}
+	return Over(tb, conn, first...)
+}
+
+// Over is Dial for a connection that is open already.
+func Over(tb testing.TB, conn net.Conn, first ...string) *Conn {
+	tb.Helper()
 	tb.Cleanup(func() { conn.Close() })
 	c := &Conn{tb: tb, conn: conn, in: bufio.NewReader(conn)}
 	for _, line := range first {
