@@ -84,7 +84,8 @@ func startGuarded(t *testing.T, tune func(*Options)) (*testNode, *stranger) {
 // tail reads a namespace's changes and returns the error.
 func tail(n *testNode, namespace string, dial direct.Dial) error {
 	r, err := feed.Open(context.Background(), feed.Config{
-		Nodes: []string{n.grpc}, Namespace: namespace, From: feed.Earliest(), GiveUp: 1, Dial: []grpc.DialOption{dial.Option()},
+		Nodes: []string{n.grpc}, Namespace: namespace, From: feed.Earliest(), GiveUp: 1,
+		Dial: []grpc.DialOption{dial.Option()},
 	})
 	if err != nil {
 		return err
@@ -122,7 +123,9 @@ func checkStranger(t *testing.T, n *testNode, s *stranger, refusal string) {
 	ctx := t.Context()
 	bound := n.connect(redis.Options{Addr: n.bound, Dialer: s.dialContext, MaxRetries: -1})
 	wants(t, "SET", bound.Set(ctx, "k", "v", 0).Err(), refusal)
-	with := n.connect(redis.Options{Addr: n.redis, Dialer: s.dialContext, MaxRetries: -1, Username: "secret", Password: "sésame"})
+	with := n.connect(redis.Options{
+		Addr: n.redis, Dialer: s.dialContext, MaxRetries: -1, Username: "secret", Password: "sésame",
+	})
 	wants(t, "SET with a password", with.Set(ctx, "k", "v", 0).Err(), "")
 
 	from := func(ctx context.Context, addr string) (net.Conn, error) { return s.dialContext(ctx, "", addr) }

@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -100,7 +101,8 @@ func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*
 
 func (c *testCluster) start(dir string, off bool) *testNode {
 	c.t.Helper()
-	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen(), Namespace: map[string]net.Listener{"default": c.listen()}}
+	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen()}
+	l.Namespace = map[string]net.Listener{"default": c.listen()}
 	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}})
 	known.Open["record"] = func(*changefeed.Spec) (changefeed.Sink, error) { return c.sink, nil }
 	known.Check["record"] = func(context.Context, *changefeed.Spec) error { return nil }
@@ -123,8 +125,11 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 		c.t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	n := &testNode{Node: node, network: c.network, stop: stop, done: make(chan error, 1), redis: l.Redis.Addr().String(), grpc: l.GRPC.Addr().String(), http: l.HTTP.Addr().String(),
-		bound: l.Namespace["default"].Addr().String()}
+	n := &testNode{
+		Node: node, network: c.network, stop: stop, done: make(chan error, 1),
+		redis: l.Redis.Addr().String(), grpc: l.GRPC.Addr().String(), http: l.HTTP.Addr().String(),
+		bound: l.Namespace["default"].Addr().String(),
+	}
 	go func() { n.done <- node.Run(ctx) }()
 	c.t.Cleanup(func() { n.end(c.t) })
 	return n
@@ -136,6 +141,11 @@ func (c *testCluster) addresses() (all []string) {
 		all = append(all, n.grpc)
 	}
 	return all
+}
+
+// reading returns the configuration of a reader of the first partition's feed.
+func (c *testCluster) reading(from feed.From) feed.Config {
+	return feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: from}
 }
 
 // client returns a client of the first node's bound port.

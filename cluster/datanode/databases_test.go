@@ -126,7 +126,9 @@ func TestDatabasesShareSettings(t *testing.T) {
 		if got := c.store.View().Namespaces["default_db1"].Password; got != "secret" {
 			t.Errorf("the database has the password %q", got)
 		}
-		testkit.Eventually(t, "the password is needed", func() bool { return strings.HasPrefix(ask(t, c.nodes[0], "GET", "default_db1:t:k"), "-NOAUTH") })
+		testkit.Eventually(t, "the password is needed", func() bool {
+			return strings.HasPrefix(ask(t, c.nodes[0], "GET", "default_db1:t:k"), "-NOAUTH")
+		})
 		if err := c.database(1).Get(ctx, "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
 			t.Errorf("without the password: %v", err)
 		}

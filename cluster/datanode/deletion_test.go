@@ -40,8 +40,12 @@ func TestDeletedNamespace(t *testing.T) {
 		client := c.client()
 		blocked := make(chan error, 1)
 		go func() { blocked <- client.BLPop(context.Background(), 0, "t:list").Err() }()
-		testkit.Eventually(t, "the client is blocked", func() bool { return strings.Contains(ask(t, c.nodes[0], "INFO", "clients"), "blocked_clients:1") })
-		reader, err := feed.Open(t.Context(), feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: feed.Latest(), Follow: true})
+		testkit.Eventually(t, "the client is blocked", func() bool {
+			return strings.Contains(ask(t, c.nodes[0], "INFO", "clients"), "blocked_clients:1")
+		})
+		cfg := c.reading(feed.Latest())
+		cfg.Follow = true
+		reader, err := feed.Open(t.Context(), cfg)
 		must(t, err)
 		defer reader.Close()
 		_, err = reader.Next()
@@ -66,7 +70,9 @@ func TestDeletedNamespace(t *testing.T) {
 		c.nodes[2] = c.start(restarted.opts.DataDir, false)
 		for _, n := range c.nodes {
 			for _, command := range [][]string{{"GET", "default:t:1"}, {"SET", "default:t:1", "x"}, {"MGET", "default:t:1", "default:t:2"}} {
-				testkit.Eventually(t, fmt.Sprint("node ", n.id, " refuses ", command), func() bool { return strings.Contains(ask(t, n, command...), why) })
+				testkit.Eventually(t, fmt.Sprint("node ", n.id, " refuses ", command), func() bool {
+					return strings.Contains(ask(t, n, command...), why)
+				})
 			}
 		}
 		if _, err := client.TxPipelined(t.Context(), func(p redis.Pipeliner) error { p.Set(t.Context(), "t:1", "x", 0); return nil }); err == nil || !strings.Contains(err.Error(), why) {
@@ -76,7 +82,9 @@ func TestDeletedNamespace(t *testing.T) {
 		_, err = c.store.Update(t.Context(), "default", (*meta.Namespace).Undelete)
 		must(t, err)
 		for i := range 20 {
-			testkit.Eventually(t, fmt.Sprint("key ", i, " is back"), func() bool { return ask(t, c.nodes[i%3], "GET", fmt.Sprint("default:t:", i)) == fmt.Sprint(i) })
+			testkit.Eventually(t, fmt.Sprint("key ", i, " is back"), func() bool {
+				return ask(t, c.nodes[i%3], "GET", fmt.Sprint("default:t:", i)) == fmt.Sprint(i)
+			})
 		}
 		c.fill(c.nodes[0], 20, 30)
 		for i := range uint32(2) {
@@ -105,7 +113,10 @@ func TestPurgedNamespace(t *testing.T) {
 				n.gone(t, meta.PartitionID{Namespace: "default", Number: i}, old.GroupID(i))
 			}
 		}
-		testkit.Eventually(t, "two nodes have confirmed", func() bool { p := c.store.View().Purges[old.MagicCode]; return p != nil && len(p.Nodes) == 1 })
+		testkit.Eventually(t, "two nodes have confirmed", func() bool {
+			p := c.store.View().Purges[old.MagicCode]
+			return p != nil && len(p.Nodes) == 1
+		})
 		if got := c.store.View().Purges[old.MagicCode].Nodes[0]; got != away.id {
 			t.Errorf("node %d is left, want the one that is away, %d", got, away.id)
 		}
@@ -120,13 +131,17 @@ func TestPurgedNamespace(t *testing.T) {
 		_, err := metaadmin.CreateNamespace(ctx, c.store, metaadmin.CreateOptions{Namespace: ns})
 		must(t, err)
 		must(t, metaadmin.WaitReady(ctx, c.store, "default"))
-		testkit.Eventually(t, "the new namespace serves", func() bool { return ask(t, c.nodes[0], "SET", "default:t:1", "new") == "+OK" })
+		testkit.Eventually(t, "the new namespace serves", func() bool {
+			return ask(t, c.nodes[0], "SET", "default:t:1", "new") == "+OK"
+		})
 
 		// A node that gets the order again leaves the new namespace alone.
 		again := c.nodes[0]
 		again.end(t)
 		c.nodes[0] = c.start(again.opts.DataDir, false)
-		testkit.Eventually(t, "the new namespace serves again", func() bool { return ask(t, c.nodes[0], "GET", "default:t:1") == "new" })
+		testkit.Eventually(t, "the new namespace serves again", func() bool {
+			return ask(t, c.nodes[0], "GET", "default:t:1") == "new"
+		})
 
 		// The node was interrupted between the partitions of an earlier attempt.
 		must(t, os.Rename(filepath.Join(dir, "default-1"), filepath.Join(dir, "default-1"+removedMark+"1")))
@@ -138,7 +153,10 @@ func TestPurgedNamespace(t *testing.T) {
 			back.gone(t, meta.PartitionID{Namespace: "default", Number: i}, old.GroupID(i))
 		}
 		testkit.Eventually(t, "all have confirmed", func() bool { return len(c.store.View().Purges) == 0 })
-		testkit.Eventually(t, "it is ready", func() bool { status, _ := c.fetch(back, "/node/allready"); return status == http.StatusOK })
+		testkit.Eventually(t, "it is ready", func() bool {
+			status, _ := c.fetch(back, "/node/allready")
+			return status == http.StatusOK
+		})
 		if got := ask(t, back, "GET", "default:t:1"); got != "new" {
 			t.Errorf("the new namespace has %q", got)
 		}
@@ -171,7 +189,10 @@ func TestPurgedNamespaceInABackup(t *testing.T) {
 		c.nodes[1] = c.start(restarted.opts.DataDir, false)
 		must(t, c.store.RestoreNamespace(t.Context(), before.Namespace, []meta.Placement{before.Partitions[0].Placement}))
 		for _, n := range c.nodes {
-			testkit.Eventually(t, "the node has refused it", func() bool { _, refused := n.refused.Load("default"); return refused })
+			testkit.Eventually(t, "the node has refused it", func() bool {
+				_, refused := n.refused.Load("default")
+				return refused
+			})
 			if _, err := os.Stat(filepath.Join(n.opts.DataDir, "default-0")); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the node has a replica again: %v", err)
 			}

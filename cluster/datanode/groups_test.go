@@ -311,7 +311,9 @@ func TestGroupChangesEndAWait(t *testing.T) {
 			go func() {
 				read <- client.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "g", Consumer: "anna", Streams: []string{events0, ">"}, Block: limit / 2})
 			}()
-			testkit.Eventually(t, "the consumer waits", func() bool { return strings.Contains(got(t, client.Info(ctx, "clients")), "blocked_clients:1\r") })
+			testkit.Eventually(t, "the consumer waits", func() bool {
+				return strings.Contains(got(t, client.Info(ctx, "clients")), "blocked_clients:1\r")
+			})
 			got(t, client.Do(ctx, change...))
 			return <-read
 		}

@@ -22,8 +22,7 @@ import (
 func (c *testCluster) anywhere(first int) *redis.Client {
 	var next atomic.Int64
 	next.Store(int64(first))
-	// Without an Addr, go-redis looks up "localhost", and a bubble can't use the resolver.
-	return c.connect(redis.Options{Addr: c.nodes[0].bound, Dialer: func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
+	dial := func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
 		for range c.nodes {
 			at := c.nodes[int(next.Add(1)-1)%len(c.nodes)].bound
 			if conn, err = c.dial(ctx, at); err == nil {
@@ -31,7 +30,9 @@ func (c *testCluster) anywhere(first int) *redis.Client {
 			}
 		}
 		return nil, err
-	}})
+	}
+	// Without an Addr, go-redis looks up "localhost", and a bubble can't use the resolver.
+	return c.connect(redis.Options{Addr: c.nodes[0].bound, Dialer: dial})
 }
 
 // preferred returns the nodes by id, and for each partition of the namespace the preferred leader.
@@ -78,7 +79,9 @@ func TestPlannedStop(t *testing.T) {
 				from[i] = writes[i].Load()
 			}
 			for i := range writes {
-				testkit.Eventually(t, "clients go on", func() bool { return t.Failed() || writes[i].Load() > from[i]+20 })
+				testkit.Eventually(t, "clients go on", func() bool {
+					return t.Failed() || writes[i].Load() > from[i]+20
+				})
 			}
 		}
 		goOn()
@@ -128,7 +131,9 @@ func TestBlockedClientsOutliveTheLeader(t *testing.T) {
 			popped <- err
 		}()
 		go func() { cut <- here.BLPop(t.Context(), 0, "queue").Err() }()
-		testkit.Eventually(t, "both wait", func() bool { return follower.front.Stats().Blocked+leader.front.Stats().Blocked == 2 })
+		testkit.Eventually(t, "both wait", func() bool {
+			return follower.front.Stats().Blocked+leader.front.Stats().Blocked == 2
+		})
 		leader.end(t)
 		var reply redis.Error
 		if err := <-cut; err == nil || errors.As(err, &reply) {

@@ -57,7 +57,9 @@ func TestTheLargestEventArrives(t *testing.T) {
 				t.Fatalf("node %d: %v", n.id, err)
 			}
 		}
-		r, err := feed.Open(ctx, feed.Config{Nodes: []string{follower.grpc}, Dial: c.dialOptions(), Namespace: "default"})
+		r, err := feed.Open(ctx, feed.Config{
+			Nodes: []string{follower.grpc}, Dial: c.dialOptions(), Namespace: "default",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

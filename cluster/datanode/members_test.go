@@ -266,7 +266,10 @@ func TestRemovedWhileAway(t *testing.T) {
 			delete(p.RaftIDs, away.id)
 		})
 		back := c.start(dir, false)
-		testkit.Eventually(t, "it has opened its partitions", func() bool { status, _ := c.fetch(back, "/node/allready"); return status == http.StatusOK })
+		testkit.Eventually(t, "it has opened its partitions", func() bool {
+			status, _ := c.fetch(back, "/node/allready")
+			return status == http.StatusOK
+		})
 		if _, err := os.Stat(filepath.Join(dir, id.String(), "store")); err != nil {
 			t.Errorf("the data was deleted without an order: %v", err)
 		}
@@ -321,7 +324,7 @@ func TestNonsenseAboutMembers(t *testing.T) {
 		leader, before := c.raft(id)
 		c.sendNonsense(leader, &before)
 		if now, after := c.raft(id); now != leader || fmt.Sprint(after.Conf) != fmt.Sprint(before.Conf) {
-			t.Errorf("node %d led with the configuration %+v, and node %d leads with %+v", leader.id, before.Conf, now.id, after.Conf)
+			t.Errorf("node %d led with %+v, and node %d leads with %+v", leader.id, before.Conf, now.id, after.Conf)
 		}
 	})
 }

@@ -240,9 +240,10 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.opts.Listeners.HTTP, n.opts.Listeners.GRPC = may.bounded(opts.Listeners.HTTP), may.bounded(opts.Listeners.GRPC)
 	n.front, err = resp.New(resp.Options{
 		MaxClients: may.redis, MostClients: may.redis,
-		Backend: backend{n}, Feed: streams{n}, Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option()), Guard: n.access, NodeID: uint64(n.id), Version: opts.Version, Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs,
+		Backend: backend{n}, Feed: streams{n}, Guard: n.access, NodeID: uint64(n.id), Version: opts.Version,
+		Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option()),
+		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
-		DialOptions: opts.dialOptions(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)

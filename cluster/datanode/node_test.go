@@ -122,12 +122,12 @@ func TestSnapshotAndLogOfARunningCluster(t *testing.T) {
 		close(stop)
 		must(t, <-stopped)
 		var whole event.Fold
-		must(t, foldLog(ctx, feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: feed.Earliest()}, &whole))
+		must(t, foldLog(ctx, c.reading(feed.Earliest()), &whole))
 		for i, fold := range folds {
 			if i > 0 && bases[i].Applied.Index < bases[i-1].Applied.Index {
 				t.Errorf("snapshot %d is of %s, the one before of %s", i, bases[i].Applied, bases[i-1].Applied)
 			}
-			must(t, foldLog(ctx, feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: bases[i].After()}, fold))
+			must(t, foldLog(ctx, c.reading(bases[i].After()), fold))
 			equalFolds(t, fmt.Sprintf("snapshot %d at %s", i, bases[i].Position), fold, &whole)
 		}
 	})
@@ -270,7 +270,9 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 				t.Errorf("%+v", one)
 			}
 			var fold event.Fold
-			must(t, foldLog(ctx, feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: feed.AfterPosition(one.Position), GiveUp: time.Second}, &fold))
+			cfg := c.reading(feed.AfterPosition(one.Position))
+			cfg.GiveUp = time.Second
+			must(t, foldLog(ctx, cfg, &fold))
 			if got, _ := fold.Get([]byte("k")); one.ID == "behind" && string(got.Value) != "9" {
 				t.Errorf("%s reads %q", one.ID, got.Value)
 			}
@@ -313,7 +315,9 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 		}
 		must(t, client.Set(ctx, "k", "after", 0).Err())
 		var fold event.Fold
-		must(t, foldLog(ctx, feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: feed.After(state.LastEvent, state.Chain), GiveUp: time.Second}, &fold))
+		cfg := c.reading(feed.After(state.LastEvent, state.Chain))
+		cfg.GiveUp = time.Second
+		must(t, foldLog(ctx, cfg, &fold))
 		if got, _ := fold.Get([]byte("k")); string(got.Value) != "after" {
 			t.Errorf("it reads %q", got.Value)
 		}
@@ -330,13 +334,15 @@ func TestNodeServesItsHistory(t *testing.T) {
 		defer cancel()
 		must(t, c.client().Set(ctx, "k", "v", 0).Err())
 		state, _ := c.nodes[0].replica("default", 0).State()
-		base, _, err := foldSnapshot(ctx, feed.SnapshotConfig{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default"})
+		base, _, err := foldSnapshot(ctx, feed.SnapshotConfig{
+			Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default",
+		})
 		must(t, err)
 		if state.History == 0 || base.History != state.History || base.Born != state.Born || base.Born == 0 {
 			t.Errorf("the snapshot is of history %q of %d, the replica has %q of %d", base.History, base.Born, state.History, state.Born)
 		}
 		for _, history := range []event.History{state.History, state.History + 1} {
-			r, err := feed.Open(ctx, feed.Config{Nodes: c.addresses(), Dial: c.dialOptions(), Namespace: "default", From: feed.At(state.LastEvent).Of(history)})
+			r, err := feed.Open(ctx, c.reading(feed.At(state.LastEvent).Of(history)))
 			must(t, err)
 			defer r.Close()
 			item, err := r.Next()

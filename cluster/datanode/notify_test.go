@@ -42,7 +42,9 @@ func TestNotificationsEverywhere(t *testing.T) {
 		for round := range 3 {
 			var want []string
 			write := func(key string, expiry time.Duration) {
-				testkit.Eventually(t, "the write succeeds", func() bool { return writer.Set(t.Context(), key, "v", expiry).Err() == nil })
+				testkit.Eventually(t, "the write succeeds", func() bool {
+					return writer.Set(t.Context(), key, "v", expiry).Err() == nil
+				})
 				want = append(want, "set "+key)
 				if expiry != 0 {
 					want = append(want, "expire "+key, "expired "+key)

@@ -141,7 +141,9 @@ func TestRecoverPartition(t *testing.T) {
 		if sums := c.sums(id, c.nodes...); sums[0] != sums[1] || sums[1] != sums[2] {
 			t.Errorf("the replicas differ: %v", sums)
 		}
-		testkit.Eventually(t, "the lost writes stay lost", func() bool { return ask(t, c.nodes[1], "GET", "default:t:39") == "" })
+		testkit.Eventually(t, "the lost writes stay lost", func() bool {
+			return ask(t, c.nodes[1], "GET", "default:t:39") == ""
+		})
 		survivor.end(t) // it opens its replica under the new id
 		c.nodes[0] = c.start(survivor.opts.DataDir, false)
 		testkit.Eventually(t, "it has its replica", func() bool { return c.nodes[0].replica("default", 0) != nil })

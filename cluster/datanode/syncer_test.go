@@ -32,7 +32,9 @@ func (c *testCluster) outside(name string, nodes ...string) *outside {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if o.source, err = worker.NewFeedSource(worker.FeedSourceOptions{Cluster: cluster, Nodes: c.addresses(), Dial: c.dialOptions()}); err != nil {
+	if o.source, err = worker.NewFeedSource(worker.FeedSourceOptions{
+		Cluster: cluster, Nodes: c.addresses(), Dial: c.dialOptions(),
+	}); err != nil {
 		c.t.Fatal(err)
 	}
 	o.manager, err = worker.New(worker.Options{Registry: o.registry, Source: o.source, Process: name, Runner: changefeed.RunBySyncer,

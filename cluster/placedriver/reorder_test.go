@@ -31,7 +31,8 @@ func TestRepeatedRecovery(t *testing.T) {
 		"its replica can't be opened":   {replicaEnd{Replica: 4}, 4, 4, 5},
 	} {
 		c.end.Last = event.Position{Term: 2, Index: 9}
-		l := &remains{part: &meta.PartitionView{Placement: placement(c.examined)}, ends: map[meta.NodeID]*replicaEnd{1: &c.end}}
+		part := &meta.PartitionView{Placement: placement(c.examined)}
+		l := &remains{part: part, ends: map[meta.NodeID]*replicaEnd{1: &c.end}}
 		p := placement(c.current)
 		if err := l.order(1, time.Now())(&p); err != nil || p.RaftIDs[1] != c.want {
 			t.Errorf("%s: raft id %d, %v; want %d", name, p.RaftIDs[1], err, c.want)
