@@ -17,7 +17,7 @@ func BenchmarkAppend(b *testing.B) {
 		b.Run(c.String(), func(b *testing.B) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			o := kafkabench.Options{Broker: kafka.SharedBroker(), Prefix: fmt.Sprintf("bench-%s-%d", c, time.Now().UnixNano()), Compression: c,
+			o := kafkabench.Options{Broker: kafka.SharedBroker(b), Prefix: fmt.Sprintf("bench-%s-%d", c, time.Now().UnixNano()), Compression: c,
 				Messages: b.N, ValueBytes: 128, Seed: 1}
 			r, err := kafkabench.Run(ctx, o)
 			if err != nil {

@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cdc/base/wait"
 )
@@ -30,27 +32,40 @@ type broker struct {
 	probe *Config
 }
 
-// shared is the broker of all tests that neither kill nor reconfigure it.
-var shared *broker
+// common is the broker of all tests that neither kill nor reconfigure it. The first of them starts it.
+var common struct {
+	sync.Once
+	dir    string
+	broker *broker
+	err    error
+}
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func shared(t testing.TB) *broker {
+	t.Helper()
+	testkit.NeedsProcess(t)
+	common.Do(func() {
+		const properties = "log.cleaner.backoff.ms=100\nlog.retention.check.interval.ms=100\n"
+		if common.broker, common.err = newBroker(common.dir, "", properties); common.err == nil {
+			common.err = common.broker.start()
+		}
+	})
+	if common.err != nil {
+		t.Fatal(common.err)
+	}
+	return common.broker
+}
 
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "zankv-kafka-")
-	if err != nil {
+func TestMain(m *testing.M) {
+	var err error
+	if common.dir, err = os.MkdirTemp("", "zankv-kafka-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
+		os.Exit(1)
 	}
-	defer os.RemoveAll(dir)
-	if shared, err = newBroker(dir, "", "log.cleaner.backoff.ms=100\nlog.retention.check.interval.ms=100\n"); err == nil {
-		err = shared.start()
+	defer os.RemoveAll(common.dir)
+	m.Run()
+	if common.broker != nil {
+		common.broker.kill()
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer shared.kill()
-	return m.Run()
 }
 
 // newBroker describes a broker. query has the URI options that its clients need.
@@ -72,6 +87,7 @@ func newBroker(dir, query, properties string, args ...string) (*broker, error) {
 
 func startBroker(t *testing.T, query, properties string, args ...string) *broker {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	b, err := newBroker(t.TempDir(), query, properties, args...)
 	if err == nil {
 		err = b.start()
@@ -148,4 +164,4 @@ func (b *broker) admin() *kafkago.Client {
 }
 
 // SharedBroker returns the address of the tests' broker, for tests outside the package.
-func SharedBroker() string { return shared.addr }
+func SharedBroker(t testing.TB) string { return shared(t).addr }

@@ -18,7 +18,7 @@ import (
 // the last record of each.
 func TestCompacted(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "compression=none&topic-config.cleanup.policy=compact&topic-config.segment.ms=100&topic-config.min.cleanable.dirty.ratio=0.001"+
+	s := newSink(t, shared(t), topic, "compression=none&topic-config.cleanup.policy=compact&topic-config.segment.ms=100&topic-config.min.cleanable.dirty.ratio=0.001"+
 		"&topic-config.max.compaction.lag.ms=100&topic-config.delete.retention.ms=100000&topic-config.segment.bytes=1048576")
 	a, _ := open(t, s, 1)
 	if !a.encoder.compacted || !s.tombstones(a) {
@@ -43,7 +43,7 @@ func TestCompacted(t *testing.T) {
 	}
 	all = append(all, gone, beat(9))
 	appendTo(t, a, all...)
-	same(t, contents(t, shared, topic, ""), all)
+	same(t, contents(t, shared(t), topic, ""), all)
 
 	// The last record of each key remains. All parts of a value stay, because each has its own key.
 	// A snapshot's begin stays too, beside heartbeats.
@@ -54,7 +54,7 @@ func TestCompacted(t *testing.T) {
 		roll := change(50, "rolls the segment")
 		roll.Time = time.Now().UnixNano()
 		appendTo(t, a, roll)
-		got = contents(t, shared, topic, "")
+		got = contents(t, shared(t), topic, "")
 		return len(got) > 0 && got[0].Kind == message.SnapshotBegin
 	})
 	same(t, got[:len(want)], want)
@@ -150,7 +150,7 @@ func forgets(t *testing.T, b *broker, ctx context.Context) {
 // that was replaced can't.
 func TestRenewedEpoch(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	a, _ := open(t, s, 1)
 	want := changes(1, 9)
 	for i := 0; i < 6; i += 2 {
@@ -171,5 +171,5 @@ func TestRenewedEpoch(t *testing.T) {
 		t.Fatalf("renewing an epoch that was overtaken gives %+v", *e)
 	}
 	appendTo(t, b, want[6:]...)
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 }

@@ -106,7 +106,7 @@ func stopped(t *testing.T, b *broker) {
 // TestBrokerStopped checks that a broker that keeps its connections but doesn't answer counts as
 // slow, and that writing continues afterwards.
 func TestBrokerStopped(t *testing.T) {
-	b := shared
+	b := shared(t)
 	defer b.cmd.Process.Signal(syscall.SIGCONT)
 	topic := topicOf(t)
 	s := newSink(t, b, topic, "")
@@ -140,7 +140,7 @@ func TestBrokerDown(t *testing.T) {
 // TestRepeatIsShown checks that the meter shows the error of a request for exactly as long as the
 // request is repeated. The way to the broker fails, because a restart may take longer than patience.
 func TestRepeatIsShown(t *testing.T) {
-	s := newSink(t, shared, topicOf(t), "")
+	s := newSink(t, shared(t), topicOf(t), "")
 	var down atomic.Bool
 	var conns []net.Conn
 	s.cluster.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -182,7 +182,7 @@ func TestRepeatIsShown(t *testing.T) {
 
 func TestWrongPartitionCount(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	open(t, s, 1)
 	other := target(1)
 	other.Partitions = 3
@@ -193,12 +193,12 @@ func TestWrongPartitionCount(t *testing.T) {
 }
 
 func TestMissingTopic(t *testing.T) {
-	s := newSink(t, shared, topicOf(t), "create=false")
+	s := newSink(t, shared(t), topicOf(t), "create=false")
 	_, _, err := s.open(within(t, testkit.Patience), target(1))
 	if e := trouble(t, err); e.Code != changefeed.CodeTopic || e.Final {
 		t.Errorf("a missing topic gives %+v", *e)
 	}
-	s = newSink(t, shared, topicOf(t), "topic-config.cleanup.policy=nonsense")
+	s = newSink(t, shared(t), topicOf(t), "topic-config.cleanup.policy=nonsense")
 	_, _, err = s.open(within(t, testkit.Patience), target(1))
 	if e := trouble(t, err); e.Code != changefeed.CodeSinkConfig || !e.Final {
 		t.Errorf("a wrong setting gives %+v", *e)
@@ -234,7 +234,7 @@ func TestLargest(t *testing.T) {
 		for c := CompressNone; c <= CompressZstd; c++ {
 			t.Run(fmt.Sprintf("%d/%s", limit, c), func(t *testing.T) {
 				topic := topicOf(t)
-				s := newSink(t, shared, topic, fmt.Sprintf("compression=%s&topic-config.max.message.bytes=%d", c, limit))
+				s := newSink(t, shared(t), topic, fmt.Sprintf("compression=%s&topic-config.max.message.bytes=%d", c, limit))
 				a, _ := open(t, s, 1)
 				if a.limit != limit {
 					t.Fatalf("the limit is %d, the topic's %d", a.limit, limit)
@@ -243,7 +243,7 @@ func TestLargest(t *testing.T) {
 				m.Chain[0], m.Prev = 9, change(7, "").Position
 				want := parts(m, a.MaxBytes()-len(m.Key))
 				appendTo(t, a, want...)
-				got := contents(t, shared, topic, "")
+				got := contents(t, shared(t), topic, "")
 				same(t, got, want)
 				var whole bytes.Buffer
 				for i := range got {
@@ -267,7 +267,7 @@ func TestLargest(t *testing.T) {
 // the limit again.
 func TestLimitLowered(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "compression=none")
+	s := newSink(t, shared(t), topic, "compression=none")
 	a, _ := open(t, s, 1)
 	setTopic(t, topic, "max.message.bytes", "3000")
 	err := a.Append(within(t, testkit.Patience), batch(change(1, strings.Repeat("x", 10_000))))
@@ -280,12 +280,12 @@ func TestLimitLowered(t *testing.T) {
 	}
 	want := parts(change(1, strings.Repeat("x", 10_000)), a.MaxBytes()-10)
 	appendTo(t, a, want...)
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 }
 
 func setTopic(t *testing.T, topic, name, value string) {
 	t.Helper()
-	r, err := shared.admin().IncrementalAlterConfigs(within(t, testkit.Patience), &kafkago.IncrementalAlterConfigsRequest{
+	r, err := shared(t).admin().IncrementalAlterConfigs(within(t, testkit.Patience), &kafkago.IncrementalAlterConfigsRequest{
 		Resources: []kafkago.IncrementalAlterConfigsRequestResource{{ResourceType: kafkago.ResourceTypeTopic, ResourceName: topic,
 			Configs: []kafkago.IncrementalAlterConfigsRequestConfig{{Name: name, Value: value, ConfigOperation: kafkago.ConfigOperationSet}}}}})
 	if err == nil {
@@ -299,7 +299,7 @@ func setTopic(t *testing.T, topic, name, value string) {
 // TestForeign checks records of other writers in the topic.
 func TestForeign(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	a, _ := open(t, s, 1)
 	want := changes(1, 4)
 	appendTo(t, a, want[:2]...)
@@ -307,7 +307,7 @@ func TestForeign(t *testing.T) {
 	a, last := open(t, s, 2)
 	same(t, []message.Message{last}, want[1:2])
 	appendTo(t, a, want[2:]...)
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 
 	others(t, s)
 	a, last = open(t, s, 4) // the refused owners did no harm
@@ -317,7 +317,7 @@ func TestForeign(t *testing.T) {
 
 // TestForeignOpened checks that an empty topic belongs to the first changefeed that opens it.
 func TestForeignOpened(t *testing.T) {
-	s := newSink(t, shared, topicOf(t), "")
+	s := newSink(t, shared(t), topicOf(t), "")
 	open(t, s, 1)
 	others(t, s)
 	open(t, s, 1)
@@ -344,7 +344,7 @@ func others(t *testing.T, s *Sink) {
 // strange writes a record that no changefeed wrote.
 func strange(t *testing.T, topic string) {
 	t.Helper()
-	_, err := shared.admin().Produce(within(t, testkit.Patience), &kafkago.ProduceRequest{Topic: topic, RequiredAcks: kafkago.RequireAll,
+	_, err := shared(t).admin().Produce(within(t, testkit.Patience), &kafkago.ProduceRequest{Topic: topic, RequiredAcks: kafkago.RequireAll,
 		Records: kafkago.NewRecordReader(kafkago.Record{Value: kafkago.NewBytes([]byte("a stranger"))})})
 	if err != nil {
 		t.Fatal(err)

@@ -33,10 +33,10 @@ func remake(t *testing.T, b *broker, topic string) {
 // one, whatever it contains.
 func TestRemadeTopic(t *testing.T) {
 	topic, ctx := topicOf(t), within(t, testkit.Patience)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	a, _ := open(t, s, 1)
 	appendTo(t, a, changes(1, 9)...)
-	remake(t, shared, topic)
+	remake(t, shared(t), topic)
 	// The broker doesn't know the producer. It may refuse the batch or accept it.
 	if e := trouble(t, a.Append(ctx, batch(change(9, "lonely")))); e.Final {
 		t.Errorf("the writer gives up for good: %+v", *e)
@@ -54,7 +54,7 @@ func TestRemadeTopic(t *testing.T) {
 // record.
 func TestEmptyTopic(t *testing.T) {
 	topic, ctx := topicOf(t), within(t, testkit.Patience)
-	s := newSink(t, shared, topic, "topic-config.retention.ms=500")
+	s := newSink(t, shared(t), topic, "topic-config.retention.ms=500")
 	resume := func(epoch uint64) changefeed.Resume {
 		t.Helper()
 		w, err := s.Open(ctx, target(epoch))

@@ -57,11 +57,11 @@ var javaHashes = map[string]int32{
 func TestRecordsSpreadByKey(t *testing.T) {
 	const partitions = 7
 	topic := topicOf(t)
-	r, err := shared.admin().CreateTopics(within(t, testkit.Patience), &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}}})
+	r, err := shared(t).admin().CreateTopics(within(t, testkit.Patience), &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}}})
 	if err = errors.Join(err, r.Errors[topic]); err != nil {
 		t.Fatal(err)
 	}
-	uri := shared.uri(topic, "")
+	uri := shared(t).uri(topic, "")
 	before, other := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 1, 8, nil)
 	write := func(a *spread, value string) error {
 		var all []message.Message
@@ -92,7 +92,7 @@ func TestRecordsSpreadByKey(t *testing.T) {
 	}
 	got := map[string]string{}
 	for n := range uint32(partitions) {
-		for _, m := range partitionOf(t, shared, topic, "", n) {
+		for _, m := range partitionOf(t, shared(t), topic, "", n) {
 			if want := uint32(javaHashes[string(m.Key)]&0x7fffffff) % partitions; n != want {
 				t.Errorf("%s is in partition %d, want %d", m.Key, n, want)
 			}
@@ -110,14 +110,14 @@ func TestRecordsSpreadByKey(t *testing.T) {
 // Each table has a topic. Two changefeeds don't share one.
 func TestTopicForEachTable(t *testing.T) {
 	topic := topicOf(t)
-	uri := shared.uri(topic+"-{table}", "")
+	uri := shared(t).uri(topic+"-{table}", "")
 	a := spreadOwner(t, uri, 1, 1, nil)
 	if err := a.Append(within(t, testkit.Patience), batch(state("users:1", "a"), state("a.b:1", "b"), state("a_b:1", "c"), state("plain", "d"), state("users:1", "e"))); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"users": "ae", "a_b": "bc", "_": "d"} {
 		got := ""
-		for _, m := range partitionOf(t, shared, topic+"-"+name, "", 1) {
+		for _, m := range partitionOf(t, shared(t), topic+"-"+name, "", 1) {
 			got += string(m.Value)
 		}
 		if got != want {

@@ -154,7 +154,7 @@ func trouble(t *testing.T, err error) *changefeed.Error {
 
 func TestFreshTopic(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	a, last := open(t, s, 1)
 	if last.Kind != "" {
 		t.Fatalf("a new topic ends with %+v", last)
@@ -162,7 +162,7 @@ func TestFreshTopic(t *testing.T) {
 	want := changes(1, 200)
 	appendTo(t, a, want[:1]...)
 	appendTo(t, a, want[1:]...)
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 
 	_, last = open(t, s, 2)
 	same(t, []message.Message{last}, want[198:])
@@ -170,7 +170,7 @@ func TestFreshTopic(t *testing.T) {
 
 func TestResumeAfterEachMessage(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	want := changes(1, 40)
 	for i := range want {
 		a, last := open(t, s, uint64(i))
@@ -183,15 +183,15 @@ func TestResumeAfterEachMessage(t *testing.T) {
 		_, last := open(t, s, uint64(len(want)+i))
 		same(t, []message.Message{last}, want[len(want)-1:])
 	}
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 }
 
 func TestFencedOwner(t *testing.T) {
 	topic := topicOf(t)
-	before, _ := open(t, newSink(t, shared, topic, ""), 1)
+	before, _ := open(t, newSink(t, shared(t), topic, ""), 1)
 	want := changes(1, 10)
 	appendTo(t, before, want[:5]...)
-	after, last := open(t, newSink(t, shared, topic, ""), 2)
+	after, last := open(t, newSink(t, shared(t), topic, ""), 2)
 	same(t, []message.Message{last}, want[4:5])
 	err := before.Append(within(t, testkit.Patience), batch(change(99, "overtaken")))
 	if e := trouble(t, err); e.Code != changefeed.CodeFenced || e.Final {
@@ -201,7 +201,7 @@ func TestFencedOwner(t *testing.T) {
 		t.Fatalf("a stream that failed goes on with %v", again)
 	}
 	appendTo(t, after, want[5:]...)
-	same(t, contents(t, shared, topic, ""), want)
+	same(t, contents(t, shared(t), topic, ""), want)
 }
 
 // TestTakenOverWhileWriting takes over from owners with batches in flight. Each accepted batch must
@@ -213,7 +213,7 @@ func TestTakenOverWhileWriting(t *testing.T) {
 	ended := make(chan error, 1)
 	var wrote, owners int
 	for epoch := uint64(1); wrote < len(want); epoch++ {
-		a, last := open(t, newSink(t, shared, topic, "compression=none"), epoch)
+		a, last := open(t, newSink(t, shared(t), topic, "compression=none"), epoch)
 		wrote = int(last.Position.Index)
 		if owners > 0 {
 			if e := trouble(t, <-ended); e.Code != changefeed.CodeFenced {
@@ -245,9 +245,9 @@ func TestTakenOverWhileWriting(t *testing.T) {
 			break
 		}
 	}
-	_, last := open(t, newSink(t, shared, topic, ""), 1000)
+	_, last := open(t, newSink(t, shared(t), topic, ""), 1000)
 	<-ended
-	got := contents(t, shared, topic, "")
+	got := contents(t, shared(t), topic, "")
 	same(t, got, want[:len(got)])
 	same(t, []message.Message{last}, got[len(got)-1:])
 }
@@ -256,7 +256,7 @@ func TestTakenOverWhileWriting(t *testing.T) {
 // has begun.
 func TestLateOwner(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "")
+	s := newSink(t, shared(t), topic, "")
 	for _, written := range []int{0, 3} {
 		t.Run(fmt.Sprintf("after %d messages", written), func(t *testing.T) {
 			a, _ := open(t, s, 7)
@@ -270,13 +270,13 @@ func TestLateOwner(t *testing.T) {
 			open(t, s, 7)
 		})
 	}
-	same(t, contents(t, shared, topic, ""), changes(1, 4))
+	same(t, contents(t, shared(t), topic, ""), changes(1, 4))
 }
 
 // TestReader reads from any offset to any other, and continues from the end.
 func TestReader(t *testing.T) {
 	topic := topicOf(t)
-	s := newSink(t, shared, topic, "compression=lz4")
+	s := newSink(t, shared(t), topic, "compression=lz4")
 	a, _ := open(t, s, 1)
 	want := changes(1, 30)
 	appendTo(t, a, want[:20]...)

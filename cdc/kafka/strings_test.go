@@ -175,7 +175,7 @@ func TestStringsSurviveCompaction(t *testing.T) {
 // changed.
 func TestCompactedTopicWantsStrings(t *testing.T) {
 	topic, ctx := topicOf(t), within(t, testkit.Patience)
-	s := newSink(t, shared, topic, "topic-config.cleanup.policy=compact")
+	s := newSink(t, shared(t), topic, "topic-config.cleanup.policy=compact")
 	g := target(1)
 	_, err := s.Open(ctx, g)
 	if e := trouble(t, err); e.Code != changefeed.CodeTopic || !e.Final {

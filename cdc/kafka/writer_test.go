@@ -51,7 +51,7 @@ func TestWriter(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			stamps, events, names := log(120, seed)
 			topic := topicOf(t)
-			s := newSink(t, shared, topic, "compression=none&topic-config.max.message.bytes=2600&tombstones=true")
+			s := newSink(t, shared(t), topic, "compression=none&topic-config.max.message.bytes=2600&tombstones=true")
 			ctx := within(t, testkit.Patience)
 			for epoch, done := uint64(1), false; !done; epoch++ {
 				g := target(epoch)
@@ -85,7 +85,7 @@ func TestWriter(t *testing.T) {
 					t.Fatalf("%d bytes of the budget weren't given back", used)
 				}
 			}
-			isLog(t, contents(t, shared, topic, ""), stamps, events, names, format)
+			isLog(t, contents(t, shared(t), topic, ""), stamps, events, names, format)
 		})
 	}
 }

@@ -23,6 +23,7 @@ import (
 // startBroker runs a real broker until the test ends.
 func startBroker(t *testing.T) (address string) {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	dir := t.TempDir()
 	ports := make([]string, 3)
 	for i := range ports {

@@ -107,6 +107,7 @@ func TestChangesForOthers(t *testing.T) {
 	if len(want) < 40 {
 		t.Fatalf("only %d keys", len(want))
 	}
+	testkit.NeedsProcess(t)
 	examples, err := processes.FoldExamples(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)

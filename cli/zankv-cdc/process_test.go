@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 )
 
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 }
 
 func follow(t *testing.T, h *feedtest.History) (cmd *exec.Cmd, stdout io.ReadCloser, stderr *strings.Builder) {
+	testkit.NeedsProcess(t)
 	c := feedtest.NewCell(t, h, 1)
 	exe, err := os.Executable()
 	if err != nil {

@@ -27,6 +27,7 @@ type syncProcess struct {
 
 func startSync(t *testing.T, a, b *nodeCluster, name string, more ...string) *syncProcess {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ func startOurs(t testing.TB, change func(*Options), ns *Namespace) *fakeNode {
 
 // startRedis starts a real Redis server, the reference of these tests, and returns its address.
 func startRedis(t testing.TB, args ...string) string {
+	testkit.NeedsProcess(t)
 	path, err := exec.LookPath("redis-server")
 	if err != nil {
 		t.Fatalf("redis-server is what these tests compare with: %v", err)

@@ -44,6 +44,7 @@ func free(t *testing.T) string {
 
 func start(t *testing.T, args ...string) *server {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	port := free(t)
 	s := &server{t: t, address: "127.0.0.1:" + port, args: append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, args...)}
 	s.run()

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // Serve serves folders, by their modules' names, on a free port of 127.0.0.1 until the test ends
@@ -43,6 +45,7 @@ func ServeAs(t testing.TB, file, path string) (port int, stop func()) {
 
 func serveAll(t testing.TB, text string) (port int, stop func()) {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	if _, err := exec.LookPath("rsync"); err != nil {
 		t.Fatalf("%v: run deployments/deps.sh test", err)
 	}

@@ -56,6 +56,7 @@ func StartTLS(t *testing.T) *Server {
 
 func start(t *testing.T, secure bool) *Server {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	Login(t, accessKey, secretKey)
 	dir := t.TempDir()
 	s := &Server{Folder: filepath.Join(dir, "objects"), metadata: filepath.Join(dir, "metadata")}
