@@ -19,7 +19,7 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 # Not every source comes with its repository. Without paths in the programs, all clones share the build cache.
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath
 
-.PHONY: help run build dist test test-race check fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
+.PHONY: help run build dist test test-race quick stress check fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 12
@@ -45,6 +45,17 @@ test: deps deps-test ## run all tests, in about 14 minutes on two cores; a skipp
 
 test-race: RACE := -race
 test-race: test ## the same with the race detector
+
+quick: check ## the checks, and the tests that need no other process
+	@.ci/test -short
+
+# How often `make stress` runs the tests of PKG, or those of them that match RUN.
+ROUNDS := 20
+RUN := .
+
+stress: deps deps-test ## repeat tests while all cores are busy (PKG=./cluster/resp ROUNDS=20 RUN=. RACE=-race)
+	@$(if $(PKG),,echo 'which package? make stress PKG=./cluster/partition' >&2; exit 2)
+	@.ci/stress $(ROUNDS) $(RACE) -run '$(value RUN)' $(PKG)
 
 check: deps deps-test ## formatting, linters for Go, shell and Python, import rules, public API, generated code
 	@.ci/check
