@@ -15,8 +15,8 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/backup/advance"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -116,7 +116,7 @@ func TestArchiveOfRebuiltCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = advance.Make(t.Context(), advance.Options{Base: b, Archive: &backupfmt.Archive{URI: folder}, Dir: t.TempDir()})
+	_, err = pitr.Make(t.Context(), pitr.Options{Base: b, Archive: &backupfmt.Archive{URI: folder}, Dir: t.TempDir()})
 	if err == nil {
 		t.Error("the old cluster's archive continues the new one's backup")
 	}
@@ -207,7 +207,7 @@ func TestPruneArchive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = advance.Make(t.Context(), advance.Options{Base: b, Archive: b.Manifest.Archive, Dir: t.TempDir()})
+		_, err = pitr.Make(t.Context(), pitr.Options{Base: b, Archive: b.Manifest.Archive, Dir: t.TempDir()})
 		if err != nil {
 			t.Errorf("%s: %v", manifest, err)
 		}
@@ -222,16 +222,16 @@ func TestPruneArchive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := advance.Options{Base: b, Archive: b.Manifest.Archive, Dir: t.TempDir(), To: advance.Moment{Time: from}}
-		if _, err := advance.Make(t.Context(), o); err != nil {
+		o := pitr.Options{Base: b, Archive: b.Manifest.Archive, Dir: t.TempDir(), To: pitr.Moment{Time: from}}
+		if _, err := pitr.Make(t.Context(), o); err != nil {
 			t.Errorf("the first moment: %v", err)
 		}
-		o.To = advance.Moment{Time: from.Add(-time.Second)}
-		if _, err := advance.Make(t.Context(), o); err == nil {
+		o.To = pitr.Moment{Time: from.Add(-time.Second)}
+		if _, err := pitr.Make(t.Context(), o); err == nil {
 			t.Errorf("%s can be restored, too", o.To.Time)
 		}
-		o.To = advance.Moment{Time: to}
-		if result, err := advance.Make(t.Context(), o); err != nil || result.Ended {
+		o.To = pitr.Moment{Time: to}
+		if result, err := pitr.Make(t.Context(), o); err != nil || result.Ended {
 			t.Errorf("the last moment: %+v, %v", result, err)
 		}
 	}

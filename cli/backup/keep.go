@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cli/internal/backup/archiving"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term/table"
 )
@@ -69,7 +69,7 @@ func verify(c *cli.Context) error {
 	if _, err := t.WriteTo(c.App.Writer); err != nil {
 		return err
 	}
-	moments, problem := archiving.Restorable(c.Context, whole)
+	moments, problem := pitr.Restorable(c.Context, whole)
 	for _, m := range moments {
 		from, to := m.From.UTC().Format(time.RFC3339), m.To.UTC().Format(time.RFC3339)
 		line := fmt.Sprintf("restore --to can bring back any moment from %s to %s, with %s", from, to, m.Archive)
@@ -207,7 +207,7 @@ func trim(c *cli.Context, dir string, old []backupdir.Listed, since time.Time, d
 			left = append(left, all[i].Manifest)
 		}
 	}
-	lines, err := archiving.Trim(left, since, c.Bool("dry-run"))
+	lines, err := pitr.Trim(left, since, c.Bool("dry-run"))
 	for _, line := range lines {
 		if _, err := fmt.Fprintln(c.App.Writer, did, line); err != nil {
 			return err

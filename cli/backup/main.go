@@ -12,9 +12,9 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup/archiving"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -157,11 +157,11 @@ func run(c *cli.Context) error {
 }
 
 // openArchive returns the archive in --archive, or nil.
-func openArchive(c *cli.Context, nodes []string, cluster string, say func(string)) (*archiving.Archive, error) {
+func openArchive(c *cli.Context, nodes []string, cluster string, say func(string)) (*pitr.Archive, error) {
 	if !c.IsSet("archive") {
 		return nil, nil
 	}
-	return archiving.Open(c.Context, archiving.Options{Nodes: nodes, Cluster: cluster, Namespace: c.String("ns"), URI: c.String("archive"), Say: say})
+	return pitr.OpenArchive(c.Context, pitr.ArchiveOptions{Nodes: nodes, Cluster: cluster, Namespace: c.String("ns"), URI: c.String("archive"), Say: say})
 }
 
 // report prints what the backup has.

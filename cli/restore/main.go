@@ -18,9 +18,9 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
-	"github.com/zankv/zankv/cli/internal/backup/advance"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/original"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -218,11 +218,11 @@ func tidy(folders []string, succeeded bool) error {
 }
 
 // moment returns the one in --to, or the latest one.
-func moment(c *cli.Context) (advance.Moment, error) {
+func moment(c *cli.Context) (pitr.Moment, error) {
 	if !c.IsSet("to") {
-		return advance.Moment{}, nil
+		return pitr.Moment{}, nil
 	}
-	to, err := advance.ParseMoment(c.String("to"))
+	to, err := pitr.ParseMoment(c.String("to"))
 	if err != nil {
 		err = failure.Misuse(fmt.Errorf("--to: %w", err))
 	}
@@ -231,7 +231,7 @@ func moment(c *cli.Context) (advance.Moment, error) {
 
 // latest returns the manifest of the last backup before a moment, if the path is a folder with
 // complete backups of one namespace. Otherwise it returns the path.
-func latest(path string, to *advance.Moment) string {
+func latest(path string, to *pitr.Moment) string {
 	all, err := backupdir.List(path)
 	if err != nil {
 		return path
@@ -275,16 +275,16 @@ func source(c *cli.Context, base *backupdir.Backup) (*backupfmt.Archive, error) 
 }
 
 // atMoment makes the backup of a moment with the keys in --only, in a folder.
-func atMoment(c *cli.Context, base *backupdir.Backup, to advance.Moment, dir string, say func(string), state *restore.Progress) (*backupdir.Backup, error) {
+func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string, say func(string), state *restore.Progress) (*backupdir.Backup, error) {
 	archive, err := source(c, base)
 	if err != nil {
 		return nil, err
 	}
-	o := advance.Options{Base: base, Archive: archive, To: to, Dir: dir, Only: advance.ParseOnly(c.String("only"))}
+	o := pitr.Options{Base: base, Archive: archive, To: to, Dir: dir, Only: pitr.ParseOnly(c.String("only"))}
 	if _, err := restore.Check(c.Context, base, say, state); err != nil {
 		return nil, err
 	}
-	result, err := advance.Make(c.Context, o)
+	result, err := pitr.Make(c.Context, o)
 	if err != nil {
 		return nil, err
 	}
@@ -299,7 +299,7 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to advance.Moment, dir str
 }
 
 // told says how far the changes go. With ends, --to named their end.
-func told(r *advance.Result, ends bool) string {
+func told(r *pitr.Result, ends bool) string {
 	line := "there was no change since the backup"
 	if r.Changes > 0 {
 		line = fmt.Sprintf("added %s since the backup, the last one from %s", table.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))

@@ -12,9 +12,9 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup/advance"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/original"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -37,8 +37,8 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Store
 		b, err = together(ctx, b, filepath.Join(dir, "together"))
 	}
 	if err == nil && changes != "" {
-		var made advance.Result
-		made, err = advance.Make(ctx, advance.Options{Base: b, Archive: &backupfmt.Archive{URI: changes}, Dir: filepath.Join(dir, "made")})
+		var made pitr.Result
+		made, err = pitr.Make(ctx, pitr.Options{Base: b, Archive: &backupfmt.Archive{URI: changes}, Dir: filepath.Join(dir, "made")})
 		if err == nil {
 			b, err = backupdir.Open(made.Manifest)
 		}

@@ -1,4 +1,4 @@
-package archiving
+package pitr
 
 import (
 	"cmp"

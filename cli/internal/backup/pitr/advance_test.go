@@ -1,4 +1,4 @@
-package advance
+package pitr
 
 import (
 	"errors"

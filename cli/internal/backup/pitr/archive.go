@@ -1,11 +1,4 @@
-// Package archiving joins backups with the archive of a changefeed. Together they give every moment
-// since the backup.
-//
-// Model. One changefeed archives all changes of a namespace. It has to work before a backup begins.
-// After the backup, the archive is opened at the backup's position in each partition, as restore
-// opens it. So a gap, another history and a folder that this machine doesn't see are noticed on the
-// day of the backup, and not on the day of the disaster.
-package archiving
+package pitr
 
 import (
 	"cmp"
@@ -46,8 +39,8 @@ type Archive struct {
 	say     func(string)
 }
 
-// Options say which archive is wanted.
-type Options struct {
+// ArchiveOptions say which archive is wanted.
+type ArchiveOptions struct {
 	// Nodes are gRPC addresses of data nodes.
 	Nodes              []string
 	Cluster, Namespace string
@@ -57,10 +50,10 @@ type Options struct {
 	Say func(line string)
 }
 
-// Open finds the changefeed that archives the namespace's changes at the URI. If there is none, it
+// OpenArchive finds the changefeed that archives the namespace's changes at the URI. If there is none, it
 // creates one and waits until it works in every partition. If that fails, the new changefeed is
 // removed again. An existing one is left as it is. The caller closes the Archive.
-func Open(ctx context.Context, o Options) (*Archive, error) {
+func OpenArchive(ctx context.Context, o ArchiveOptions) (*Archive, error) {
 	uri := o.URI
 	if strings.HasPrefix(uri, "/") {
 		uri = (&url.URL{Scheme: "file", Path: uri}).String()

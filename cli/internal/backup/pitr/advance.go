@@ -1,19 +1,4 @@
-// Package advance makes the backup of a later moment: of a backup, and of the archive of a
-// changefeed that has the changes since.
-//
-// Model. A moment is a time on the partitions' hybrid clocks, or a position in each of their logs.
-// The new backup has every event up to it and none behind it. The archive is read first, and its mutations go to buckets, chosen by a
-// hash of their key. Then the base is read: keys that didn't change are copied, and the others go to
-// their buckets, too. At last each bucket is folded in memory (event.Fold): first the content in the
-// base, then the changes. So archive and base are read once, however large they are.
-//
-// Memory. A bucket that would take more than partBytes is folded in parts, each of which reads the
-// bucket again. A part needs the changes of its keys, and the content of the collections that they
-// belong to.
-//
-// Everything read is checked: files by the manifest's checksums before (Backup.Check), and events
-// by their chain, which begins with the chain in the manifest.
-package advance
+package pitr
 
 import (
 	"context"
@@ -27,7 +12,6 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup/archiving"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/store"
@@ -161,11 +145,11 @@ func (r *run) wants(key []byte) bool {
 // events puts the mutations of a partition into the buckets, from a cut up to the moment. The cut
 // moves to the last event.
 func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
-	in, err := archiving.Read(r.Archive, r.Base.Manifest.Cluster, r.Base.Manifest.Namespace, c.Partition)
+	in, err := Read(r.Archive, r.Base.Manifest.Cluster, r.Base.Manifest.Namespace, c.Partition)
 	if err != nil {
 		return err
 	}
-	stream, err := archiving.After(ctx, in, &backupfmt.Cut{Partition: c.Partition, Position: c.Position, Chain: c.Chain, History: c.History})
+	stream, err := After(ctx, in, &backupfmt.Cut{Partition: c.Partition, Position: c.Position, Chain: c.Chain, History: c.History})
 	if err != nil {
 		return err
 	}
