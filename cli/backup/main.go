@@ -13,9 +13,9 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
-	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -181,7 +181,7 @@ func toRDB(c *cli.Context, manifest string) error {
 		return err
 	}
 	path := backupdir.RDBName(manifest)
-	if err := backupdir.Make(c.Context, path, func(local string) error { return rdbfile.Write(b, local) }); err != nil {
+	if err := backupdir.Make(c.Context, path, func(local string) error { return convert.ToRDB(b, local) }); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(c.App.ErrWriter, "for redis-server: "+path)

@@ -19,9 +19,8 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/backup/original"
+	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
-	"github.com/zankv/zankv/cli/internal/backup/rdbfile"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -160,7 +159,7 @@ func input(c *cli.Context, say func(string), state *restore.Progress) (b *backup
 			return nil, nil, failure.Misuse(errors.New("-ns is missing: an RDB file doesn't name the namespace"))
 		}
 		dir := folder(filepath.Dir(path), "rdb", filepath.Base(path))
-		if err := rdbfile.Read(path, dir, c.String("ns")); err != nil {
+		if err := convert.FromRDB(path, dir, c.String("ns")); err != nil {
 			return nil, temporary, err
 		}
 		path = dir
@@ -175,9 +174,9 @@ func input(c *cli.Context, say func(string), state *restore.Progress) (b *backup
 	if b, err = backupdir.Open(path); err != nil {
 		return nil, temporary, err
 	}
-	convert, err := original.Is(b)
-	if err == nil && (convert || b.Manifest == nil && c.IsSet("only")) {
-		b, err = original.Convert(c.Context, b, folder(b.Dir, "original", path), say)
+	scattered, err := convert.IsOriginal(b)
+	if err == nil && (scattered || b.Manifest == nil && c.IsSet("only")) {
+		b, err = convert.FromOriginal(c.Context, b, folder(b.Dir, "original", path), say)
 	}
 	if err == nil && (c.IsSet("to") || c.IsSet("archive") || c.IsSet("only")) {
 		content := fmt.Sprintf("%q %q %q %v", c.String("archive"), c.String("only"), c.String("data"), to)

@@ -17,7 +17,7 @@
 // at a place between two keys up to which everything was answered, and does a part again. The
 // place is kept in memory, and in a file beside the backup (journal).
 //
-// Files without facts files may continue a collection after other keys. Package original puts such
+// Files without facts files may continue a collection after other keys. Package convert puts such
 // collections together first.
 //
 // Memory. Commands of at most windowBytes, or a single larger one, wait for their answers.

@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/backup/original"
+	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -52,11 +52,11 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Store
 // together returns a backup in which the elements of each key follow each other. Files of the original
 // tool may have them in several places.
 func together(ctx context.Context, b *backupdir.Backup, dir string) (*backupdir.Backup, error) {
-	scattered, err := original.Is(b)
+	scattered, err := convert.IsOriginal(b)
 	if err != nil || !scattered {
 		return b, err
 	}
-	return original.Convert(ctx, b, dir, func(string) {})
+	return convert.FromOriginal(ctx, b, dir, func(string) {})
 }
 
 // nothing returns the backup of an empty namespace, to which an archive can be added.

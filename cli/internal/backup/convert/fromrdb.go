@@ -1,4 +1,4 @@
-package rdbfile
+package convert
 
 import (
 	"bytes"
@@ -17,9 +17,9 @@ import (
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
-// Read turns an RDB file into a backup in a folder, which it creates anew. The keys belong to a
+// FromRDB turns an RDB file into a backup in a folder, which it creates anew. The keys belong to a
 // namespace. The same file always gives the same backup. Memory is needed for the largest key.
-func Read(path, dir, namespace string) error {
+func FromRDB(path, dir, namespace string) error {
 	data, unmap, err := mapFile(path)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package rdbfile
+package convert
 
 import (
 	"math/rand/v2"
@@ -39,7 +39,7 @@ func TestRedisLoadsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := backupdir.RDBName(manifest)
-	if err := Write(b, path); err != nil {
+	if err := ToRDB(b, path); err != nil {
 		t.Fatal(err)
 	}
 	want := restoretest.Describe(t, s.Client)
@@ -53,7 +53,7 @@ func TestRedisLoadsIt(t *testing.T) {
 	}
 	again := filepath.Join(t.TempDir(), "again")
 	for range 2 {
-		if err := Read(path, again, local.Namespace); err != nil {
+		if err := FromRDB(path, again, local.Namespace); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,7 +66,7 @@ func TestRedisLoadsIt(t *testing.T) {
 		}
 	}
 	path = filepath.Join(t.TempDir(), "again.rdb")
-	if err := Write(b, path); err != nil {
+	if err := ToRDB(b, path); err != nil {
 		t.Fatal(err)
 	}
 	restoretest.Same(t, "read again", restoretest.Describe(t, restoretest.Redis(t, filepath.Dir(path), "--dbfilename", filepath.Base(path))), want)
@@ -84,7 +84,7 @@ func TestReadRefuses(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := Read(path, filepath.Join(dir, "out"), "default"); err == nil || !strings.Contains(err.Error(), want) {
+		if err := FromRDB(path, filepath.Join(dir, "out"), "default"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestRefusesScattered(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "dump.rdb")
-	if err := Write(b, path); err == nil || !strings.Contains(err.Error(), "has no facts file") {
+	if err := ToRDB(b, path); err == nil || !strings.Contains(err.Error(), "has no facts file") {
 		t.Error(err)
 	}
 	if left, _ := filepath.Glob(path + "*"); len(left) > 0 {

@@ -1,4 +1,4 @@
-package rdbfile
+package convert
 
 import (
 	"bufio"
@@ -15,9 +15,9 @@ import (
 // flushBytes is how much is collected before it is written.
 const flushBytes = 256 << 10
 
-// Write writes a backup to a new file. The file appears when it is complete. Keys have no
+// ToRDB writes a backup to a new file. The file appears when it is complete. Keys have no
 // namespace.
-func Write(b *backupdir.Backup, path string) error {
+func ToRDB(b *backupdir.Backup, path string) error {
 	part := path + ".part"
 	f, err := os.Create(part)
 	if err != nil {

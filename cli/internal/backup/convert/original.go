@@ -1,14 +1,4 @@
-// Package original turns files of the original backup tool into a backup as this project makes
-// them.
-//
-// The original tool writes no facts files, and may continue a collection after records of other
-// keys. Such a file has no place in its middle at which all keys are complete, and nobody can tell
-// a collection that is complete from one that isn't. In the new backup, the records of a key follow
-// each other.
-//
-// Memory. A hash of each key, about 15 bytes, and the offset of each record of the keys that are in
-// several places.
-package original
+package convert
 
 import (
 	"context"
@@ -22,8 +12,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 )
 
-// Is reports whether a backup has files of the original tool with collections.
-func Is(b *backupdir.Backup) (bool, error) {
+// IsOriginal reports whether a backup has files of the original tool with collections.
+func IsOriginal(b *backupdir.Backup) (bool, error) {
 	for i := range b.Files {
 		if b.Files[i].Facts != "" {
 			continue
@@ -40,8 +30,8 @@ func Is(b *backupdir.Backup) (bool, error) {
 	return false, nil
 }
 
-// Convert makes the new backup in a folder. The same files always give the same backup.
-func Convert(ctx context.Context, b *backupdir.Backup, dir string, say func(string)) (*backupdir.Backup, error) {
+// FromOriginal makes the new backup in a folder. The same files always give the same backup.
+func FromOriginal(ctx context.Context, b *backupdir.Backup, dir string, say func(string)) (*backupdir.Backup, error) {
 	m := backupfmt.Manifest{Tool: "original", Date: time.Unix(0, 0).UTC().Format(time.DateOnly)}
 	for i := range b.Files {
 		if name, ok := backupfmt.ParseName(b.Files[i].Name); ok {
@@ -50,7 +40,7 @@ func Convert(ctx context.Context, b *backupdir.Backup, dir string, say func(stri
 	}
 	maker := backupdir.NewMaker(dir, m)
 	for i := range b.Files {
-		if err := convert(ctx, b, &b.Files[i], maker, say); err != nil {
+		if err := convertFile(ctx, b, &b.Files[i], maker, say); err != nil {
 			return nil, errors.Join(err, maker.Abandon())
 		}
 	}
@@ -71,7 +61,7 @@ type file struct {
 	scattered map[uint64][]int64
 }
 
-func convert(ctx context.Context, b *backupdir.Backup, of *backupdir.File, maker *backupdir.Maker, say func(string)) error {
+func convertFile(ctx context.Context, b *backupdir.Backup, of *backupdir.File, maker *backupdir.Maker, say func(string)) error {
 	in, err := b.Open(of)
 	if err != nil {
 		return err

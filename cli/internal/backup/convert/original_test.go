@@ -1,4 +1,4 @@
-package original
+package convert
 
 import (
 	"errors"
@@ -46,13 +46,13 @@ func converted(t *testing.T, dir string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if is, err := Is(b); err != nil || !is {
+	if is, err := IsOriginal(b); err != nil || !is {
 		t.Fatalf("%v, %v", is, err)
 	}
-	if b, err = Convert(t.Context(), b, filepath.Join(dir, "new"), func(line string) { t.Log(line) }); err != nil {
+	if b, err = FromOriginal(t.Context(), b, filepath.Join(dir, "new"), func(line string) { t.Log(line) }); err != nil {
 		t.Fatal(err)
 	}
-	if is, err := Is(b); err != nil || is {
+	if is, err := IsOriginal(b); err != nil || is {
 		t.Errorf("the new one: %v, %v", is, err)
 	}
 	all := map[string]string{}
@@ -142,7 +142,7 @@ func TestDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = Convert(t.Context(), b, filepath.Join(dir, "new"), func(string) {})
+	_, err = FromOriginal(t.Context(), b, filepath.Join(dir, "new"), func(string) {})
 	if bad, ok := errors.AsType[*backupfmt.Error](err); !ok || bad.Offset != info.Size()-1 {
 		t.Error(err)
 	}
