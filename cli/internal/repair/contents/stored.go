@@ -16,8 +16,8 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/sorted"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/sorted"
 	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/store"
 )
