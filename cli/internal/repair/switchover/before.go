@@ -10,7 +10,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cli/internal/repair/recheck"
 	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
@@ -28,7 +27,7 @@ const (
 // compareBefore compares both clusters while clients write. If a node can't do that, the comparison
 // is left for the time after clients were shut out.
 func (r *Run) compareBefore(ctx context.Context) (string, error) {
-	r.compared = map[string]*recheck.Comparison{}
+	r.compared = map[string]*diff.Recheck{}
 	for _, ns := range r.state.Namespaces {
 		c, err := r.open(ctx, ns)
 		if err != nil && failure.Of(err).Code == failure.NotSupported {
@@ -50,7 +49,7 @@ func (r *Run) compareBefore(ctx context.Context) (string, error) {
 	return ", and they hold the same", nil
 }
 
-func (r *Run) open(ctx context.Context, namespace string) (*recheck.Comparison, error) {
+func (r *Run) open(ctx context.Context, namespace string) (*diff.Recheck, error) {
 	from, err := contents.Open(ctx, r.From, namespace)
 	if err != nil {
 		return nil, err
@@ -59,7 +58,7 @@ func (r *Run) open(ctx context.Context, namespace string) (*recheck.Comparison, 
 	if err != nil {
 		return nil, err
 	}
-	return recheck.New(ctx, from, to)
+	return diff.NewRecheck(ctx, from, to)
 }
 
 var errEnough = errors.New("there are enough differences")
@@ -75,7 +74,7 @@ func (d *differing) add(one *diff.Difference) error {
 }
 
 // compareAll compares all keys of a namespace.
-func (r *Run) compareAll(ctx context.Context, namespace string, c *recheck.Comparison) error {
+func (r *Run) compareAll(ctx context.Context, namespace string, c *diff.Recheck) error {
 	began, told := time.Now(), time.Now()
 	return c.All(ctx, func(part float64) {
 		if time.Since(told) < tell || part >= 1 {

@@ -28,7 +28,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/recheck"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
 )
 
 // Step is one step of a switch.
@@ -106,7 +106,7 @@ type Run struct {
 	aborted string
 	// compared has the comparisons that began before clients were shut out, by namespace. recent is
 	// the number of keys that changed since.
-	compared map[string]*recheck.Comparison
+	compared map[string]*diff.Recheck
 	recent   int
 	// equal: the contents were equal after clients were shut out.
 	equal bool

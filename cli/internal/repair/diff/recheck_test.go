@@ -1,4 +1,4 @@
-package recheck_test
+package diff_test
 
 import (
 	"slices"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cli/internal/repair/recheck"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 )
@@ -68,7 +67,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-func open(t *testing.T, w *pairtest.Pair) *recheck.Comparison {
+func open(t *testing.T, w *pairtest.Pair) *diff.Recheck {
 	t.Helper()
 	a, err := contents.Open(t.Context(), w.A.Peer, local.Namespace)
 	if err != nil {
@@ -78,7 +77,7 @@ func open(t *testing.T, w *pairtest.Pair) *recheck.Comparison {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := recheck.New(t.Context(), a, b)
+	c, err := diff.NewRecheck(t.Context(), a, b)
 	if err != nil {
 		t.Fatal(err)
 	}

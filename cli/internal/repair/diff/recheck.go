@@ -1,4 +1,4 @@
-package recheck
+package diff
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -21,15 +20,26 @@ const (
 	batch = 1 << 14
 	// maxUnequal limits the keys whose changes are on their way.
 	maxUnequal = 1 << 18
-	// margin is added to the present to decide which keys have expired. A cluster may have removed
-	// them already.
-	margin = 5 * time.Second
 	// nextEvery is how often All reads the logs, so that they needn't be kept for long.
 	nextEvery = 5 * time.Second
 )
 
-// Comparison compares a namespace of two clusters.
-type Comparison struct {
+// Recheck finds out whether two clusters are equal at the moment when nobody writes to them, in a
+// time that depends on the latest writes and not on the amount of data.
+//
+// All compares all keys while clients write. Each call of Next reads from both logs which keys changed
+// since the call before, and compares only those. When writes are stopped, one more call tells whether
+// the clusters are equal.
+//
+// Invariants:
+//
+//  1. A key that neither differs nor is in Unequal was equal after its last change before the
+//     positions from which Next goes on.
+//  2. A key that was unequal is compared again by each call of Next, until it is equal.
+//
+// A Recheck is for one goroutine. Memory is bounded by the keys that are unequal at a time, of which
+// there are at most maxUnequal.
+type Recheck struct {
 	sides [2]*contents.Live
 	logs  [2][]place
 	scope contents.Scope
@@ -41,27 +51,27 @@ type Comparison struct {
 	stop context.CancelFunc
 }
 
-// New returns a Comparison of two clusters. Close it after use. It fails with failure.NotSupported
+// NewRecheck returns a Recheck of two clusters. Close it after use. It fails with failure.NotSupported
 // if a node runs a version that can't compare contents.
-func New(ctx context.Context, a, b *contents.Live) (*Comparison, error) {
+func NewRecheck(ctx context.Context, a, b *contents.Live) (*Recheck, error) {
 	for _, side := range []*contents.Live{a, b} {
 		if _, err := side.Keys(ctx); err != nil {
 			return nil, err
 		}
 	}
-	c := &Comparison{sides: [2]*contents.Live{a, b}, unequal: map[string]time.Time{}}
+	c := &Recheck{sides: [2]*contents.Live{a, b}, unequal: map[string]time.Time{}}
 	c.life, c.stop = context.WithCancel(context.WithoutCancel(ctx))
 	return c, nil
 }
 
 // Close ends the connections to the logs.
-func (c *Comparison) Close() {
+func (c *Recheck) Close() {
 	c.stop()
 	c.close()
 }
 
 // All compares all keys. It calls progress with the part of the keys that is compared, from 0 to 1.
-func (c *Comparison) All(ctx context.Context, progress func(float64)) error {
+func (c *Recheck) All(ctx context.Context, progress func(float64)) error {
 	c.close()
 	// The positions come first: a key that changes while it is compared is compared again by Next.
 	if _, err := c.look(ctx, true); err != nil {
@@ -72,8 +82,8 @@ func (c *Comparison) All(ctx context.Context, progress func(float64)) error {
 	if err != nil {
 		return err
 	}
-	ranges, through, last := diff.Ranges(c.sides[0], c.sides[1], keys), 0, time.Now()
-	o := diff.Options{A: c.sides[0], B: c.sides[1], Unequal: func(keys [][]byte) error {
+	ranges, through, last := Ranges(c.sides[0], c.sides[1], keys), 0, time.Now()
+	o := Options{A: c.sides[0], B: c.sides[1], Unequal: func(keys [][]byte) error {
 		for _, key := range keys {
 			c.unequal[string(key)] = time.Now()
 		}
@@ -88,13 +98,13 @@ func (c *Comparison) All(ctx context.Context, progress func(float64)) error {
 		_, err := c.Next(ctx)
 		return err
 	}}
-	_, err = diff.Run(ctx, o)
+	_, err = Run(ctx, o)
 	return err
 }
 
 // Next compares the keys that changed since the last call, and those in Unequal. It returns their
-// number. After an error the Comparison can't be used.
-func (c *Comparison) Next(ctx context.Context) (compared int, err error) {
+// number. After an error the Recheck can't be used.
+func (c *Recheck) Next(ctx context.Context) (compared int, err error) {
 	ends, err := c.look(ctx, false)
 	if err != nil {
 		return 0, err
@@ -119,7 +129,7 @@ func (c *Comparison) Next(ctx context.Context) (compared int, err error) {
 
 // Unequal returns the keys that were unequal when they were compared last, in byte order. It leaves
 // out those that changed a shorter time ago than unchanged.
-func (c *Comparison) Unequal(unchanged time.Duration) [][]byte {
+func (c *Recheck) Unequal(unchanged time.Duration) [][]byte {
 	var all [][]byte
 	for _, key := range slices.Sorted(maps.Keys(c.unequal)) {
 		if time.Since(c.unequal[key]) >= unchanged {
@@ -131,8 +141,8 @@ func (c *Comparison) Unequal(unchanged time.Duration) [][]byte {
 
 // Differing calls found with those of the keys, which are in byte order, that differ for good: their
 // changes aren't on their way.
-func (c *Comparison) Differing(ctx context.Context, keys [][]byte, found func(*diff.Difference) error) error {
-	k, err := diff.NewKeys(ctx, diff.Options{A: c.sides[0], B: c.sides[1]})
+func (c *Recheck) Differing(ctx context.Context, keys [][]byte, found func(*Difference) error) error {
+	k, err := NewKeys(ctx, Options{A: c.sides[0], B: c.sides[1]})
 	if err != nil {
 		return err
 	}
@@ -141,7 +151,7 @@ func (c *Comparison) Differing(ctx context.Context, keys [][]byte, found func(*d
 
 // look asks both clusters for the ends of their logs. begin makes these the positions from which
 // Next reads.
-func (c *Comparison) look(ctx context.Context, begin bool) (ends [2][]place, err error) {
+func (c *Recheck) look(ctx context.Context, begin bool) (ends [2][]place, err error) {
 	var places [2][]*replaypb.PlacesResponse
 	err = c.both(ctx, func(ctx context.Context, i int) (err error) {
 		places[i], err = c.sides[i].Peer.Places(ctx, c.sides[i].Namespace)
@@ -167,7 +177,7 @@ func (c *Comparison) look(ctx context.Context, begin bool) (ends [2][]place, err
 	return ends, nil
 }
 
-func (c *Comparison) both(ctx context.Context, f func(context.Context, int) error) error {
+func (c *Recheck) both(ctx context.Context, f func(context.Context, int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range c.sides {
 		group.Go(func() error { return f(ctx, i) })
@@ -176,7 +186,7 @@ func (c *Comparison) both(ctx context.Context, f func(context.Context, int) erro
 }
 
 // compare adds those of the keys to unequal that are unequal now.
-func (c *Comparison) compare(ctx context.Context, changed map[string]time.Time) error {
+func (c *Recheck) compare(ctx context.Context, changed map[string]time.Time) error {
 	keys := make([][]byte, 0, len(changed))
 	for key := range changed {
 		keys = append(keys, []byte(key))
@@ -195,7 +205,7 @@ func (c *Comparison) compare(ctx context.Context, changed map[string]time.Time) 
 	return c.limit()
 }
 
-func (c *Comparison) limit() error {
+func (c *Recheck) limit() error {
 	if len(c.unequal) <= maxUnequal {
 		return nil
 	}
@@ -205,7 +215,7 @@ func (c *Comparison) limit() error {
 
 // states reads keys on both sides with the same watermark. A side whose own one has passed it
 // refuses, and both are read again.
-func (c *Comparison) states(ctx context.Context, keys [][]byte) (states [2][]contents.State, err error) {
+func (c *Recheck) states(ctx context.Context, keys [][]byte) (states [2][]contents.State, err error) {
 	for {
 		c.scope.Wall = time.Now().Add(margin).UnixMilli()
 		err = c.both(ctx, func(ctx context.Context, i int) (err error) {

@@ -1,4 +1,4 @@
-package recheck
+package diff
 
 import (
 	"context"
@@ -41,7 +41,7 @@ func placeOf(p *replaypb.PlacesResponse) place {
 }
 
 // close ends the readers of all logs.
-func (c *Comparison) close() {
+func (c *Recheck) close() {
 	for i := range c.logs {
 		for n := range c.logs[i] {
 			if at := &c.logs[i][n]; at.reader != nil {
@@ -53,7 +53,7 @@ func (c *Comparison) close() {
 }
 
 // read calls changed with the key of each change in both logs up to these ends, and moves the places there.
-func (c *Comparison) read(ctx context.Context, ends [2][]place, changed func(key string) error) error {
+func (c *Recheck) read(ctx context.Context, ends [2][]place, changed func(key string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, c.stop)() // ends waits of the readers
@@ -89,7 +89,7 @@ func (c *Comparison) read(ctx context.Context, ends [2][]place, changed func(key
 }
 
 // readLog reads a partition's log from at to the event at end.
-func (c *Comparison) readLog(ctx context.Context, side int, number uint32, at *place, end event.Position, changes chan<- string) error {
+func (c *Recheck) readLog(ctx context.Context, side int, number uint32, at *place, end event.Position, changes chan<- string) error {
 	l := c.sides[side]
 	if at.reader == nil {
 		r, err := feed.Open(c.life, feed.Config{
