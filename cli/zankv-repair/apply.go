@@ -13,8 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/amend"
-	"github.com/zankv/zankv/cli/internal/repair/conflictlog"
+	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 )
 
 func applyCommand() *cli.Command {
@@ -66,11 +65,11 @@ func apply(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	side, ok := map[string]amend.Side{"here": amend.Here, "there": amend.There}[c.String("side")]
+	side, ok := map[string]conflicts.Side{"here": conflicts.Here, "there": conflicts.There}[c.String("side")]
 	if !ok {
 		return misused(c, "side", fmt.Errorf("%q is no side: want here or there", c.String("side")))
 	}
-	return open(c, func(ctx context.Context, log *conflictlog.Log, _ string) error {
+	return open(c, func(ctx context.Context, log *conflicts.Log, _ string) error {
 		rows, err := log.Find(ctx, named)
 		if err != nil {
 			return err
@@ -79,13 +78,13 @@ func apply(c *cli.Context) error {
 	})
 }
 
-func applyRow(ctx context.Context, c *cli.Context, log *conflictlog.Log, row *peers.Row, side amend.Side) error {
+func applyRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side) error {
 	here, err := log.Cluster.Redis(ctx, log.Namespace, c.String("password"))
 	if err != nil {
 		return err
 	}
 	defer here.Close()
-	o := amend.Options{Row: row, Side: side, Here: here, Force: c.Bool("force"), DryRun: c.Bool("dry-run")}
+	o := conflicts.Options{Row: row, Side: side, Here: here, Force: c.Bool("force"), DryRun: c.Bool("dry-run")}
 	if c.IsSet("other") {
 		var there *redis.Client
 		defer func() {
@@ -101,13 +100,13 @@ func applyRow(ctx context.Context, c *cli.Context, log *conflictlog.Log, row *pe
 		}
 	}
 	began := time.Now()
-	result, err := amend.Apply(ctx, o)
+	result, err := conflicts.Apply(ctx, o)
 	if err != nil {
 		return err
 	}
 	purged := uint64(0)
 	if !o.DryRun {
-		if amend.Whole(row) {
+		if conflicts.Whole(row) {
 			purged, err = log.PurgeKeys(ctx, [][]byte{row.Key()}, began.UnixNano())
 		} else {
 			purged, err = log.Purge(ctx, []*peers.Row{row})
@@ -144,7 +143,7 @@ func source(row *peers.Row) string {
 	return row.Record.Source.Cluster
 }
 
-func showApplied(c *cli.Context, row *peers.Row, r *amend.Result, purged uint64) error {
+func showApplied(c *cli.Context, row *peers.Row, r *conflicts.Result, purged uint64) error {
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, map[string]any{"id": row.ID().String(), "commands": commands(r), "written": r.Written, "purged": purged})
 	}
@@ -170,9 +169,9 @@ func showApplied(c *cli.Context, row *peers.Row, r *amend.Result, purged uint64)
 }
 
 // commands returns the words of the commands that settle a row, for JSON.
-func commands(r *amend.Result) [][]string {
+func commands(r *conflicts.Result) [][]string {
 	all := [][]string{}
-	for _, cmd := range []*amend.Command{r.Made, r.Command} {
+	for _, cmd := range []*conflicts.Command{r.Made, r.Command} {
 		if cmd != nil {
 			all = append(all, cmd.Words())
 		}
@@ -180,7 +179,7 @@ func commands(r *amend.Result) [][]string {
 	return all
 }
 
-func written(r *amend.Result) string {
+func written(r *conflicts.Result) string {
 	if r.Made == nil {
 		return r.Command.String()
 	}

@@ -14,15 +14,14 @@ import (
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/repair/amend"
-	"github.com/zankv/zankv/cli/internal/repair/conflictlog"
+	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
 
 // preferred are the values of --prefer. The newest side is found out for each key.
-var preferred = map[string]amend.Side{"newest": 0, "here": amend.Here, "there": amend.There}
+var preferred = map[string]conflicts.Side{"newest": 0, "here": conflicts.Here, "there": conflicts.There}
 
 // applyMany settles all diverged keys that pass the filters. It reads them twice: to show what it
 // will do, and after the confirmation to do it. So it keeps only one part of them in memory.
@@ -41,7 +40,7 @@ func applyMany(c *cli.Context) error {
 		return err
 	}
 	f.Diverged = true
-	return open(c, func(ctx context.Context, log *conflictlog.Log, cluster string) error {
+	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 		m := &settlingMany{c: c, log: log, cluster: cluster, side: side, filter: f, since: time.Now()}
 		if err := m.dial(ctx); err != nil {
 			return err
@@ -54,13 +53,13 @@ func applyMany(c *cli.Context) error {
 // settlingMany is the state of one applyMany.
 type settlingMany struct {
 	c       *cli.Context
-	log     *conflictlog.Log
+	log     *conflicts.Log
 	cluster string
-	side    amend.Side // 0: the newest
+	side    conflicts.Side // 0: the newest
 	filter  *replaypb.Filter
 	since   time.Time // when the plan was begun
 
-	otherLog    *conflictlog.Log
+	otherLog    *conflicts.Log
 	other       string // the other cluster's id
 	here, there *redis.Client
 }
@@ -70,7 +69,7 @@ func (m *settlingMany) dial(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.otherLog = &conflictlog.Log{Cluster: cluster, Namespace: m.log.Namespace}
+	m.otherLog = &conflicts.Log{Cluster: cluster, Namespace: m.log.Namespace}
 	top, err := cluster.Topology(ctx, m.log.Namespace)
 	if err == nil && top.Cluster == m.cluster {
 		err = failure.New(failure.Invalid, "name nodes of the other cluster", "--other is cluster %s, whose conflict log it is", m.cluster)
@@ -184,16 +183,16 @@ func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (
 		}
 		done++
 		settled = append(settled, r.Key())
-		of := map[amend.Side]string{amend.Here: m.cluster, amend.There: m.other}[side]
+		of := map[conflicts.Side]string{conflicts.Here: m.cluster, conflicts.There: m.other}[side]
 		switch {
 		case m.c.Bool("json"):
 			if !plan || m.c.Bool("dry-run") {
 				err = feeds.JSONLine(m.c.App.Writer, map[string]any{"id": r.ID().String(), "side": side.String(), "cluster": of, "commands": commands(result), "written": result.Written})
 			}
 		case result.Command == nil:
-			t.Row(conflictlog.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same")
+			t.Row(conflicts.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same")
 		default:
-			t.Row(conflictlog.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, written(result))
+			t.Row(conflicts.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, written(result))
 		}
 		if err != nil {
 			return done, left, err
@@ -205,7 +204,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (
 		}
 		return done, left, err
 	}
-	for _, log := range []*conflictlog.Log{m.log, m.otherLog} {
+	for _, log := range []*conflicts.Log{m.log, m.otherLog} {
 		if _, err := log.PurgeKeys(ctx, settled, m.since.UnixNano()); err != nil {
 			return done, left, fmt.Errorf("%s settled, but rows of the conflict log are still there: %w", table.Count(done, "key"), err)
 		}
@@ -220,8 +219,8 @@ func meanwhile(err error) bool {
 }
 
 // logged returns the latest writes that the conflict log has for the keys of the rows.
-func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[string]amend.Written, error) {
-	all := make(map[string]amend.Written, len(rows))
+func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[string]conflicts.Written, error) {
+	all := make(map[string]conflicts.Written, len(rows))
 	if m.side != 0 {
 		return all, nil
 	}
@@ -243,9 +242,9 @@ func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[strin
 }
 
 // one plans or settles one key.
-func (m *settlingMany) one(ctx context.Context, r *peers.Row, logged amend.Written, plan bool) (side amend.Side, result *amend.Result, err error) {
+func (m *settlingMany) one(ctx context.Context, r *peers.Row, logged conflicts.Written, plan bool) (side conflicts.Side, result *conflicts.Result, err error) {
 	if side = m.side; side == 0 {
-		if side, err = amend.Newest(ctx, r.Key(), logged, m.here, m.there); err != nil {
+		if side, err = conflicts.Newest(ctx, r.Key(), logged, m.here, m.there); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -254,7 +253,7 @@ func (m *settlingMany) one(ctx context.Context, r *peers.Row, logged amend.Writt
 	diverged := *r.Diverged
 	diverged.LastAt = m.since.UnixNano()
 	row.Diverged = &diverged
-	result, err = amend.Apply(ctx, amend.Options{
+	result, err = conflicts.Apply(ctx, conflicts.Options{
 		Row: &row, Side: side, Here: m.here, DryRun: plan, Force: m.c.Bool("force"),
 		Other: func(context.Context) (*redis.Client, error) { return m.there, nil },
 	})

@@ -13,7 +13,7 @@ import (
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/repair/conflictlog"
+	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
@@ -38,7 +38,7 @@ func logFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 }
 
 // open calls f with the conflict log that the flags name, and with the id of its cluster.
-func open(c *cli.Context, f func(ctx context.Context, log *conflictlog.Log, cluster string) error) error {
+func open(c *cli.Context, f func(ctx context.Context, log *conflicts.Log, cluster string) error) error {
 	cluster, err := dial(c, "cluster")
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func open(c *cli.Context, f func(ctx context.Context, log *conflictlog.Log, clus
 	if err != nil {
 		return err
 	}
-	log := &conflictlog.Log{Cluster: cluster, Namespace: c.String("namespace")}
+	log := &conflicts.Log{Cluster: cluster, Namespace: c.String("namespace")}
 	if log.Partitions, err = partitions(c, top.Partitions); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func open(c *cli.Context, f func(ctx context.Context, log *conflictlog.Log, clus
 func ids(c *cli.Context) ([]string, error) {
 	all := c.Args().Slice()
 	for _, id := range all {
-		if err := conflictlog.CheckID(id); err != nil {
+		if err := conflicts.CheckID(id); err != nil {
 			return nil, failure.Misuse(fmt.Errorf("%s: %w", c.Command.Name, err))
 		}
 	}
@@ -95,9 +95,9 @@ func listConflicts(c *cli.Context) error {
 	if limit < 0 {
 		return misused(c, "limit", errors.New("want a number from 0 on"))
 	}
-	return open(c, func(ctx context.Context, log *conflictlog.Log, cluster string) error {
+	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 		if c.Bool("json") {
-			return log.Each(ctx, f, limit, func(r *peers.Row) error { return conflictlog.JSON(c.App.Writer, r) })
+			return log.Each(ctx, f, limit, func(r *peers.Row) error { return conflicts.JSON(c.App.Writer, r) })
 		}
 		return listTable(c, log, cluster, func(each func(*peers.Row) error) error { return log.Each(ctx, f, limit, each) })
 	})
@@ -107,12 +107,12 @@ func listConflicts(c *cli.Context) error {
 // so that it is never in memory as a whole.
 const tableRows = 1000
 
-func listTable(c *cli.Context, log *conflictlog.Log, cluster string, all func(each func(*peers.Row) error) error) error {
+func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each func(*peers.Row) error) error) error {
 	var rows []*peers.Row
 	total := 0
 	flush := func() error {
 		defer func() { rows = rows[:0] }()
-		return conflictlog.Table(c.App.Writer, rows, c.Bool("diverged"))
+		return conflicts.Table(c.App.Writer, rows, c.Bool("diverged"))
 	}
 	err := all(func(r *peers.Row) error {
 		rows = append(rows, r)
@@ -158,7 +158,7 @@ Example:
 			if err != nil {
 				return err
 			}
-			return open(c, func(ctx context.Context, log *conflictlog.Log, cluster string) error {
+			return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 				rows, err := log.Find(ctx, named)
 				if err != nil {
 					return err
@@ -172,7 +172,7 @@ Example:
 func showRows(c *cli.Context, rows []*peers.Row, cluster string) error {
 	for i, r := range rows {
 		if c.Bool("json") {
-			if err := conflictlog.JSON(c.App.Writer, r); err != nil {
+			if err := conflicts.JSON(c.App.Writer, r); err != nil {
 				return err
 			}
 			continue
@@ -180,7 +180,7 @@ func showRows(c *cli.Context, rows []*peers.Row, cluster string) error {
 		if i > 0 {
 			fmt.Fprintln(c.App.Writer)
 		}
-		if err := conflictlog.Show(c.App.Writer, r, cluster); err != nil {
+		if err := conflicts.Show(c.App.Writer, r, cluster); err != nil {
 			return err
 		}
 	}
@@ -219,7 +219,7 @@ func purge(c *cli.Context) error {
 	case len(named) == 0 && !c.Bool("all") && !chosen:
 		return failure.Misuse(errors.New("purge: which rows? Name ids, give a filter, or --all"))
 	}
-	return open(c, func(ctx context.Context, log *conflictlog.Log, cluster string) error {
+	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 		if len(named) > 0 {
 			rows, err := log.Find(ctx, named)
 			if err != nil {

@@ -1,4 +1,4 @@
-package amend
+package conflicts
 
 import (
 	"context"
@@ -71,7 +71,7 @@ func do(t *testing.T, c *redis.Client, command string) string {
 	return fmt.Sprint(v)
 }
 
-func text(value string) conflict.Side {
+func str(value string) conflict.Side {
 	return conflict.Side{Exists: true, Type: event.TypeString, Value: []byte(value)}
 }
 
@@ -89,7 +89,7 @@ func row(rec conflict.Record) *peers.Row {
 // later returns a time at which every write so far is more than a second old.
 func later() int64 { return time.Now().Add(2 * time.Second).UnixNano() }
 
-func apply(t *testing.T, o Options) *Result {
+func settle(t *testing.T, o Options) *Result {
 	t.Helper()
 	o.Here = here
 	r, err := Apply(t.Context(), o)
@@ -124,7 +124,7 @@ func TestRegisters(t *testing.T) {
 	expires := func(ms int64) conflict.Side {
 		return conflict.Side{Exists: true, Type: event.TypeHash, ExpireAt: ms}
 	}
-	withTTL := text("new")
+	withTTL := str("new")
 	withTTL.ExpireAt = far
 	hash := conflict.Side{Exists: true, Type: event.TypeHash, Count: 2, Parts: []conflict.Part{{Sub: []byte("a"), Value: []byte("1")}, {Sub: []byte("b"), Value: []byte("2")}}}
 	for _, c := range []struct {
@@ -136,12 +136,12 @@ func TestRegisters(t *testing.T) {
 		look  string
 		want  string
 	}{
-		{"string lost", "set k new", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Overwrite, Here: text("old"), There: text("new")}, Here, "SET k old", "get k", "old"},
-		{"string stands", "set k new", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Overwrite, Here: text("old"), There: text("new")}, There, "", "get k", "new"},
-		{"string ignored", "set k old", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Ignore, Here: text("old"), There: withTTL}, There, "SET k new PXAT 4102444800000", "pexpiretime k", "4102444800000"},
-		{"string's value", "set k old pxat 4102444800000", conflict.Record{Register: key, Op: event.OpValue, Action: conflict.Ignore, Here: text("old"), There: text("new")}, There, "SET k new KEEPTTL", "pexpiretime k", "4102444800000"},
-		{"string was deleted", "del k", conflict.Record{Register: key, Op: event.OpDel, Action: conflict.Overwrite, Here: text("old"), There: absent(0)}, Here, "SET k old", "get k", "old"},
-		{"string to be deleted", "set k old", conflict.Record{Register: key, Op: event.OpDel, Action: conflict.Ignore, Here: text("old"), There: absent(0)}, There, "DEL k", "exists k", "0"},
+		{"string lost", "set k new", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Overwrite, Here: str("old"), There: str("new")}, Here, "SET k old", "get k", "old"},
+		{"string stands", "set k new", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Overwrite, Here: str("old"), There: str("new")}, There, "", "get k", "new"},
+		{"string ignored", "set k old", conflict.Record{Register: key, Op: event.OpSet, Action: conflict.Ignore, Here: str("old"), There: withTTL}, There, "SET k new PXAT 4102444800000", "pexpiretime k", "4102444800000"},
+		{"string's value", "set k old pxat 4102444800000", conflict.Record{Register: key, Op: event.OpValue, Action: conflict.Ignore, Here: str("old"), There: str("new")}, There, "SET k new KEEPTTL", "pexpiretime k", "4102444800000"},
+		{"string was deleted", "del k", conflict.Record{Register: key, Op: event.OpDel, Action: conflict.Overwrite, Here: str("old"), There: absent(0)}, Here, "SET k old", "get k", "old"},
+		{"string to be deleted", "set k old", conflict.Record{Register: key, Op: event.OpDel, Action: conflict.Ignore, Here: str("old"), There: absent(0)}, There, "DEL k", "exists k", "0"},
 		{"hash was deleted", "del k", conflict.Record{Register: key, Op: event.OpDel, Action: conflict.Overwrite, Here: hash, There: absent(0)}, Here, "RESTORE k 0 <20 bytes of DUMP> REPLACE ABSTTL", "hget k b", "2"},
 		{"field lost", "hset k f new", conflict.Record{Register: element, Sub: []byte("f"), Op: event.OpHSet, Action: conflict.Overwrite, Here: field("old"), There: field("new")}, Here, "HSET k f old", "hget k f", "old"},
 		{"field to be deleted", "hset k f old g 1", conflict.Record{Register: element, Sub: []byte("f"), Op: event.OpHDel, Action: conflict.Ignore, Here: field("old"), There: absent(event.TypeHash)}, There, "HDEL k f", "hexists k f", "0"},
@@ -160,18 +160,18 @@ func TestRegisters(t *testing.T) {
 			o := Options{Row: row(c.rec), Side: c.side}
 			o.DryRun = true
 			before := do(t, here, "dump k") + do(t, here, "pexpiretime k")
-			if r := apply(t, o); r.Written || do(t, here, "dump k")+do(t, here, "pexpiretime k") != before {
+			if r := settle(t, o); r.Written || do(t, here, "dump k")+do(t, here, "pexpiretime k") != before {
 				t.Error("a dry run has written")
 			}
 			o.DryRun = false
-			r := apply(t, o)
+			r := settle(t, o)
 			if got := said(r); got != c.wrote || r.Written != (c.wrote != "") {
 				t.Errorf("wrote %q, want %q", got, c.wrote)
 			}
 			if got := do(t, here, c.look); got != c.want {
 				t.Errorf("%s: %s, want %s", c.look, got, c.want)
 			}
-			if r := apply(t, o); r.Written {
+			if r := settle(t, o); r.Written {
 				t.Errorf("written again: %s", said(r))
 			}
 		})
@@ -189,7 +189,7 @@ func said(r *Result) string {
 // Apply never is.
 func TestChanged(t *testing.T) {
 	rec := conflict.Record{
-		Register: conflict.RegisterKey, Op: event.OpSet, Rule: conflict.RuleTimestamp, Action: conflict.Overwrite, Key: []byte("c"), Here: text("old"), There: text("new"),
+		Register: conflict.RegisterKey, Op: event.OpSet, Rule: conflict.RuleTimestamp, Action: conflict.Overwrite, Key: []byte("c"), Here: str("old"), There: str("new"),
 	}
 	do(t, here, "set c newer")
 	refused(t, Options{Row: row(rec), Side: Here}, failure.Refused, "--force")
@@ -197,7 +197,7 @@ func TestChanged(t *testing.T) {
 	do(t, here, "del c")
 	do(t, here, "sadd c m")
 	refused(t, Options{Row: row(rec), Side: Here}, failure.Refused, "a set of 1")
-	if r := apply(t, Options{Row: row(rec), Side: Here, Force: true}); said(r) != "SET c old" || do(t, here, "get c") != "old" {
+	if r := settle(t, Options{Row: row(rec), Side: Here, Force: true}); said(r) != "SET c old" || do(t, here, "get c") != "old" {
 		t.Errorf("forced: %s", said(r))
 	}
 
@@ -225,18 +225,18 @@ func TestDigest(t *testing.T) {
 	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "--other")
 	refused(t, Options{Row: row(rec), Side: There, Other: fromThere}, failure.Refused, `"another"`)
 	do(t, there, "hset d f "+long)
-	if apply(t, Options{Row: row(rec), Side: There, Other: fromThere}); do(t, here, "hget d f") != long {
+	if settle(t, Options{Row: row(rec), Side: There, Other: fromThere}); do(t, here, "hget d f") != long {
 		t.Error("not written")
 	}
 
-	big := text("")
+	big := str("")
 	big.Value, big.Digest, big.Size = nil, digest([]byte(long)), 100
-	rec = conflict.Record{Register: conflict.RegisterKey, Op: event.OpSet, Rule: conflict.RuleTimestamp, Action: conflict.Overwrite, Key: []byte("e"), Here: text("old"), There: big}
+	rec = conflict.Record{Register: conflict.RegisterKey, Op: event.OpSet, Rule: conflict.RuleTimestamp, Action: conflict.Overwrite, Key: []byte("e"), Here: str("old"), There: big}
 	do(t, here, "set e "+long)
-	if r := apply(t, Options{Row: row(rec), Side: There}); r.Command != nil {
+	if r := settle(t, Options{Row: row(rec), Side: There}); r.Command != nil {
 		t.Errorf("it stands there: %s", said(r))
 	}
-	if apply(t, Options{Row: row(rec), Side: Here}); do(t, here, "get e") != "old" {
+	if settle(t, Options{Row: row(rec), Side: Here}); do(t, here, "get e") != "old" {
 		t.Error("not written")
 	}
 }
@@ -258,26 +258,26 @@ func TestWhole(t *testing.T) {
 		do(t, here, "sadd w a b")
 		do(t, there, "sadd w c")
 		do(t, there, "pexpireat w 4102444800000")
-		if r := apply(t, Options{Row: r, Side: Here}); !strings.HasPrefix(said(r), "RESTORE w 0 <") || do(t, here, "scard w") != "2" {
+		if r := settle(t, Options{Row: r, Side: Here}); !strings.HasPrefix(said(r), "RESTORE w 0 <") || do(t, here, "scard w") != "2" {
 			t.Errorf("here: %s", said(r))
 		}
 		refused(t, Options{Row: r, Side: There}, failure.Refused, "--other")
-		if apply(t, Options{Row: r, Side: There, Other: fromThere}); do(t, here, "smembers w") != "[c]" || do(t, here, "pexpiretime w") != "4102444800000" {
+		if settle(t, Options{Row: r, Side: There, Other: fromThere}); do(t, here, "smembers w") != "[c]" || do(t, here, "pexpiretime w") != "4102444800000" {
 			t.Errorf("there: %s, %s", do(t, here, "smembers w"), do(t, here, "pexpiretime w"))
 		}
 		for _, side := range []Side{Here, There} {
-			if r := apply(t, Options{Row: r, Side: side, Other: fromThere}); r.Command != nil {
+			if r := settle(t, Options{Row: r, Side: side, Other: fromThere}); r.Command != nil {
 				t.Errorf("both clusters have the same, and it wrote %s", said(r))
 			}
 		}
 		do(t, there, "del w")
-		if r := apply(t, Options{Row: r, Side: There, Other: fromThere}); said(r) != "DEL w" || do(t, here, "exists w") != "0" {
+		if r := settle(t, Options{Row: r, Side: There, Other: fromThere}); said(r) != "DEL w" || do(t, here, "exists w") != "0" {
 			t.Errorf("there, removed: %s", said(r))
 		}
 	}
 	do(t, here, "sadd w later")
 	refused(t, Options{Row: diverged("w", time.Now().Add(-time.Minute).UnixNano()), Side: Here}, failure.Refused, "was written here")
-	if r := apply(t, Options{Row: diverged("w", time.Now().Add(-time.Minute).UnixNano()), Side: Here, Force: true}); !r.Written {
+	if r := settle(t, Options{Row: diverged("w", time.Now().Add(-time.Minute).UnixNano()), Side: Here, Force: true}); !r.Written {
 		t.Error("not forced")
 	}
 }
@@ -288,13 +288,13 @@ func TestWholeAbsent(t *testing.T) {
 	do(t, here, "del n")
 	do(t, there, "del n")
 	do(t, there, "sadd n a")
-	r := apply(t, Options{Row: diverged("n", later()), Side: Here})
+	r := settle(t, Options{Row: diverged("n", later()), Side: Here})
 	if r.Made == nil || r.Made.String() != `SET n ""` || said(r) != "DEL n" || do(t, here, "exists n") != "0" {
 		t.Errorf("%v, %s", r.Made, said(r))
 	}
 	do(t, here, "sadd n b")
 	do(t, there, "del n")
-	if r := apply(t, Options{Row: diverged("n", later()), Side: There, Other: fromThere}); r.Made != nil || said(r) != "DEL n" || do(t, here, "exists n") != "0" {
+	if r := settle(t, Options{Row: diverged("n", later()), Side: There, Other: fromThere}); r.Made != nil || said(r) != "DEL n" || do(t, here, "exists n") != "0" {
 		t.Errorf("%v, %s", r.Made, said(r))
 	}
 }

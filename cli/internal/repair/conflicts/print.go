@@ -1,6 +1,4 @@
-// Package conflictlog prints rows of the conflict log for people and scripts. `zankv-repair
-// conflicts` uses it.
-package conflictlog
+package conflicts
 
 import (
 	"bytes"

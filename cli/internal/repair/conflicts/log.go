@@ -1,4 +1,4 @@
-package conflictlog
+package conflicts
 
 import (
 	"context"
