@@ -26,7 +26,7 @@ func conflictsCommand() *cli.Command {
 		Name:        "conflicts",
 		Usage:       "list, show, settle and remove conflicts with other clusters",
 		Description: conflictsDescription,
-		Subcommands: []*cli.Command{listCommand(), showCommand(), applyCommand(), purgeCommand()},
+		Subcommands: []*cli.Command{listCommand(), showCommand(), settleCommand(), purgeCommand()},
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 )
 
-func applyCommand() *cli.Command {
+func settleCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
 		Usage:     "settle conflicts: write one side's content as a new change, which goes to the other cluster like any other",
@@ -46,11 +46,11 @@ Examples:
 			&cli.BoolFlag{Name: "force", Usage: "write even if the key was changed since the conflict"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the commands that would be run"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"}), filterFlags()...),
-		Action: apply,
+		Action: settle,
 	}
 }
 
-func apply(c *cli.Context) error {
+func settle(c *cli.Context) error {
 	named, err := ids(c)
 	many := c.IsSet("prefer") || c.Bool("all") || filtered(c)
 	switch {
@@ -58,7 +58,7 @@ func apply(c *cli.Context) error {
 	case many && len(named) > 0:
 		err = failure.Misuse(errors.New("apply: name one id, or choose keys by filters or --all, not both"))
 	case many:
-		return applyMany(c)
+		return settleMany(c)
 	case len(named) != 1:
 		err = failure.Misuse(errors.New("apply: name one id, as conflicts list shows it, or many keys by filters or --all with --prefer"))
 	}
@@ -74,11 +74,11 @@ func apply(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		return applyRow(ctx, c, log, rows[0], side)
+		return settleRow(ctx, c, log, rows[0], side)
 	})
 }
 
-func applyRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side) error {
+func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side) error {
 	here, err := log.Cluster.Redis(ctx, log.Namespace, c.String("password"))
 	if err != nil {
 		return err

@@ -23,9 +23,9 @@ import (
 // preferred are the values of --prefer. The newest side is found out for each key.
 var preferred = map[string]conflicts.Side{"newest": 0, "here": conflicts.Here, "there": conflicts.There}
 
-// applyMany settles all diverged keys that pass the filters. It reads them twice: to show what it
+// settleMany settles all diverged keys that pass the filters. It reads them twice: to show what it
 // will do, and after the confirmation to do it. So it keeps only one part of them in memory.
-func applyMany(c *cli.Context) error {
+func settleMany(c *cli.Context) error {
 	side, ok := preferred[c.String("prefer")]
 	switch chosen := filtered(c); {
 	case !ok:
@@ -50,7 +50,7 @@ func applyMany(c *cli.Context) error {
 	})
 }
 
-// settlingMany is the state of one applyMany.
+// settlingMany is the state of one settleMany.
 type settlingMany struct {
 	c       *cli.Context
 	log     *conflicts.Log
