@@ -42,7 +42,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
-		Commands:    []*cli.Command{diffCommand(), mendCommand(), lossCommand(), exportCommand(), conflictsCommand(), switchoverCommand(), failoverCommand(), statusCommand(), closeCommand()},
+		Commands:    []*cli.Command{diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(), switchoverCommand(), failoverCommand(), statusCommand(), closeCommand()},
 	})
 	program.Each(app.Commands, func(c *cli.Command) {
 		if c.Name != "switchover" { // it limits only the time without writes

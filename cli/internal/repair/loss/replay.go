@@ -14,8 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cli/internal/repair/mend"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
@@ -81,7 +81,7 @@ func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why stri
 			why = fmt.Sprintf("%s has a later write, of %s by %s", r.Survivor.Cluster(), time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano), newest.Cluster)
 			return nil
 		}
-		now, err := mend.Read(ctx, tx, key)
+		now, err := apply.Read(ctx, tx, key)
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why stri
 const maxPayload = 64 << 20
 
 // after returns the content of a key after some writes.
-func after(key []byte, now *mend.Content, writes []*Write) (next mend.Content, err error) {
+func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content, err error) {
 	if slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Type == event.TypeStream }) {
 		return next, errors.New("it is a stream: add its missing entries with XADD")
 	}
@@ -124,7 +124,7 @@ func after(key []byte, now *mend.Content, writes []*Write) (next mend.Content, e
 	if !ok || meta.Expired(time.Now().UnixMilli()) {
 		return next, nil
 	}
-	return mend.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
+	return apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
 }
 
 // row returns a mutation that writes a value. A string becomes a bitmap if the first missing write

@@ -1,4 +1,4 @@
-// Package mend carries out a plan: it gives keys the same content in two clusters again.
+// Package apply carries out a plan: it gives keys the same content in two clusters again.
 //
 // Model. All writes go into one cluster, as the commands of a client (RESTORE, DEL), and the syncer
 // carries them to the other one. So a key has one version in both. Before a group of keys is
@@ -12,7 +12,7 @@
 //  2. The undo file has what a write replaces before it is written.
 //  3. The undo file says which lines of the plan are done. So a second run continues, and writes no
 //     key again that it already wrote.
-package mend
+package apply
 
 import (
 	"bytes"
@@ -47,7 +47,7 @@ const (
 // Options say what to carry out, and where.
 type Options struct {
 	Plan *plan.Reader
-	// A and B are the clusters of the plan, and Redis their clients. Mend closes neither.
+	// A and B are the clusters of the plan, and Redis their clients. Run closes neither.
 	A, B  *contents.Live
 	Redis [2]*redis.Client
 	// Through is the index of the cluster that gets the writes: 0 for A, 1 for B.

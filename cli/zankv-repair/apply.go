@@ -14,13 +14,13 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cli/internal/repair/mend"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
-func mendCommand() *cli.Command {
+func applyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
 		Usage:     "carry out a plan of diff: give keys the same content in both clusters",
@@ -42,11 +42,11 @@ Examples:
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			jsonFlag(), timeoutFlag(0),
 		},
-		Action: continuing(runMend),
+		Action: continuing(runApply),
 	}
 }
 
-func runMend(c *cli.Context) error {
+func runApply(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return failure.Misuse(errors.New("apply: name one plan, as diff --plan writes it"))
 	}
@@ -55,7 +55,7 @@ func runMend(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o, done, err := mendOptions(c, path)
+	o, done, err := applyOptions(c, path)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func runMend(c *cli.Context) error {
 	if undo == "" {
 		undo = path + ".undo"
 	}
-	if o.Undo, err = mend.OpenUndo(undo, path, o.Plan.Head); err != nil {
+	if o.Undo, err = apply.OpenUndo(undo, path, o.Plan.Head); err != nil {
 		return err
 	}
 	defer o.Undo.Close()
@@ -89,7 +89,7 @@ func runMend(c *cli.Context) error {
 		}
 		fmt.Fprintf(c.App.Writer, "left alone: line %d, %q: %s\n", e.Line, e.Key, why)
 	}
-	r, err := mend.Run(c.Context, o)
+	r, err := apply.Run(c.Context, o)
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func countPlan(path string) (map[plan.Choice]uint64, error) {
 	return nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
 }
 
-func mendOptions(c *cli.Context, path string) (o mend.Options, done func(), err error) {
+func applyOptions(c *cli.Context, path string) (o apply.Options, done func(), err error) {
 	var closers []io.Closer
 	closeAll := func() {
 		for _, one := range closers {
@@ -166,13 +166,13 @@ func mendOptions(c *cli.Context, path string) (o mend.Options, done func(), err 
 		}
 		pooled := *client.Options()
 		client.Close()
-		pooled.PoolSize = mend.Connections
+		pooled.PoolSize = apply.Connections
 		o.Redis[i] = redis.NewClient(&pooled)
 		closers = append(closers, o.Redis[i])
 	}
 	o.A, o.B = sides[0], sides[1]
 	if o.Through, err = through(c, sides); err == nil {
-		err = mend.Carried(c.Context, sides[o.Through], sides[1-o.Through])
+		err = apply.Carried(c.Context, sides[o.Through], sides[1-o.Through])
 	}
 	return o, closeAll, err
 }
@@ -197,7 +197,7 @@ func through(c *cli.Context, sides [2]*contents.Live) (int, error) {
 	default:
 		return 0, misused(c, "through", fmt.Errorf("%q is neither A nor B", c.String("through")))
 	}
-	return mend.Open(c.Context, sides)
+	return apply.Open(c.Context, sides)
 }
 
 func showPlan(c *cli.Context, r *plan.Reader) error {
