@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func verifyCommand() *cli.Command {
@@ -39,7 +39,7 @@ func verify(c *cli.Context) error {
 	if len(all) == 0 {
 		return failure.New(failure.NotFound, "", "%s has no complete backup", c.Args().First())
 	}
-	t := table.New("BACKUP", ">KEYS", ">SIZE", "FROM", "TO", "STATE")
+	t := term.NewTable("BACKUP", ">KEYS", ">SIZE", "FROM", "TO", "STATE")
 	var whole []*backupfmt.Manifest
 	for i := range all {
 		state := "intact"
@@ -51,15 +51,15 @@ func verify(c *cli.Context) error {
 		} else {
 			whole = append(whole, all[i].Manifest)
 		}
-		keys, size, from, to := table.None, table.None, table.None, table.None
+		keys, size, from, to := term.None, term.None, term.None, term.None
 		if m := all[i].Manifest; m != nil {
-			keys, size = fmt.Sprint(m.Keys()), table.Bytes(m.Bytes())
+			keys, size = fmt.Sprint(m.Keys()), term.Bytes(m.Bytes())
 			for _, cut := range m.Cuts {
 				at := cut.Time.UTC().Format("2006-01-02T15:04:05Z")
-				if from == table.None || at < from {
+				if from == term.None || at < from {
 					from = at
 				}
-				if to == table.None || at > to {
+				if to == term.None || at > to {
 					to = at
 				}
 			}
@@ -81,7 +81,7 @@ func verify(c *cli.Context) error {
 		}
 	}
 	if damaged := len(all) - len(whole); damaged > 0 {
-		problem = errors.Join(failure.New(failure.Error, "", "%d of %s damaged", damaged, table.Count(len(all), "backup")), problem)
+		problem = errors.Join(failure.New(failure.Error, "", "%d of %s damaged", damaged, term.Count(len(all), "backup")), problem)
 	}
 	return problem
 }

@@ -22,8 +22,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/program/release"
-	"github.com/zankv/zankv/cli/internal/term/progress"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // version is set by the build.
@@ -115,7 +114,7 @@ func run(c *cli.Context) error {
 		return err
 	}
 	var state dump.Progress
-	display := progress.Show(c.App.ErrWriter, state.String)
+	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
 	archive, err := openArchive(c, nodes, top.Cluster, display.Say)
 	if err != nil {
@@ -170,7 +169,7 @@ func report(c *cli.Context, manifest string, m *backupfmt.Manifest, took time.Du
 		return feeds.JSONLine(c.App.Writer, map[string]any{"manifest": manifest, "keys": m.Keys(), "bytes": m.Bytes(), "partitions": m.Partitions, "files": len(m.Files)})
 	}
 	_, err := fmt.Fprintf(c.App.Writer, "%s: %s, %s in %s, from %s, in %s\n",
-		manifest, table.Count(uint64(m.Keys()), "key"), table.Bytes(m.Bytes()), table.Count(len(m.Files), "file"), table.Count(m.Partitions, "partition"), table.Seconds(took.Seconds()))
+		manifest, term.Count(uint64(m.Keys()), "key"), term.Bytes(m.Bytes()), term.Count(len(m.Files), "file"), term.Count(m.Partitions, "partition"), term.Seconds(took.Seconds()))
 	return err
 }
 

@@ -13,8 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/progress"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -69,7 +68,7 @@ func list[T any](c *cli.Context, all []T, heading []string, row func(T) []string
 	if c.Bool("json") {
 		return printJSON(c.App.Writer, all)
 	}
-	t := table.New(heading...)
+	t := term.NewTable(heading...)
 	for _, one := range all {
 		t.Row(row(one)...)
 	}
@@ -106,7 +105,7 @@ func await(c *cli.Context, d *drivers, done func(*placedriver.Health) (bool, str
 	}
 	line := make(chan string, 1)
 	line <- "waiting"
-	shown := progress.Show(c.App.ErrWriter, func() string { s := <-line; line <- s; return s })
+	shown := term.ShowProgress(c.App.ErrWriter, func() string { s := <-line; line <- s; return s })
 	defer shown.End()
 	trouble := time.Time{}
 	for {
@@ -143,12 +142,12 @@ func copies(ctx context.Context, d *drivers) string {
 			left, longest = left+*s.Left, max(longest, *s.Remaining)
 		}
 	}
-	text := ", " + table.Count(len(running), "step") + " running"
+	text := ", " + term.Count(len(running), "step") + " running"
 	if left > 0 {
-		text += ", " + table.Bytes(left) + " left to copy"
+		text += ", " + term.Bytes(left) + " left to copy"
 	}
 	if longest > 0 {
-		text += " in " + table.Seconds(float64(longest))
+		text += " in " + term.Seconds(float64(longest))
 	}
 	return text
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -53,11 +53,11 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d of %s live, %d of %s well\n", live, table.Count(len(h.Nodes), "data node"), partitions, table.Count(len(h.Partitions), "partition"))
+	fmt.Fprintf(&b, "%d of %s live, %d of %s well\n", live, term.Count(len(h.Nodes), "data node"), partitions, term.Count(len(h.Partitions), "partition"))
 	tell := func(about string, f *placedriver.Finding) {
-		fmt.Fprintf(&b, "%s%s\n", about, table.Plain(f.Text))
+		fmt.Fprintf(&b, "%s%s\n", about, term.Plain(f.Text))
 		if f.Action != "" {
-			fmt.Fprintf(&b, "    → %s\n", table.Plain(f.Action))
+			fmt.Fprintf(&b, "    → %s\n", term.Plain(f.Action))
 		}
 	}
 	for i := range h.Findings {
@@ -109,7 +109,7 @@ func listPartitions(c *cli.Context, d *drivers) error {
 			}
 			replicas = append(replicas, text)
 		}
-		leader, state := table.None, "ok"
+		leader, state := term.None, "ok"
 		if p.Leader != 0 {
 			leader = fmt.Sprint(p.Leader)
 		}
@@ -119,7 +119,7 @@ func listPartitions(c *cli.Context, d *drivers) error {
 		case !p.Well:
 			state = "no leader answers"
 		}
-		return []string{p.Name, leader, strings.Join(replicas, ", "), table.Bytes(p.Bytes), state}
+		return []string{p.Name, leader, strings.Join(replicas, ", "), term.Bytes(p.Bytes), state}
 	})
 }
 

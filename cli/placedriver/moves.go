@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -34,10 +34,10 @@ func listSteps(c *cli.Context, d *drivers) error {
 		if s.To != 0 {
 			step += " to " + fmt.Sprint(s.To)
 		}
-		left, remaining, doing := table.None, table.None, s.Doing
+		left, remaining, doing := term.None, term.None, s.Doing
 		if s.Left != nil {
-			left = table.Bytes(*s.Left)
-			remaining = table.Seconds(float64(*s.Remaining))
+			left = term.Bytes(*s.Left)
+			remaining = term.Seconds(float64(*s.Remaining))
 		}
 		if s.Error != "" {
 			doing = s.Error

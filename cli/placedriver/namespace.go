@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/program/nsflags"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -41,7 +41,7 @@ func listNamespaces(c *cli.Context, d *drivers) error {
 		return err
 	}
 	return list(c, h.Namespaces, []string{"NAMESPACE", ">PARTITIONS", ">REPLICAS", ">SIZE", ">WELL", "STATE"}, func(n placedriver.NamespaceHealth) []string {
-		return []string{n.Name, strconv.Itoa(n.Partitions), strconv.Itoa(n.Replicas), table.Bytes(n.Bytes), strconv.Itoa(n.Well), stateOf(&n)}
+		return []string{n.Name, strconv.Itoa(n.Partitions), strconv.Itoa(n.Replicas), term.Bytes(n.Bytes), strconv.Itoa(n.Well), stateOf(&n)}
 	})
 }
 
@@ -49,7 +49,7 @@ func stateOf(n *placedriver.NamespaceHealth) string {
 	if !n.Deleted {
 		return "ok"
 	}
-	return "deleted, data kept for " + table.Seconds(float64(n.KeptSeconds))
+	return "deleted, data kept for " + term.Seconds(float64(n.KeptSeconds))
 }
 
 func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
@@ -60,7 +60,7 @@ func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
 			p.Set(o.Name, o.Text(ns))
 		}
 	}
-	return changeNamespace(c, d, "/cluster/namespace/create", p, ns.Replicas, fmt.Sprintf("created: %s × %s", table.Count(ns.Partitions, "partition"), table.Count(ns.Replicas, "replica")))
+	return changeNamespace(c, d, "/cluster/namespace/create", p, ns.Replicas, fmt.Sprintf("created: %s × %s", term.Count(ns.Partitions, "partition"), term.Count(ns.Replicas, "replica")))
 }
 
 func setNamespace(c *cli.Context, d *drivers) error {
@@ -91,7 +91,7 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 	err := await(c, d, func(h *placedriver.Health) (bool, string) {
 		for _, ns := range h.Namespaces {
 			if ns.Name == name {
-				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of %s well", ns.Well, table.Count(ns.Partitions, "partition"))
+				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of %s well", ns.Well, term.Count(ns.Partitions, "partition"))
 			}
 		}
 		return false, "the placement driver doesn't know the namespace yet"
@@ -125,12 +125,12 @@ func deleteNamespace(c *cli.Context, d *drivers) error {
 func purged(h *placedriver.Health, name string) (bool, string) {
 	for i := range h.Namespaces {
 		if n := &h.Namespaces[i]; n.Name == name && n.Deleted {
-			return false, "data kept for " + table.Seconds(float64(n.KeptSeconds))
+			return false, "data kept for " + term.Seconds(float64(n.KeptSeconds))
 		}
 	}
 	for _, p := range h.Purges {
 		if p.Name == name && len(p.Nodes) > 0 {
-			return false, "data left on " + table.Count(len(p.Nodes), "node")
+			return false, "data left on " + term.Count(len(p.Nodes), "node")
 		}
 	}
 	return true, ""

@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -35,14 +35,14 @@ func listNodes(c *cli.Context, d *drivers) error {
 	return list(c, h.Nodes, []string{">NODE", "ADDRESS", "DC", ">REPLICAS", ">LEADERS", ">FREE", ">DISK", "STATE"}, func(n placedriver.NodeHealth) []string {
 		state := n.State
 		if n.Away > 0 {
-			state += " for " + table.Seconds(float64(n.Away))
+			state += " for " + term.Seconds(float64(n.Away))
 		}
-		free, disk, dc := table.None, table.None, n.DC
+		free, disk, dc := term.None, term.None, n.DC
 		if n.Disk > 0 {
-			free, disk = table.Bytes(n.Free), table.Bytes(n.Disk)
+			free, disk = term.Bytes(n.Free), term.Bytes(n.Disk)
 		}
 		if dc == "" {
-			dc = table.None
+			dc = term.None
 		}
 		return []string{fmt.Sprint(n.ID), n.Address, dc, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leaders), free, disk, state}
 	})
@@ -71,7 +71,7 @@ func emptyNode(c *cli.Context, d *drivers, pairs ...string) error {
 	err := await(c, d, func(h *placedriver.Health) (bool, string) {
 		for _, n := range h.Nodes {
 			if fmt.Sprint(n.ID) == id && n.Replicas > 0 {
-				return false, table.Count(n.Replicas, "replica") + " left on node " + id
+				return false, term.Count(n.Replicas, "replica") + " left on node " + id
 			}
 		}
 		return true, ""

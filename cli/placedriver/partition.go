@@ -12,7 +12,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cli/internal/term/table"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -62,15 +61,15 @@ func recoverPartition(c *cli.Context, d *drivers) error {
 // describeRemains lists a partition's remaining replicas and the writes that may be lost.
 func describeRemains(left *placedriver.Recovery) string {
 	var b strings.Builder
-	t := table.New(">NODE", "ADDRESS", "STATE", ">LAST ENTRY", "LAST WRITE")
+	t := term.NewTable(">NODE", "ADDRESS", "STATE", ">LAST ENTRY", "LAST WRITE")
 	for i := range left.Replicas {
 		r := &left.Replicas[i]
-		state, last, at := r.State, table.None, table.None
+		state, last, at := r.State, term.None, term.None
 		switch {
 		case r.LostHistory:
 			state = "lost a part of its log"
 		case r.State == "away":
-			state = "away for " + table.Seconds(float64(r.Away))
+			state = "away for " + term.Seconds(float64(r.Away))
 		}
 		if r.Last != "" {
 			last = r.Last
@@ -86,7 +85,7 @@ func describeRemains(left *placedriver.Recovery) string {
 	}
 	fmt.Fprintf(&b, "\n%s would go on with the replica on node %d alone. Lost would be:\n", left.Partition, left.Survivor)
 	for _, what := range left.Lost {
-		fmt.Fprintf(&b, "  - %s\n", table.Plain(what))
+		fmt.Fprintf(&b, "  - %s\n", term.Plain(what))
 	}
 	b.WriteString("The other nodes delete their replicas of it when they come back. To keep what only they have, copy their data folders first.\n")
 	return b.String()

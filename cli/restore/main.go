@@ -27,8 +27,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/release"
-	"github.com/zankv/zankv/cli/internal/term/progress"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -89,7 +88,7 @@ func run(c *cli.Context) (err error) {
 		return failure.Misuse(errors.New("--only is empty: name a table or keys, or leave it out"))
 	}
 	var state restore.Progress
-	display := progress.Show(c.App.ErrWriter, state.String)
+	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
 	namespace := c.String("ns")
 	var top *replaypb.TopologyResponse
@@ -131,7 +130,7 @@ func run(c *cli.Context) (err error) {
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, counts)
 	}
-	line := fmt.Sprintf("%s restored into %s of cluster %s in %s", table.Count(uint64(counts.Restored), "key"), namespace, top.Cluster, table.Seconds(time.Since(began).Seconds()))
+	line := fmt.Sprintf("%s restored into %s of cluster %s in %s", term.Count(uint64(counts.Restored), "key"), namespace, top.Cluster, term.Seconds(time.Since(began).Seconds()))
 	if counts.Existing > 0 {
 		line += fmt.Sprintf("; %d exist and were left alone", counts.Existing)
 	}
@@ -301,13 +300,13 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string
 func told(r *pitr.Result, ends bool) string {
 	line := "there was no change since the backup"
 	if r.Changes > 0 {
-		line = fmt.Sprintf("added %s since the backup, the last one from %s", table.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))
+		line = fmt.Sprintf("added %s since the backup, the last one from %s", term.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))
 	}
 	if r.Ended && ends {
 		line += "; the archive of a partition ends before --to, so later changes may be missing"
 	}
 	if r.Streams > 0 {
-		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams", table.Count(uint64(r.Streams), "stream"))
+		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams", term.Count(uint64(r.Streams), "stream"))
 	}
 	return line
 }
@@ -321,9 +320,9 @@ func report(c *cli.Context, b *backupdir.Backup, contents []backupdir.Content, c
 		}
 		return feeds.JSONLine(c.App.Writer, map[string]any{"cluster": cluster, "namespace": namespace, "files": files})
 	}
-	t := table.New("FILE", ">KEYS", ">SIZE")
+	t := term.NewTable("FILE", ">KEYS", ">SIZE")
 	for i, file := range contents {
-		t.Row(b.Files[i].Name, fmt.Sprint(file.Keys), table.Bytes(file.Bytes))
+		t.Row(b.Files[i].Name, fmt.Sprint(file.Keys), term.Bytes(file.Bytes))
 	}
 	if _, err := t.WriteTo(c.App.Writer); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func consumersCommand() *cli.Command {
@@ -47,7 +47,7 @@ Example:
 		Action: func(c *cli.Context) error {
 			return eachPartition(c, func(ctx context.Context, client *feed.Consumers, numbers tail.Numbers) error {
 				list := []json.RawMessage{}
-				t := table.New(">PARTITION", "CONSUMER", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", "HEADROOM")
+				t := term.NewTable(">PARTITION", "CONSUMER", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", "HEADROOM")
 				for _, n := range numbers {
 					found, err := client.List(ctx, c.String("namespace"), n)
 					if err != nil {
@@ -55,7 +55,7 @@ Example:
 					}
 					for _, one := range found {
 						list = append(list, one.JSON("partition", n))
-						t.Row(fmt.Sprint(n), one.ID, one.Position.String(), fmt.Sprint(one.LagEntries), table.Bytes(one.LagBytes), table.Seconds(one.Lag.Seconds()), headroom(&one))
+						t.Row(fmt.Sprint(n), one.ID, one.Position.String(), fmt.Sprint(one.LagEntries), term.Bytes(one.LagBytes), term.Seconds(one.Lag.Seconds()), headroom(&one))
 					}
 				}
 				if c.Bool("json") {
@@ -72,9 +72,9 @@ func headroom(c *event.Consumer) string {
 	if c.Lost {
 		return "lost"
 	}
-	parts := []string{table.Bytes(max(c.HeadroomBytes, 0)), table.Seconds(max(c.Headroom, 0).Seconds())}
+	parts := []string{term.Bytes(max(c.HeadroomBytes, 0)), term.Seconds(max(c.Headroom, 0).Seconds())}
 	if c.HeadroomDisk >= 0 {
-		parts = append(parts, table.Bytes(c.HeadroomDisk)+" of the node's log")
+		parts = append(parts, term.Bytes(c.HeadroomDisk)+" of the node's log")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -99,7 +99,7 @@ Example:
 				if err != nil {
 					return err
 				}
-				if err := options.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? What it has yet to read may be truncated then.", id, table.Count(len(held), "partition"), c.String("namespace"))); err != nil {
+				if err := options.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? What it has yet to read may be truncated then.", id, term.Count(len(held), "partition"), c.String("namespace"))); err != nil {
 					return err
 				}
 				for _, n := range held {
@@ -110,7 +110,7 @@ Example:
 				if c.Bool("json") {
 					return feeds.JSON(c.App.Writer, map[string]any{"removed": id, "partitions": held})
 				}
-				return say(c, "consumer %s is removed from %s of %s", id, table.Count(len(held), "partition"), c.String("namespace"))
+				return say(c, "consumer %s is removed from %s of %s", id, term.Count(len(held), "partition"), c.String("namespace"))
 			})
 		},
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // definitionFlags returns the flags that create and update share.
@@ -107,7 +107,7 @@ func create(c *cli.Context) error {
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now()))
 		}
-		if err := say(c, "created changefeed %s over %s of %s", s.Spec.ID, table.Count(s.Partitions, "partition"), s.Spec.Namespace); err != nil {
+		if err := say(c, "created changefeed %s over %s of %s", s.Spec.ID, term.Count(s.Partitions, "partition"), s.Spec.Namespace); err != nil {
 			return err
 		}
 		feeds.Definition(c.App.Writer, &s.Spec)

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
 )
 
@@ -12,20 +12,20 @@ func syncLine(p syncer.Progress) string {
 	if p.Partitions == 0 {
 		return "no partition is carried here at the moment"
 	}
-	text := table.Count(p.Partitions, "partition") + ": "
+	text := term.Count(p.Partitions, "partition") + ": "
 	switch {
 	case p.Syncing > 0:
-		text += fmt.Sprintf("full sync of %d, %s so far, %s/s%s", p.Syncing, table.Bytes(int64(p.FullBytes)), table.Bytes(p.FullPerSecond), remaining(p.FullETASeconds, "done"))
+		text += fmt.Sprintf("full sync of %d, %s so far, %s/s%s", p.Syncing, term.Bytes(int64(p.FullBytes)), term.Bytes(p.FullPerSecond), remaining(p.FullETASeconds, "done"))
 	case p.LagSeconds >= 1:
-		text += fmt.Sprintf("%s behind, %s, %s%s", table.Seconds(p.LagSeconds), table.Count(p.LagEntries, "entry"), table.Bytes(int64(p.LagBytes)), remaining(p.ETASeconds, "caught up"))
+		text += fmt.Sprintf("%s behind, %s, %s%s", term.Seconds(p.LagSeconds), term.Count(p.LagEntries, "entry"), term.Bytes(int64(p.LagBytes)), remaining(p.ETASeconds, "caught up"))
 	default:
 		text += "in step"
 	}
-	text += fmt.Sprintf("; %s events/s, %s/s", table.Rate(p.EventsPerSecond), table.Bytes(p.BytesPerSecond))
+	text += fmt.Sprintf("; %s events/s, %s/s", term.Rate(p.EventsPerSecond), term.Bytes(p.BytesPerSecond))
 	if t := p.Trouble; t != nil {
 		text += fmt.Sprintf("; %s: %s", t.Stage, t.Code)
 	}
-	return table.Plain(text)
+	return term.Plain(text)
 }
 
 // remaining returns ", what in 5 s", or "" if the time is unknown or below 0.1 s.
@@ -33,5 +33,5 @@ func remaining(seconds float64, what string) string {
 	if seconds < 0.1 {
 		return ""
 	}
-	return ", " + what + " in " + table.Seconds(seconds)
+	return ", " + what + " in " + term.Seconds(seconds)
 }

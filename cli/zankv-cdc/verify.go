@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 const verifyDescription = `Checks that no event is missing, repeated, out of order or altered: each event names the one before it, and a hash chain covers all content. SOURCE is
@@ -157,10 +156,10 @@ func progress(c *cli.Context, total int64) func(verify.Progress) {
 }
 
 func progressText(p verify.Progress, total int64) string {
-	text := fmt.Sprintf("%s, %d lines, %s/s, %s", table.Bytes(p.Bytes), p.Lines, table.Bytes(p.BytesPerSecond), table.Seconds(p.Elapsed.Round(time.Second).Seconds()))
+	text := fmt.Sprintf("%s, %d lines, %s/s, %s", term.Bytes(p.Bytes), p.Lines, term.Bytes(p.BytesPerSecond), term.Seconds(p.Elapsed.Round(time.Second).Seconds()))
 	if total > 0 && p.BytesPerSecond > 0 {
 		left := max(total-p.Bytes, 0)
-		text += fmt.Sprintf("; %d %%, done in %s", 100*min(p.Bytes, total)/total, table.Seconds(float64(left)/p.BytesPerSecond))
+		text += fmt.Sprintf("; %d %%, done in %s", 100*min(p.Bytes, total)/total, term.Seconds(float64(left)/p.BytesPerSecond))
 	}
 	return text
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func applyCommand() *cli.Command {
@@ -63,7 +63,7 @@ func runApply(c *cli.Context) error {
 	into := []*contents.Live{o.A, o.B}[o.Through].Cluster()
 	if !c.Bool("json") {
 		fmt.Fprintf(c.App.ErrWriter, "%s from %s, %d from %s, %d from the file; %d are left alone. All writes go into %s\n",
-			table.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.B.Cluster(), counts[plan.Put], counts[plan.Leave], into)
+			term.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.B.Cluster(), counts[plan.Put], counts[plan.Leave], into)
 	}
 	if c.Bool("dry-run") {
 		return showPlan(c, o.Plan)
@@ -96,7 +96,7 @@ func runApply(c *cli.Context) error {
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": undo})
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: zankv-repair apply %s\n", table.Count(r.Written, "key"), r.Equal, r.Left, undo)
+	_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: zankv-repair apply %s\n", term.Count(r.Written, "key"), r.Equal, r.Left, undo)
 	return err
 }
 

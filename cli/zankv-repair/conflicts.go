@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other cluster didn't know. The receiving cluster logs it: "here" is the content
@@ -131,7 +131,7 @@ func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each
 	if c.Bool("diverged") {
 		noun = "diverged key"
 	}
-	text := fmt.Sprintf("%s in namespace %s of cluster %s", table.Count(total, noun), log.Namespace, cluster)
+	text := fmt.Sprintf("%s in namespace %s of cluster %s", term.Count(total, noun), log.Namespace, cluster)
 	if limit := c.Int("limit"); limit > 0 && total >= limit {
 		text += "; there may be more: --limit 0 shows all"
 	}
@@ -242,7 +242,7 @@ func purge(c *cli.Context) error {
 // purgeAfter asks whether to remove the counted rows, and then calls remove. In a dry run it only
 // prints their number.
 func purgeAfter(c *cli.Context, cluster string, count int, noun string, remove func() (uint64, error)) error {
-	counted := table.Count(count, noun)
+	counted := term.Count(count, noun)
 	if noun == "record of a diverged key" && count != 1 {
 		counted = fmt.Sprintf("%d records of diverged keys", count)
 	}
@@ -268,6 +268,6 @@ func purgeAfter(c *cli.Context, cluster string, count int, noun string, remove f
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, map[string]any{"removed": removed})
 	}
-	_, err := fmt.Fprintf(c.App.Writer, "removed %s\n", table.Count(removed, "row"))
+	_, err := fmt.Fprintf(c.App.Writer, "removed %s\n", term.Count(removed, "row"))
 	return err
 }

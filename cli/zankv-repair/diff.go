@@ -13,8 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
-	"github.com/zankv/zankv/cli/internal/term/progress"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func diffCommand() *cli.Command {
@@ -157,7 +156,7 @@ func compareSides(c *cli.Context, o diff.Options, rules *plan.Rules) error {
 		o.From = out.From(o.From)
 	}
 	found := uint64(0)
-	show := progress.Show(c.App.ErrWriter, func() string { return fmt.Sprintf("%s found so far", table.Count(found, "difference")) })
+	show := term.ShowProgress(c.App.ErrWriter, func() string { return fmt.Sprintf("%s found so far", term.Count(found, "difference")) })
 	defer show.End()
 	o.Found = func(d *diff.Difference) error {
 		found++
@@ -195,13 +194,13 @@ func sumUp(c *cli.Context, r *diff.Result, out *plan.Writer) error {
 		}
 	}
 	if r.Busy > 0 {
-		say("%s written all the time and can't be compared exactly: repeat diff when they rest", table.Count(r.Busy, "key is"))
+		say("%s written all the time and can't be compared exactly: repeat diff when they rest", term.Count(r.Busy, "key is"))
 	}
 	if differences == 0 {
 		say("no differences")
 		return nil
 	}
-	say("%s", table.Count(differences, "difference"))
+	say("%s", term.Count(differences, "difference"))
 	if out != nil {
 		say("look at %s, and carry it out: zankv-repair apply %[1]s", c.String("plan"))
 	}

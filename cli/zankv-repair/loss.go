@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/loss"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func lossCommand() *cli.Command {
@@ -87,7 +87,7 @@ func runLoss(c *cli.Context) error {
 		return err
 	}
 	if !c.Bool("json") {
-		fmt.Fprintf(c.App.ErrWriter, "%s never reached %s; later writes cover %d\n", table.Count(missing, "write"), survivor.Cluster(), covered)
+		fmt.Fprintf(c.App.ErrWriter, "%s never reached %s; later writes cover %d\n", term.Count(missing, "write"), survivor.Cluster(), covered)
 	}
 	if !c.Bool("replay") {
 		return &failure.Failure{Code: failure.Differ}
@@ -150,7 +150,7 @@ func replay(c *cli.Context, r *loss.Replay) error {
 	if c.Bool("json") {
 		err = feeds.JSONLine(c.App.Writer, map[string]any{"sent": sent, "left": left})
 	} else {
-		_, err = fmt.Fprintf(c.App.Writer, "the writes of %s are sent, those of %d left alone\n", table.Count(sent, "key"), left)
+		_, err = fmt.Fprintf(c.App.Writer, "the writes of %s are sent, those of %d left alone\n", term.Count(sent, "key"), left)
 	}
 	if err == nil && left > 0 {
 		err = &failure.Failure{Code: failure.Differ}
@@ -205,7 +205,7 @@ func runExport(c *cli.Context) error {
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, map[string]any{"file": path, "bytes": size})
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", path, table.Bytes(size))
+	_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", path, term.Bytes(size))
 	return err
 }
 

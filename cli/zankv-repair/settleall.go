@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
@@ -116,7 +116,7 @@ func (m *settlingMany) run(ctx context.Context) error {
 	case planned == 0:
 		return m.tell(0, 0, "settled ")
 	}
-	question := fmt.Sprintf("Settle %s in this way?", table.Count(planned, "key"))
+	question := fmt.Sprintf("Settle %s in this way?", term.Count(planned, "key"))
 	if err := options.Confirm(m.c, question); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (m *settlingMany) run(ctx context.Context) error {
 		return err
 	}
 	if left > 0 {
-		return failure.New(failure.Conflict, "run it again: it shows them first", "%s left, because clients wrote to them meanwhile", table.Count(left, "key"))
+		return failure.New(failure.Conflict, "run it again: it shows them first", "%s left, because clients wrote to them meanwhile", term.Count(left, "key"))
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (m *settlingMany) tell(done, left int, words string) error {
 	if m.c.Bool("json") {
 		return feeds.JSONLine(m.c.App.Writer, map[string]any{"keys": done, "left": left, "dry_run": m.c.Bool("dry-run")})
 	}
-	_, err := fmt.Fprintf(m.c.App.Writer, "%s%s\n", words, table.Count(done, "key"))
+	_, err := fmt.Fprintf(m.c.App.Writer, "%s%s\n", words, term.Count(done, "key"))
 	return err
 }
 
@@ -169,7 +169,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (
 	if err != nil {
 		return 0, 0, err
 	}
-	t := table.New("KEY", "TYPE", "SIDE", "COMMAND")
+	t := term.NewTable("KEY", "TYPE", "SIDE", "COMMAND")
 	var settled [][]byte
 	for _, r := range rows {
 		side, result, err := m.one(ctx, r, logged[string(r.Key())], plan)
@@ -179,7 +179,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (
 			left++
 			continue
 		default:
-			return done, left, fmt.Errorf("after %s: %w", table.Count(done, "key"), err)
+			return done, left, fmt.Errorf("after %s: %w", term.Count(done, "key"), err)
 		}
 		done++
 		settled = append(settled, r.Key())
@@ -206,7 +206,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (
 	}
 	for _, log := range []*conflicts.Log{m.log, m.otherLog} {
 		if _, err := log.PurgeKeys(ctx, settled, m.since.UnixNano()); err != nil {
-			return done, left, fmt.Errorf("%s settled, but rows of the conflict log are still there: %w", table.Count(done, "key"), err)
+			return done, left, fmt.Errorf("%s settled, but rows of the conflict log are still there: %w", term.Count(done, "key"), err)
 		}
 	}
 	return done, left, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/client"
 )
 
@@ -60,7 +60,7 @@ func runStatus(c *cli.Context) error {
 			return err
 		}
 		if err != nil && c.Context.Err() == nil {
-			fmt.Fprintln(c.App.ErrWriter, table.Plain(err.Error()))
+			fmt.Fprintln(c.App.ErrWriter, term.Plain(err.Error()))
 		}
 		if wait.For(c.Context, watchEvery) != nil {
 			return nil // Ctrl-C ends it
@@ -82,7 +82,7 @@ func showStanding(c *cli.Context, s *switchover.Standing) error {
 }
 
 func writeStanding(w io.Writer, s *switchover.Standing) error {
-	t := table.New("CLUSTER", "CLIENTS", "CONFLICTS", "DIVERGED KEYS", "CLOCK AHEAD")
+	t := term.NewTable("CLUSTER", "CLIENTS", "CONFLICTS", "DIVERGED KEYS", "CLOCK AHEAD")
 	for _, one := range s.Clusters {
 		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged), fmt.Sprintf("%+.0f s", one.Clock))
 	}
@@ -90,9 +90,9 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	t = table.New("FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL")
+	t = term.NewTable("FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL")
 	for _, way := range s.Ways {
-		t.Row(way.From, way.To, way.Namespace, way.State, lossOf(&way), table.Time(way.Until))
+		t.Row(way.From, way.To, way.Namespace, way.State, lossOf(&way), term.Time(way.Until))
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
@@ -108,7 +108,7 @@ func lossOf(way *switchover.Way) string {
 	case way.Entries == 0:
 		return "nothing"
 	}
-	return fmt.Sprintf("%s of %s", table.Count(uint64(way.Entries), "entry"), table.Seconds(way.Seconds))
+	return fmt.Sprintf("%s of %s", term.Count(uint64(way.Entries), "entry"), term.Seconds(way.Seconds))
 }
 
 func closeCommand() *cli.Command {

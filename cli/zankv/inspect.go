@@ -15,7 +15,6 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cli/internal/term/table"
 )
 
 func inspectCommand() *cli.Command {
@@ -97,7 +96,7 @@ func show[T any](c *cli.Context, all []T, heading []string, row func(*T) []strin
 		}
 		return err
 	}
-	t := table.New(heading...)
+	t := term.NewTable(heading...)
 	for i := range all {
 		t.Row(row(&all[i])...)
 	}
@@ -188,7 +187,7 @@ func inspectLog(c *cli.Context, i *inspection) error {
 		if name == "" {
 			name = "(no folder)"
 		}
-		return []string{name, fmt.Sprint(g.Group), fmt.Sprint(g.First), g.Last.String(), fmt.Sprint(g.Term), table.Bytes(g.Bytes)}
+		return []string{name, fmt.Sprint(g.Group), fmt.Sprint(g.First), g.Last.String(), fmt.Sprint(g.Term), term.Bytes(g.Bytes)}
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // storeSummary describes a partition's state, with everything that the log has.
@@ -62,7 +62,7 @@ func inspectStores(c *cli.Context, i *inspection) error {
 	}
 	return show(c, all, []string{"PARTITION", ">FLUSHED", ">APPLIED", ">LAST EVENT", "TIME", "HISTORY", ">KEYS", ">EXPIRING"}, func(s *storeSummary) []string {
 		if s.Error != "" {
-			return []string{s.Partition, table.None, table.None, table.None, "can't be read"}
+			return []string{s.Partition, term.None, term.None, term.None, "can't be read"}
 		}
 		return []string{s.Partition, s.Flushed.String(), s.Applied.String(), s.LastEvent.String(), s.Time.Format(time.RFC3339), s.History.String(), fmt.Sprint(s.Keys), fmt.Sprint(s.Expiring)}
 	})
@@ -154,7 +154,7 @@ func inspectPartitions(c *cli.Context, i *inspection) error {
 		all = append(all, one)
 	}
 	return show(c, all, []string{"PARTITION", ">REPLICA", ">APPLIED", ">LAST ENTRY", "NEEDS"}, func(p *partitionSummary) []string {
-		return []string{p.Partition, fmt.Sprint(p.Replica), p.Applied.String(), p.Last.String(), table.Plain(p.Needs)}
+		return []string{p.Partition, fmt.Sprint(p.Replica), p.Applied.String(), p.Last.String(), term.Plain(p.Needs)}
 	})
 }
 

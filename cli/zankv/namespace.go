@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/program/nsflags"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -66,7 +66,7 @@ func createNamespace(c *cli.Context, store *etcdmeta.Store, ns meta.Namespace) e
 		return fmt.Errorf("namespace %s is created, but not ready: %w", ns.Name, err)
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "namespace %s: %s × %s, groups from %d, ready\n",
-		created.Name, table.Count(created.Partitions, "partition"), table.Count(created.Replicas, "replica"), created.MinGID)
+		created.Name, term.Count(created.Partitions, "partition"), term.Count(created.Replicas, "replica"), created.MinGID)
 	return err
 }
 

@@ -1,4 +1,5 @@
-// Package term detects terminals and asks their users for confirmation.
+// Package term talks to the person at a terminal: tables, numbers with units, progress lines and
+// questions.
 package term
 
 import (

@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -26,7 +26,7 @@ func toBucket(ctx context.Context, o Options, top *replaypb.TopologyResponse, pr
 	case err != nil:
 		o.Say(fmt.Sprintf("parts of interrupted uploads may stay in the bucket: %v", err)) // they do no harm to the backup
 	case uploads > 0:
-		o.Say("removed the parts of " + table.Count(uploads, "interrupted upload"))
+		o.Say("removed the parts of " + term.Count(uploads, "interrupted upload"))
 	}
 	want := backupfmt.Manifest{Namespace: o.Namespace, Types: typeNames(o.Types), Date: o.Now().Format(time.DateOnly)}
 	if o.Table != "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // source is an archive of a namespace.
@@ -85,5 +85,5 @@ func (s source) trim(bases []*backupfmt.Manifest, dry bool) (string, error) {
 	if segments == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("%s (%s) from before %s in %s", table.Count(segments, "segment"), table.Bytes(size), oldest.Started.UTC().Format(time.RFC3339), shown(s.URI)), nil
+	return fmt.Sprintf("%s (%s) from before %s in %s", term.Count(segments, "segment"), term.Bytes(size), oldest.Started.UTC().Format(time.RFC3339), shown(s.URI)), nil
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // place is a place between two keys of a backup. All keys before it are restored.
@@ -92,7 +92,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		r.Say("an earlier run broke off, but none of its keys is there any more: beginning anew")
 		return j, nil
 	}
-	r.Say(fmt.Sprintf("continuing the run that broke off after %s; --anew begins at the first key", table.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
+	r.Say(fmt.Sprintf("continuing the run that broke off after %s; --anew begins at the first key", term.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
 	j.noted = old
 	return j, nil
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // Progress counts what a run has done. Its methods may be called from any goroutine. The zero
@@ -49,12 +49,12 @@ func (p *Progress) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.before == nil {
-		return "checking the backup: " + table.Bytes(p.read)
+		return "checking the backup: " + term.Bytes(p.read)
 	}
 	all, seconds := p.before[len(p.before)-1], time.Since(p.began).Seconds()
-	line := fmt.Sprintf("%s of %s", table.Bytes(p.done), table.Bytes(all))
+	line := fmt.Sprintf("%s of %s", term.Bytes(p.done), term.Bytes(all))
 	if rate := float64(p.done-p.first) / seconds; rate > 0 && seconds > 0 {
-		line += fmt.Sprintf(", %s/s, %s left", table.Bytes(rate), table.Seconds(float64(all-p.done)/rate))
+		line += fmt.Sprintf(", %s/s, %s left", term.Bytes(rate), term.Seconds(float64(all-p.done)/rate))
 	}
 	return line
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/health"
 )
 
@@ -134,14 +134,14 @@ func resting(s *feeds.Status, st feeds.Standing, name string, logs []client.Log)
 		left := ""
 		switch {
 		case c.HeadroomBytes < int64(c.LagBytes/4):
-			left = fmt.Sprintf("when %s more are written", table.Bytes(max(c.HeadroomBytes, 0)))
+			left = fmt.Sprintf("when %s more are written", term.Bytes(max(c.HeadroomBytes, 0)))
 		case c.Headroom < riskTime:
-			left = "in " + table.Seconds(max(c.Headroom, 0).Seconds())
+			left = "in " + term.Seconds(max(c.Headroom, 0).Seconds())
 		default:
 			continue
 		}
 		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodePlaceAtRisk,
-			fmt.Sprintf("it is paused, %s behind in %s, and loses its place in the log %s", table.Bytes(int64(c.LagBytes)), name, left),
+			fmt.Sprintf("it is paused, %s behind in %s, and loses its place in the log %s", term.Bytes(int64(c.LagBytes)), name, left),
 			"resume it, or let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds); after that it goes on from "+from(&s.Spec))}
 	}
 	return nil

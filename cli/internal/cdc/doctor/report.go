@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/health"
 )
 
@@ -131,14 +131,14 @@ func (r *Report) Write(w io.Writer, now time.Time) error {
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(alike), func(a, b kind) int { return cmp.Or(cmp.Compare(a.code, b.code), cmp.Compare(a.node, b.node)) }) {
 		if more := alike[k] - alikeShown; more > 0 {
-			fmt.Fprintf(&b, "%s: the same of %s more; --json names them\n\n", k.code, table.Count(more, "partition"))
+			fmt.Fprintf(&b, "%s: the same of %s more; --json names them\n\n", k.code, term.Count(more, "partition"))
 		}
 	}
 	verdict := "nothing holds them back"
 	if !r.Well {
 		verdict = "not all is well"
 	}
-	fmt.Fprintf(&b, "%s, %s: %s\n", table.Count(r.Changefeeds, "changefeed"), table.Count(r.Partitions, "partition"), verdict)
+	fmt.Fprintf(&b, "%s, %s: %s\n", term.Count(r.Changefeeds, "changefeed"), term.Count(r.Partitions, "partition"), verdict)
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -177,12 +177,12 @@ func (f *Finding) write(b *strings.Builder, now time.Time) {
 	}
 	since := ""
 	if f.Since != 0 {
-		since = " for " + table.Seconds(now.Sub(time.Unix(0, f.Since)).Seconds())
+		since = " for " + term.Seconds(now.Sub(time.Unix(0, f.Since)).Seconds())
 	}
-	fmt.Fprintf(b, "%s: %s, %s (%s%s)\n", table.Plain(f.where()), f.Stage, f.Code, state, since)
-	fmt.Fprintf(b, "  what: %s\n", table.Plain(f.Reason))
+	fmt.Fprintf(b, "%s: %s, %s (%s%s)\n", term.Plain(f.where()), f.Stage, f.Code, state, since)
+	fmt.Fprintf(b, "  what: %s\n", term.Plain(f.Reason))
 	if f.Action != "" {
-		fmt.Fprintf(b, "  do:   %s\n", table.Plain(f.Action))
+		fmt.Fprintf(b, "  do:   %s\n", term.Plain(f.Action))
 	}
 	b.WriteByte('\n')
 }

@@ -7,22 +7,22 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // List writes a table of changefeeds.
 func List(w io.Writer, all []Status, now time.Time) error {
-	t := table.New("ID", "NAMESPACE", "STATE", "CAUSE", ">ENTRIES", ">LAG", "CHECKPOINT", "OWNED", "RUN BY", "SINK", ">EVENTS/S", ">BYTES/S")
+	t := term.NewTable("ID", "NAMESPACE", "STATE", "CAUSE", ">ENTRIES", ">LAG", "CHECKPOINT", "OWNED", "RUN BY", "SINK", ">EVENTS/S", ">BYTES/S")
 	for i := range all {
 		s := &all[i]
 		standings := Standings(s, now)
 		total := Total(standings)
-		cause := table.None
+		cause := term.None
 		if trouble := worst(standings); trouble != nil {
 			cause = fmt.Sprintf("%s: %s", trouble.Stage, trouble.Code)
 		}
-		t.Row(s.Spec.ID, s.Spec.Namespace, string(State(s, standings)), cause, fmt.Sprint(total.LagEntries), table.Seconds(total.LagSeconds), table.Time(total.Time),
-			fmt.Sprintf("%d of %d", total.Owned, count(s)), runner(&s.Spec), s.Spec.SinkURI, table.Rate(total.EventsPerSecond), table.Bytes(total.BytesPerSecond))
+		t.Row(s.Spec.ID, s.Spec.Namespace, string(State(s, standings)), cause, fmt.Sprint(total.LagEntries), term.Seconds(total.LagSeconds), term.Time(total.Time),
+			fmt.Sprintf("%d of %d", total.Owned, count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), term.Bytes(total.BytesPerSecond))
 	}
 	_, err := t.WriteTo(w)
 	return err
@@ -31,17 +31,17 @@ func List(w io.Writer, all []Status, now time.Time) error {
 // position formats a checkpoint's position. The zero position means that nothing was written yet.
 func position(p event.Position) string {
 	if p.IsZero() {
-		return table.None
+		return term.None
 	}
 	return p.String()
 }
 
 // Checkpoints writes a table of the partitions' checkpoints.
 func Checkpoints(w io.Writer, s *Status, now time.Time) error {
-	t := table.New(">PARTITION", "STATE", ">POSITION", "TIME", "SAVED", "SET", "CHAIN", "HISTORY")
+	t := term.NewTable(">PARTITION", "STATE", ">POSITION", "TIME", "SAVED", "SET", "CHAIN", "HISTORY")
 	for _, p := range Standings(s, now) {
 		if !p.Begun {
-			t.Row(fmt.Sprint(p.Partition), string(p.State), table.None, table.None, table.None, table.None, table.None, table.None)
+			t.Row(fmt.Sprint(p.Partition), string(p.State), term.None, term.None, term.None, term.None, term.None, term.None)
 			continue
 		}
 		set := "by the sink"
@@ -49,13 +49,13 @@ func Checkpoints(w io.Writer, s *Status, now time.Time) error {
 		case p.Progress.Forced:
 			set = "by hand"
 		case p.Progress.Position.IsZero():
-			set = table.None
+			set = term.None
 		}
-		chain := table.None
+		chain := term.None
 		if !p.Progress.Chain.IsZero() {
 			chain = p.Progress.Chain.String()
 		}
-		t.Row(fmt.Sprint(p.Partition), string(p.State), position(p.Progress.Position), table.Time(p.Progress.Time), table.Time(p.Progress.Updated), set, chain, cmp.Or(p.Progress.History.String(), table.None))
+		t.Row(fmt.Sprint(p.Partition), string(p.State), position(p.Progress.Position), term.Time(p.Progress.Time), term.Time(p.Progress.Updated), set, chain, cmp.Or(p.Progress.History.String(), term.None))
 	}
 	_, err := t.WriteTo(w)
 	return err

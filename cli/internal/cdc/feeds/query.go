@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // Query writes all details of a changefeed: its definition, its state and its partitions.
@@ -30,7 +30,7 @@ func Query(w io.Writer, s *Status, now time.Time) error {
 
 // line writes one of the lines at the top: a name and a text.
 func line(b *strings.Builder, name, format string, args ...any) {
-	fmt.Fprintf(b, "%-11s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(b, "%-11s %s\n", name, term.Plain(fmt.Sprintf(format, args...)))
 }
 
 // meanings explains the states.
@@ -45,13 +45,13 @@ var meanings = map[changefeed.State]string{
 func definition(b *strings.Builder, s *Status, state changefeed.State) {
 	line(b, "changefeed", "%s", s.Spec.ID)
 	line(b, "state", "%s: %s", state, meanings[state])
-	line(b, "namespace", "%s, %s", s.Spec.Namespace, table.Count(s.Partitions, "partition"))
+	line(b, "namespace", "%s, %s", s.Spec.Namespace, term.Count(s.Partitions, "partition"))
 	Definition(b, &s.Spec)
 	changed := ""
 	if s.Spec.Generation > 1 {
-		changed = ", changed " + table.Count(s.Spec.Generation-1, "time") + " since"
+		changed = ", changed " + term.Count(s.Spec.Generation-1, "time") + " since"
 	}
-	line(b, "created", "%s%s", table.Time(s.Spec.Created), changed)
+	line(b, "created", "%s%s", term.Time(s.Spec.Created), changed)
 }
 
 // Definition writes what a changefeed carries, from where, to where and in which format.
@@ -80,7 +80,7 @@ func Definition(w io.Writer, s *changefeed.Spec) {
 		line(b, "run by", "%s", runner(s))
 	}
 	if s.BandwidthBytes > 0 {
-		line(b, "bandwidth", "at most %s a second for each partition", table.Bytes(s.BandwidthBytes))
+		line(b, "bandwidth", "at most %s a second for each partition", term.Bytes(s.BandwidthBytes))
 	}
 	if s.Archive != "" {
 		line(b, "archive", "%s", s.Archive)
@@ -150,10 +150,10 @@ func summary(b *strings.Builder, t Totals, now time.Time) {
 	if t.Time == 0 {
 		line(b, "checkpoint", "none yet in some partition")
 	} else {
-		line(b, "checkpoint", "%s: everything before is in the sink", table.Time(t.Time))
+		line(b, "checkpoint", "%s: everything before is in the sink", term.Time(t.Time))
 	}
-	line(b, "lag", "%s, %s, %s%s", table.Count(t.LagEntries, "entry"), table.Bytes(t.LagBytes), table.Seconds(t.LagSeconds), eta(t))
-	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", table.Rate(t.EventsPerSecond), table.Bytes(t.BytesPerSecond), table.Count(t.Retries, "retry"), table.Bytes(t.Buffered))
+	line(b, "lag", "%s, %s, %s%s", term.Count(t.LagEntries, "entry"), term.Bytes(t.LagBytes), term.Seconds(t.LagSeconds), eta(t))
+	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", term.Rate(t.EventsPerSecond), term.Bytes(t.BytesPerSecond), term.Count(t.Retries, "retry"), term.Bytes(t.Buffered))
 }
 
 // eta says when the lag will be gone. It is "" for a lag under 1 s, because each batch causes one.
@@ -166,24 +166,24 @@ func eta(t Totals) string {
 	case t.ETASeconds < 0.1:
 		return ""
 	}
-	return "; caught up in " + table.Seconds(t.ETASeconds)
+	return "; caught up in " + term.Seconds(t.ETASeconds)
 }
 
 func partitions(w io.Writer, all []Standing) {
-	t := table.New(">PARTITION", "STATE", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", ">ETA", ">EVENTS/S", ">BYTES/S", ">RETRIES", ">BUFFERED", "OWNER")
+	t := term.NewTable(">PARTITION", "STATE", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", ">ETA", ">EVENTS/S", ">BYTES/S", ">RETRIES", ">BUFFERED", "OWNER")
 	for i := range all {
 		s := &all[i]
 		f := &s.Progress.Figures
 		owner := s.Owner
 		if owner == "" {
-			owner = table.None
+			owner = term.None
 		}
 		if !s.Begun {
-			t.Row(fmt.Sprint(s.Partition), string(s.State), table.None, table.None, table.None, table.None, table.None, table.None, table.None, table.None, table.None, owner)
+			t.Row(fmt.Sprint(s.Partition), string(s.State), term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, owner)
 			continue
 		}
-		t.Row(fmt.Sprint(s.Partition), string(s.State), position(s.Progress.Position), fmt.Sprint(f.LagEntries), table.Bytes(f.LagBytes), table.Seconds(f.LagSeconds),
-			table.Seconds(f.ETASeconds), table.Rate(f.EventsPerSecond), table.Bytes(f.BytesPerSecond), fmt.Sprint(f.Retries), table.Bytes(f.Buffered), owner)
+		t.Row(fmt.Sprint(s.Partition), string(s.State), position(s.Progress.Position), fmt.Sprint(f.LagEntries), term.Bytes(f.LagBytes), term.Seconds(f.LagSeconds),
+			term.Seconds(f.ETASeconds), term.Rate(f.EventsPerSecond), term.Bytes(f.BytesPerSecond), fmt.Sprint(f.Retries), term.Bytes(f.Buffered), owner)
 	}
 	t.WriteTo(w)
 }
@@ -193,11 +193,11 @@ func trouble(b *strings.Builder, s Standing, now time.Time) {
 	t := s.Trouble
 	since := ""
 	if t.Since != 0 {
-		since = " for " + table.Seconds(now.Sub(time.Unix(0, t.Since)).Seconds())
+		since = " for " + term.Seconds(now.Sub(time.Unix(0, t.Since)).Seconds())
 	}
 	fmt.Fprintf(b, "partition %d: %s, %s (%s%s)\n", s.Partition, t.Stage, t.Code, s.State, since)
-	fmt.Fprintf(b, "  what: %s\n", table.Plain(t.Reason))
+	fmt.Fprintf(b, "  what: %s\n", term.Plain(t.Reason))
 	if t.Action != "" {
-		fmt.Fprintf(b, "  do:   %s\n", table.Plain(t.Action))
+		fmt.Fprintf(b, "  do:   %s\n", term.Plain(t.Action))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // Rates are the rates of one partition between two reads of its progress.
@@ -62,8 +62,8 @@ func RatesOf(before, after *Status, now time.Time) []Rates {
 
 // Statistics writes a table of a changefeed's rates, and their sum.
 func Statistics(w io.Writer, s *Status, all []Rates, now time.Time) error {
-	fmt.Fprintf(w, "%s  changefeed %s, %s\n", table.Time(now.UnixNano()), table.Plain(s.Spec.ID), State(s, Standings(s, now)))
-	t := table.New(">PARTITION", ">POSITION", ">EVENTS/S", ">MUTATIONS/S", ">FILTERED/S", ">MESSAGES/S", ">BYTES/S", ">ENTRIES", ">LAG", ">ETA", ">BUFFERED", ">RETRIES")
+	fmt.Fprintf(w, "%s  changefeed %s, %s\n", term.Time(now.UnixNano()), term.Plain(s.Spec.ID), State(s, Standings(s, now)))
+	t := term.NewTable(">PARTITION", ">POSITION", ">EVENTS/S", ">MUTATIONS/S", ">FILTERED/S", ">MESSAGES/S", ">BYTES/S", ">ENTRIES", ">LAG", ">ETA", ">BUFFERED", ">RETRIES")
 	var sum Rates
 	for i := range all {
 		r := &all[i]
@@ -79,8 +79,8 @@ func Statistics(w io.Writer, s *Status, all []Rates, now time.Time) error {
 
 func (r *Rates) cells(name, position string) []string {
 	return []string{
-		name, position, table.Rate(r.Events), table.Rate(r.Mutations), table.Rate(r.Filtered), table.Rate(r.Messages), table.Bytes(r.Bytes),
-		fmt.Sprint(r.LagEntries), table.Seconds(r.LagSeconds), table.Seconds(r.ETASeconds), table.Bytes(r.Buffered), fmt.Sprint(r.Retries),
+		name, position, term.Rate(r.Events), term.Rate(r.Mutations), term.Rate(r.Filtered), term.Rate(r.Messages), term.Bytes(r.Bytes),
+		fmt.Sprint(r.LagEntries), term.Seconds(r.LagSeconds), term.Seconds(r.ETASeconds), term.Bytes(r.Buffered), fmt.Sprint(r.Retries),
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // moment returns a time in a form that --since and tail's --from accept.
@@ -46,7 +46,7 @@ func (r *run) left(n int) {
 	if r.JSON {
 		to = r.Remarks
 	}
-	fmt.Fprintf(to, "… %s before these: --limit 0 shows all\n", table.Count(n, "change"))
+	fmt.Fprintf(to, "… %s before these: --limit 0 shows all\n", term.Count(n, "change"))
 }
 
 // change prints a change of the key. removed says that the key is gone after it.

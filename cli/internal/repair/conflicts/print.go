@@ -13,7 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	peers "github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/conflict"
 )
 
@@ -34,16 +34,16 @@ func JSON(w io.Writer, r *peers.Row) error {
 
 // Table writes a table of rows of one kind.
 func Table(w io.Writer, rows []*peers.Row, diverged bool) error {
-	t := table.New("ID", "KEY", "REGISTER", "DECIDED", "ACTION", "REASON", "HERE", "THERE", "SOURCE")
+	t := term.NewTable("ID", "KEY", "REGISTER", "DECIDED", "ACTION", "REASON", "HERE", "THERE", "SOURCE")
 	if diverged {
-		t = table.New("ID", "KEY", "TYPE", "REASON", ">EVENTS", "FIRST", "LAST", "SOURCE")
+		t = term.NewTable("ID", "KEY", "TYPE", "REASON", ">EVENTS", "FIRST", "LAST", "SOURCE")
 	}
 	for _, r := range rows {
 		id := r.ID().String()[:shortID]
 		if d := r.Diverged; d != nil {
-			t.Row(id, short(d.Key), d.Type.String(), d.Reason.String(), strconv.FormatUint(d.Count, 10), table.Time(d.FirstAt), table.Time(d.LastAt), place(&d.Last))
+			t.Row(id, short(d.Key), d.Type.String(), d.Reason.String(), strconv.FormatUint(d.Count, 10), term.Time(d.FirstAt), term.Time(d.LastAt), place(&d.Last))
 		} else if rec := r.Record; rec != nil {
-			t.Row(id, short(rec.Key), register(rec, short), table.Time(rec.DecidedAt), rec.Action.String(), rec.Reason.String(),
+			t.Row(id, short(rec.Key), register(rec, short), term.Time(rec.DecidedAt), rec.Action.String(), rec.Reason.String(),
 				brief(&rec.Here, rec), brief(&rec.There, rec), place(&rec.Source))
 		}
 	}
@@ -117,7 +117,7 @@ func summary(s *conflict.Side, rec *conflict.Record) string {
 	case s.Count > 0:
 		return fmt.Sprintf("%s of %d", s.Type, s.Count)
 	case len(s.Digest) > 0:
-		return table.Bytes(s.Size)
+		return term.Bytes(s.Size)
 	case s.Type == event.TypeZSet:
 		return "score " + strconv.FormatFloat(s.Score, 'g', -1, 64)
 	case s.Type == event.TypeSet:
@@ -144,7 +144,7 @@ func place(p *conflict.Place) string {
 func Show(w io.Writer, r *peers.Row, cluster string) error {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "%-11s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(&b, "%-11s %s\n", name, term.Plain(fmt.Sprintf(format, args...)))
 	}
 	if d := r.Diverged; d != nil {
 		line("diverged", "%s", d.ID)
@@ -153,10 +153,10 @@ func Show(w io.Writer, r *peers.Row, cluster string) error {
 		line("type", "%s", d.Type)
 		line("source", "%s", d.Source)
 		line("reason", "%s", d.Reason)
-		line("first", "%s, at %s", table.Time(d.FirstAt), place(&d.First))
-		line("last", "%s, at %s", table.Time(d.LastAt), place(&d.Last))
-		line("count", "%s held something back", table.Count(d.Count, "event"))
-		line("latest", "%s (%s)", d.Latest, table.Time(d.Latest.Time))
+		line("first", "%s, at %s", term.Time(d.FirstAt), place(&d.First))
+		line("last", "%s, at %s", term.Time(d.LastAt), place(&d.Last))
+		line("count", "%s held something back", term.Count(d.Count, "event"))
+		line("latest", "%s (%s)", d.Latest, term.Time(d.Latest.Time))
 	} else {
 		showRecord(&b, line, r, cluster)
 	}
@@ -170,18 +170,18 @@ func showRecord(b *strings.Builder, line func(name, format string, args ...any),
 	line("key", "%s", text(rec.Key))
 	line("register", "%s", register(rec, text))
 	line("partition", "%s-%d of %s", r.Namespace, r.Partition, cluster)
-	line("decided", "%s, by the %s rule: %s (%s)", table.Time(rec.DecidedAt), rec.Rule, rec.Action, rec.Reason)
+	line("decided", "%s, by the %s rule: %s (%s)", term.Time(rec.DecidedAt), rec.Rule, rec.Action, rec.Reason)
 	command := ""
 	if rec.Command != "" {
 		command = " by " + rec.Command
 	}
 	line("came", "as %s%s, from %s, group %d", rec.Op, command, place(&rec.Source), rec.Group)
 	if rec.Removed > 0 {
-		line("removed", "%s went with it", table.Count(rec.Removed, "older element"))
+		line("removed", "%s went with it", term.Count(rec.Removed, "older element"))
 	}
-	fmt.Fprintf(b, "here, stored in %s\n", table.Plain(cluster))
+	fmt.Fprintf(b, "here, stored in %s\n", term.Plain(cluster))
 	showSide(line, &rec.Here, rec)
-	fmt.Fprintf(b, "there, made in %s\n", table.Plain(rec.There.Place.Cluster))
+	fmt.Fprintf(b, "there, made in %s\n", term.Plain(rec.There.Place.Cluster))
 	showSide(line, &rec.There, rec)
 }
 
@@ -189,7 +189,7 @@ func showSide(line func(name, format string, args ...any), s *conflict.Side, rec
 	if s.Version == (conflict.Version{}) {
 		line("  version", "none: it was never written, or is forgotten")
 	} else {
-		line("  version", "%s (%s)", s.Version, table.Time(s.Version.Time))
+		line("  version", "%s (%s)", s.Version, term.Time(s.Version.Time))
 	}
 	if s.Place != (conflict.Place{}) {
 		line("  position", "%s", place(&s.Place))

@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 const (
@@ -82,7 +82,7 @@ func (r *Run) compareAll(ctx context.Context, namespace string, c *diff.Recheck)
 		}
 		told = time.Now()
 		left := time.Since(began).Seconds() * (1 - part) / part
-		r.progress("comparing namespace %s: %.0f %%, about %s left. Clients can write", namespace, 100*part, table.Seconds(left))
+		r.progress("comparing namespace %s: %.0f %%, about %s left. Clients can write", namespace, 100*part, term.Seconds(left))
 	})
 }
 

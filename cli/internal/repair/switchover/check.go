@@ -8,7 +8,7 @@ import (
 
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // check checks whether a planned switch can begin or continue.
@@ -85,7 +85,7 @@ func (r *Run) undiverged(ctx context.Context) error {
 				continue
 			}
 			err = r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("bring them into line: zankv-repair conflicts list --diverged --cluster %s --namespace %s", one.cluster, ns),
-				"cluster %s has %s in namespace %s", one.id, table.Count(int(diverged), "diverged key"), ns))
+				"cluster %s has %s in namespace %s", one.id, term.Count(int(diverged), "diverged key"), ns))
 			if err != nil {
 				return err
 			}
@@ -152,7 +152,7 @@ func (r *Run) clocks(ctx context.Context) error {
 		}
 	}
 	apart := last.Ahead - first.Ahead
-	said := fmt.Sprintf("the clocks of %s and %s are %s apart", first.Node, last.Node, table.Seconds(apart.Seconds()))
+	said := fmt.Sprintf("the clocks of %s and %s are %s apart", first.Node, last.Node, term.Seconds(apart.Seconds()))
 	switch {
 	case apart > clockMost:
 		return r.refuseUnlessForced(failure.New(failure.Refused, "set the clocks (NTP): what is written with a late clock loses against what an early one wrote", "%s", said))
@@ -207,7 +207,7 @@ func (r *Run) flowing(ctx context.Context) (string, error) {
 	}
 	if behind > r.MaxLag {
 		return "", r.refuseUnlessForced(failure.New(failure.Refused, "see that the syncer runs (zankv-cdc doctor --nodes "+r.From.String()+"), wait until it has caught up, or allow more with --max-lag: for so long nobody could write",
-			"%s is %s and %s behind %s", r.state.To.Cluster, table.Seconds(behind.Seconds()), table.Count(all.entries, "entry"), r.state.From.Cluster))
+			"%s is %s and %s behind %s", r.state.To.Cluster, term.Seconds(behind.Seconds()), term.Count(all.entries, "entry"), r.state.From.Cluster))
 	}
-	return fmt.Sprintf("both clusters are well; %s is %s behind %s", r.state.To.Cluster, table.Count(all.entries, "entry"), r.state.From.Cluster), nil
+	return fmt.Sprintf("both clusters are well; %s is %s behind %s", r.state.To.Cluster, term.Count(all.entries, "entry"), r.state.From.Cluster), nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // Verify says when a planned switch compares the contents of both clusters.
@@ -143,7 +143,7 @@ func verifyFull(ctx context.Context, r *Run) (string, error) {
 		}
 		same = false
 		err = r.refuseUnlessForced(r.differ(ns, fmt.Sprintf("in %d of 16384 hash slots (%s); %s in %s, %d in %s",
-			len(c.Differing), slots(c.Differing), table.Count(c.From, "key"), r.state.From.Cluster, c.To, r.state.To.Cluster)))
+			len(c.Differing), slots(c.Differing), term.Count(c.From, "key"), r.state.From.Cluster, c.To, r.state.To.Cluster)))
 		if err != nil {
 			return "", err
 		}
@@ -151,7 +151,7 @@ func verifyFull(ctx context.Context, r *Run) (string, error) {
 	if !same {
 		return "the clusters differ, and --force goes on", nil
 	}
-	return "the checksums of all hash slots agree: " + table.Count(keys, "key"), nil
+	return "the checksums of all hash slots agree: " + term.Count(keys, "key"), nil
 }
 
 func slots(all []uint16) string {

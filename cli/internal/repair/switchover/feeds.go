@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/client"
 )
 
@@ -337,7 +337,7 @@ func (r *Run) farewell() string {
 		return r.aftermath()
 	}
 	text := fmt.Sprintf("clients can write to %s, and no longer to %s. Point them there (%s); \"syncer_write_only\" in the nodes' configuration has no effect any more",
-		r.state.To.Cluster, r.state.From.Cluster, table.Count(len(r.state.Namespaces), "namespace"))
+		r.state.To.Cluster, r.state.From.Cluster, term.Count(len(r.state.Namespaces), "namespace"))
 	if r.NoReverse {
 		text += ". Nothing brings changes back yet: " + r.syncCommand()
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/term"
-	tables "github.com/zankv/zankv/cli/internal/term/table"
 )
 
 // Printer shows a run. The steps go to Out, and the progress of the current step to Progress. With
@@ -30,7 +29,7 @@ func (p *Printer) Say(l Line) {
 		fmt.Fprint(p.Progress, term.Line)
 		p.open = false
 	}
-	text := tables.Plain(l.Message)
+	text := term.Plain(l.Message)
 	switch {
 	case l.Step == "":
 		fmt.Fprintf(p.Out, "%s: %s\n", l.State, text)
@@ -43,7 +42,7 @@ func (p *Printer) Say(l Line) {
 	case l.State == Running:
 		fmt.Fprintf(p.Progress, "    %s\n", text)
 	case l.State == Done:
-		fmt.Fprintf(p.Out, "    ok (%s): %s\n", tables.Seconds(float64(l.TookMS)/1000), text)
+		fmt.Fprintf(p.Out, "    ok (%s): %s\n", term.Seconds(float64(l.TookMS)/1000), text)
 	case l.State == Failed:
 		fmt.Fprintln(p.Out, "    failed") // the returned error has the details
 	case l.State == Warning:

@@ -13,7 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
-	tables "github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -99,7 +99,7 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 		}
 		least = min(least, report.add(ns, cut.Hash, places))
 	}
-	report.Until = tables.Time(least)
+	report.Until = term.Time(least)
 	return report, nil
 }
 
@@ -154,7 +154,7 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 	for _, number := range slices.Sorted(maps.Keys(have)) {
 		h := have[number]
 		least = min(least, h.time)
-		report.Have = append(report.Have, Have{Namespace: namespace, Partition: number, From: h.at.String(), Time: tables.Time(h.time), Places: h.places})
+		report.Have = append(report.Have, Have{Namespace: namespace, Partition: number, From: h.at.String(), Time: term.Time(h.time), Places: h.places})
 	}
 	return least
 }
@@ -172,7 +172,7 @@ func (h *having) add(n uint32, s *replaypb.SenderPlace) {
 		h.at = at
 	}
 	h.time = min(h.time, s.Time)
-	place := Checkpoint{Partition: n, Position: at.String(), Done: s.Reached.GetDone(), Time: tables.Time(s.Time)}
+	place := Checkpoint{Partition: n, Position: at.String(), Done: s.Reached.GetDone(), Time: term.Time(s.Time)}
 	if s.Base != nil {
 		place.Base, place.Through = position(s.Base).String(), s.Through
 	}
@@ -192,7 +192,7 @@ func (report *Report) text() string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Failover from %s to %s, %s\n\n", report.From, report.To, report.At)
 	fmt.Fprintf(&b, "%s has everything that was made in %s up to %s, and of each partition what stands in its log up to these positions:\n\n", report.To, report.From, report.Until)
-	t := tables.New("PARTITION OF "+report.From, "UP TO", "TIME", "IN "+report.To)
+	t := term.NewTable("PARTITION OF "+report.From, "UP TO", "TIME", "IN "+report.To)
 	for _, h := range report.Have {
 		var at []string
 		for _, p := range h.Places {
@@ -202,9 +202,9 @@ func (report *Report) text() string {
 	}
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
 	fmt.Fprintf(&b, "\nThe partitions of %s itself were at, and clients could write there after:\n\n", report.To)
-	t = tables.New("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
+	t = term.NewTable("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
 	for _, o := range report.Own {
-		opened := tables.None
+		opened := term.None
 		if at := report.Opened[o.Namespace]; int(o.Partition) < len(at) {
 			opened = at[o.Partition]
 		}

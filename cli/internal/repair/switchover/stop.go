@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term/table"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 const (
@@ -159,7 +159,7 @@ func catchUp(ctx context.Context, r *Run) (string, error) {
 		}
 		if time.Since(moved) > stall {
 			return "", failure.New(failure.Unavailable, "see what holds the syncer back: zankv-cdc doctor --nodes "+r.From.String(),
-				"nothing came for %s; still to come: %s: %s", table.Seconds(stall.Seconds()), table.Count(left.entries, "entry"), strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
+				"nothing came for %s; still to come: %s: %s", term.Seconds(stall.Seconds()), term.Count(left.entries, "entry"), strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
 		}
 		if err := wait.For(ctx, poll); err != nil {
 			return "", err
@@ -223,10 +223,10 @@ func (r *Run) parsed(texts []string) ([]event.Position, error) {
 
 // pace describes how much is left, the rate, and the estimated time.
 func pace(first, left uint64, since time.Duration) string {
-	text := table.Count(left, "entry") + " left"
+	text := term.Count(left, "entry") + " left"
 	if first <= left || since < tell {
 		return text
 	}
 	rate := float64(first-left) / since.Seconds()
-	return fmt.Sprintf("%s, %s entries/s, about %s", text, table.Rate(rate), table.Seconds(float64(left)/rate))
+	return fmt.Sprintf("%s, %s entries/s, about %s", text, term.Rate(rate), term.Seconds(float64(left)/rate))
 }

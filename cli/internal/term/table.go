@@ -1,5 +1,4 @@
-// Package table formats output for people: aligned columns, and numbers with units.
-package table
+package term
 
 import (
 	"fmt"
@@ -18,8 +17,8 @@ type Table struct {
 	right map[int]bool
 }
 
-// New returns a table with a heading. A column whose name begins with ">" is aligned on the right.
-func New(heading ...string) *Table {
+// NewTable returns a table with a heading. A column whose name begins with ">" is aligned on the right.
+func NewTable(heading ...string) *Table {
 	t := &Table{right: make(map[int]bool)}
 	row := make([]string, len(heading))
 	for i, name := range heading {

@@ -1,4 +1,4 @@
-package progress
+package term
 
 import (
 	"strings"
@@ -10,7 +10,7 @@ import (
 func TestWithoutTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		d := Show(&out, func() string { return "half" })
+		d := ShowProgress(&out, func() string { return "half" })
 		d.Say("begun")
 		time.Sleep(70 * time.Second)
 		synctest.Wait()

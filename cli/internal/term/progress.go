@@ -1,13 +1,10 @@
-// Package progress shows how far a command is.
-package progress
+package term
 
 import (
 	"fmt"
 	"io"
 	"sync"
 	"time"
-
-	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // seldom is the time between two lines if nobody sees them at once, as in the log of a nightly
@@ -28,9 +25,9 @@ type Display struct {
 	ended bool
 }
 
-// Show starts a Display on w. line returns the progress line. The caller must call End.
-func Show(w io.Writer, line func() string) *Display {
-	d := &Display{w: w, live: term.Is(w), line: line, stop: make(chan struct{}), over: make(chan struct{})}
+// ShowProgress starts a Display on w. line returns the progress line. The caller must call End.
+func ShowProgress(w io.Writer, line func() string) *Display {
+	d := &Display{w: w, live: Is(w), line: line, stop: make(chan struct{}), over: make(chan struct{})}
 	go d.run()
 	return d
 }
@@ -58,7 +55,7 @@ func (d *Display) update() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.live {
-		fmt.Fprint(d.w, term.Line, line)
+		fmt.Fprint(d.w, Line, line)
 	} else {
 		fmt.Fprintln(d.w, line)
 	}
@@ -69,7 +66,7 @@ func (d *Display) Say(line string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.live {
-		fmt.Fprint(d.w, term.Line)
+		fmt.Fprint(d.w, Line)
 	}
 	fmt.Fprintln(d.w, line)
 }
@@ -86,6 +83,6 @@ func (d *Display) End() {
 	close(d.stop)
 	<-d.over
 	if d.live {
-		fmt.Fprint(d.w, term.Line)
+		fmt.Fprint(d.w, Line)
 	}
 }

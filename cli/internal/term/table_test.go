@@ -1,4 +1,4 @@
-package table
+package term
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestColumns(t *testing.T) {
-	tb := New("ID", ">LAG", "STATE")
+	tb := NewTable("ID", ">LAG", "STATE")
 	tb.Row("orders", "12", "normal")
 	tb.Row("größe", "3", "failed")
 	tb.Row("a\x1b[31m\nb\u009b", "1234567", "")
