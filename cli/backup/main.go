@@ -20,8 +20,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/program/options"
-	"github.com/zankv/zankv/cli/internal/program/release"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -43,7 +41,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Name:        "backup",
 		Usage:       "write the keys of a namespace to files, from which restore brings them back",
 		UsageText:   "backup -lookup HOST:PORT[,…] -ns NAMESPACE [-table TABLE] [-data_dir data] [-type all|kv[,hash,set,zset,list,stream]] [-qps 1000]",
-		Version:     release.Version(version),
+		Version:     program.Version(version),
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
@@ -70,7 +68,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 
 // types returns the types that -type names.
 func types(list string) ([]backupfmt.Type, error) {
-	names := options.List([]string{list}, false)
+	names := program.List([]string{list}, false)
 	if slices.Equal(names, []string{"all"}) {
 		return backupfmt.Types, nil
 	}
@@ -133,7 +131,7 @@ func run(c *cli.Context) error {
 	manifest, m, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: applied,
-		Archive: archive.Noted(), Version: release.Version(version), Now: time.Now, Say: display.Say,
+		Archive: archive.Noted(), Version: program.Version(version), Now: time.Now, Say: display.Say,
 	}, top, &state)
 	display.End()
 	if err != nil {

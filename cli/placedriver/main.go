@@ -9,13 +9,12 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/program/release"
 )
 
 // version is set by the build.
 var version string
 
-func init() { version = release.Version(version) }
+func init() { version = program.Version(version) }
 
 func main() { program.Main(newApp) }
 

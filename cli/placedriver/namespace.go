@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/nsflags"
-	"github.com/zankv/zankv/cli/internal/program/options"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -105,7 +105,7 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 func deleteNamespace(c *cli.Context, d *drivers) error {
 	name, grace := c.Args().First(), c.String("grace")
 	warning := fmt.Sprintf("All clients of namespace %s will be refused, and its data deleted after %s.", name, cmp.Or(grace, "24h"))
-	if err := options.ConfirmName(c, name, warning); err != nil {
+	if err := program.ConfirmName(c, name, warning); err != nil {
 		return err
 	}
 	answer := map[string]any{}

@@ -26,7 +26,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/program/release"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -51,7 +50,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Name:        "restore",
 		Usage:       "write the keys of a backup into a cluster",
 		UsageText:   "restore -lookup HOST:PORT[,…] -data PATH [-ns NAMESPACE] [-table TABLE] [-qps 1000]",
-		Version:     release.Version(version),
+		Version:     program.Version(version),
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,

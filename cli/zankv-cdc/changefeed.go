@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 )
 
 // answerWithin bounds a call to the cluster. Pausing takes the longest, because it waits until the
@@ -227,7 +227,7 @@ func remove(c *cli.Context) error {
 		return err
 	}
 	return call(c, func(ctx context.Context, client *admin.Client) error {
-		if err := options.Confirm(c, fmt.Sprintf("Remove changefeed %s? Its checkpoints are forgotten; what its sink has stays.", id)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Remove changefeed %s? Its checkpoints are forgotten; what its sink has stays.", id)); err != nil {
 			return err
 		}
 		ctx, cancel := within(ctx)

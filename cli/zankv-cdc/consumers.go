@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -99,7 +99,7 @@ Example:
 				if err != nil {
 					return err
 				}
-				if err := options.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? What it has yet to read may be truncated then.", id, term.Count(len(held), "partition"), c.String("namespace"))); err != nil {
+				if err := program.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? What it has yet to read may be truncated then.", id, term.Count(len(held), "partition"), c.String("namespace"))); err != nil {
 					return err
 				}
 				for _, n := range held {

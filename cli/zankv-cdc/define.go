@@ -16,7 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -139,7 +139,7 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 		return changefeed.Spec{}, misused(c, "sink-uri", errors.New("is missing: say where the changes go, as kafka://10.0.0.9:9092/{cluster}.{namespace}"))
 	}
 	s := changefeed.Spec{
-		ID: c.String("changefeed-id"), Namespace: c.String("namespace"), SinkURI: c.String("sink-uri"), From: options.Place(c.String("from"), time.Now()), To: options.Place(c.String("to"), time.Now()), Filter: f,
+		ID: c.String("changefeed-id"), Namespace: c.String("namespace"), SinkURI: c.String("sink-uri"), From: program.Place(c.String("from"), time.Now()), To: program.Place(c.String("to"), time.Now()), Filter: f,
 		Format: changefeed.Format(c.String("format")), Heartbeat: changefeed.Duration(c.Duration("heartbeat")), Digests: keep,
 		Archive: c.String("archive"), BandwidthBytes: bandwidth, Records: changefeed.Records(c.String("records")), Schemas: c.Bool("schemas"),
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
@@ -162,11 +162,11 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 
 // masks reads what is to be hidden from the options.
 func masks(c *cli.Context) (all []changefeed.Mask) {
-	for _, m := range options.List(c.StringSlice("mask"), true) {
+	for _, m := range program.List(c.StringSlice("mask"), true) {
 		path, text, _ := strings.Cut(m, "=")
 		all = append(all, changefeed.Mask{Path: path, Text: text})
 	}
-	for _, path := range options.List(c.StringSlice("drop-field"), true) {
+	for _, path := range program.List(c.StringSlice("drop-field"), true) {
 		all = append(all, changefeed.Mask{Path: path, Drop: true})
 	}
 	return all
@@ -234,7 +234,7 @@ func update(c *cli.Context) error {
 			return err
 		}
 		change.Generation = before.Spec.Generation
-		if err := options.Confirm(c, fmt.Sprintf("Change %s of changefeed %s? It begins anew from its checkpoints.", strings.Join(changed(c), ", "), id)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Change %s of changefeed %s? It begins anew from its checkpoints.", strings.Join(changed(c), ", "), id)); err != nil {
 			return err
 		}
 		ctx, cancel := within(ctx)
@@ -329,5 +329,5 @@ func place(c *cli.Context, flag string) *string {
 	if !c.IsSet(flag) {
 		return nil
 	}
-	return new(options.Place(c.String(flag), time.Now()))
+	return new(program.Place(c.String(flag), time.Now()))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/client"
 )
 
@@ -61,8 +61,8 @@ func filterFlags() []cli.Flag {
 // filter reads the filter from the options.
 func filter(c *cli.Context) (changefeed.Filter, error) {
 	f := changefeed.Filter{
-		Tables: options.List(c.StringSlice("table"), false), Keys: options.List(c.StringSlice("key"), true), Ops: options.List(c.StringSlice("op"), false),
-		Origins: options.List(c.StringSlice("origin"), false),
+		Tables: program.List(c.StringSlice("table"), false), Keys: program.List(c.StringSlice("key"), true), Ops: program.List(c.StringSlice("op"), false),
+		Origins: program.List(c.StringSlice("origin"), false),
 	}
 	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "op": f.Ops, "origin": f.Origins} {
 		if c.IsSet(flag) && len(values) == 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/history"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -80,7 +80,7 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 		return cfg, failure.Misuse(err)
 	}
 	if s := c.String("since"); s != "" {
-		if cfg.Since, err = options.Moment(s, time.Now()); err != nil {
+		if cfg.Since, err = program.Moment(s, time.Now()); err != nil {
 			return cfg, misused(c, "since", err)
 		}
 	}

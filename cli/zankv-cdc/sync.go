@@ -19,7 +19,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/release"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
 )
@@ -27,7 +27,7 @@ import (
 // version is set by the build.
 var version string
 
-func init() { version = release.Version(version) }
+func init() { version = program.Version(version) }
 
 const syncDescription = `Carries every change of the source cluster's namespaces to the target cluster, each exactly once, until it is stopped. The first time, and whenever
 the source's log no longer has the next change, it carries the whole state. Changes that the target itself made aren't carried back to it. So two

@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 )
 
 const tailDescription = `Prints the committed changes of a namespace's partitions, one line for each mutation, each partition in order. Nothing is skipped
@@ -177,10 +177,10 @@ func tailPlaces(c *cli.Context) (p places, err error) {
 	if p.numbers, err = tail.ParseNumbers(numbers); err != nil {
 		return p, misused(c, "partition", err)
 	}
-	if p.from, err = tail.ParsePlaces(options.Place(c.String("from"), time.Now()), tail.CheckFrom); err != nil {
+	if p.from, err = tail.ParsePlaces(program.Place(c.String("from"), time.Now()), tail.CheckFrom); err != nil {
 		return p, misused(c, "from", err)
 	}
-	if p.until, err = tail.ParsePlaces(options.Place(c.String("until"), time.Now()), tail.CheckUntil); err != nil {
+	if p.until, err = tail.ParsePlaces(program.Place(c.String("until"), time.Now()), tail.CheckUntil); err != nil {
 		return p, misused(c, "until", err)
 	}
 	if err := tail.Fits(p.numbers, p.from, p.until); err != nil {

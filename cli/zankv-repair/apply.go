@@ -13,7 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
@@ -68,7 +68,7 @@ func runApply(c *cli.Context) error {
 	if c.Bool("dry-run") {
 		return showPlan(c, o.Plan)
 	}
-	if err := options.Confirm(c, "Carry it out?"); err != nil {
+	if err := program.Confirm(c, "Carry it out?"); err != nil {
 		return err
 	}
 	undo := c.String("undo")

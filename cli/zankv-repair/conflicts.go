@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -254,7 +254,7 @@ func purgeAfter(c *cli.Context, cluster string, count int, noun string, remove f
 		return err
 	}
 	if count > 0 {
-		if err := options.Confirm(c, fmt.Sprintf("Remove %s of the conflict log of namespace %s of cluster %s? What they show can't be had again.", counted, c.String("namespace"), cluster)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Remove %s of the conflict log of namespace %s of cluster %s? What they show can't be had again.", counted, c.String("namespace"), cluster)); err != nil {
 			return err
 		}
 	}

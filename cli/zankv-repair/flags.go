@@ -12,7 +12,7 @@ import (
 
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
@@ -79,8 +79,8 @@ func filtered(c *cli.Context) bool {
 // filter reads the filter from the options, except for --partition.
 func filter(c *cli.Context) (*replaypb.Filter, error) {
 	f := &replaypb.Filter{
-		Tables: options.List(c.StringSlice("table"), false), Keys: options.List(c.StringSlice("key"), true), Reasons: options.List(c.StringSlice("reason"), false),
-		Sources: options.List(c.StringSlice("source"), false), Diverged: c.Bool("diverged"),
+		Tables: program.List(c.StringSlice("table"), false), Keys: program.List(c.StringSlice("key"), true), Reasons: program.List(c.StringSlice("reason"), false),
+		Sources: program.List(c.StringSlice("source"), false), Diverged: c.Bool("diverged"),
 	}
 	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "reason": f.Reasons, "source": f.Sources} {
 		if c.IsSet(flag) && len(values) == 0 {
@@ -108,7 +108,7 @@ func moment(s string, now time.Time) (int64, error) {
 	if s == "" {
 		return 0, nil
 	}
-	t, err := options.Moment(s, now.UTC())
+	t, err := program.Moment(s, now.UTC())
 	if err != nil {
 		return 0, err
 	}
@@ -126,7 +126,7 @@ func partitions(c *cli.Context, all []*replaypb.Partition) ([]uint32, error) {
 		return numbers, nil
 	}
 	var named []uint32
-	for _, s := range options.List([]string{c.String("partition")}, false) {
+	for _, s := range program.List([]string{c.String("partition")}, false) {
 		n, err := strconv.ParseUint(s, 10, 32)
 		if err != nil || !slices.Contains(numbers, uint32(n)) {
 			return nil, misused(c, "partition", fmt.Errorf("there is no partition %q: the namespace has %d, from 0", s, len(numbers)))

@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/loss"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -125,7 +125,7 @@ func showWrite(c *cli.Context, w *loss.Write) error {
 }
 
 func replay(c *cli.Context, r *loss.Replay) error {
-	if err := options.Confirm(c, "Send the missing writes of keys that nobody has written in "+r.Survivor.Cluster()+" since?"); err != nil {
+	if err := program.Confirm(c, "Send the missing writes of keys that nobody has written in "+r.Survivor.Cluster()+" since?"); err != nil {
 		return err
 	}
 	client, err := r.Survivor.Peer.Redis(c.Context, r.Survivor.Namespace, c.String("password"))

@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/options"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -117,7 +117,7 @@ func (m *settlingMany) run(ctx context.Context) error {
 		return m.tell(0, 0, "settled ")
 	}
 	question := fmt.Sprintf("Settle %s in this way?", term.Count(planned, "key"))
-	if err := options.Confirm(m.c, question); err != nil {
+	if err := program.Confirm(m.c, question); err != nil {
 		return err
 	}
 	settled, left, err := m.each(ctx, false)

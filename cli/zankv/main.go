@@ -13,15 +13,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	_ "github.com/zankv/zankv/cli/internal/program/grpcbuffers"
-	"github.com/zankv/zankv/cli/internal/program/release"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 )
 
 // version is set by the build.
 var version string
 
-func init() { version = release.Version(version) }
+func init() { version = program.Version(version) }
 
 func main() {
 	// A sync of the log and a call into RocksDB occupy one of Go's processors while they wait for

@@ -7,7 +7,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/program/wrongport"
 	"github.com/zankv/zankv/cluster/client"
 )
 
@@ -25,7 +24,7 @@ func explained(action cli.ActionFunc) cli.ActionFunc {
 		}
 		for _, option := range c.Command.Flags {
 			named, drivers := nodesOf(c, option)
-			why := wrongport.Explain(c.Context, named, drivers)
+			why := wrongPort(c.Context, named, drivers)
 			if why.What != "" && (!why.Away || unreached.MatchString(f.Message)) {
 				return failure.New(f.Code, "", "--%s: %s", option.Names()[0], why.What)
 			}

@@ -1,5 +1,5 @@
-// Package program is the frame of the commands that scripts call: results on standard output,
-// errors with a stable code and an exit code, and options before or after the arguments.
+// Package program is the frame of the commands: results on standard output, errors with a stable
+// code and an exit code, options before or after the arguments, and the version.
 package program
 
 import (
@@ -16,7 +16,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
-	_ "github.com/zankv/zankv/cli/internal/program/grpcbuffers"
 )
 
 // Main runs the command line of this process, and exits.

@@ -1,5 +1,4 @@
-// Package release names the version of a program.
-package release
+package program
 
 import "runtime/debug"
 

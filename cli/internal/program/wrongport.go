@@ -1,6 +1,4 @@
-// Package wrongport tells what serves at an address where a command expected the gRPC port of a data
-// node. Commands ask it after nobody answered, to name the likely cause.
-package wrongport
+package program
 
 import (
 	"bufio"
@@ -26,21 +24,21 @@ const (
 	wanted  = "the gRPC port of a data node is 12382 by default"
 )
 
-// Cause is the likely reason why no node answered.
-type Cause struct {
+// cause is the likely reason why no node answered.
+type cause struct {
 	// What is a sentence about the first address; "" if nothing is known.
 	What string
 	// Away says that nothing serves there. It may have served before.
 	Away bool
 }
 
-// Explain returns the cause if none of the addresses is the gRPC port of a node. With drivers,
-// placement drivers are right, too.
-func Explain(ctx context.Context, addresses []string, drivers bool) (first Cause) {
+// wrongPort finds out what serves at addresses at which no node answered. It returns the cause if
+// none of them is the gRPC port of a node. With drivers, placement drivers are right, too.
+func wrongPort(ctx context.Context, addresses []string, drivers bool) (first cause) {
 	for _, address := range addresses {
 		c := identify(ctx, address, drivers)
 		if c.What == "" {
-			return Cause{}
+			return cause{}
 		}
 		if first.What == "" {
 			first = c
@@ -49,22 +47,22 @@ func Explain(ctx context.Context, addresses []string, drivers bool) (first Cause
 	return first
 }
 
-func identify(ctx context.Context, address string, drivers bool) Cause {
+func identify(ctx context.Context, address string, drivers bool) cause {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	redis, err := isRedis(ctx, address)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return Cause{What: "nothing listens at " + address + ": is the node up? " + wanted, Away: true}
+		return cause{What: "nothing listens at " + address + ": is the node up? " + wanted, Away: true}
 	case err != nil:
-		return Cause{What: fmt.Sprintf("%s can't be reached: %v", address, err), Away: true}
+		return cause{What: fmt.Sprintf("%s can't be reached: %v", address, err), Away: true}
 	case redis:
-		return Cause{What: address + " is a Redis port: " + wanted}
+		return cause{What: address + " is a Redis port: " + wanted}
 	}
 	if what := identifyHTTP(ctx, address, drivers); what != "" {
-		return Cause{What: address + " is " + what}
+		return cause{What: address + " is " + what}
 	}
-	return Cause{}
+	return cause{}
 }
 
 func identifyHTTP(ctx context.Context, address string, drivers bool) string {

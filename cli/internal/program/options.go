@@ -1,6 +1,4 @@
-// Package options reads lists from commands' options, and asks for confirmation if --no-confirm is
-// missing.
-package options
+package program
 
 import (
 	"strings"
