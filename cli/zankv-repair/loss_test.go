@@ -29,9 +29,7 @@ func losing(t *testing.T) *pairtest.Pair {
 	} {
 		do(t, w.A, words)
 	}
-	soon(t, "everything arrives", func() bool { return do(t, w.B, "dbsize") == "12" })
-	pairtest.MustSet(t, w.A, "last", "1")
-	pairtest.Arrives(t, w.B, "last", "1")
+	pairtest.AllArrives(t, w.A, w.B)
 	stop()
 	for _, words := range tailWrites {
 		do(t, w.A, words)

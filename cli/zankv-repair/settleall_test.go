@@ -130,13 +130,11 @@ func TestFirstWayBack(t *testing.T) {
 	more := written.Load() + 200
 	soon(t, "dc-b is behind", func() bool { return written.Load() > more })
 	pairtest.Carry(t, b, a)
-	pairtest.MustSet(t, b, "back", "1")
-	pairtest.Arrives(t, a, "back", "1")
+	pairtest.AllArrives(t, b, a)
 	pairtest.Carry(t, a, b)
 	close(stop)
 	writing.Wait()
-	pairtest.MustSet(t, a, "last", "1")
-	pairtest.Arrives(t, b, "last", "1")
+	pairtest.AllArrives(t, a, b)
 	for _, s := range []*pairtest.Side{a, b} {
 		if got := must(t, "conflicts list --cluster "+s.GRPC); !strings.HasPrefix(got, "0 conflicts") {
 			t.Errorf("%s: %.2000s", s.ID, got)

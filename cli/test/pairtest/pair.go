@@ -4,17 +4,21 @@ package pairtest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/equal"
+	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/replay/syncer"
 )
 
@@ -25,6 +29,8 @@ type Side struct {
 	Client *redis.Client // bound to the namespace
 	Peer   *client.Cluster
 	Stop   func() // stops the cluster; further calls do nothing
+
+	cut store.Partitioning
 }
 
 // NewSide starts a cluster of one node.
@@ -38,6 +44,7 @@ func NewSide(t testing.TB, id string, partitions int) *Side {
 	}
 	at := c.Addresses()[0]
 	s := &Side{ID: id, GRPC: at.GRPC, Peer: client.Dial([]string{at.GRPC})}
+	s.cut = store.Partitioning{Partitions: uint32(partitions)}
 	s.Client = redis.NewClient(&redis.Options{Addr: at.Redis, Username: local.Namespace, Password: "none", Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute})
 	s.Stop = sync.OnceFunc(func() {
 		s.Client.Close()
@@ -141,23 +148,38 @@ func MustSet(t testing.TB, s *Side, key, value string) {
 	}
 }
 
-// Arrives waits until a key has this value in a cluster.
+// Arrives waits until a key has this value in a cluster. Keys of other partitions may still be on
+// their way: see AllArrives.
 func Arrives(t testing.TB, s *Side, key, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for tick := time.NewTicker(10 * time.Millisecond); ; {
-		got, err := s.Client.Get(ctx, key).Result()
-		if err == nil && got == value {
-			return
+	testkit.Await(t, key+" in "+s.ID, func() error {
+		got, err := s.Client.Get(t.Context(), key).Result()
+		if err == nil && got != value {
+			err = fmt.Errorf("it is %q, want %q", got, value)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%s of %s is %q (%v), want %q", key, s.ID, got, err, value)
-		}
+		return err
+	})
+}
+
+// AllArrives waits until to has every write that from has acknowledged. Changes are ordered only from
+// one partition to one partition. So it writes a marker key for each such pair, and waits for all.
+func AllArrives(t testing.TB, from, to *Side) {
+	t.Helper()
+	value := fmt.Sprint(lastMarker.Add(1))
+	markers := map[[2]uint32]string{}
+	for i := range 1000 { // enough for every pair of a few partitions
+		key := fmt.Sprintf("marker:%s:%d", from.ID, i)
+		markers[[2]uint32{from.cut.PartitionOf([]byte(key)), to.cut.PartitionOf([]byte(key))}] = key
+	}
+	for _, key := range markers {
+		MustSet(t, from, key, value)
+	}
+	for _, key := range markers {
+		Arrives(t, to, key, value)
 	}
 }
+
+var lastMarker atomic.Int64
 
 // ClosedTo reports whether the cluster refuses writes of clients.
 func ClosedTo(t testing.TB, s *Side) bool {

@@ -18,8 +18,8 @@ func TestNext(t *testing.T) {
 	stop := pairtest.Carry(t, w.A, w.B)
 	for _, key := range []string{"a", "b", "c", "d"} {
 		pairtest.MustSet(t, w.A, key, "1")
+		pairtest.Arrives(t, w.B, key, "1")
 	}
-	pairtest.Arrives(t, w.B, "d", "1")
 	c := open(t, w)
 	if err := c.All(t.Context(), func(float64) {}); err != nil {
 		t.Fatal(err)

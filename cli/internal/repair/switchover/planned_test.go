@@ -263,13 +263,14 @@ func TestToAndFro(t *testing.T) {
 	}
 	stop()
 	all.Wait()
-	pairtest.MustSet(t, from, "last", "1")
-	pairtest.Arrives(t, to, "last", "1")
-	for i, n := range written {
-		for _, s := range []*pairtest.Side{from, to} {
+	hasAll := func(s *pairtest.Side) {
+		for i, n := range written {
 			if got := s.Client.SCard(t.Context(), fmt.Sprint("client", i)).Val(); n == 0 || got < int64(n) {
 				t.Errorf("%s has %d of %d writes of client %d", s.ID, got, n, i)
 			}
 		}
 	}
+	hasAll(from) // clients write to it, so nothing may be on its way there
+	pairtest.AllArrives(t, from, to)
+	hasAll(to)
 }
