@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/sorted"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -62,7 +62,7 @@ type run struct {
 	cuts    []backupfmt.Cut
 	keys    []int64 // by partition
 	touched touched
-	buckets [buckets]bucket
+	spill   spill
 }
 
 // Make makes the backup.
@@ -86,15 +86,9 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	}
 	r.maker = backupdir.NewMaker(o.Dir, next)
 	r.keys = make([]int64, r.cut.Partitions)
-	for i := range r.buckets {
-		r.buckets[i].base.path = filepath.Join(o.Dir, fmt.Sprintf("base-%d", i))
-		r.buckets[i].changes.path = filepath.Join(o.Dir, fmt.Sprintf("changes-%d", i))
-	}
+	r.spill.lines = sorted.NewWriter(o.Dir)
 	err := r.all(ctx)
-	for i := range r.buckets {
-		err = errors.Join(err, r.buckets[i].base.remove(), r.buckets[i].changes.remove())
-	}
-	if err != nil {
+	if err = errors.Join(err, r.spill.lines.Remove()); err != nil {
 		return Result{}, errors.Join(err, r.maker.Abandon())
 	}
 	for i := range r.cuts {
@@ -121,10 +115,10 @@ func (r *run) all(ctx context.Context) error {
 	if limit == 0 {
 		limit = partBytes
 	}
-	for i := range r.buckets {
-		parts := uint64(1 + r.buckets[i].size/limit)
+	for i, size := range r.spill.size {
+		parts := uint64(1 + size/limit)
 		for part := range parts {
-			if err := errors.Join(r.fold(&r.buckets[i], part, parts), ctx.Err()); err != nil {
+			if err := errors.Join(r.fold(i, part, parts), ctx.Err()); err != nil {
 				return err
 			}
 		}
@@ -188,8 +182,8 @@ func (r *run) change(partition uint32, m *event.Mutation, names event.Names) err
 	r.result.Changes++
 	if m.Op == event.OpRange {
 		r.touched.addRange(partition, m.Key, m.Value)
-		for i := range r.buckets {
-			if err := r.buckets[i].changes.add(partition, m, names); err != nil {
+		for i := range buckets {
+			if err := r.spill.add(i, ofArchive, partition, m, names); err != nil {
 				return err
 			}
 		}
@@ -200,9 +194,7 @@ func (r *run) change(partition uint32, m *event.Mutation, names event.Names) err
 	}
 	h := hash(m.Key)
 	r.touched.add(h)
-	b := &r.buckets[h%buckets]
-	b.size += memory(m)
-	return b.changes.add(partition, m, names)
+	return r.spill.add(int(h%buckets), ofArchive, partition, m, names)
 }
 
 // memory returns what a mutation takes when it is folded.
@@ -215,19 +207,17 @@ func memory(m *event.Mutation) int64 {
 }
 
 // fold writes the keys of a part of a bucket.
-func (r *run) fold(b *bucket, part, parts uint64) error {
+func (r *run) fold(bucket int, part, parts uint64) error {
 	folds := make([]event.Fold, r.cut.Partitions)
 	var parser event.Parser
-	for _, s := range []*spill{&b.base, &b.changes} {
-		err := s.each(&parser, func(partition uint32, m *event.Mutation) error {
-			if m.Op == event.OpRange || hash(m.Key)/buckets%parts == part {
-				folds[partition].Apply(m)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
+	err := r.spill.each(bucket, &parser, func(partition uint32, m *event.Mutation) error {
+		if m.Op == event.OpRange || hash(m.Key)/buckets%parts == part {
+			folds[partition].Apply(m)
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	for i := range folds {
 		if err := folds[i].Err(); err != nil {

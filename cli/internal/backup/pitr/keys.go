@@ -30,7 +30,8 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 	}
 	var key []byte
 	names := append(event.Names{""}, r.Base.Manifest.Clusters...)
-	var to *bucket // of the current key; nil if it is copied
+	var bucket int // of the current key, unless it is copied
+	changed := false
 	var partition uint32
 	wanted := false
 	var state []byte // of a stream
@@ -50,23 +51,22 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			to, partition = nil, r.cut.PartitionOf(key)
-			if at := hash(key); r.touched.has(partition, key, at) {
-				to = &r.buckets[at%buckets]
+			at := hash(key)
+			partition = r.cut.PartitionOf(key)
+			if changed = r.touched.has(partition, key, at); changed {
+				bucket = int(at % buckets)
 			} else if err := r.copy(h, key, rec); err != nil {
 				return err
 			}
 		}
 		switch {
 		case !wanted:
-		case to != nil:
+		case changed:
 			if h.Type == backupfmt.Stream && rec.Begins {
 				first, _ := rec.StreamRows()
 				state = append(state[:0], first...)
 			}
-			m := row(h.Type, key, rec, state)
-			to.size += memory(m)
-			err = to.base.add(partition, m, names)
+			err = r.spill.add(bucket, ofBase, partition, row(h.Type, key, rec, state), names)
 		case h.Type == backupfmt.KV:
 			err = r.maker.String(rec.Value)
 		default:

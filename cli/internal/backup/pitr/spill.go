@@ -1,25 +1,15 @@
 package pitr
 
 import (
-	"bufio"
 	"bytes"
-	"errors"
-	"io"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/backup/sorted"
 )
 
-const (
-	// buckets is the number of parts into which the keys that changed are cut.
-	buckets = 64
-	// spillBytes is how much of a spill stays in memory.
-	spillBytes = 256 << 10
-	// maxLine bounds a line, which has one mutation.
-	maxLine = 1 << 30
-)
+// buckets is the number of parts into which the keys that changed are cut.
+const buckets = 64
 
 // hash chooses a key's bucket, and its part of the bucket.
 func hash(key []byte) uint64 {
@@ -30,75 +20,48 @@ func hash(key []byte) uint64 {
 	return h
 }
 
-// bucket has the mutations that make some of the keys that changed: first those that write their
-// content in the base, then the changes.
-type bucket struct {
-	base, changes spill
-	// size is the memory that folding everything would take.
-	size int64
-}
-
-// spill is a sequence of lines, as in an archive. A long one goes to a file.
+// spill has the mutations that make the keys that changed, by bucket, as lines of an archive.
 type spill struct {
-	path string
-	file *os.File
-	rest []byte // behind the file's content
+	lines *sorted.Writer
+	line  []byte
+	// size is the memory that folding all of a bucket would take.
+	size [buckets]int64
 }
 
-// add appends the line of a mutation in a partition.
-func (s *spill) add(partition uint32, m *event.Mutation, names event.Names) (err error) {
+// origin says where a mutation comes from. The base's come first in a bucket.
+type origin byte
+
+const (
+	ofBase origin = iota
+	ofArchive
+)
+
+// add adds a mutation of a partition to a bucket.
+func (s *spill) add(bucket int, of origin, partition uint32, m *event.Mutation, names event.Names) error {
+	if m.Op != event.OpRange {
+		s.size[bucket] += memory(m)
+	}
 	ev := event.Event{Mutations: []event.Mutation{*m}}
-	s.rest = event.AppendJSON(s.rest, &event.Stamp{Partition: partition}, &ev, 0, names)
-	if len(s.rest) < spillBytes {
-		return nil
-	}
-	if s.file == nil {
-		if err := os.MkdirAll(filepath.Dir(s.path), 0o755); err != nil {
-			return err
-		}
-		if s.file, err = os.Create(s.path); err != nil {
-			return err
-		}
-	}
-	_, err = s.file.Write(s.rest)
-	if s.rest = s.rest[:0]; cap(s.rest) > 2*spillBytes {
-		s.rest = nil
-	}
-	return err
+	s.line = event.AppendJSON(s.line[:0], &event.Stamp{Partition: partition}, &ev, 0, names)
+	return s.lines.Add([]byte{byte(bucket), byte(of)}, bytes.TrimSuffix(s.line, []byte("\n")))
 }
 
-// each calls visit for all mutations in order. They are valid until the next call. names belongs to
-// the parser.
-func (s *spill) each(parser *event.Parser, visit func(partition uint32, m *event.Mutation) error) error {
-	in := io.Reader(bytes.NewReader(s.rest))
-	if s.file != nil {
-		if _, err := s.file.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		in = io.MultiReader(s.file, in)
-	}
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxLine)
+// each calls visit for the mutations of a bucket in order. They are valid until the next call. Their
+// names of clusters are the parser's.
+func (s *spill) each(bucket int, parser *event.Parser, visit func(partition uint32, m *event.Mutation) error) error {
 	var l event.Line
-	for lines.Scan() {
-		if err := parser.Parse(lines.Bytes(), &l); err != nil {
-			return err
-		}
-		if err := visit(l.Stamp.Partition, &l.Mutation); err != nil {
+	for _, of := range []origin{ofBase, ofArchive} {
+		err := s.lines.Each([]byte{byte(bucket), byte(of)}, func(line []byte) error {
+			if err := parser.Parse(line, &l); err != nil {
+				return err
+			}
+			return visit(l.Stamp.Partition, &l.Mutation)
+		})
+		if err != nil {
 			return err
 		}
 	}
-	return lines.Err()
-}
-
-func (s *spill) remove() error {
-	s.rest = nil
-	if s.file == nil {
-		return nil
-	}
-	err := errors.Join(s.file.Close(), os.Remove(s.path))
-	s.file = nil
-	return err
+	return nil
 }
 
 // touched remembers which keys changed. It may also report a key that didn't.

@@ -1,19 +1,19 @@
 package pitr
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/backup/sorted"
 )
 
-// Rows of the base come back from a spill, also those without a version, in memory and in a file.
+// Rows of the base come back from a spill, also those without a version.
 func TestSpill(t *testing.T) {
-	s := spill{path: filepath.Join(t.TempDir(), "new", "spill")}
+	s := spill{lines: sorted.NewWriter(t.TempDir())}
 	var rows []*event.Mutation
-	for _, size := range []int{1, spillBytes} {
+	for _, size := range []int{1, 128 << 10} {
 		value := []byte("\xff" + strings.Repeat("v", size))
 		elements := []backupfmt.Element{{Name: []byte("n"), Value: value}, {Name: value, Score: 1.5}}
 		for _, kind := range backupfmt.Types {
@@ -31,17 +31,14 @@ func TestSpill(t *testing.T) {
 		return string(event.AppendJSON(nil, &event.Stamp{}, &event.Event{Mutations: []event.Mutation{*m}}, 0, names))
 	}
 	for i, m := range rows {
-		if err := s.add(uint32(i), m, names); err != nil {
+		if err := s.add(7, ofBase, uint32(i), m, names); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if s.file == nil {
-		t.Error("everything is in memory")
 	}
 	for range 2 {
 		n := 0
 		var parser event.Parser
-		err := s.each(&parser, func(partition uint32, m *event.Mutation) error {
+		err := s.each(7, &parser, func(partition uint32, m *event.Mutation) error {
 			if got, want := line(m, parser.Names), line(rows[n], names); int(partition) != n || got != want {
 				t.Errorf("row %d: partition %d, %.300s, want %.300s", n, partition, got, want)
 			}
@@ -52,10 +49,7 @@ func TestSpill(t *testing.T) {
 			t.Errorf("%d of %d rows, %v", n, len(rows), err)
 		}
 	}
-	if err := s.remove(); err != nil {
+	if err := s.lines.Remove(); err != nil {
 		t.Error(err)
-	}
-	if left, err := filepath.Glob(s.path); err != nil || len(left) > 0 {
-		t.Errorf("%q, %v", left, err)
 	}
 }

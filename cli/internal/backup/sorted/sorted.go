@@ -1,8 +1,9 @@
-// Package sorted sorts records by key on disk, and reads ranges of them.
+// Package sorted spills records to disk that don't fit into memory, and reads them back by key.
 //
-// A Writer takes records in any order. It sorts them in memory, a run at a time, and merges the runs
-// at the end. The resulting File keeps one key in every block in memory. It lives in a temporary
-// folder, and nothing is synced.
+// A Writer takes records in any order. It sorts them in memory, a run at a time. Each reads the
+// records of one key from the runs as they are. Finish merges the runs into one File, for ranges of
+// keys. A run or a File keeps one key of every block in memory. The files are temporary, and nothing
+// is synced.
 package sorted
 
 import (
@@ -36,12 +37,13 @@ type record struct{ key, value []byte }
 type Writer struct {
 	dir  string
 	most int // runBytes
-	runs []string
+	runs []*File
 	now  []record
 	size int
 }
 
-// NewWriter returns a Writer that works in a folder.
+// NewWriter returns a Writer that works in a folder, which it creates when it needs it. End the Writer
+// with Finish or Remove.
 func NewWriter(dir string) *Writer { return &Writer{dir: dir, most: runBytes} }
 
 // Add adds a record. It copies both slices.
@@ -53,22 +55,57 @@ func (w *Writer) Add(key, value []byte) error {
 	return w.flush()
 }
 
+// flush writes the records in memory as a run.
 func (w *Writer) flush() error {
+	if len(w.now) == 0 {
+		return nil
+	}
 	slices.SortStableFunc(w.now, func(a, b record) int { return bytes.Compare(a.key, b.key) })
-	path := filepath.Join(w.dir, fmt.Sprintf("run-%d", len(w.runs)))
-	f, err := os.Create(path)
+	f, err := w.create(fmt.Sprintf("run-%d", len(w.runs)))
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	out := bufio.NewWriterSize(f, 1<<20)
+	w.runs = append(w.runs, f)
+	out := bufio.NewWriterSize(f.file, 1<<20)
 	for i := range w.now {
-		if _, err := out.Write(appendRecord(nil, &w.now[i])); err != nil {
+		if err := f.put(out, &w.now[i]); err != nil {
 			return err
 		}
 	}
-	w.runs, w.now, w.size = append(w.runs, path), nil, 0
+	w.now, w.size = nil, 0
 	return out.Flush()
+}
+
+func (w *Writer) create(name string) (*File, error) {
+	if err := os.MkdirAll(w.dir, 0o755); err != nil {
+		return nil, err
+	}
+	f, err := os.Create(filepath.Join(w.dir, name))
+	return &File{file: f}, err
+}
+
+// Each calls visit with the values of a key, in the order in which they were added. Unlike Finish, it
+// needs no space for a second copy.
+func (w *Writer) Each(key []byte, visit func(value []byte) error) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	next := append(bytes.Clone(key), 0)
+	for _, f := range w.runs {
+		if err := f.Range(key, next, func(_, value []byte) (bool, error) { return true, visit(value) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Remove drops all records and removes their files.
+func (w *Writer) Remove() (err error) {
+	for _, f := range w.runs {
+		err = errors.Join(err, f.Close(), os.Remove(f.file.Name()))
+	}
+	w.runs, w.now, w.size = nil, nil, 0
+	return err
 }
 
 // A record is the length of its key, the key, the length of its value, and the value. Lengths are
@@ -104,7 +141,6 @@ func readBytes(in *bufio.Reader) ([]byte, error) {
 
 // run is a sorted run that is being merged.
 type run struct {
-	file *os.File
 	in   *bufio.Reader
 	next record
 	age  int
@@ -127,27 +163,15 @@ func (r *runs) Pop() any {
 
 // Finish sorts all records. Of several records with one key, merge makes one, in the order in which
 // they were added. The Writer must not be used afterwards.
-func (w *Writer) Finish(merge func(older, newer []byte) []byte) (*File, error) {
+func (w *Writer) Finish(merge func(older, newer []byte) []byte) (_ *File, err error) {
+	defer func() { err = errors.Join(err, w.Remove()) }()
 	if err := w.flush(); err != nil {
 		return nil, err
 	}
-	var all runs
-	defer func() {
-		for _, r := range all {
-			r.file.Close()
-		}
-	}()
-	for age, path := range w.runs {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		one := &run{file: f, in: bufio.NewReaderSize(f, 256<<10), age: age}
-		all = append(all, one)
-		if one.next, err = readRecord(one.in); errors.Is(err, io.EOF) {
-			f.Close()
-			all = all[:len(all)-1]
-		} else if err != nil {
+	all := make(runs, len(w.runs))
+	for age, f := range w.runs {
+		all[age] = &run{in: bufio.NewReaderSize(io.NewSectionReader(f.file, 0, f.size), 256<<10), age: age}
+		if all[age].next, err = readRecord(all[age].in); err != nil {
 			return nil, err
 		}
 	}
@@ -156,11 +180,11 @@ func (w *Writer) Finish(merge func(older, newer []byte) []byte) (*File, error) {
 }
 
 func (w *Writer) merge(all *runs, merge func(older, newer []byte) []byte) (*File, error) {
-	f, err := os.Create(filepath.Join(w.dir, "sorted"))
+	out, err := w.create("sorted")
 	if err != nil {
 		return nil, err
 	}
-	out := &File{file: f}
+	f := out.file
 	buffer := bufio.NewWriterSize(f, 1<<20)
 	var last *record
 	put := func() error {
@@ -173,8 +197,7 @@ func (w *Writer) merge(all *runs, merge func(older, newer []byte) []byte) (*File
 		r := (*all)[0]
 		next := r.next
 		if r.next, err = readRecord(r.in); errors.Is(err, io.EOF) {
-			r.file.Close()
-			os.Remove(r.file.Name()) // only to free the space
+			_ = w.runs[r.age].file.Truncate(0) // only to free the space
 			heap.Pop(all)
 		} else if err != nil {
 			return nil, errors.Join(err, f.Close())
@@ -223,7 +246,8 @@ func (f *File) Count() int64 { return f.count }
 // Range calls visit with the records of the keys in [from, to), in order, until it returns false. A
 // nil to is above all keys.
 func (f *File) Range(from, to []byte, visit func(key, value []byte) (bool, error)) error {
-	i := sort.Search(len(f.blocks), func(i int) bool { return bytes.Compare(f.blocks[i].key, from) > 0 })
+	// In a run, the records of a key may begin before the first block that has this key.
+	i := sort.Search(len(f.blocks), func(i int) bool { return bytes.Compare(f.blocks[i].key, from) >= 0 })
 	if len(f.blocks) == 0 {
 		return nil
 	}

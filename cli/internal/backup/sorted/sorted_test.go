@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -57,5 +59,40 @@ func TestSorted(t *testing.T) {
 				t.Fatalf("[%s, %s): %d are missing, %v", from, end, len(expected), err)
 			}
 		}
+	}
+}
+
+// The values of a key come back in the order in which they were added, also if they fill several runs
+// and several blocks of a run. Remove leaves no file.
+func TestEach(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "new")
+	w := NewWriter(dir)
+	w.most = 10 * blockBytes
+	keys, want := []string{"a", "a\x00", "b"}, map[string][]string{"none": nil}
+	for i := range 2000 {
+		key, value := keys[i%len(keys)], fmt.Sprintf("%01000d", i)
+		want[key] = append(want[key], value)
+		if err := w.Add([]byte(key), []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(w.runs) < 2 {
+		t.Errorf("only %d runs are on disk", len(w.runs))
+	}
+	for key := range want {
+		var got []string
+		err := w.Each([]byte(key), func(value []byte) error {
+			got = append(got, string(value))
+			return nil
+		})
+		if err != nil || !slices.Equal(got, want[key]) {
+			t.Errorf("%q: %d values, want %d in order: %v", key, len(got), len(want[key]), err)
+		}
+	}
+	if err := w.Remove(); err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("%v, %v", left, err)
 	}
 }

@@ -48,7 +48,7 @@ func OpenBackup(ctx context.Context, b *backupdir.Backup, namespace, dir string)
 	in := &indexer{backup: b, namespace: namespace, now: time.Now().UnixMilli(), out: sorted.NewWriter(s.dir)}
 	for i := range b.Files {
 		if err := in.file(ctx, &b.Files[i]); err != nil {
-			return nil, errors.Join(err, os.RemoveAll(s.dir))
+			return nil, errors.Join(err, in.out.Remove(), os.RemoveAll(s.dir))
 		}
 	}
 	split := false
