@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/redis/go-redis/v9"
@@ -55,7 +56,7 @@ func runApply(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o, done, err := applyOptions(c, path)
+	o, done, err := applyOptions(c, path, counts[plan.TakeA]+counts[plan.TakeB] == 0)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func runApply(c *cli.Context) error {
 	into := []*contents.Live{o.A, o.B}[o.Through].Cluster()
 	if !c.Bool("json") {
 		fmt.Fprintf(c.App.ErrWriter, "%s from %s, %d from %s, %d from the file; %d are left alone. All writes go into %s\n",
-			term.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.B.Cluster(), counts[plan.Put], counts[plan.Leave], into)
+			term.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.Plan.Head.B.Cluster, counts[plan.Put], counts[plan.Leave], into)
 	}
 	if c.Bool("dry-run") {
 		return showPlan(c, o.Plan)
@@ -121,7 +122,9 @@ func countPlan(path string) (map[plan.Choice]uint64, error) {
 	return nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
 }
 
-func applyOptions(c *cli.Context, path string) (o apply.Options, done func(), err error) {
+// applyOptions opens the plan and its clusters. A plan that has only put lines and names no nodes of B
+// is carried out in A alone, unless an option asks for B.
+func applyOptions(c *cli.Context, path string, onlyPuts bool) (o apply.Options, done func(), err error) {
 	var closers []io.Closer
 	closeAll := func() {
 		for _, one := range closers {
@@ -142,7 +145,11 @@ func applyOptions(c *cli.Context, path string) (o apply.Options, done func(), er
 		return o, nil, err
 	}
 	var sides [2]*contents.Live
-	for i, flag := range []string{"a", "b"} {
+	flags := []string{"a", "b"}
+	if onlyPuts && o.Plan.Head.B.Nodes == "" && !c.IsSet("b") && !strings.EqualFold(c.String("through"), "b") {
+		flags = flags[:1]
+	}
+	for i, flag := range flags {
 		party := []plan.Party{o.Plan.Head.A, o.Plan.Head.B}[i]
 		if !c.IsSet(flag) {
 			if err := c.Set(flag, party.Nodes); err != nil {
@@ -171,7 +178,7 @@ func applyOptions(c *cli.Context, path string) (o apply.Options, done func(), er
 		closers = append(closers, o.Redis[i])
 	}
 	o.A, o.B = sides[0], sides[1]
-	if o.Through, err = through(c, sides); err == nil {
+	if o.Through, err = through(c, sides); err == nil && o.B != nil {
 		err = apply.Carried(c.Context, sides[o.Through], sides[1-o.Through])
 	}
 	return o, closeAll, err
@@ -194,6 +201,9 @@ func through(c *cli.Context, sides [2]*contents.Live) (int, error) {
 	case "B", "b":
 		return 1, nil
 	case "":
+		if sides[1] == nil {
+			return 0, nil
+		}
 	default:
 		return 0, misused(c, "through", fmt.Errorf("%q is neither A nor B", c.String("through")))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -44,7 +45,7 @@ func rowOf(t *testing.T, s *pairtest.Side, key, flags string) map[string]any {
 		if err := json.Unmarshal([]byte(line), &row); err != nil {
 			t.Fatal(err)
 		}
-		if row["key"] == key {
+		if row["key"] == key || row["enc"] == "base64" && row["key"] == base64.StdEncoding.EncodeToString([]byte(key)) {
 			return row
 		}
 	}

@@ -13,14 +13,16 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
 func settleCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
 		Usage:     "settle conflicts: write one side's content as a new change, which goes to the other cluster like any other",
-		UsageText: "zankv-repair conflicts apply ID --side here|there --cluster HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --cluster HOST:GRPC[,…] --other HOST:GRPC[,…] [--dry-run] [--no-confirm] [--json]",
+		UsageText: "zankv-repair conflicts apply ID --side here|there --cluster HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --cluster HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
 		Description: `"here" is the content that the cluster with the conflict log had stored, "there" the incoming one. A string, field, member or expiry is written by its own command, with the
 content in the row. A diverged key, or a change of one that was held back, is settled by writing the whole key as it is now in the chosen cluster (DUMP and RESTORE). Side "there"
 then needs --other, the cluster that the change came from. So does a side of which the row has only a digest.
@@ -31,6 +33,8 @@ Without --force, content that the key already has isn't written again. In the en
 With --prefer it settles many diverged keys at once: all, or those that pass the filters. "newest" takes the side that was written last, for each key. It first shows what it will do, and
 asks. A key that clients write to meanwhile is left as it is. Then it removes all rows about the settled keys from both clusters' logs. If clients may not write to the cluster
 with the log, a whole key is written in the other one.
+
+With --undo FILE, the content that is lost is saved first, as a plan: zankv-repair apply FILE brings it back. A diverged key then needs --other for both sides.
 
 Examples:
    zankv-repair conflicts apply 3f2a9c01d4e8 --side here --cluster 10.1.0.1:12382 --dry-run
@@ -44,6 +48,7 @@ Examples:
 			&cli.StringFlag{Name: "side", Usage: "`SIDE` whose content to write: here or there"},
 			nodesFlag("other", "`HOST:GRPC[,…]` of the cluster that the change came from"),
 			&cli.BoolFlag{Name: "force", Usage: "write even if the key was changed since the conflict"},
+			&cli.StringFlag{Name: "undo", Usage: "save what is overwritten in the new `FILE`, for zankv-repair apply"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the commands that would be run"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"}), filterFlags()...),
 		Action: settle,
@@ -69,22 +74,54 @@ func settle(c *cli.Context) error {
 	if !ok {
 		return misused(c, "side", fmt.Errorf("%q is no side: want here or there", c.String("side")))
 	}
-	return open(c, func(ctx context.Context, log *conflicts.Log, _ string) error {
+	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 		rows, err := log.Find(ctx, named)
 		if err != nil {
 			return err
 		}
-		return settleRow(ctx, c, log, rows[0], side)
+		return withUndo(c, log, cluster, source(rows[0]), func(undo *apply.Undo) error {
+			return settleRow(ctx, c, log, rows[0], side, undo)
+		})
 	})
 }
 
-func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side) error {
+// withUndo calls write with the file of --undo, or with nil. The file names nodes only of the cluster
+// that gets the writes. So, like conflicts apply, it needs neither the other cluster nor a syncer.
+func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func(*apply.Undo) error) error {
+	path := c.String("undo")
+	if !c.IsSet("undo") || c.Bool("dry-run") {
+		return write(nil)
+	}
+	head := plan.Head{Namespace: log.Namespace}
+	head.A, head.B = plan.Party{Cluster: here, Nodes: c.String("cluster")}, plan.Party{Cluster: there}
+	if c.IsSet("other") {
+		roles, err := log.Cluster.Roles(c.Context, log.Namespace)
+		if err != nil {
+			return err
+		}
+		if roles.Closed() {
+			head.A, head.B = plan.Party{Cluster: there, Nodes: c.String("other")}, plan.Party{Cluster: here}
+		}
+	}
+	undo, err := apply.CreateUndo(path, head)
+	if err != nil {
+		return err
+	}
+	defer undo.Close()
+	err = write(undo)
+	if !undo.Empty() && !c.Bool("json") {
+		fmt.Fprintf(c.App.ErrWriter, "to undo it: zankv-repair apply %s\n", path)
+	}
+	return err
+}
+
+func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side, undo *apply.Undo) error {
 	here, err := log.Cluster.Redis(ctx, log.Namespace, c.String("password"))
 	if err != nil {
 		return err
 	}
 	defer here.Close()
-	o := conflicts.Options{Row: row, Side: side, Here: here, Force: c.Bool("force"), DryRun: c.Bool("dry-run")}
+	o := conflicts.Options{Row: row, Side: side, Here: here, Undo: undo, Force: c.Bool("force"), DryRun: c.Bool("dry-run")}
 	if c.IsSet("other") {
 		var there *redis.Client
 		defer func() {
@@ -171,7 +208,7 @@ func showApplied(c *cli.Context, row *peers.Row, r *conflicts.Result, purged uin
 // commands returns the words of the commands that settle a row, for JSON.
 func commands(r *conflicts.Result) [][]string {
 	all := [][]string{}
-	for _, cmd := range []*conflicts.Command{r.Made, r.Command} {
+	for _, cmd := range []*apply.Command{r.Made, r.Command} {
 		if cmd != nil {
 			all = append(all, cmd.Words())
 		}

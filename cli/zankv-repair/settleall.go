@@ -14,6 +14,7 @@ import (
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -57,7 +58,8 @@ type settlingMany struct {
 	cluster string
 	side    conflicts.Side // 0: the newest
 	filter  *replaypb.Filter
-	since   time.Time // when the plan was begun
+	since   time.Time   // when the plan was begun
+	undo    *apply.Undo // nil without --undo, and while it plans
 
 	otherLog    *conflicts.Log
 	other       string // the other cluster's id
@@ -120,7 +122,12 @@ func (m *settlingMany) run(ctx context.Context) error {
 	if err := program.Confirm(m.c, question); err != nil {
 		return err
 	}
-	settled, left, err := m.each(ctx, false)
+	var settled, left int
+	err = withUndo(m.c, m.log, m.cluster, m.other, func(undo *apply.Undo) (err error) {
+		m.undo = undo
+		settled, left, err = m.each(ctx, false)
+		return err
+	})
 	if err == nil {
 		err = m.tell(settled, left, "settled ")
 	}
@@ -254,7 +261,7 @@ func (m *settlingMany) one(ctx context.Context, r *peers.Row, logged conflicts.W
 	diverged.LastAt = m.since.UnixNano()
 	row.Diverged = &diverged
 	result, err = conflicts.Apply(ctx, conflicts.Options{
-		Row: &row, Side: side, Here: m.here, DryRun: plan, Force: m.c.Bool("force"),
+		Row: &row, Side: side, Here: m.here, Undo: m.undo, DryRun: plan, Force: m.c.Bool("force"),
 		Other: func(context.Context) (*redis.Client, error) { return m.there, nil },
 	})
 	return side, result, err

@@ -5,6 +5,9 @@
 // written, the content that will be lost is on disk in an undo file, which is a plan too. After it
 // the keys are compared, and a key that the other cluster held back is written once more.
 //
+// One carries out a plan of one line that its caller makes while the key is watched. The conflict log
+// is settled that way. It shares with Run the only code that writes keys: see rewrite.
+//
 // Invariants:
 //
 //  1. A key that was written after the plan was made is left alone. WATCH covers the time from the
@@ -17,14 +20,10 @@ package apply
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -47,7 +46,8 @@ const (
 // Options say what to carry out, and where.
 type Options struct {
 	Plan *plan.Reader
-	// A and B are the clusters of the plan, and Redis their clients. Run closes neither.
+	// A and B are the clusters of the plan, and Redis their clients. Run closes neither. For a plan
+	// that has only put lines, B may be nil. Then Run writes into A, and doesn't wait for the syncer.
 	A, B  *contents.Live
 	Redis [2]*redis.Client
 	// Through is the index of the cluster that gets the writes: 0 for A, 1 for B.
@@ -66,16 +66,18 @@ type run struct {
 	Options
 	result Result
 	sides  [2]*contents.Live
-	keys   *diff.Keys
+	keys   *diff.Keys // nil without B
 }
 
 // Run carries out the rest of a plan.
 func Run(ctx context.Context, o Options) (*Result, error) {
-	keys, err := diff.NewKeys(ctx, diff.Options{A: o.A, B: o.B})
-	if err != nil {
-		return &Result{}, err
+	r := &run{Options: o, sides: [2]*contents.Live{o.A, o.B}}
+	if o.B != nil {
+		var err error
+		if r.keys, err = diff.NewKeys(ctx, diff.Options{A: o.A, B: o.B}); err != nil {
+			return &r.result, err
+		}
 	}
-	r := &run{Options: o, sides: [2]*contents.Live{o.A, o.B}, keys: keys}
 	for {
 		entries, err := r.next()
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -132,6 +134,9 @@ func (r *run) group(ctx context.Context, entries []*plan.Entry) error {
 
 // differing returns the entries whose keys still differ, and those that don't depend on that.
 func (r *run) differing(ctx context.Context, entries []*plan.Entry) ([]*plan.Entry, error) {
+	if r.keys == nil {
+		return entries, nil
+	}
 	differ := map[string]bool{}
 	err := r.keys.Compare(ctx, keysOf(entries), func(d *diff.Difference) error {
 		differ[string(d.Key)] = true
@@ -154,7 +159,7 @@ func keysOf(entries []*plan.Entry) [][]byte {
 // settle compares the written keys, and writes those again that the other cluster held back.
 func (r *run) settle(ctx context.Context, written []*plan.Entry) error {
 	keys := keysOf(written)
-	for pass := 1; len(keys) > 0; pass++ {
+	for pass := 1; r.keys != nil && len(keys) > 0; pass++ {
 		var differ [][]byte
 		err := r.keys.Compare(ctx, keys, func(d *diff.Difference) error {
 			if d.Unsent[r.Through] {
@@ -188,80 +193,19 @@ func (r *run) stuck() error {
 
 // again writes a key as it is, with a new version.
 func (r *run) again(ctx context.Context, key []byte) error {
-	return r.Redis[r.Through].Watch(ctx, func(tx *redis.Tx) error {
+	err := One(ctx, r.Redis[r.Through], nil, key, func(ctx context.Context, tx *redis.Tx) (*Change, error) {
 		now, err := Read(ctx, tx, key)
-		if err != nil {
-			return err
-		}
-		return ignoreFailed(now.Write(ctx, tx, key, now.Dump != nil))
-	}, string(key))
-}
-
-// ignoreFailed ignores that a client wrote the key at the same moment: that write is as good.
-func ignoreFailed(err error) error {
-	if errors.Is(err, redis.TxFailedErr) {
+		return now.Replace(key, now), err
+	})
+	if errors.Is(err, redis.TxFailedErr) { // a client wrote the key at the same moment: that write is as good
 		return nil
 	}
 	return err
 }
 
-// Content is the content of a key in Redis's serialised form; Dump is nil if the key is absent.
-type Content struct {
-	Dump     []byte
-	ExpireAt int64 // ms
-}
-
-// doer is a client, or its connection within WATCH.
-type doer interface {
-	Do(ctx context.Context, args ...any) *redis.Cmd
-}
-
-// Read reads a key. If it expires or is removed between the two commands, it counts as absent.
-func Read(ctx context.Context, c doer, key []byte) (Content, error) {
-	dump, err := c.Do(ctx, "DUMP", key).Text()
-	if errors.Is(err, redis.Nil) {
-		return Content{}, nil
-	}
-	if err != nil {
-		return Content{}, fmt.Errorf("read key %.80q: %w", key, err)
-	}
-	at, err := c.Do(ctx, "PEXPIRETIME", key).Int64()
-	if err != nil || at < -1 {
-		return Content{}, err
-	}
-	return Content{Dump: []byte(dump), ExpireAt: max(at, 0)}, nil
-}
-
-// sum returns a digest of the content, for undo files.
-func (c *Content) sum() string {
-	if c.Dump == nil {
-		return "absent"
-	}
-	h := sha256.New()
-	h.Write(strconv.AppendInt(nil, c.ExpireAt, 10))
-	h.Write([]byte{0})
-	h.Write(c.Dump)
-	return hex.EncodeToString(h.Sum(nil)[:16])
-}
-
-// Write writes the content in a transaction, with a new version. DEL of a missing key would change
-// nothing, and the other cluster would keep its key. So a key that isn't there is made first.
-func (c *Content) Write(ctx context.Context, tx *redis.Tx, key []byte, there bool) error {
-	_, err := tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		if c.Dump == nil {
-			if !there {
-				p.Do(ctx, "SET", key, "")
-			}
-			return p.Do(ctx, "DEL", key).Err()
-		}
-		return p.Do(ctx, "RESTORE", key, c.ExpireAt, c.Dump, "REPLACE", "ABSTTL").Err()
-	})
-	return err
-}
-
 // explain adds what to do to the error of a write.
 func (r *run) explain(key []byte, err error) error {
-	if err != nil && strings.Contains(err.Error(), "only allowing syncer write") {
+	if Closed(err) {
 		return failure.New(failure.Refused, "clients must be able to write there: POST /synceronly?enable=false, or name the other cluster with --through",
 			"cluster %s is closed to clients", r.sides[r.Through].Cluster())
 	}

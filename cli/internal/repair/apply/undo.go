@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -30,7 +31,35 @@ type Undo struct {
 	file  *os.File
 	// wrote has the digests of what was written since the last done line, by key.
 	wrote map[string]string
+	// last is the offset of the lines that were saved last.
+	last int64
+	// head is the size of the first lines if CreateUndo made the file.
+	head int64
 }
+
+// unknownSum stands in a put line for the digest of a content that isn't written yet. It is as long as
+// any digest, so that one can take its place.
+const unknownSum = "????????????????????????????????"
+
+// CreateUndo creates an undo file for calls of One. It fails with failure.Exists if the file exists.
+// Close removes it again if it is Empty.
+func CreateUndo(path string, head plan.Head) (*Undo, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, failure.New(failure.Exists, "name another file with --undo", "%s exists", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	text := plan.AppendHead(nil, head, undoNote)
+	u := &Undo{file: f, head: int64(len(text))}
+	if err := u.write(text, ""); err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(path))
+	}
+	return u, nil
+}
+
+const undoNote = "This undoes a plan: zankv-repair apply gives each key the content that was replaced."
 
 // OpenUndo opens or creates the undo file of a plan. It fails with failure.Conflict if the file
 // belongs to another plan, or another process writes it.
@@ -100,7 +129,7 @@ func (u *Undo) load(path, sum string, head plan.Head) error {
 	if size > 0 {
 		return nil
 	}
-	return u.write(plan.AppendHead(nil, head, "This undoes a plan: zankv-repair apply gives each key the content that was replaced.", "The lines with #plan, #done and #end let apply continue; leave them as they are."), "#plan "+sum+"\n")
+	return u.write(plan.AppendHead(nil, head, undoNote, "The lines with #plan, #done and #end let apply continue; leave them as they are."), "#plan "+sum+"\n")
 }
 
 func (u *Undo) line(line string) error {
@@ -126,16 +155,41 @@ func (u *Undo) write(text []byte, more string) error {
 	return u.file.Sync()
 }
 
-// Save writes lines durably.
-func (u *Undo) Save(lines []*plan.Entry) error {
+// save writes lines durably.
+func (u *Undo) save(lines []*plan.Entry) (err error) {
 	if len(lines) == 0 {
 		return nil
+	}
+	if u.last, err = u.file.Seek(0, io.SeekCurrent); err != nil {
+		return err
 	}
 	var text []byte
 	for _, e := range lines {
 		text = plan.Append(text, e)
 	}
 	return u.write(text, "")
+}
+
+// completeLast writes the line that was saved last once more, with its digest in place of unknownSum.
+// All other bytes stay as they are, so a crash can't damage the content in it.
+func (u *Undo) completeLast(e *plan.Entry) error {
+	e.Sum = fmt.Sprintf("%-*s", len(unknownSum), e.Sum)
+	if _, err := u.file.WriteAt(plan.Append(nil, e), u.last); err != nil {
+		return err
+	}
+	return u.file.Sync()
+}
+
+// dropLast removes the lines that were saved last.
+func (u *Undo) dropLast() error {
+	_, err := u.file.Seek(u.last, io.SeekStart)
+	return errors.Join(err, u.file.Truncate(u.last))
+}
+
+// Empty reports whether CreateUndo made the file, and it has no key.
+func (u *Undo) Empty() bool {
+	size, err := u.file.Seek(0, io.SeekCurrent)
+	return err == nil && u.head > 0 && size == u.head
 }
 
 // Wrote reports whether an earlier run that was ended wrote this content of a key.
@@ -151,4 +205,9 @@ func (u *Undo) Through(line int) error {
 func (u *Undo) End() error { return u.write([]byte("#end\n"), "") }
 
 // Close closes the file.
-func (u *Undo) Close() error { return u.file.Close() }
+func (u *Undo) Close() error {
+	if u.Empty() {
+		return errors.Join(u.file.Close(), os.Remove(u.file.Name()))
+	}
+	return u.file.Close()
+}

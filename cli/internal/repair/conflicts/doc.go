@@ -1,6 +1,7 @@
 // Package conflicts works on the rows of the conflict log for `zankv-repair conflicts`. It finds,
 // prints and settles them. Apply settles a row: it writes the content of one of the two sides as a
-// new change, with the Redis commands that a person would use.
+// new change, with the Redis commands that a person would use. It decides what to write, and package
+// apply writes it, as a plan of one line.
 //
 // Model. A row about a single register (a string, a field, an expiry, or a member if the timestamp
 // rule decides it) is settled by the command for that register, with the content that the row

@@ -1,7 +1,6 @@
 package conflicts
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,17 +10,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/conflict"
 )
 
-// asked is a client, or its connection within WATCH.
-type asked interface {
-	Do(ctx context.Context, args ...any) *redis.Cmd
-}
-
 // reader reads a cluster's keys.
-type reader struct{ asked }
+type reader struct{ apply.Doer }
 
 // maxPayload bounds a dumped value, because no event can be larger.
 const maxPayload = 64 << 20
@@ -90,43 +85,15 @@ func (r reader) expiry(ctx context.Context, key []byte) (int64, error) {
 
 // key reads a whole key.
 func (r reader) key(ctx context.Context, key []byte) (content, error) {
-	payload, expireAt, err := r.dump(ctx, key)
-	if err != nil || payload == nil {
+	whole, err := apply.Read(ctx, r, key)
+	if err != nil || whole.Dump == nil {
 		return content{}, err
 	}
-	v, err := rdb.Decode(payload, maxPayload)
+	v, err := rdb.Decode(whole.Dump, maxPayload)
 	if err != nil {
 		return content{}, fmt.Errorf("what DUMP gave of key %q: %w", clip(key), err)
 	}
-	return content{exists: true, kind: v.Type, value: v.String, items: v.Items, expireAt: expireAt}, nil
-}
-
-// whole is a key's serialised value, or nil if the key doesn't exist, and its expiry.
-type whole struct {
-	payload  []byte
-	expireAt int64
-}
-
-func (w *whole) equals(other *whole) bool {
-	return bytes.Equal(w.payload, other.payload) && w.expireAt == other.expireAt
-}
-
-func (r reader) whole(ctx context.Context, key []byte) (w whole, err error) {
-	w.payload, w.expireAt, err = r.dump(ctx, key)
-	return w, err
-}
-
-// dump returns a key's serialised value and its expiry, or nil if the key doesn't exist. It takes
-// two commands. If the key is removed between them, it counts as missing.
-func (r reader) dump(ctx context.Context, key []byte) (payload []byte, expireAt int64, err error) {
-	payload, ok, err := r.bytes(ctx, "DUMP", key)
-	if err != nil || !ok {
-		return nil, 0, err
-	}
-	if expireAt, err = r.expiry(ctx, key); err != nil || expireAt < 0 {
-		return nil, 0, err
-	}
-	return payload, expireAt, nil
+	return content{exists: true, kind: v.Type, value: v.String, items: v.Items, expireAt: whole.ExpireAt}, nil
 }
 
 // lastWritten returns a time up to a second before the last write of a key, or the zero Time if the

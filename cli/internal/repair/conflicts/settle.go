@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -12,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/conflict"
 )
 
@@ -42,6 +42,8 @@ type Options struct {
 	Other func(context.Context) (*redis.Client, error)
 	// Force writes even if the key has changed since the conflict.
 	Force bool
+	// Undo gets the content that is lost. It may be nil.
+	Undo *apply.Undo
 	// DryRun reads and plans, but writes nothing.
 	DryRun bool
 }
@@ -50,7 +52,7 @@ type Options struct {
 type Result struct {
 	// Command is the write that settles the row; nil if none is needed. Made, if not nil, is
 	// written before it in the same transaction.
-	Made, Command *Command
+	Made, Command *apply.Command
 	Written       bool
 	// Elsewhere: it was written in the other cluster, because clients may not write to this one.
 	Elsewhere bool
@@ -64,7 +66,7 @@ type Result struct {
 // comes back from there.
 func Apply(ctx context.Context, o Options) (*Result, error) {
 	result, err := applyIn(ctx, &o, o.Here, false)
-	if err != nil && strings.Contains(err.Error(), onlySyncer) && Whole(o.Row) && o.Other != nil {
+	if apply.Closed(err) && Whole(o.Row) && o.Other != nil {
 		var other *redis.Client
 		if other, err = o.Other(ctx); err == nil {
 			result, err = applyIn(ctx, &o, other, true)
@@ -76,36 +78,30 @@ func Apply(ctx context.Context, o Options) (*Result, error) {
 	return result, nil
 }
 
-// applyIn settles the row by a write in one of the clusters.
-func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) (result *Result, err error) {
-	err = in.Watch(ctx, func(tx *redis.Tx) error {
-		s := &settling{Options: *o, tx: tx, here: reader{tx}}
+// applyIn settles the row by a plan of one line in one of the clusters.
+func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) (*Result, error) {
+	result := &Result{Elsewhere: elsewhere}
+	err := apply.One(ctx, in, o.Undo, o.Row.Key(), func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
+		s := &settling{Options: *o, here: reader{tx}, elsewhere: elsewhere}
 		if elsewhere {
 			s.here = reader{o.Here}
 			s.Other = func(context.Context) (*redis.Client, error) { return in, nil }
 		}
-		cmd, err := s.plan(ctx)
-		if err != nil {
-			return err
+		change, err := s.plan(ctx)
+		if err != nil || change == nil {
+			return nil, err
 		}
-		result = &Result{Made: s.made, Command: cmd, Elsewhere: elsewhere}
-		if cmd == nil || o.DryRun {
-			return nil
+		if result.Command = change.Commands[len(change.Commands)-1]; len(change.Commands) > 1 {
+			result.Made = change.Commands[0]
 		}
-		_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
-			if s.made != nil {
-				p.Do(ctx, s.made.args()...)
-			}
-			return p.Do(ctx, cmd.args()...).Err()
-		})
-		result.Written = err == nil
-		return err
-	}, string(o.Row.Key()))
+		if o.DryRun {
+			return nil, nil
+		}
+		return change, nil
+	})
+	result.Written = err == nil && result.Command != nil && !o.DryRun
 	return result, err
 }
-
-// onlySyncer is the beginning of the error for a write while clients may not write.
-const onlySyncer = "The cluster is only allowing syncer write"
 
 func explain(err error, row *peers.Row) error {
 	if _, ok := errors.AsType[*failure.Failure](err); ok {
@@ -115,7 +111,7 @@ func explain(err error, row *peers.Row) error {
 	switch {
 	case errors.Is(err, redis.TxFailedErr):
 		return failure.New(failure.Conflict, "look at it (conflicts show) and decide again", "%s was written by somebody else at this moment: nothing was changed", what)
-	case strings.Contains(err.Error(), onlySyncer):
+	case apply.Closed(err):
 		return failure.New(failure.Refused, "settle it in the cluster that clients write to (its conflict log, or its keys), or let clients write here first: POST /synceronly?enable=false",
 			"%s: clients may not write to this cluster now", what)
 	}
@@ -125,9 +121,8 @@ func explain(err error, row *peers.Row) error {
 // settling is the state of one Apply.
 type settling struct {
 	Options
-	tx   *redis.Tx
-	here reader
-	made *Command // Result.Made
+	here      reader
+	elsewhere bool // the write goes into the other cluster
 }
 
 // Whole reports whether a row is settled by writing the whole key.
@@ -140,11 +135,24 @@ func Whole(row *peers.Row) bool {
 	return rec.Action == conflict.Diverge && !timed || rec.There.Type == event.TypeBitmap && rec.Register == conflict.RegisterElement
 }
 
-// plan returns the command that settles the row, or nil if none is needed.
-func (s *settling) plan(ctx context.Context) (*Command, error) {
+// plan returns the change that settles the row, or nil if none is needed.
+func (s *settling) plan(ctx context.Context) (*apply.Change, error) {
 	if Whole(s.Row) {
 		return s.planWhole(ctx)
 	}
+	cmd, err := s.planRegister(ctx)
+	if err != nil || cmd == nil {
+		return nil, err
+	}
+	change := &apply.Change{Commands: []*apply.Command{cmd}}
+	if s.Undo != nil { // otherwise a field of a hash that is too large for DUMP can be settled, too
+		change.Lost, err = apply.Read(ctx, s.here, s.Row.Key())
+	}
+	return change, err
+}
+
+// planRegister returns the command that writes the row's register, or nil if none is needed.
+func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 	rec := s.Row.Record
 	chosen, stands, standing := &rec.Here, &rec.Here, Here
 	if s.Side == There {
@@ -215,71 +223,71 @@ func (s *settling) content(ctx context.Context, side *conflict.Side, now content
 }
 
 // command returns the command that writes content to the row's register.
-func (s *settling) command(rec *conflict.Record, c content) (*Command, error) {
+func (s *settling) command(rec *conflict.Record, c content) (*apply.Command, error) {
 	key := rec.Key
 	switch {
 	case rec.Register == conflict.RegisterElement:
 		return elementCommand(rec, c), nil
 	case rec.Register == conflict.RegisterExpiry && c.expireAt == 0:
-		return commandOf("PERSIST", key), nil
+		return apply.NewCommand("PERSIST", key), nil
 	case c.expired() && !s.Force:
 		return nil, failure.New(failure.Refused, "--force removes the key", "key %q: what side %s had has expired by now (at %s)", clip(key), s.Side, instant(c.expireAt))
 	case rec.Register == conflict.RegisterExpiry:
-		return commandOf("PEXPIREAT", key, decimal(c.expireAt)), nil
+		return apply.NewCommand("PEXPIREAT", key, decimal(c.expireAt)), nil
 	case !c.exists || c.expired():
-		return commandOf("DEL", key), nil
+		return apply.NewCommand("DEL", key), nil
 	case c.kind == event.TypeString && rec.Op == event.OpValue:
-		return commandOf("SET", key, c.value, "KEEPTTL"), nil
+		return apply.NewCommand("SET", key, c.value, "KEEPTTL"), nil
 	case c.kind == event.TypeString && c.expireAt != 0:
-		return commandOf("SET", key, c.value, "PXAT", decimal(c.expireAt)), nil
+		return apply.NewCommand("SET", key, c.value, "PXAT", decimal(c.expireAt)), nil
 	case c.kind == event.TypeString:
-		return commandOf("SET", key, c.value), nil
+		return apply.NewCommand("SET", key, c.value), nil
 	}
-	return restore(key, c.payload(), c.expireAt), nil
+	whole := apply.Content{Dump: c.payload(), ExpireAt: c.expireAt}
+	return whole.Restore(key), nil
 }
 
-func elementCommand(rec *conflict.Record, c content) *Command {
+func elementCommand(rec *conflict.Record, c content) *apply.Command {
 	key, sub := rec.Key, rec.Sub
 	switch t := rec.There.Type; {
 	case t == event.TypeHash && c.exists && c.score != 0:
-		return commandOf("HSETEX", key, "PXAT", decimal(int64(c.score)), "FIELDS", "1", sub, c.value)
+		return apply.NewCommand("HSETEX", key, "PXAT", decimal(int64(c.score)), "FIELDS", "1", sub, c.value)
 	case t == event.TypeHash && c.exists:
-		return commandOf("HSET", key, sub, c.value)
+		return apply.NewCommand("HSET", key, sub, c.value)
 	case t == event.TypeHash:
-		return commandOf("HDEL", key, sub)
+		return apply.NewCommand("HDEL", key, sub)
 	case t == event.TypeSet && c.exists:
-		return commandOf("SADD", key, sub)
+		return apply.NewCommand("SADD", key, sub)
 	case t == event.TypeSet:
-		return commandOf("SREM", key, sub)
+		return apply.NewCommand("SREM", key, sub)
 	case c.exists:
-		return commandOf("ZADD", key, score(c.score), sub)
+		return apply.NewCommand("ZADD", key, score(c.score), sub)
 	}
-	return commandOf("ZREM", key, sub)
+	return apply.NewCommand("ZREM", key, sub)
 }
 
-// planWhole returns the command that writes the whole key as it is in the chosen cluster. It returns
+// planWhole returns the change that writes the whole key as it is in the chosen cluster. It returns
 // nil if both clusters are known to have the same.
-func (s *settling) planWhole(ctx context.Context) (*Command, error) {
-	if s.Other == nil && s.Side == There {
-		return nil, failure.New(failure.Refused, "name it: --other HOST:GRPC", "key %q has diverged: what side there has, all of it, is in the other cluster only", clip(s.Row.Key()))
+func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
+	key := s.Row.Key()
+	if s.Other == nil && (s.Side == There || s.Undo != nil) {
+		return nil, failure.New(failure.Refused, "name it: --other HOST:GRPC", "key %q has diverged: what side there has, all of it, is in the other cluster only", clip(key))
 	}
-	chosen, err := s.here.whole(ctx, s.Row.Key())
+	here, err := apply.Read(ctx, s.here, key)
 	if err != nil {
 		return nil, fmt.Errorf("reading the whole key on side here: %w", err)
 	}
+	var there apply.Content
 	if s.Other != nil {
 		other, err := s.Other(ctx)
 		if err != nil {
 			return nil, err
 		}
-		there, err := reader{other}.whole(ctx, s.Row.Key())
-		switch {
-		case err != nil:
+		if there, err = apply.Read(ctx, other, key); err != nil {
 			return nil, fmt.Errorf("reading the whole key on side there: %w", err)
-		case there.equals(&chosen):
+		}
+		if there.Equal(&here) {
 			return nil, nil
-		case s.Side == There:
-			chosen = there
 		}
 	}
 	if !s.Force {
@@ -287,25 +295,16 @@ func (s *settling) planWhole(ctx context.Context) (*Command, error) {
 			return nil, err
 		}
 	}
-	if chosen.payload == nil {
-		return s.removal(ctx)
+	chosen, lost, old := here, there, here
+	if s.Side == There {
+		chosen, lost = there, here
 	}
-	return restore(s.Row.Key(), chosen.payload, chosen.expireAt), nil
-}
-
-// removal returns the command that removes the whole key. DEL of a missing key would be no change,
-// so nothing would be replayed and the other cluster would keep its key. Therefore a missing key is
-// first created in the same transaction.
-func (s *settling) removal(ctx context.Context) (*Command, error) {
-	key := s.Row.Key()
-	there, err := s.tx.Do(ctx, "EXISTS", key).Int64()
-	if err != nil {
-		return nil, fmt.Errorf("whether the key is there: %w", err)
+	if s.elsewhere {
+		old = there
 	}
-	if there == 0 {
-		s.made = commandOf("SET", key, "")
-	}
-	return commandOf("DEL", key), nil
+	change := chosen.Replace(key, old)
+	change.Lost = lost
+	return change, nil
 }
 
 // untouched refuses a key that was written after the last conflict. The time of the key's last

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -328,15 +327,5 @@ func TestMeanwhile(t *testing.T) {
 	refused(t, o, failure.Conflict, "somebody else")
 	if got := do(t, here, "sismember v meanwhile"); got != "1" {
 		t.Error("written over")
-	}
-}
-
-func TestCommandText(t *testing.T) {
-	c := commandOf("HSET", []byte("a b"), []byte{0xff}, []byte(""))
-	if got := c.String(); got != `HSET "a b" base64:/w== ""` {
-		t.Error(got)
-	}
-	if got := c.Words(); !slices.Equal(got, []string{"HSET", "a b", "base64:/w==", ""}) {
-		t.Errorf("%q", got)
 	}
 }

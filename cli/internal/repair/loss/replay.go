@@ -72,26 +72,26 @@ func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why stri
 	if slices.ContainsFunc(writes, func(w *Write) bool { return !w.Replays }) {
 		return "a range of keys was removed at once", nil
 	}
-	err = r.Client.Watch(ctx, func(tx *redis.Tx) error {
+	err = apply.One(ctx, r.Client, nil, key, func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
 		states, err := r.Survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()}, [][]byte{key}, 0)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if newest := states[0].Newest(); newest.Later(writes[0].Version) {
 			why = fmt.Sprintf("%s has a later write, of %s by %s", r.Survivor.Cluster(), time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano), newest.Cluster)
-			return nil
+			return nil, nil
 		}
 		now, err := apply.Read(ctx, tx, key)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		next, err := after(key, &now, writes)
 		if err != nil {
 			why = err.Error()
-			return nil
+			return nil, nil
 		}
-		return next.Write(ctx, tx, key, now.Dump != nil)
-	}, string(key))
+		return next.Replace(key, now), nil
+	})
 	if errors.Is(err, redis.TxFailedErr) {
 		return "somebody wrote it at this moment", nil
 	}

@@ -17,7 +17,7 @@
 //
 // The two versions are the latest of the key in A and in B, as TIME@CLUSTER, or "none" if there is no
 // such key. If a version has changed since, the line isn't carried out. A put line is in undo files: SUM is the digest of
-// the content that must be there, and MS is the expiry.
+// the content that must be there, and MS is the expiry. A plan of put lines may name no nodes of B.
 package plan
 
 import (

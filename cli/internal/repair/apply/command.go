@@ -1,4 +1,4 @@
-package conflicts
+package apply
 
 import (
 	"encoding/base64"
@@ -15,7 +15,8 @@ type Command struct {
 	payload int
 }
 
-func commandOf(name string, words ...any) *Command {
+// NewCommand returns a command. Each word is a string or a []byte.
+func NewCommand(name string, words ...any) *Command {
 	c := &Command{words: [][]byte{[]byte(name)}}
 	for _, w := range words {
 		switch w := w.(type) {
@@ -25,12 +26,6 @@ func commandOf(name string, words ...any) *Command {
 			c.words = append(c.words, []byte(w))
 		}
 	}
-	return c
-}
-
-func restore(key, payload []byte, expireAt int64) *Command {
-	c := commandOf("RESTORE", key, decimal(expireAt), payload, "REPLACE", "ABSTTL")
-	c.payload = 3
 	return c
 }
 
