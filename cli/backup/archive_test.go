@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
@@ -22,6 +23,7 @@ import (
 
 // The first night creates the changefeed, and the next ones use it.
 func TestArchive(t *testing.T) {
+	t.Parallel()
 	s := pairtest.NewSide(t, "dc-a", 2)
 	pairtest.MustSet(t, s, "users:1", "Ada")
 	client, err := admin.Dial([]string{s.GRPC})
@@ -44,9 +46,7 @@ func TestArchive(t *testing.T) {
 		t.Fatalf("after a URI that doesn't work: %v, %v", all, err)
 	}
 
-	began := time.Now()
 	code, stdout, stderr := night(folder)
-	t.Logf("the first night took %s", time.Since(began))
 	if code != 0 || !strings.Contains(stderr, "created changefeed archive-default, which archives all changes to file:///") {
 		t.Fatalf("exit %d: %s%s", code, stdout, stderr)
 	}
@@ -60,11 +60,9 @@ func TestArchive(t *testing.T) {
 		t.Fatalf("%+v, %v", b, err)
 	}
 
-	began = time.Now()
 	if code, stdout, stderr := night(uri + "/"); code != 0 || stderr != "" {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
-	t.Logf("the next one took %s", time.Since(began))
 	if code, _, stderr := night("file://" + t.TempDir()); code != 6 || !strings.Contains(stderr, "changefeed archive-default archives to another place") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
@@ -87,6 +85,7 @@ func TestArchive(t *testing.T) {
 
 // A rebuilt cluster doesn't touch the archive of the old one, from which it was restored.
 func TestArchiveOfRebuiltCluster(t *testing.T) {
+	t.Parallel()
 	folder, data := t.TempDir(), []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	night := func(s *pairtest.Side, i int) (stderr string) {
 		pairtest.MustSet(t, s, "night", fmt.Sprint(i))
@@ -154,6 +153,7 @@ func backdate(t *testing.T, manifest string, day time.Time) (renamed string) {
 
 // What is left after prune still has every moment since the given time.
 func TestPruneArchive(t *testing.T) {
+	t.Parallel()
 	s := pairtest.NewSide(t, "dc-a", 2)
 	folder, data := t.TempDir(), t.TempDir()
 	client, err := admin.Dial([]string{s.GRPC})
@@ -257,28 +257,30 @@ func TestPruneArchive(t *testing.T) {
 func restorable(t *testing.T, path string) (from, to time.Time) {
 	t.Helper()
 	pattern := regexp.MustCompile(`(?m)^restore --to can bring back any moment from (\S+) to (\S+), with file:///`)
-	for deadline := time.Now().Add(time.Minute); ; {
+	var found [][]string
+	testkit.Await(t, "a moment that can be restored", func() error {
 		code, stdout, stderr := command(t, "verify", path)
-		found := pattern.FindAllStringSubmatch(stdout, -1)
-		if code != 0 || len(found) > 1 || len(found) == 0 && !strings.Contains(stdout, "has only reached ") || time.Now().After(deadline) {
+		found = pattern.FindAllStringSubmatch(stdout, -1)
+		if code != 0 || len(found) > 1 || len(found) == 0 && !strings.Contains(stdout, "has only reached ") {
 			t.Fatalf("exit %d: %s%s", code, stdout, stderr)
 		}
 		if len(found) == 0 {
-			<-time.After(100 * time.Millisecond)
-			continue
+			return errors.New(stdout)
 		}
-		var errs [2]error
-		from, errs[0] = time.Parse(time.RFC3339, found[0][1])
-		to, errs[1] = time.Parse(time.RFC3339, found[0][2])
-		if err := errors.Join(errs[:]...); err != nil {
-			t.Fatal(err)
-		}
-		return from, to
+		return nil
+	})
+	var errs [2]error
+	from, errs[0] = time.Parse(time.RFC3339, found[0][1])
+	to, errs[1] = time.Parse(time.RFC3339, found[0][2])
+	if err := errors.Join(errs[:]...); err != nil {
+		t.Fatal(err)
 	}
+	return from, to
 }
 
 // An archive with a gap gives the moments on both sides.
 func TestVerifyGap(t *testing.T) {
+	t.Parallel()
 	s := pairtest.NewSide(t, "dc-a", 2)
 	folder, data := t.TempDir(), t.TempDir()
 	client, err := admin.Dial([]string{s.GRPC})

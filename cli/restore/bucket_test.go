@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
 )
 
 // TestBucket restores a moment from a backup and an archive that are both in a bucket.
@@ -40,19 +41,10 @@ func TestBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	pairtest.MustSet(t, s, "users:42", "Eve")
-	before := time.Now().Add(time.Millisecond)
-	<-time.After(2 * time.Millisecond) // the clock passes that moment
+	before := restoretest.Between(t)
 	s.Client.Del(t.Context(), "users:42")
 	args := []string{"-lookup", s.GRPC, "-data", data, "--archive", archive, "--to", before.Format(time.RFC3339Nano)}
-	for deadline := time.Now().Add(time.Minute); ; {
-		code, _, stderr := command(t, args...)
-		if code == 0 && strings.Contains(stderr, "added 1 change since the backup") && !strings.Contains(stderr, "may be missing") {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("exit %d: %s", code, stderr)
-		}
-	}
+	restoresOneChange(t, args...)
 	if user := s.Client.Get(t.Context(), "users:42").Val(); user != "Eve" {
 		t.Errorf("the user is %q", user)
 	}

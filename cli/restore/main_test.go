@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
@@ -163,6 +165,18 @@ func TestOnly(t *testing.T) {
 	}
 }
 
+// restoresOneChange runs restore until the archive has reached its moment, with one change.
+func restoresOneChange(t *testing.T, args ...string) {
+	t.Helper()
+	testkit.Await(t, "the archive to reach the moment", func() error {
+		code, _, stderr := command(t, args...)
+		if code != 0 || !strings.Contains(stderr, "added 1 change since the backup") || strings.Contains(stderr, "may be missing") {
+			return fmt.Errorf("exit %d: %s", code, stderr)
+		}
+		return nil
+	})
+}
+
 // A key that was deleted by mistake comes back as it was a moment before, beside the live data.
 func TestUndo(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 2)
@@ -182,22 +196,13 @@ func TestUndo(t *testing.T) {
 	archive := &backupfmt.Archive{URI: spec.SinkURI, Changefeed: spec.ID}
 	save(t, s, data, 1, archive)
 	pairtest.MustSet(t, s, "users:42", "Eve")
-	before := time.Now().Add(time.Millisecond)
-	<-time.After(2 * time.Millisecond) // the clock passes that moment
+	before := restoretest.Between(t)
 	s.Client.Del(t.Context(), "users:42")
 	pairtest.MustSet(t, s, "other:1", "new")
 	save(t, s, data, 0, archive) // too late to help
 
 	args := []string{"-lookup", s.GRPC, "-data", data, "--only", "users"}
-	for deadline := time.Now().Add(time.Minute); ; {
-		code, _, stderr := command(t, append(args, "--to", before.Format(time.RFC3339Nano))...)
-		if code == 0 && strings.Contains(stderr, "added 1 change since the backup") && !strings.Contains(stderr, "may be missing") {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("exit %d: %s", code, stderr)
-		}
-	}
+	restoresOneChange(t, append(args, "--to", before.Format(time.RFC3339Nano))...)
 	if user, other := s.Client.Get(t.Context(), "users:42").Val(), s.Client.Get(t.Context(), "other:1").Val(); user != "Eve" || other != "new" {
 		t.Errorf("the user is %q, the other key %q", user, other)
 	}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -24,17 +24,6 @@ func do(t *testing.T, s *pairtest.Side, words string) string {
 		t.Fatalf("%s: %s: %v", s.ID, words, err)
 	}
 	return fmt.Sprint(v)
-}
-
-// soon waits until is returns true, for at most 30 seconds.
-func soon(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for tick := time.NewTicker(50 * time.Millisecond); !is(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: it isn't so", what)
-		}
-	}
 }
 
 // rowOf returns the conflict log's row about a key, or nil if there is none.
@@ -76,7 +65,7 @@ func TestApplyLost(t *testing.T) {
 	at := " --cluster " + w.A.GRPC
 	for key, look := range map[string]string{"users:1": "get users:1", "users:2": "hget users:2 name"} {
 		var row map[string]any
-		soon(t, key, func() bool { row = rowOf(t, w.A, key, ""); return row != nil })
+		testkit.Eventually(t, key, func() bool { row = rowOf(t, w.A, key, ""); return row != nil })
 		if row["action"] != "overwrite" || do(t, w.A, look) != "from-dc-b" {
 			t.Fatalf("%v", row)
 		}
@@ -88,7 +77,7 @@ func TestApplyLost(t *testing.T) {
 		if got := must(t, "conflicts apply --side here "+id+at); !strings.Contains(got, "from-dc-a") || !strings.Contains(got, "the row is removed") {
 			t.Error(got)
 		}
-		soon(t, key+" in dc-b", func() bool { return do(t, w.B, look) == "from-dc-a" })
+		testkit.Eventually(t, key+" in dc-b", func() bool { return do(t, w.B, look) == "from-dc-a" })
 		if r := command(t, "conflicts apply --side here "+id+at); r.code != 4 {
 			t.Errorf("once more: %+v", r)
 		}
@@ -105,7 +94,7 @@ func TestApplyDiverged(t *testing.T) {
 			w := parted(t)
 			var row map[string]any
 			for _, s := range []*pairtest.Side{w.A, w.B} {
-				soon(t, "tags has diverged in "+s.ID, func() bool { row = rowOf(t, s, "tags", "--diverged"); return row != nil })
+				testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool { row = rowOf(t, s, "tags", "--diverged"); return row != nil })
 			}
 			row = rowOf(t, w.A, "tags", "--diverged")
 			words := "conflicts apply --json --side " + side + " --cluster " + w.A.GRPC + " " + row["id"].(string)
@@ -123,7 +112,7 @@ func TestApplyDiverged(t *testing.T) {
 			}
 			want := map[string]string{"here": "[from-dc-a]", "there": "[from-dc-b]"}[side]
 			for _, s := range []*pairtest.Side{w.A, w.B} {
-				soon(t, "tags is repaired in "+s.ID, func() bool { return do(t, s, "lrange tags 0 -1") == want && rowOf(t, s, "tags", "--diverged") == nil })
+				testkit.Eventually(t, "tags is repaired in "+s.ID, func() bool { return do(t, s, "lrange tags 0 -1") == want && rowOf(t, s, "tags", "--diverged") == nil })
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -223,7 +224,7 @@ func TestDiffDetails(t *testing.T) {
 	w := parted(t)
 	want := map[string]string{}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		soon(t, "tags has diverged in "+s.ID, func() bool {
+		testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool {
 			row := rowOf(t, s, "tags", "--diverged")
 			if row == nil {
 				return false

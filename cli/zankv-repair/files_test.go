@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
@@ -52,13 +53,13 @@ func TestDiffFiles(t *testing.T) {
 		do(t, s, words)
 	}
 	for _, sides := range []string{" --a " + s.GRPC + " --b " + data, " --a " + data + " --b-archive " + folder} {
-		soon(t, sides, func() bool {
+		testkit.Eventually(t, sides, func() bool {
 			r := command(t, "diff"+sides)
 			return r.code == 1 && strings.Count(r.stdout, "\n") == len(changes)
 		})
 	}
 	for _, sides := range []string{" --a " + s.GRPC + " --b-archive " + folder, " --a " + data + " --a-archive " + folder + " --b " + s.GRPC} {
-		soon(t, sides, func() bool { // the archive gets the changes of each partition by itself
+		testkit.Eventually(t, sides, func() bool { // the archive gets the changes of each partition by itself
 			r := command(t, "diff"+sides)
 			return r.code == 0 && r.stdout == ""
 		})

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -23,7 +24,7 @@ func diverge(t *testing.T, w *pairtest.Pair, keys ...string) {
 	pairtest.Carry(t, w.A, w.B)
 	pairtest.Carry(t, w.B, w.A)
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		soon(t, "the keys have diverged in "+s.ID, func() bool { return divergedIn(t, s) == len(keys) })
+		testkit.Eventually(t, "the keys have diverged in "+s.ID, func() bool { return divergedIn(t, s) == len(keys) })
 	}
 }
 
@@ -59,9 +60,9 @@ func TestApplyMany(t *testing.T) {
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
 		for key, want := range map[string]string{"jobs:1": "[from-dc-a]", "jobs:2": "[from-dc-a]", "work:1": "[from-dc-b]", "work:2": "[from-dc-b]"} {
-			soon(t, key+" is settled in "+s.ID, func() bool { return do(t, s, "lrange "+key+" 0 -1") == want })
+			testkit.Eventually(t, key+" is settled in "+s.ID, func() bool { return do(t, s, "lrange "+key+" 0 -1") == want })
 		}
-		soon(t, "no key is diverged in "+s.ID, func() bool { return divergedIn(t, s) == 0 })
+		testkit.Eventually(t, "no key is diverged in "+s.ID, func() bool { return divergedIn(t, s) == 0 })
 	}
 	if got := must(t, "conflicts list --cluster "+w.A.GRPC); !strings.Contains(got, "0 conflicts") {
 		t.Error(got)
@@ -83,7 +84,7 @@ func TestApplyWhereClosed(t *testing.T) {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		soon(t, "jobs is settled in "+s.ID, func() bool { return do(t, s, "lrange jobs 0 -1") == "[from-dc-b]" && divergedIn(t, s) == 1 })
+		testkit.Eventually(t, "jobs is settled in "+s.ID, func() bool { return do(t, s, "lrange jobs 0 -1") == "[from-dc-b]" && divergedIn(t, s) == 1 })
 	}
 	w.B.SetClosed(t, false)
 	do(t, w.A, "lset same 0 x")
@@ -125,10 +126,10 @@ func TestFirstWayBack(t *testing.T) {
 			}
 		})
 	}
-	soon(t, "dc-b has each key", func() bool { return do(t, b, "dbsize") == "1400" })
+	testkit.Eventually(t, "dc-b has each key", func() bool { return do(t, b, "dbsize") == "1400" })
 	pause()
 	more := written.Load() + 200
-	soon(t, "dc-b is behind", func() bool { return written.Load() > more })
+	testkit.Eventually(t, "dc-b is behind", func() bool { return written.Load() > more })
 	pairtest.Carry(t, b, a)
 	pairtest.AllArrives(t, b, a)
 	pairtest.Carry(t, a, b)
@@ -161,8 +162,8 @@ func TestCounters(t *testing.T) {
 	pairtest.Carry(t, w.A, w.B)
 	pairtest.Carry(t, w.B, w.A)
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		soon(t, "both counts are in "+s.ID, func() bool { return do(t, s, "hvals hits") == "[7 3]" && do(t, s, "get visits") == "3" })
-		soon(t, "both scores are in "+s.ID, func() bool {
+		testkit.Eventually(t, "both counts are in "+s.ID, func() bool { return do(t, s, "hvals hits") == "[7 3]" && do(t, s, "get visits") == "3" })
+		testkit.Eventually(t, "both scores are in "+s.ID, func() bool {
 			return do(t, s, "zunion 2 {pages}:dc-a {pages}:dc-b withscores") == "[home 10]"
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
@@ -37,14 +38,14 @@ func TestStatus(t *testing.T) {
 	w := pairtest.New(t)
 	stop := pairtest.Carry(t, w.A, w.B)
 	pairtest.MustSet(t, w.A, "k", "1")
-	soon(t, "dc-b has everything", func() bool {
+	testkit.Eventually(t, "dc-b has everything", func() bool {
 		s := standing(t, w)
 		a := way(t, &s, "dc-a")
 		return a.State == switchover.WayRuns && a.Entries == 0
 	})
 	stop()
 	pairtest.MustSet(t, w.A, "k", "2")
-	soon(t, "a write is missing", func() bool {
+	testkit.Eventually(t, "a write is missing", func() bool {
 		s := standing(t, w)
 		a := way(t, &s, "dc-a")
 		return a.State == switchover.WayIdle && a.Entries == 1 && a.Seconds > 0
@@ -131,7 +132,7 @@ func runPrinted(t *testing.T, w *pairtest.Pair, line string) {
 			t.Fatalf("%s: %v", line, err)
 		}
 	case "zankv-repair status":
-		soon(t, "each has the other's changes", func() bool {
+		testkit.Eventually(t, "each has the other's changes", func() bool {
 			s := standing(t, w)
 			return way(t, &s, "dc-a").Entries == 0 && way(t, &s, "dc-b").Entries == 0
 		})

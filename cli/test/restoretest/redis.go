@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -37,17 +38,14 @@ func Redis(t *testing.T, dir string, args ...string) *redis.Client {
 	t.Cleanup(p.Kill)
 	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, MaxRetries: -1, Protocol: 2, DisableIdentity: true, ReadTimeout: time.Minute})
 	t.Cleanup(func() { c.Close() })
-	deadline := time.NewTimer(30 * time.Second)
-	defer deadline.Stop()
-	for tick := time.NewTicker(20 * time.Millisecond); c.DBSize(t.Context()).Err() != nil; {
+	testkit.Await(t, "redis-server", func() error {
 		select {
-		case <-tick.C:
 		case <-p.Ended():
 			t.Fatal(p.LogTail())
-		case <-deadline.C:
-			t.Fatal(p.LogTail())
+		default:
 		}
-	}
+		return c.DBSize(t.Context()).Err()
+	})
 	return c
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // Fill writes random keys of all types: binary names, expiries, and collections that need several
@@ -84,6 +86,15 @@ func fillStreams(ctx context.Context, r *rand.Rand, pipe redis.Pipeliner) {
 			pipe.PExpire(ctx, key, time.Hour)
 		}
 	}
+}
+
+// Between returns a time that is after every earlier write and before every later one.
+func Between(t *testing.T) time.Time {
+	t.Helper()
+	const gap = time.Millisecond
+	at := time.Now().Add(gap)
+	testkit.Eventually(t, "the clock to pass the moment", func() bool { return time.Since(at) > gap })
+	return at
 }
 
 // Content returns each key's value and expiry, except for keys that begin with "load".

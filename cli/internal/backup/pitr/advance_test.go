@@ -34,16 +34,6 @@ type moment struct {
 	want map[string]string
 }
 
-// between returns a time that is after every earlier write and before every later one.
-func between() time.Time {
-	const gap = time.Millisecond
-	at := time.Now().Add(gap)
-	timer := time.NewTimer(2 * gap) // the clock must pass it before the next write
-	defer timer.Stop()
-	<-timer.C
-	return at
-}
-
 func save(t *testing.T, s *pairtest.Side) *backupdir.Backup {
 	t.Helper()
 	top, err := s.Peer.Topology(t.Context(), local.Namespace)
@@ -160,18 +150,24 @@ func TestRandomMoments(t *testing.T) {
 			a.Client.SetBit(t.Context(), "b:bits", 9001, 1)
 		}
 		load(1 + r.IntN(60))
-		moments = append(moments, moment{between(), base, restoretest.Content(t, a.Client)})
+		moments = append(moments, moment{restoretest.Between(t), base, restoretest.Content(t, a.Client)})
 	}
 	// A change of the expiry alone leaves the version.
 	pairtest.MustSet(t, a, "b:kept", "v")
 	base = save(t, a)
 	a.Client.PExpire(t.Context(), "b:kept", time.Hour)
-	moments = append(moments, moment{between(), base, restoretest.Content(t, a.Client)})
+	moments = append(moments, moment{restoretest.Between(t), base, restoretest.Content(t, a.Client)})
 	fresh := save(t, a)
 	load(1)
 	early := time.Unix(0, base.Manifest.Cuts[0].Clock-1)
 	o := Options{Base: base, Archive: &backupfmt.Archive{URI: folder}, Dir: filepath.Join(t.TempDir(), "last"), To: Moment{Time: moments[len(moments)-1].at}}
-	waitFor(t, o)
+	testkit.Await(t, "the archive to reach the last moment", func() error {
+		result, err := Make(t.Context(), o)
+		if err == nil && result.Ended {
+			err = fmt.Errorf("it ends at %s", result.Last)
+		}
+		return err
+	})
 	made := make([]*backupdir.Backup, len(moments))
 	var group errgroup.Group
 	group.SetLimit(4)
@@ -261,23 +257,5 @@ func TestRandomMoments(t *testing.T) {
 	o.To, o.Archive = Moment{}, &backupfmt.Archive{URI: t.TempDir()}
 	if _, err := Make(t.Context(), o); failure.Of(err).Code != failure.NotFound {
 		t.Error(err)
-	}
-}
-
-// waitFor waits until the archive has everything up to the moment.
-func waitFor(t *testing.T, o Options) {
-	t.Helper()
-	deadline := time.NewTimer(time.Minute)
-	defer deadline.Stop()
-	for tick := time.NewTicker(100 * time.Millisecond); ; {
-		result, err := Make(t.Context(), o)
-		if err == nil && !result.Ended {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			t.Fatalf("the archive doesn't reach the moment: %+v, %v", result, err)
-		}
 	}
 }

@@ -86,20 +86,21 @@ func TestAnotherCluster(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	a, b := pairtest.NewSide(t, "dc-a", 3), pairtest.NewSide(t, "dc-b", 5)
 	restoretest.Fill(t, r, a.Client)
+	// One key is alive in the backup, and has expired on the clock of the restore.
+	a.Client.Set(t.Context(), "short:1", "v", 30*time.Minute)
+	later := func(o *Options) { o.Now = func() time.Time { return time.Now().Add(30 * time.Minute) } }
 	dir := filepath.Join(t.TempDir(), "data")
 	stop := load(t, a.Client)
 	save(t, a, dir)
 	stop()
-	for a.Client.Exists(t.Context(), "short:1").Val() == 1 {
-		time.Sleep(10 * time.Millisecond)
-	}
+	a.Client.Del(t.Context(), "short:1")
 	want := restoretest.Content(t, a.Client)
 
 	// The runs get longer, so that a slow machine gets past the largest key, too.
 	breaks := 0
 	for longest := 1500; ; longest += longest / 4 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(longest))*time.Millisecond)
-		counts, err := bring(ctx, t, b, dir, nil)
+		counts, err := bring(ctx, t, b, dir, later)
 		cancel()
 		if err == nil {
 			if counts.Expired != 1 || counts.Restored != int64(len(want))+2 {
@@ -121,7 +122,7 @@ func TestAnotherCluster(t *testing.T) {
 		t.Errorf("a transaction was cut: %q and %q", x, y)
 	}
 	// Once more: every key is replaced by itself.
-	if _, err := bring(t.Context(), t, b, dir, nil); err != nil {
+	if _, err := bring(t.Context(), t, b, dir, later); err != nil {
 		t.Fatal(err)
 	}
 	restoretest.Same(t, "restored twice", restoretest.Content(t, b.Client), want)

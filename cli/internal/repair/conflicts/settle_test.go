@@ -85,8 +85,8 @@ func row(rec conflict.Record) *peers.Row {
 	return &peers.Row{Namespace: local.Namespace, Record: &rec}
 }
 
-// later returns a time at which every write so far is more than a second old.
-func later() int64 { return time.Now().Add(2 * time.Second).UnixNano() }
+// later returns a time after all writes of a test, however slow the machine is.
+func later() int64 { return time.Now().Add(time.Hour).UnixNano() }
 
 func settle(t *testing.T, o Options) *Result {
 	t.Helper()

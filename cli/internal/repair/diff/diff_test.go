@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
@@ -97,12 +98,7 @@ func compareSides(t testing.TB, w *pairtest.Pair) (keys []string, a, b *contents
 // settle waits until all changes have arrived, so that only n keys differ.
 func settle(t testing.TB, w *pairtest.Pair, n int) {
 	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for tick := time.NewTicker(100 * time.Millisecond); len(compare(t, w)) != n; <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("the changes don't arrive")
-		}
-	}
+	testkit.Eventually(t, "the changes to arrive", func() bool { return len(compare(t, w)) == n })
 }
 
 func TestPlanted(t *testing.T) {

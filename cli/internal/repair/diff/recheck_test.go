@@ -1,10 +1,11 @@
 package diff_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/test/pairtest"
@@ -28,7 +29,7 @@ func TestNext(t *testing.T) {
 	// change a moment after clients see it.
 	settles := func(unequal ...string) {
 		t.Helper()
-		for began := time.Now(); ; {
+		testkit.Await(t, fmt.Sprintf("the unequal keys %q", unequal), func() error {
 			n, err := c.Next(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -37,13 +38,11 @@ func TestNext(t *testing.T) {
 			for _, key := range c.Unequal(0) {
 				got = append(got, string(key))
 			}
-			if n == len(unequal) && slices.Equal(got, unequal) {
-				return
+			if n != len(unequal) || !slices.Equal(got, unequal) {
+				return fmt.Errorf("%d compared, unequal: %q", n, got)
 			}
-			if time.Since(began) > 10*time.Second {
-				t.Fatalf("%d compared, unequal: %q; want %q", n, got, unequal)
-			}
-		}
+			return nil
+		})
 	}
 	settles()
 	stop()
