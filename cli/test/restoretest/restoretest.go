@@ -26,8 +26,8 @@ func Fill(t *testing.T, r *rand.Rand, c *redis.Client) {
 	for i := range 600 {
 		key := name(i)
 		many := 1 + r.IntN(20)
-		if i < 8 {
-			many = 12000
+		if i < 4 {
+			many = 8300 // a first, a middle and a last piece of each type
 		}
 		for from := 0; from < many; from += 4000 {
 			var args []any
@@ -69,20 +69,21 @@ func Fill(t *testing.T, r *rand.Rand, c *redis.Client) {
 // fillStreams writes a stream of several pieces, a small one, and one without entries. They have
 // consumer groups with pending entries, some of which are deleted.
 func fillStreams(ctx context.Context, r *rand.Rand, pipe redis.Pipeliner) {
-	for i, entries := range []int{9000, 5, 0} {
+	// A piece has 4096 rows. One ends among the entries, and one among the pending entries.
+	for i, entries := range []int{4800, 5, 0} {
 		key := fmt.Sprintf("jobs:%d", i)
 		pipe.XGroupCreateMkStream(ctx, key, "a group", "0")
 		for j := range entries {
 			pipe.XAdd(ctx, &redis.XAddArgs{Stream: key, ID: fmt.Sprintf("%d-%d", 1+j/3, j), Values: []any{"f\xff", strings.Repeat("v", r.IntN(60)), "", j}})
 		}
 		for _, consumer := range []string{"ann", "bob", "ann"} {
-			pipe.Do(ctx, "XREADGROUP", "GROUP", "a group", consumer, "COUNT", 1+entries/5, "BLOCK", 1, "STREAMS", key, ">")
+			pipe.Do(ctx, "XREADGROUP", "GROUP", "a group", consumer, "COUNT", 1+entries/4, "BLOCK", 1, "STREAMS", key, ">")
 		}
 		pipe.XDel(ctx, key, "1-0", "1-2", fmt.Sprintf("%d-%d", 1+entries/3, entries))
 		pipe.XAck(ctx, key, "a group", "1-1")
 		pipe.XGroupCreate(ctx, key, "idle", "$")
 		pipe.XGroupCreateConsumer(ctx, key, "idle", "nobody")
-		if entries < 9000 {
+		if i > 0 {
 			pipe.PExpire(ctx, key, time.Hour)
 		}
 	}

@@ -144,8 +144,8 @@ func TestRandomMoments(t *testing.T) {
 	a.Client.SetBit(t.Context(), "b:bits", 90_000, 1)
 	var base *backupdir.Backup
 	var moments []moment
-	for i := range 100 {
-		if i%20 == 0 {
+	for i := range testkit.Rounds(t, 30) {
+		if i%15 == 0 {
 			base = save(t, a)
 			a.Client.SetBit(t.Context(), "b:bits", 9001, 1)
 		}

@@ -22,10 +22,11 @@ type key struct {
 	facts backupfmt.Facts
 }
 
+// numbered returns n items of 4 KiB. So 64 of them fill a piece of a collection.
 func numbered(name string, n int) []string {
 	all := make([]string, n)
 	for i := range all {
-		all[i] = fmt.Sprintf("%s%d", name, i)
+		all[i] = fmt.Sprintf("%s%04095d", name, i)
 	}
 	return all
 }
@@ -77,9 +78,9 @@ func TestBreakAnywhere(t *testing.T) {
 	ctx := t.Context()
 	path := write(t, t.TempDir(), backupfmt.Header{Namespace: "default", Table: "l", Type: backupfmt.List}, true,
 		key{name: "small", parts: [][]string{{"a", "b"}}},
-		key{name: "large", parts: [][]string{numbered("x", 9000), numbered("y", 10), numbered("z", 10)}, facts: backupfmt.Facts{ExpireAt: 1 << 42}},
-		key{name: "old", parts: [][]string{numbered("new", 5000)}},
-		key{name: "other", parts: [][]string{numbered("o", 5000)}},
+		key{name: "large", parts: [][]string{numbered("x", 130), numbered("y", 10), numbered("z", 10)}, facts: backupfmt.Facts{ExpireAt: 1 << 42}},
+		key{name: "old", parts: [][]string{numbered("new", 70)}},
+		key{name: "other", parts: [][]string{numbered("o", 70)}},
 		key{name: "last", parts: [][]string{{"c"}}})
 	for _, ifAbsent := range []bool{false, true} {
 		for n := range 1000 {
@@ -99,11 +100,11 @@ func TestBreakAnywhere(t *testing.T) {
 					t.Fatalf("after a break at call %d: %v", n, err)
 				}
 			}
-			old := int64(5000)
+			old := int64(70)
 			if ifAbsent {
 				old = 1
 			}
-			for key, want := range map[string]int64{"l:small": 2, "l:large": 9020, "l:old": old, "l:other": 5000, "l:last": 1} {
+			for key, want := range map[string]int64{"l:small": 2, "l:large": 150, "l:old": old, "l:other": 70, "l:last": 1} {
 				if got := s.Client.LLen(ctx, key).Val(); got != want {
 					t.Errorf("if absent %v, after a break at call %d: %s has %d items, want %d", ifAbsent, n, key, got, want)
 				}

@@ -96,10 +96,19 @@ func TestAnotherCluster(t *testing.T) {
 	a.Client.Del(t.Context(), "short:1")
 	want := restoretest.Content(t, a.Client)
 
-	// The runs get longer, so that a slow machine gets past the largest key, too.
+	// Four runs break off: in turn at a random time, and at a random record. The fifth has no limit, so
+	// a slow machine doesn't need more runs.
 	breaks := 0
-	for longest := 1500; ; longest += longest / 4 {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(longest))*time.Millisecond)
+	for {
+		ctx, cancel := context.WithCancel(t.Context())
+		switch breaks {
+		case 0, 2:
+			time.AfterFunc(time.Duration(r.IntN(500))*time.Millisecond, cancel)
+		case 1, 3:
+			broken := &countdown{Context: ctx}
+			broken.n.Store(r.Int64N(600))
+			ctx = broken
+		}
 		counts, err := bring(ctx, t, b, dir, later)
 		cancel()
 		if err == nil {
@@ -108,7 +117,7 @@ func TestAnotherCluster(t *testing.T) {
 			}
 			break
 		}
-		if !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, context.Canceled) || breaks == 4 {
 			t.Fatal(err)
 		}
 		breaks++

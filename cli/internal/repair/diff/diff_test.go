@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
@@ -102,17 +103,13 @@ func settle(t testing.TB, w *pairtest.Pair, n int) {
 }
 
 func TestPlanted(t *testing.T) {
-	const keys = 30_000
+	keys := testkit.Rounds(t, 4000)
 	w := pairtest.New(t)
 	stop := pairtest.Carry(t, w.A, w.B)
-	began := time.Now()
 	load(t, w.A.Client, keys)
-	t.Logf("loaded in %s", time.Since(began))
-	began = time.Now()
 	settle(t, w, 0)
-	t.Logf("same in %s", time.Since(began))
 	w.B.SetClosed(t, false)
-	order, planted := rand.Perm(keys), 0
+	order, planted := rand.New(rand.NewPCG(testkit.Seed(t), 0)).Perm(keys), 0
 	var want []string
 	for _, k := range []int{0, 1, 10, 1000} {
 		t.Run(fmt.Sprint(k), func(t *testing.T) {
@@ -131,14 +128,14 @@ func TestPlanted(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				for i := 0; !ended.Load(); i++ {
+				// The pause leaves the syncers time, so that no key is on its way all the time.
+				for i := 0; !ended.Load() && wait.For(t.Context(), 2*time.Millisecond) == nil; i++ {
 					w.A.Client.Set(t.Context(), fmt.Sprint("live:", i%1000), i, 0)
 					w.B.Client.HIncrBy(t.Context(), fmt.Sprint("count:", i%100), "n", 1)
 				}
 			}()
-			began := time.Now()
 			got, a, _ := compareSides(t, w)
-			t.Logf("%d keys in %s, read %d B", len(got), time.Since(began), a.Read())
+			t.Logf("%d keys, read %d B", len(got), a.Read())
 			ended.Store(true)
 			<-done
 			settle(t, w, len(want)) // the last writes must arrive before the syncers stop

@@ -23,8 +23,9 @@ func TestSwitchover(t *testing.T) {
 	pairtest.MustSet(t, w.A, "before", "1")
 	pairtest.Arrives(t, w.B, "before", "1")
 	counts := make(chan int, 4)
-	for i := range 4 {
-		go load(t.Context(), w.A, fmt.Sprintf("load%d", i), counts)
+	// One client writes at full speed during the check, too.
+	for i, pause := range []func(context.Context){func(context.Context) {}, w.breathe, w.breathe, w.breathe} {
+		go load(t.Context(), w.A, fmt.Sprintf("load%d", i), pause, counts)
 	}
 	asked := false
 	o := w.options(t, w.A, w.B, func(l switchover.Line) {

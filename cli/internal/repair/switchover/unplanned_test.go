@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	peers "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -51,7 +52,7 @@ func TestNotDead(t *testing.T) {
 	refusal(t, err, "cluster dc-a answers")
 	ctx, stop := context.WithCancel(t.Context())
 	counts := make(chan int, 1)
-	go load(ctx, w.A, "load", counts)
+	go load(ctx, w.A, "load", func(ctx context.Context) { _ = wait.For(ctx, calmly) }, counts)
 	o := w.failover(t, nil)
 	o.From = peers.Dial([]string{"127.0.0.1:1"})
 	_, err = unplanned(t.Context(), o)

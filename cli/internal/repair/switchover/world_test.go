@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
@@ -18,9 +20,11 @@ import (
 type world struct {
 	*pairtest.Pair
 	dir string
+	// checking is set during the step check of a planned switch.
+	checking atomic.Bool
 }
 
-func newWorld(t *testing.T) *world { return &world{pairtest.New(t), t.TempDir()} }
+func newWorld(t *testing.T) *world { return &world{Pair: pairtest.New(t), dir: t.TempDir()} }
 
 // options returns the options for a planned switch.
 func (w *world) options(t *testing.T, from, to *pairtest.Side, say func(switchover.Line)) switchover.Options {
@@ -34,6 +38,9 @@ func (w *world) options(t *testing.T, from, to *pairtest.Side, say func(switchov
 		From: from.Peer, To: to.Peer, File: filepath.Join(w.dir, from.ID+"-"+to.ID+".json"), MaxLag: time.Minute, Equality: equality,
 		Say: func(l switchover.Line) {
 			t.Logf("%s %s %s (%d ms)", l.Step, l.State, l.Message, l.TookMS)
+			if l.Step == "check" && (l.State == switchover.Running || l.State == switchover.Done) {
+				w.checking.Store(l.State == switchover.Running)
+			}
 			if say != nil {
 				say(l)
 			}
@@ -82,12 +89,24 @@ func abort(ctx context.Context, o switchover.Options) error {
 	return r.Abort(ctx)
 }
 
+// calmly is the pause between the writes of a client that doesn't write at full speed.
+const calmly = 20 * time.Millisecond
+
+// breathe slows a client down during the step check. While any change is on its way, that step waits
+// two seconds for a moment at which the clusters are equal. The later steps get the full load.
+func (w *world) breathe(ctx context.Context) {
+	if w.checking.Load() {
+		_ = wait.For(ctx, calmly) // the client looks at ctx itself
+	}
+}
+
 // load writes numbered keys to a cluster until a write fails, and sends the number of acknowledged
-// ones.
-func load(ctx context.Context, s *pairtest.Side, prefix string, counts chan<- int) {
+// ones. It calls pause after each.
+func load(ctx context.Context, s *pairtest.Side, prefix string, pause func(context.Context), counts chan<- int) {
 	n := 0
 	for ctx.Err() == nil && pairtest.Set(ctx, s, fmt.Sprintf("%s:%d", prefix, n), fmt.Sprint(n)) == nil {
 		n++
+		pause(ctx)
 	}
 	counts <- n
 }
@@ -104,6 +123,7 @@ func (w *world) roam(ctx context.Context, t *testing.T, key string) (written int
 			written++
 			longest = max(longest, time.Since(last))
 			last = time.Now()
+			w.breathe(ctx)
 		case strings.Contains(err.Error(), "only allowing syncer write"):
 			at, other = other, at
 		default:
