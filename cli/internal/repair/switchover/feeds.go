@@ -80,8 +80,21 @@ func stopFeeds(ctx context.Context, r *Run) (string, error) {
 	// Clients needn't wait until the syncer has let go: To has everything.
 	ids := slices.Clone(r.state.Paused)
 	r.pausing = make(chan error, 1)
-	go func() { r.pausing <- each(ctx, r.From, ids, (*admin.Client).Pause) }()
+	go func() { r.pausing <- r.pause(ctx, ids) }()
 	return "paused: " + names(all), nil
+}
+
+// pauseGrace is how long a pause may go on after the switch was interrupted.
+const pauseGrace = 15 * time.Second
+
+// pause pauses changefeeds of From. It outlasts ctx by pauseGrace. A call that is cancelled returns at
+// once, while the node may still carry it out. It would then pause a changefeed that the undo has
+// resumed, and replication would stand still.
+func (r *Run) pause(ctx context.Context, ids []string) error {
+	call, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(pauseGrace, cancel) })()
+	return each(call, r.From, ids, (*admin.Client).Pause)
 }
 
 // willPause adds the changefeeds from From to To to the list of those that the switch pauses. It

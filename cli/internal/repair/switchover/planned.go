@@ -130,8 +130,13 @@ func (r *Run) asLeft(ctx context.Context, kept *State) (bool, error) {
 	return true, nil
 }
 
-// Close releases the state file, and ends the comparisons.
+// Close releases the state file, and ends the comparisons. It first waits for a pause that is under
+// way, so that none takes effect after the next Run has resumed the changefeed.
 func (r *Run) Close() {
+	if r.pausing != nil {
+		<-r.pausing // the next Run repeats or undoes it
+		r.pausing = nil
+	}
 	for _, c := range r.compared {
 		c.Close()
 	}
