@@ -3,7 +3,6 @@ package partition
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
@@ -14,7 +13,7 @@ import (
 func TestCleanUpGoesOnByItself(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := newFlightModel(t, false)
-		f.delay = func() { time.Sleep(cleanSlice) } // so each slice is one round
+		f.delay = func() { pause(int(cleanSlice.Milliseconds())) } // so each slice is one round
 		f.begin()
 		for i := range 3 * cleanRows {
 			key := fmt.Append(nil, "key", i)
