@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
@@ -97,9 +97,9 @@ func listConflicts(c *cli.Context) error {
 	}
 	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
 		if c.Bool("json") {
-			return log.Each(ctx, f, limit, func(r *peers.Row) error { return conflicts.JSON(c.App.Writer, r) })
+			return log.Each(ctx, f, limit, func(r *client.Row) error { return conflicts.JSON(c.App.Writer, r) })
 		}
-		return listTable(c, log, cluster, func(each func(*peers.Row) error) error { return log.Each(ctx, f, limit, each) })
+		return listTable(c, log, cluster, func(each func(*client.Row) error) error { return log.Each(ctx, f, limit, each) })
 	})
 }
 
@@ -107,14 +107,14 @@ func listConflicts(c *cli.Context) error {
 // so that it is never in memory as a whole.
 const tableRows = 1000
 
-func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each func(*peers.Row) error) error) error {
-	var rows []*peers.Row
+func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each func(*client.Row) error) error) error {
+	var rows []*client.Row
 	total := 0
 	flush := func() error {
 		defer func() { rows = rows[:0] }()
 		return conflicts.Table(c.App.Writer, rows, c.Bool("diverged"))
 	}
-	err := all(func(r *peers.Row) error {
+	err := all(func(r *client.Row) error {
 		rows = append(rows, r)
 		if total++; len(rows) < tableRows {
 			return nil
@@ -169,7 +169,7 @@ Example:
 	}
 }
 
-func showRows(c *cli.Context, rows []*peers.Row, cluster string) error {
+func showRows(c *cli.Context, rows []*client.Row, cluster string) error {
 	for i, r := range rows {
 		if c.Bool("json") {
 			if err := conflicts.JSON(c.App.Writer, r); err != nil {
@@ -228,7 +228,7 @@ func purge(c *cli.Context) error {
 			return purgeAfter(c, cluster, len(rows), "row", func() (uint64, error) { return log.Purge(ctx, rows) })
 		}
 		count := 0
-		if err := log.Each(ctx, f, 0, func(*peers.Row) error { count++; return nil }); err != nil {
+		if err := log.Each(ctx, f, 0, func(*client.Row) error { count++; return nil }); err != nil {
 			return err
 		}
 		noun := "row"

@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/client"
+	clusterclient "github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
@@ -29,12 +29,12 @@ func timeoutFlag(d time.Duration) cli.Flag {
 func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
 
 // dial returns a client of the cluster at the addresses in a flag.
-func dial(c *cli.Context, flag string) (*peers.Cluster, error) {
-	all := client.Addresses(c.String(flag))
+func dial(c *cli.Context, flag string) (*client.Cluster, error) {
+	all := clusterclient.Addresses(c.String(flag))
 	if len(all) == 0 {
 		return nil, failure.Misuse(fmt.Errorf("%s: --%s is missing: name at least one node's gRPC address, as 127.0.0.1:12382", c.Command.Name, flag))
 	}
-	return peers.Dial(all), nil
+	return client.Dial(all), nil
 }
 
 // misused returns an error that names the command, its wrong option and the reason.

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
@@ -115,7 +115,7 @@ func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func
 	return err
 }
 
-func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *peers.Row, side conflicts.Side, undo *apply.Undo) error {
+func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *client.Row, side conflicts.Side, undo *apply.Undo) error {
 	here, err := log.Cluster.Redis(ctx, log.Namespace, c.String("password"))
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *pee
 		if conflicts.Whole(row) {
 			purged, err = log.PurgeKeys(ctx, [][]byte{row.Key()}, began.UnixNano())
 		} else {
-			purged, err = log.Purge(ctx, []*peers.Row{row})
+			purged, err = log.Purge(ctx, []*client.Row{row})
 		}
 		if err != nil {
 			return fmt.Errorf("it is written, but its row is still there: %w", err)
@@ -157,7 +157,7 @@ func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *pee
 
 // other returns a client of the cluster in --other. It returns an error if the row's change came
 // from another cluster.
-func other(ctx context.Context, c *cli.Context, row *peers.Row) (*redis.Client, error) {
+func other(ctx context.Context, c *cli.Context, row *client.Row) (*redis.Client, error) {
 	cluster, err := dial(c, "other")
 	if err != nil {
 		return nil, err
@@ -173,14 +173,14 @@ func other(ctx context.Context, c *cli.Context, row *peers.Row) (*redis.Client, 
 	return cluster.Redis(ctx, row.Namespace, c.String("password"))
 }
 
-func source(row *peers.Row) string {
+func source(row *client.Row) string {
 	if row.Diverged != nil {
 		return row.Diverged.Source
 	}
 	return row.Record.Source.Cluster
 }
 
-func showApplied(c *cli.Context, row *peers.Row, r *conflicts.Result, purged uint64) error {
+func showApplied(c *cli.Context, row *client.Row, r *conflicts.Result, purged uint64) error {
 	if c.Bool("json") {
 		return feeds.JSONLine(c.App.Writer, map[string]any{"id": row.ID().String(), "commands": commands(r), "written": r.Written, "purged": purged})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
@@ -153,13 +153,13 @@ const settledAtOnce = 500
 
 // each plans or settles all keys, in parts. left is the number of keys that changed meanwhile.
 func (m *settlingMany) each(ctx context.Context, plan bool) (done, left int, err error) {
-	var rows []*peers.Row
+	var rows []*client.Row
 	part := func() error {
 		n, over, err := m.part(ctx, rows, plan)
 		done, left, rows = done+n, left+over, rows[:0]
 		return err
 	}
-	err = m.log.Each(ctx, m.filter, 0, func(r *peers.Row) error {
+	err = m.log.Each(ctx, m.filter, 0, func(r *client.Row) error {
 		if rows = append(rows, r); len(rows) < settledAtOnce {
 			return nil
 		}
@@ -171,7 +171,7 @@ func (m *settlingMany) each(ctx context.Context, plan bool) (done, left int, err
 	return done, left, err
 }
 
-func (m *settlingMany) part(ctx context.Context, rows []*peers.Row, plan bool) (done, left int, err error) {
+func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) (done, left int, err error) {
 	logged, err := m.logged(ctx, rows)
 	if err != nil {
 		return 0, 0, err
@@ -226,7 +226,7 @@ func meanwhile(err error) bool {
 }
 
 // logged returns the latest writes that the conflict log has for the keys of the rows.
-func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[string]conflicts.Written, error) {
+func (m *settlingMany) logged(ctx context.Context, rows []*client.Row) (map[string]conflicts.Written, error) {
 	all := make(map[string]conflicts.Written, len(rows))
 	if m.side != 0 {
 		return all, nil
@@ -235,7 +235,7 @@ func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[strin
 	for _, r := range rows {
 		keys = append(keys, r.Key())
 	}
-	err := m.log.OfKeys(ctx, keys, 0, func(r *peers.Row) error {
+	err := m.log.OfKeys(ctx, keys, 0, func(r *client.Row) error {
 		at := all[string(r.Key())]
 		if d := r.Diverged; d != nil {
 			at.There = max(at.There, d.Latest.Time)
@@ -249,7 +249,7 @@ func (m *settlingMany) logged(ctx context.Context, rows []*peers.Row) (map[strin
 }
 
 // one plans or settles one key.
-func (m *settlingMany) one(ctx context.Context, r *peers.Row, logged conflicts.Written, plan bool) (side conflicts.Side, result *conflicts.Result, err error) {
+func (m *settlingMany) one(ctx context.Context, r *client.Row, logged conflicts.Written, plan bool) (side conflicts.Side, result *conflicts.Result, err error) {
 	if side = m.side; side == 0 {
 		if side, err = conflicts.Newest(ctx, r.Key(), logged, m.here, m.there); err != nil {
 			return 0, nil, err

@@ -39,7 +39,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -72,7 +72,7 @@ type Options struct {
 // Applied returns for each partition the position that its leader has applied. So it is at or
 // behind every write that was acknowledged before the call.
 func Applied(ctx context.Context, nodes []string, namespace string) ([]event.Position, error) {
-	cluster := peers.Dial(nodes)
+	cluster := client.Dial(nodes)
 	defer cluster.Close()
 	places, err := cluster.Places(ctx, namespace)
 	if err != nil {

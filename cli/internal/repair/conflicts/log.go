@@ -5,21 +5,21 @@ import (
 	"fmt"
 	"strings"
 
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Log is the conflict log of a namespace.
 type Log struct {
-	Cluster    *peers.Cluster
+	Cluster    *client.Cluster
 	Namespace  string
 	Partitions []uint32 // those to read
 }
 
 // Each calls f with the rows that pass the filter, partition by partition. limit bounds their total
 // number; 0 means no limit.
-func (l *Log) Each(ctx context.Context, filter *replaypb.Filter, limit int, f func(*peers.Row) error) error {
+func (l *Log) Each(ctx context.Context, filter *replaypb.Filter, limit int, f func(*client.Row) error) error {
 	given := 0
 	for _, number := range l.Partitions {
 		left := 0
@@ -28,7 +28,7 @@ func (l *Log) Each(ctx context.Context, filter *replaypb.Filter, limit int, f fu
 				return nil
 			}
 		}
-		err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, left, func(r *peers.Row) error {
+		err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, left, func(r *client.Row) error {
 			given++
 			return f(r)
 		})
@@ -55,9 +55,9 @@ func CheckID(id string) error {
 
 // Find returns the rows with the given ids or prefixes of ids, in their order. It fails with
 // failure.NotFound if no row matches one of them, and with failure.Invalid if several do.
-func (l *Log) Find(ctx context.Context, ids []string) ([]*peers.Row, error) {
-	found := make([][]*peers.Row, len(ids))
-	err := l.Each(ctx, &replaypb.Filter{Ids: ids}, 0, func(r *peers.Row) error {
+func (l *Log) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
+	found := make([][]*client.Row, len(ids))
+	err := l.Each(ctx, &replaypb.Filter{Ids: ids}, 0, func(r *client.Row) error {
 		for i, id := range ids {
 			if strings.HasPrefix(r.ID().String(), id) {
 				found[i] = append(found[i], r)
@@ -71,7 +71,7 @@ func (l *Log) Find(ctx context.Context, ids []string) ([]*peers.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]*peers.Row, len(ids))
+	rows := make([]*client.Row, len(ids))
 	for i, id := range ids {
 		switch len(found[i]) {
 		case 0:
@@ -89,7 +89,7 @@ func (l *Log) Find(ctx context.Context, ids []string) ([]*peers.Row, error) {
 // maxNamed bounds the rows that are collected for one prefix.
 const maxNamed = 8
 
-func ambiguous(id string, rows []*peers.Row) error {
+func ambiguous(id string, rows []*client.Row) error {
 	var all []string
 	for _, r := range rows {
 		all = append(all, r.ID().String())
@@ -98,7 +98,7 @@ func ambiguous(id string, rows []*peers.Row) error {
 }
 
 // Purge removes rows and returns how many of them still existed.
-func (l *Log) Purge(ctx context.Context, rows []*peers.Row) (removed uint64, err error) {
+func (l *Log) Purge(ctx context.Context, rows []*client.Row) (removed uint64, err error) {
 	ids := map[uint32][][]byte{}
 	for _, r := range rows {
 		ids[r.Partition] = append(ids[r.Partition], r.RowID)
@@ -119,7 +119,7 @@ func (l *Log) PurgeAll(ctx context.Context, filter *replaypb.Filter) (removed ui
 	for _, number := range l.Partitions {
 		for {
 			var ids [][]byte
-			err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, batch, func(r *peers.Row) error {
+			err := l.Cluster.Conflicts(ctx, l.Namespace, number, filter, batch, func(r *client.Row) error {
 				ids = append(ids, r.RowID)
 				return nil
 			})
@@ -139,14 +139,14 @@ func (l *Log) PurgeAll(ctx context.Context, filter *replaypb.Filter) (removed ui
 }
 
 // OfKeys calls f with all rows about the given keys that were decided up to a time (ns).
-func (l *Log) OfKeys(ctx context.Context, keys [][]byte, until int64, f func(*peers.Row) error) error {
+func (l *Log) OfKeys(ctx context.Context, keys [][]byte, until int64, f func(*client.Row) error) error {
 	wanted, patterns := make(map[string]bool, len(keys)), make([]string, 0, len(keys))
 	for _, key := range keys {
 		wanted[string(key)] = true
 		patterns = append(patterns, pattern(key))
 	}
 	for _, diverged := range []bool{false, true} {
-		err := l.Each(ctx, &replaypb.Filter{Keys: patterns, Until: until, Diverged: diverged}, 0, func(r *peers.Row) error {
+		err := l.Each(ctx, &replaypb.Filter{Keys: patterns, Until: until, Diverged: diverged}, 0, func(r *client.Row) error {
 			if !wanted[string(r.Key())] {
 				return nil
 			}
@@ -178,9 +178,9 @@ func pattern(key []byte) string {
 // PurgeKeys removes all rows about the given keys that were decided up to a time (ns), and returns
 // their number.
 func (l *Log) PurgeKeys(ctx context.Context, keys [][]byte, until int64) (removed uint64, err error) {
-	var rows []*peers.Row
-	err = l.OfKeys(ctx, keys, until, func(r *peers.Row) error {
-		rows = append(rows, &peers.Row{Partition: r.Partition, RowID: r.RowID}) // without the content
+	var rows []*client.Row
+	err = l.OfKeys(ctx, keys, until, func(r *client.Row) error {
+		rows = append(rows, &client.Row{Partition: r.Partition, RowID: r.RowID}) // without the content
 		return nil
 	})
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/conflict"
 )
 
 // JSON writes a row as one line: kind, namespace and partition, then the fields of the record's own
 // JSON form.
-func JSON(w io.Writer, r *peers.Row) error {
+func JSON(w io.Writer, r *client.Row) error {
 	kind, v := "conflict", any(r.Record)
 	if r.Diverged != nil {
 		kind, v = "diverged", r.Diverged
@@ -33,7 +33,7 @@ func JSON(w io.Writer, r *peers.Row) error {
 }
 
 // Table writes a table of rows of one kind.
-func Table(w io.Writer, rows []*peers.Row, diverged bool) error {
+func Table(w io.Writer, rows []*client.Row, diverged bool) error {
 	t := term.NewTable("ID", "KEY", "REGISTER", "DECIDED", "ACTION", "REASON", "HERE", "THERE", "SOURCE")
 	if diverged {
 		t = term.NewTable("ID", "KEY", "TYPE", "REASON", ">EVENTS", "FIRST", "LAST", "SOURCE")
@@ -141,7 +141,7 @@ func place(p *conflict.Place) string {
 }
 
 // Show writes all fields of a row. cluster is the cluster whose log has the row.
-func Show(w io.Writer, r *peers.Row, cluster string) error {
+func Show(w io.Writer, r *client.Row, cluster string) error {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-11s %s\n", name, term.Plain(fmt.Sprintf(format, args...)))
@@ -164,7 +164,7 @@ func Show(w io.Writer, r *peers.Row, cluster string) error {
 	return err
 }
 
-func showRecord(b *strings.Builder, line func(name, format string, args ...any), r *peers.Row, cluster string) {
+func showRecord(b *strings.Builder, line func(name, format string, args ...any), r *client.Row, cluster string) {
 	rec := r.Record
 	line("conflict", "%s", rec.ID)
 	line("key", "%s", text(rec.Key))

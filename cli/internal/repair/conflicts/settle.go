@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/conflict"
@@ -33,7 +33,7 @@ func (s Side) String() string {
 
 // Options say which row to settle, and how.
 type Options struct {
-	Row  *peers.Row
+	Row  *client.Row
 	Side Side
 	// Here is a client of the cluster whose log has the row. Other returns a client of the cluster
 	// that the change came from; it is nil if the user didn't name that cluster. Apply closes
@@ -103,7 +103,7 @@ func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) 
 	return result, err
 }
 
-func explain(err error, row *peers.Row) error {
+func explain(err error, row *client.Row) error {
 	if _, ok := errors.AsType[*failure.Failure](err); ok {
 		return err
 	}
@@ -126,7 +126,7 @@ type settling struct {
 }
 
 // Whole reports whether a row is settled by writing the whole key.
-func Whole(row *peers.Row) bool {
+func Whole(row *client.Row) bool {
 	rec := row.Record
 	if rec == nil {
 		return true

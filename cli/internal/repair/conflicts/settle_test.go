@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/conflict"
@@ -78,11 +78,11 @@ func field(value string) conflict.Side {
 	return conflict.Side{Exists: true, Type: event.TypeHash, Value: []byte(value)}
 }
 
-func row(rec conflict.Record) *peers.Row {
+func row(rec conflict.Record) *client.Row {
 	if rec.DecidedAt == 0 {
 		rec.DecidedAt = time.Now().UnixNano()
 	}
-	return &peers.Row{Namespace: local.Namespace, Record: &rec}
+	return &client.Row{Namespace: local.Namespace, Record: &rec}
 }
 
 // later returns a time after all writes of a test, however slow the machine is.
@@ -240,8 +240,8 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-func diverged(key string, at int64) *peers.Row {
-	return &peers.Row{Namespace: local.Namespace, Diverged: &conflict.Diverged{Key: []byte(key), Source: "dc-a", Type: event.TypeSet, LastAt: at}}
+func diverged(key string, at int64) *client.Row {
+	return &client.Row{Namespace: local.Namespace, Diverged: &conflict.Diverged{Key: []byte(key), Source: "dc-a", Type: event.TypeSet, LastAt: at}}
 }
 
 // A diverged key, and a change held back from one, is settled by writing the whole key from the
@@ -251,7 +251,7 @@ func TestWhole(t *testing.T) {
 		Register: conflict.RegisterElement, Sub: []byte("m"), Op: event.OpSAdd, Rule: conflict.RuleStrict, Action: conflict.Diverge, Key: []byte("w"),
 		Here: conflict.Side{Type: event.TypeSet}, There: conflict.Side{Exists: true, Type: event.TypeSet}, DecidedAt: later(),
 	})
-	for _, r := range []*peers.Row{diverged("w", later()), held} {
+	for _, r := range []*client.Row{diverged("w", later()), held} {
 		do(t, here, "del w")
 		do(t, there, "del w")
 		do(t, here, "sadd w a b")

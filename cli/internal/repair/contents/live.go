@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/store"
@@ -33,7 +33,7 @@ const (
 
 // Live is a running cluster.
 type Live struct {
-	Peer      *peers.Cluster
+	Peer      *client.Cluster
 	Namespace string
 	cluster   string
 	cut       store.Partitioning
@@ -41,7 +41,7 @@ type Live struct {
 }
 
 // Open returns a namespace of a running cluster.
-func Open(ctx context.Context, peer *peers.Cluster, namespace string) (*Live, error) {
+func Open(ctx context.Context, peer *client.Cluster, namespace string) (*Live, error) {
 	top, err := peer.Topology(ctx, namespace)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, c
 	if _, ok := errors.AsType[*WatermarkError](err); ok {
 		return err
 	}
-	return peers.Wrong(fmt.Sprintf("reading %s-%d of cluster %s", l.Namespace, number, l.cluster), err)
+	return client.Wrong(fmt.Sprintf("reading %s-%d of cluster %s", l.Namespace, number, l.cluster), err)
 }
 
 func (l *Live) scope(of *Scope, number uint32) *comparepb.Scope {

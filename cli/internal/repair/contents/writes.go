@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -51,7 +51,7 @@ func (l *Live) Conflicts(ctx context.Context, keys [][]byte, diverged bool, foun
 		for _, i := range indexes {
 			filter.Keys = append(filter.Keys, pattern(keys[i]))
 		}
-		return l.Peer.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *peers.Row) error {
+		return l.Peer.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
 			found(r.Key())
 			return nil
 		})

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -14,7 +14,7 @@ import (
 // check checks whether a planned switch can begin or continue.
 func check(ctx context.Context, r *Run) (string, error) {
 	for _, one := range []struct {
-		cluster *peers.Cluster
+		cluster *client.Cluster
 		id      string
 	}{{r.From, r.state.From.Cluster}, {r.To, r.state.To.Cluster}} {
 		for _, ns := range r.state.Namespaces {
@@ -70,7 +70,7 @@ func (r *Run) prepare(ctx context.Context, found string) (string, error) {
 func (r *Run) undiverged(ctx context.Context) error {
 	for _, ns := range r.state.Namespaces {
 		for _, one := range []struct {
-			cluster *peers.Cluster
+			cluster *client.Cluster
 			id      string
 		}{{r.From, r.state.From.Cluster}, {r.To, r.state.To.Cluster}} {
 			places, err := one.cluster.Places(ctx, ns)
@@ -96,7 +96,7 @@ func (r *Run) undiverged(ctx context.Context) error {
 
 // healthy returns an error if a partition of the namespace has no leader. It warns about dead
 // nodes.
-func (r *Run) healthy(ctx context.Context, c *peers.Cluster, namespace string) error {
+func (r *Run) healthy(ctx context.Context, c *client.Cluster, namespace string) error {
 	top, err := c.Topology(ctx, namespace)
 	if err != nil {
 		return err
@@ -134,15 +134,15 @@ const (
 
 // clocks refuses the switch if the clusters' clocks differ too much.
 func (r *Run) clocks(ctx context.Context) error {
-	var all []peers.Clock
-	for _, c := range []*peers.Cluster{r.From, r.To} {
+	var all []client.Clock
+	for _, c := range []*client.Cluster{r.From, r.To} {
 		of, err := c.Clocks(ctx)
 		if err != nil {
 			return err
 		}
 		all = append(all, of...)
 	}
-	var first, last peers.Clock
+	var first, last client.Clock
 	for i, c := range all {
 		if i == 0 || c.Ahead < first.Ahead {
 			first = c

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
@@ -43,7 +43,7 @@ func (c *ByChecksums) Compare(ctx context.Context, namespace string, after []eve
 	}
 	r, err := equal.Compare(ctx, c.from, c.to, namespace, equal.Options{Tries: tries})
 	if err != nil {
-		return nil, peers.Wrong("comparing namespace "+namespace, err)
+		return nil, client.Wrong("comparing namespace "+namespace, err)
 	}
 	for _, p := range r.A.Partitions {
 		if at[p.Partition].Compare(p.Position) > 0 {
@@ -55,5 +55,5 @@ func (c *ByChecksums) Compare(ctx context.Context, namespace string, after []eve
 
 // Adopt implements Equality.
 func (c *ByChecksums) Adopt(ctx context.Context, namespace string) error {
-	return peers.Wrong("namespace "+namespace, equal.AdoptPresent(ctx, c.to, c.from, namespace))
+	return client.Wrong("namespace "+namespace, equal.AdoptPresent(ctx, c.to, c.from, namespace))
 }

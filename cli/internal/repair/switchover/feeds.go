@@ -9,17 +9,17 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/client"
+	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // scheme is the URI scheme of sinks that are clusters.
 const scheme = "zankv://"
 
 // feeds returns the changefeeds of the switched namespaces that lead to the cluster id.
-func (r *Run) feeds(ctx context.Context, client *admin.Client, to *peers.Cluster, id string) ([]admin.Status, error) {
+func (r *Run) feeds(ctx context.Context, service *admin.Client, to *client.Cluster, id string) ([]admin.Status, error) {
 	known := map[string]bool{}
 	if top, err := to.Topology(ctx, ""); err == nil {
 		for _, n := range top.Nodes {
@@ -28,7 +28,7 @@ func (r *Run) feeds(ctx context.Context, client *admin.Client, to *peers.Cluster
 	}
 	var leading []admin.Status
 	for _, ns := range r.state.Namespaces {
-		all, err := client.List(ctx, ns)
+		all, err := service.List(ctx, ns)
 		if err != nil {
 			return nil, err
 		}
@@ -51,14 +51,14 @@ func leads(ctx context.Context, uri string, known map[string]bool, id string) bo
 	if i := strings.IndexAny(hosts, "/?"); i >= 0 {
 		hosts = hosts[:i]
 	}
-	all := client.Split(hosts)
+	all := clusterclient.Split(hosts)
 	if slices.ContainsFunc(all, func(host string) bool { return known[host] }) {
 		return true
 	}
 	if len(all) == 0 {
 		return false
 	}
-	c := peers.Dial(all)
+	c := client.Dial(all)
 	defer c.Close()
 	top, err := c.Topology(ctx, "")
 	return err == nil && top.Cluster == id
@@ -133,13 +133,13 @@ func names(all []admin.Status) string {
 // carried checks that a process runs the changefeeds from From to To. If there is none, something
 // else carries the changes, and only the lag tells whether it runs.
 func (r *Run) carried(ctx context.Context) error {
-	client, err := admin.Dial(r.From.Nodes())
+	service, err := admin.Dial(r.From.Nodes())
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer service.Close()
 	for began := time.Now(); ; {
-		all, err := r.feeds(ctx, client, r.To, r.state.To.Cluster)
+		all, err := r.feeds(ctx, service, r.To, r.state.To.Cluster)
 		if err != nil {
 			return err
 		}
@@ -209,14 +209,14 @@ func stopReverse(ctx context.Context, r *Run) (string, error) {
 	return said, nil
 }
 
-func each(ctx context.Context, c *peers.Cluster, ids []string, do func(*admin.Client, context.Context, string) (admin.Status, error)) error {
-	client, err := admin.Dial(c.Nodes())
+func each(ctx context.Context, c *client.Cluster, ids []string, do func(*admin.Client, context.Context, string) (admin.Status, error)) error {
+	service, err := admin.Dial(c.Nodes())
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer service.Close()
 	for _, id := range ids {
-		if _, err := do(client, ctx, id); err != nil {
+		if _, err := do(service, ctx, id); err != nil {
 			return fmt.Errorf("changefeed %s of cluster %s: %w", id, c, err)
 		}
 	}
@@ -237,18 +237,18 @@ func startReverse(ctx context.Context, r *Run) (string, error) {
 	if r.NoReverse {
 		return "left out (--no-reverse). Later: " + r.syncCommand(), nil
 	}
-	client, err := admin.Dial(r.To.Nodes())
+	service, err := admin.Dial(r.To.Nodes())
 	if err != nil {
 		return "", err
 	}
-	defer client.Close()
+	defer service.Close()
 	told := time.Now().Add(tell - 10*tell) // a syncer needs a moment to begin
 	for {
-		all, err := r.feeds(ctx, client, r.From, r.state.From.Cluster)
+		all, err := r.feeds(ctx, service, r.From, r.state.From.Cluster)
 		if err != nil {
 			return "", err
 		}
-		if err := r.resume(ctx, client, all); err != nil {
+		if err := r.resume(ctx, service, all); err != nil {
 			return "", err
 		}
 		idle := r.idle(all)
@@ -271,12 +271,12 @@ func (r *Run) wayBack(ctx context.Context) error {
 	if r.NoReverse {
 		return nil
 	}
-	client, err := admin.Dial(r.To.Nodes())
+	service, err := admin.Dial(r.To.Nodes())
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	all, err := r.feeds(ctx, client, r.From, r.state.From.Cluster)
+	defer service.Close()
+	all, err := r.feeds(ctx, service, r.From, r.state.From.Cluster)
 	if err != nil {
 		return err
 	}
@@ -289,7 +289,7 @@ func (r *Run) wayBack(ctx context.Context) error {
 	return nil
 }
 
-func (r *Run) resume(ctx context.Context, client *admin.Client, all []admin.Status) error {
+func (r *Run) resume(ctx context.Context, service *admin.Client, all []admin.Status) error {
 	for _, s := range all {
 		if !s.Spec.Paused {
 			continue
@@ -300,7 +300,7 @@ func (r *Run) resume(ctx context.Context, client *admin.Client, all []admin.Stat
 				return err
 			}
 		}
-		if _, err := client.Resume(ctx, s.Spec.ID); err != nil {
+		if _, err := service.Resume(ctx, s.Spec.ID); err != nil {
 			return fmt.Errorf("resuming changefeed %s of %s: %w", s.Spec.ID, r.state.To.Cluster, err)
 		}
 	}

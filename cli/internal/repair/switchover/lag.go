@@ -7,7 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
@@ -103,7 +103,7 @@ func (r *Run) cuts(ctx context.Context, namespace string) (from, to store.Partit
 	return from, to, err
 }
 
-func cutOf(ctx context.Context, c *peers.Cluster, namespace string) (store.Partitioning, error) {
+func cutOf(ctx context.Context, c *client.Cluster, namespace string) (store.Partitioning, error) {
 	top, err := c.Topology(ctx, namespace)
 	if err != nil {
 		return store.Partitioning{}, err

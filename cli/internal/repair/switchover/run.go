@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 )
@@ -72,8 +72,8 @@ type Line struct {
 
 // Options configure a switch.
 type Options struct {
-	From, To *peers.Cluster // From may be nil in an unplanned switch
-	FromID   string         // From's cluster id, for an unplanned switch; "" if To knows only one
+	From, To *client.Cluster // From may be nil in an unplanned switch
+	FromID   string          // From's cluster id, for an unplanned switch; "" if To knows only one
 	// Namespaces are the namespaces to switch. If there are none, a planned switch takes all of
 	// From's, and an unplanned one all of To's that have changes from From.
 	Namespaces []string

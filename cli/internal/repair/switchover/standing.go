@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -59,7 +59,7 @@ type Way struct {
 // known is a cluster that answers.
 type known struct {
 	id         string
-	peer       *peers.Cluster
+	peer       *client.Cluster
 	namespaces []string
 }
 
@@ -69,7 +69,7 @@ func Look(ctx context.Context, nodes []string) (*Standing, error) {
 	s := &Standing{At: now()}
 	var all []known
 	for _, node := range nodes {
-		peer := peers.Dial([]string{node})
+		peer := client.Dial([]string{node})
 		defer peer.Close()
 		top, err := peer.Topology(ctx, "")
 		switch {
@@ -146,12 +146,12 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	way := Way{From: from.id, To: to.id, Namespace: namespace}
 	r := &Run{Options: Options{From: from.peer, To: to.peer}, state: &State{From: Party{Cluster: from.id}, To: Party{Cluster: to.id}, Namespaces: []string{namespace}}}
-	client, err := admin.Dial(from.peer.Nodes())
+	service, err := admin.Dial(from.peer.Nodes())
 	if err != nil {
 		return way, err
 	}
-	defer client.Close()
-	feeds, err := r.feeds(ctx, client, to.peer, to.id)
+	defer service.Close()
+	feeds, err := r.feeds(ctx, service, to.peer, to.id)
 	if err != nil {
 		return way, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -57,7 +57,7 @@ func stopWrites(ctx context.Context, r *Run) (string, error) {
 }
 
 // positions returns the positions of a role switch by partition number.
-func positions(roles *peers.Roles) ([]event.Position, error) {
+func positions(roles *client.Roles) ([]event.Position, error) {
 	all := make([]event.Position, len(roles.Partitions))
 	for _, p := range roles.Partitions {
 		name := p.Partition[strings.LastIndexByte(p.Partition, '-')+1:]
@@ -116,7 +116,7 @@ func stillClosed(ctx context.Context, r *Run) error {
 	return nil
 }
 
-func positionsOf(roles *peers.Roles) ([]string, error) {
+func positionsOf(roles *client.Roles) ([]string, error) {
 	at, err := positions(roles)
 	return texts(at), err
 }

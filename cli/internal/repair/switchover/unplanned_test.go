@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
@@ -30,7 +30,7 @@ func unplanned(ctx context.Context, o switchover.Options) (done bool, err error)
 
 // failover returns the options for an unplanned switch from the first cluster to the second.
 func (w *world) failover(t *testing.T, say func(switchover.Line)) switchover.Options {
-	from := peers.Dial([]string{w.A.GRPC})
+	from := client.Dial([]string{w.A.GRPC})
 	t.Cleanup(func() { from.Close() })
 	return switchover.Options{From: from, To: w.B.Peer, File: filepath.Join(w.dir, "failover.json"), Say: func(l switchover.Line) {
 		t.Logf("%s %s %s (%d ms)", l.Step, l.State, l.Message, l.TookMS)
@@ -54,7 +54,7 @@ func TestNotDead(t *testing.T) {
 	counts := make(chan int, 1)
 	go load(ctx, w.A, "load", func(ctx context.Context) { _ = wait.For(ctx, calmly) }, counts)
 	o := w.failover(t, nil)
-	o.From = peers.Dial([]string{"127.0.0.1:1"})
+	o.From = client.Dial([]string{"127.0.0.1:1"})
 	_, err = unplanned(t.Context(), o)
 	stop()
 	<-counts
