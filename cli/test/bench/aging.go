@@ -25,7 +25,7 @@ func agingSection(o *Options, server *redisServer, zankv *zankvLocal) Section {
 		s.Rows = append(s.Rows, Row{What: a.what + ": the last hundredth / the first", Of: "zankv1.aging." + a.name + ".last.us", Over: "zankv1.aging." + a.name + ".first.us"})
 	}
 	s.Rows = append(s.Rows, expiringRows()...)
-	for name, address := range map[string]func() string{"redis": func() string { return fmt.Sprintf("127.0.0.1:%d", server.port) }, "zankv1": func() string { return zankv.local(portNamespace) }} {
+	for name, address := range map[string]func() string{"redis": server.addr, "zankv1": zankv.addr} {
 		s.Measurements = append(s.Measurements, Measurement{Name: name + ".aging", Turn: turnAging, Run: func(ctx context.Context) (Samples, error) {
 			client := redis.NewClient(&redis.Options{Addr: address(), ReadTimeout: time.Minute, MaxRetries: -1})
 			defer client.Close()

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 )
 
@@ -20,7 +20,7 @@ var maxRate = load{"SET", 50, 16}
 
 // backupSection measures the commands backup and restore, each with new clusters of one node.
 func backupSection(o *Options) Section {
-	b := &backing{o: o}
+	b := &backing{o: o, bin: o.binaries()}
 	return Section{
 		Name: "backup", About: "backup and restore without a limit, 1 node and 1 replica", Systems: []System{b},
 		Measurements: []Measurement{{Name: "backup", Turn: turnBackup, Run: b.measure}},
@@ -39,27 +39,17 @@ func backupSection(o *Options) Section {
 const besideRate = "20000"
 
 // backing runs the commands. It is a System without processes of its own.
-type backing struct{ o *Options }
+type backing struct {
+	o   *Options
+	bin processes.Binaries
+}
 
 func (b *backing) Name() string { return "backup and restore" }
 
-// command returns the path of a command that was built together with zankv.
-func (b *backing) command(name string) string { return filepath.Join(filepath.Dir(b.o.Zankv), name) }
-
-func (b *backing) Check() error {
-	for _, path := range []string{b.o.Zankv, b.command("backup"), b.command("restore")} {
-		if err := binary(path, "build it with `make build`"); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (b *backing) Check() error { return built(b.o.Zankv, b.bin.Backup, b.bin.Restore) }
 
 // Version returns that of backup, because all binaries are built together.
-func (b *backing) Version(ctx context.Context) (string, error) {
-	out, err := runTool(ctx, b.command("backup"), "--version")
-	return strings.TrimSpace(out), err
-}
+func (b *backing) Version(ctx context.Context) (string, error) { return version(ctx, b.bin.Backup) }
 
 func (b *backing) Start(context.Context) error { return nil }
 func (b *backing) Stop()                       {}
@@ -82,7 +72,7 @@ func (b *backing) measure(ctx context.Context) (_ Samples, err error) {
 		return nil, err
 	}
 	defer to.Stop()
-	seconds, peak, err := runMeasured(ctx, b.command("restore"), "-lookup", to.grpc()[0], "-data", dir, "-qps", "0")
+	seconds, peak, err := b.o.measured(ctx, b.bin.Restore, "-lookup", to.grpc()[0], "-data", dir, "-qps", "0")
 	s["backup.restore.rps"], s["backup.restore.mib"] = float64(b.o.Keys)/seconds, peak
 	return s, err
 }
@@ -105,7 +95,7 @@ func (b *backing) save(ctx context.Context, z *zankvLocal, dir string, s Samples
 	}
 	// The scan follows at once, so that both read the same engines on the same machine: others may use
 	// it more or less a minute later.
-	seconds, peak, err := runMeasured(ctx, b.command("backup"), append(args, "-qps", "0", "-data_dir", dir)...)
+	seconds, peak, err := b.o.measured(ctx, b.bin.Backup, append(args, "-qps", "0", "-data_dir", dir)...)
 	if err != nil {
 		return err
 	}
@@ -133,7 +123,8 @@ func (b *backing) beside(ctx context.Context, z *zankvLocal, args []string, s Sa
 	go func() {
 		var err error
 		for err == nil {
-			err = errors.Join(runTo(running, nil, b.command("backup"), args...), os.RemoveAll(args[len(args)-1]))
+			_, err = processes.Output(running, b.bin.Backup, args...)
+			err = errors.Join(err, os.RemoveAll(args[len(args)-1]))
 		}
 		if running.Err() != nil {
 			err = os.RemoveAll(args[len(args)-1])

@@ -2,12 +2,7 @@ package bench
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +11,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 func TestChoose(t *testing.T) {
@@ -170,51 +168,22 @@ func TestCombine(t *testing.T) {
 
 // The CRC matches the specification's check value, and every partition has a tag.
 func TestTags(t *testing.T) {
-	if got := crc16("123456789"); got != 0x31c3 {
+	if got := store.Slot([]byte("123456789")); got != 0x31c3 {
 		t.Errorf("crc16 = %04x, want 31c3", got)
 	}
 	for _, partitions := range []int{1, 4, 7, 100} {
 		for p := range partitions {
 			tag, slot := tagOf(p, partitions)
-			if slot != int(crc16(tag))%clusterSlots || slot*partitions/clusterSlots != p {
+			if slot != int(store.Slot([]byte(tag))) || slot*partitions/clusterSlots != p {
 				t.Errorf("partition %d of %d: tag %s, slot %d", p, partitions, tag, slot)
 			}
 		}
 	}
 }
 
-func TestProcess(t *testing.T) {
-	ctx := t.Context()
-	p, err := startProcess(ctx, "sh", "go", time.Minute, "sh", "-c", "echo let us go; exec sleep 600")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.alive(); err != nil {
-		t.Error(err)
-	}
-	p.stop()
-	if err := p.alive(); err == nil {
-		t.Error("alive after stop")
-	}
-	_, err = startProcess(ctx, "sh", "go", time.Minute, "sh", "-c", "echo no way >&2; exit 3")
-	if err == nil || !strings.Contains(err.Error(), "no way") || !strings.Contains(err.Error(), "exit status 3") {
-		t.Errorf("a process that ends: %v", err)
-	}
-	if _, err = startProcess(ctx, "sh", "go", 20*time.Millisecond, "sleep", "600"); err == nil || !strings.Contains(err.Error(), "isn't ready") {
-		t.Errorf("a process that is never ready: %v", err)
-	}
-	ended, cancel := context.WithCancel(ctx)
-	cancel()
-	if _, err = startProcess(ended, "sh", "go", time.Minute, "sleep", "600"); !errors.Is(err, context.Canceled) {
-		t.Errorf("a cancelled start: %v", err)
-	}
-	if _, err = startProcess(ctx, "nothing", "", 0, "/nonexistent"); err == nil {
-		t.Error("a program that isn't there was started")
-	}
-}
-
 // A whole run against the real redis-server fills every cell and leaves no files behind.
 func TestRunRedis(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var progress bytes.Buffer
 	rep, err := Run(t.Context(), Options{
@@ -237,13 +206,15 @@ func TestRunRedis(t *testing.T) {
 // The sections about changefeeds run against a real cluster and a real broker, for a moment. That
 // fails if a record is missing.
 func TestRunChangefeeds(t *testing.T) {
-	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, "../../zankv", "../../zankv-cdc").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	t.Parallel()
+	bin, err := processes.Build(false)
+	if err != nil {
+		t.Fatal(err)
 	}
 	var progress bytes.Buffer
 	rep, err := Run(t.Context(), Options{
-		Zankv: filepath.Join(bin, "zankv"), ZankvCDC: filepath.Join(bin, "zankv-cdc"), RedisBenchmark: "redis-benchmark", Dir: t.TempDir(), Only: []string{"changefeed", "snapshot"},
+		Zankv: bin.Zankv, ZankvCDC: bin.CDC, RedisBenchmark: "redis-benchmark", Dir: t.TempDir(),
+		Only:   []string{"changefeed", "snapshot"},
 		Rounds: 1, Each: 20 * time.Millisecond, Keys: 1000, Progress: &progress,
 	})
 	if err != nil {
@@ -272,32 +243,29 @@ func TestMissingBinary(t *testing.T) {
 // The route to the leaders, against a real Redis Cluster of one node: it answers every request, and
 // the requests reach all partitions. A slot that moves away is an error.
 func TestLeaderRoute(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
-	port, err := freeport.Range(2)
+	bus, err := freeport.Range(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	p, err := startProcess(ctx, "redis-server", "Ready to accept", time.Minute, "redis-server", "--port", strconv.Itoa(port),
-		"--bind", "127.0.0.1", "--dir", dir, "--save", "", "--cluster-enabled", "yes", "--cluster-config-file", filepath.Join(dir, "nodes"),
-		"--cluster-port", strconv.Itoa(port+1))
+	p, err := processes.StartRedis(ctx, "redis-server", t.TempDir(),
+		"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.stop()
-	c := redis.NewClient(&redis.Options{Addr: fmt.Sprintf("127.0.0.1:%d", port)})
+	defer p.Kill()
+	c := redis.NewClient(&redis.Options{Addr: p.Addr()})
 	defer func() { _ = c.Close() }()
 	if err := c.ClusterAddSlotsRange(ctx, 0, clusterSlots-1).Err(); err != nil {
 		t.Fatal(err)
 	}
-	for !strings.Contains(c.ClusterInfo(ctx).Val(), "cluster_state:ok") {
-		if ctx.Err() != nil {
-			t.Fatal("the cluster never gets ready")
-		}
-	}
+	testkit.Eventually(t, "the cluster", func() bool {
+		return strings.Contains(c.ClusterInfo(ctx).Val(), "cluster_state:ok")
+	})
 	var progress bytes.Buffer
 	r := &redisRoute{o: &Options{RedisBenchmark: "redis-benchmark", Keys: 4000, Progress: &progress}, name: "x",
-		targets: leaderTargets(func() int { return port }, 4), alive: p.alive, rate: map[load]float64{}}
+		targets: leaderTargets(p.Addr, 4), alive: p.Alive, rate: map[load]float64{}}
 	if err := r.fill(ctx); err != nil {
 		t.Fatal(err)
 	}

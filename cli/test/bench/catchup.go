@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -74,12 +75,18 @@ func printSamples(ctx context.Context, o *Options, z *zankvLocal) (Samples, erro
 		}
 		all[p] = events
 	}
+	nowhere, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer nowhere.Close()
 	printed := 0.0
 	start := time.Now()
 	for p := 0; time.Since(start) < o.Each; p = (p + 1) % localPartitions {
-		err := runTo(ctx, nil, o.ZankvCDC, "tail", "--nodes", strings.Join(z.grpc(), ","), "--namespace", localNamespace,
-			"--partition", strconv.Itoa(p), "--from", "earliest")
-		if err != nil {
+		tail := o.newProcess("zankv-cdc tail", o.ZankvCDC, "tail", "--nodes", strings.Join(z.grpc(), ","),
+			"--namespace", localNamespace, "--partition", strconv.Itoa(p), "--from", "earliest")
+		tail.Stdout = nowhere
+		if _, _, err := tail.Measure(ctx); err != nil {
 			return nil, err
 		}
 		printed += all[p]

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cdc/kafka/kafkabench"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // changefeedSection measures changefeeds into Kafka: how fast they deliver what is in the log, how
@@ -70,7 +71,7 @@ func (f *changefeeds) begin(ctx context.Context, options ...string) (*delivery, 
 
 // command runs zankv-cdc changefeed.
 func (d *delivery) command(ctx context.Context, name string, options ...string) error {
-	_, err := runTool(ctx, d.o.ZankvCDC, append([]string{"changefeed", name, "-c", d.id, "--nodes", strings.Join(d.z.grpc(), ",")}, options...)...)
+	_, err := processes.Output(ctx, d.o.ZankvCDC, append([]string{"changefeed", name, "-c", d.id, "--nodes", strings.Join(d.z.grpc(), ",")}, options...)...)
 	return err
 }
 
@@ -138,11 +139,11 @@ func (f *changefeeds) copy(ctx context.Context) (Samples, error) {
 	if _, _, err := f.z.direct.run(ctx, maxRate, n); err != nil {
 		return nil, err
 	}
-	if err := rested(ctx, f.z.p.cmd.Process.Pid); err != nil {
+	if err := rested(ctx, f.z.p.PID()); err != nil {
 		return nil, err
 	}
 	s := Samples{}
-	s["changefeed.copy.us"], err = microseconds(f.z.p.cmd.Process.Pid, n, func() error {
+	s["changefeed.copy.us"], err = microseconds(f.z.p.PID(), n, func() error {
 		if err := d.command(ctx, "resume"); err != nil {
 			return err
 		}
@@ -237,7 +238,7 @@ func (f *changefeeds) slice(ctx context.Context, how string) (w writing, us floa
 		}
 	}
 	var rps float64
-	us, err = microseconds(f.z.p.cmd.Process.Pid, n, func() (err error) {
+	us, err = microseconds(f.z.p.PID(), n, func() (err error) {
 		rps, _, err = f.z.direct.run(ctx, l, n)
 		return err
 	})

@@ -2,16 +2,15 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/test/bench/etcdload"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // EtcdMemberCommand is the command that runs this program as an etcd member; see etcdload.Serve for
@@ -21,7 +20,7 @@ const EtcdMemberCommand = "etcd-member"
 // etcdCluster is an etcd cluster of three members, each in its own process.
 type etcdCluster struct {
 	o       *Options
-	members []*process
+	members []*processes.Process
 	client  *etcdload.Load
 }
 
@@ -57,25 +56,30 @@ func (e *etcdCluster) Start(ctx context.Context) error {
 	return nil
 }
 
-// startMembers starts all members in parallel, because none is ready before two run.
+// startMembers starts all members before it waits, because none is ready before two run.
 func (e *etcdCluster) startMembers(ctx context.Context, endpoints []string, cluster string) error {
-	e.members = make([]*process, len(endpoints))
-	errs := make([]error, len(endpoints))
-	var wg sync.WaitGroup
 	for i, endpoint := range endpoints {
-		wg.Go(func() {
-			name := "m" + strconv.Itoa(i)
-			e.members[i], errs[i] = startProcess(ctx, "etcd member "+name, etcdload.Ready, time.Minute, e.o.Self,
-				EtcdMemberCommand, name, filepath.Join(e.o.Dir, "etcd-"+name), endpoint, cluster)
-		})
+		name := "m" + strconv.Itoa(i)
+		dir := filepath.Join(e.o.Dir, "etcd-"+name)
+		p := e.o.newProcess("etcd member "+name, e.o.Self, EtcdMemberCommand, name, dir, endpoint, cluster)
+		if err := p.Start(); err != nil {
+			return err
+		}
+		e.members = append(e.members, p)
 	}
-	wg.Wait()
-	return errors.Join(errs...)
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	for _, p := range e.members {
+		if err := p.AwaitOutput(ctx, etcdload.Ready); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (e *etcdCluster) words() string {
 	for _, p := range e.members {
-		if err := p.alive(); err != nil {
+		if err := p.Alive(); err != nil {
 			return "\n" + err.Error()
 		}
 	}
@@ -87,7 +91,7 @@ func (e *etcdCluster) Stop() {
 		e.client.Close()
 	}
 	for _, p := range e.members {
-		p.stop()
+		stopProcess(p)
 	}
 }
 

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // testPartition is the only partition of feedtest's server.
@@ -33,7 +36,7 @@ func TestReadLog(t *testing.T) {
 func TestReaderWatcher(t *testing.T) {
 	h := feedtest.NewHistory()
 	nodes := feedtest.NewCell(t, h, 1).Addresses()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	w, err := newReaderWatcher(ctx, nodes, testPartition, time.Unix(0, 0))
 	if err != nil {
@@ -72,13 +75,14 @@ func TestTailWatcher(t *testing.T) {
 		t.Fatal(err)
 	}
 	const script = `for i in 1 2 3; do echo '{"key":"mark:'$i'"}'; done; exec sleep 600`
-	p, err := startProcessTo(t.Context(), f, "tail", "", 0, "sh", "-c", script)
-	if err != nil {
+	p := processes.New("tail", filepath.Join(t.TempDir(), "log"), "sh", "-c", script)
+	p.Stdout = f
+	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
 	w := &tailWatcher{p: p, file: f}
 	defer w.stop()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if err := awaitMark(ctx, w, "mark:3"); err != nil {
 		t.Fatal(err)
@@ -89,7 +93,7 @@ func TestTailWatcher(t *testing.T) {
 	if ok, err := w.saw("mark:"); ok || err != nil {
 		t.Errorf("part of a mark was taken for one: %v", err)
 	}
-	p.stop()
+	p.Kill()
 	if _, err := w.saw("mark:3"); err == nil || !strings.Contains(err.Error(), "has ended") {
 		t.Errorf("the tail has ended: %v", err)
 	}

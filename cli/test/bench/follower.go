@@ -2,8 +2,6 @@ package bench
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/redis/go-redis/v9"
@@ -27,22 +25,11 @@ func followerSection(o *Options) Section {
 }
 
 func follower(ctx context.Context, o *Options) (Samples, error) {
-	zankv, err := filepath.Abs(o.Zankv)
+	c, err := o.startCluster(ctx, "follower", processes.Options{Nodes: 4, Partitions: 1, Replicas: 3})
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(o.Dir, "follower-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	c, err := processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 4, Partitions: 1, Replicas: 3, Namespace: localNamespace,
-	})
-	if err != nil {
-		return nil, err
-	}
-	defer c.Kill()
+	defer removeCluster(c)
 	at, err := c.Leader(ctx, 0)
 	if err != nil {
 		return nil, err
@@ -84,7 +71,7 @@ func replicaPorts(ctx context.Context, of *processes.Node) (ports []int, err err
 // readsAt adds the samples of GETs at another node than the leader.
 func readsAt(ctx context.Context, o *Options, name string, leader, other *processes.Node, all Samples) error {
 	port := other.Config.NamespacePorts[localNamespace]
-	route := &redisRoute{o: o, name: name, rate: map[load]float64{}, targets: plainTarget(func() int { return port }), alive: func() error { return nil }}
+	route := &redisRoute{o: o, name: name, rate: map[load]float64{}, targets: plainTarget(func() int { return port }), alive: other.Alive}
 	if _, _, err := route.run(ctx, load{"SET", 50, 16}, 20_000); err != nil {
 		return err
 	}

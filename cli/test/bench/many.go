@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -32,23 +30,13 @@ func manySection(o *Options) Section {
 }
 
 func many(ctx context.Context, o *Options) (Samples, error) {
-	zankv, err := filepath.Abs(o.Zankv)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := os.MkdirTemp(o.Dir, "many-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	c, err := processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 3, Partitions: manyPartitions, Replicas: 3, Namespace: localNamespace,
-		NamespaceFlags: []string{"--wait", "5m"},
+	c, err := o.startCluster(ctx, "many", processes.Options{
+		Nodes: 3, Partitions: manyPartitions, Replicas: 3, NamespaceFlags: []string{"--wait", "5m"},
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer c.Kill()
+	defer removeCluster(c)
 	for _, n := range c.Nodes {
 		if err := n.Stop(ctx); err != nil {
 			return nil, err
@@ -70,12 +58,11 @@ func many(ctx context.Context, o *Options) (Samples, error) {
 
 // allLed waits until the nodes lead all partitions together.
 func allLed(ctx context.Context, c *processes.Cluster) error {
-	api := direct.HTTP(1, nil)
 	for {
 		led := 0
 		for _, n := range c.Nodes {
 			var groups []struct{}
-			if askNode(ctx, api, n, "/raft/stats", &groups) == nil {
+			if processes.GetJSON(ctx, n.HTTP(), "/raft/stats", &groups) == nil {
 				led += len(groups)
 			}
 		}
@@ -110,8 +97,8 @@ func idleCost(ctx context.Context, c *processes.Cluster) (percent, mib float64, 
 	after, err := processorTime(pids...)
 	percent = 100 * (after - before) / time.Since(began).Seconds() / float64(len(c.Nodes))
 	for _, n := range c.Nodes {
-		one, rerr := residentMiB(n.PID())
-		mib, err = mib+one/float64(len(c.Nodes)), errors.Join(err, rerr)
+		one, rerr := n.Memory()
+		mib, err = mib+inMiB(one.Resident)/float64(len(c.Nodes)), errors.Join(err, rerr)
 	}
 	return percent, mib, err
 }

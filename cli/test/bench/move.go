@@ -5,20 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -27,7 +20,7 @@ import (
 // moveSection measures how long a placement driver needs to move a partition, and what clients
 // that write to it meanwhile notice.
 func moveSection(o *Options) Section {
-	m := &moving{o: o, api: direct.HTTP(1, nil)}
+	m := &moving{o: o}
 	return Section{
 		Name: "move", About: "a partition of 2 GiB (--keys 1000000) moves to another node, not throttled", Systems: []System{m}, Prepare: m.fill,
 		Measurements: []Measurement{{Name: "move", Turn: turnMove, Run: m.idle}, {Name: "move while clients write", Turn: turnMove, Run: m.busy}},
@@ -43,43 +36,27 @@ func moveSection(o *Options) Section {
 // moving is a cluster of two data nodes and a placement driver. It has one partition with one
 // replica.
 type moving struct {
-	o      *Options
-	c      *processes.Cluster
-	driver *process
-	at     string // the driver's address
-	api    *http.Client
-	ids    [2]string
+	o   *Options
+	c   *processes.Cluster
+	ids [2]string
 
 	written atomic.Int64 // successful writes of all clients
 }
 
 func (m *moving) Name() string { return "zankv, 2 processes and a placement driver" }
 
-func (m *moving) placedriver() string { return filepath.Join(filepath.Dir(m.o.Zankv), "placedriver") }
-
 // Check implements System.
-func (m *moving) Check() error {
-	return errors.Join(binary(m.o.Zankv, "build it with `make build`"), binary(m.placedriver(), "build it with `make build`"))
-}
+func (m *moving) Check() error { return built(m.o.Zankv, m.o.binaries().Driver) }
 
 // Version implements System.
-func (m *moving) Version(ctx context.Context) (string, error) {
-	out, err := runTool(ctx, m.o.Zankv, "--version")
-	return strings.TrimSpace(out), err
-}
+func (m *moving) Version(ctx context.Context) (string, error) { return version(ctx, m.o.Zankv) }
 
 // Start implements System.
-func (m *moving) Start(ctx context.Context) error {
-	zankv, err := filepath.Abs(m.o.Zankv)
-	if err != nil {
-		return err
-	}
-	dir := filepath.Join(m.o.Dir, "move")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return err
-	}
-	m.c, err = processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: len(m.ids), Partitions: 1, Replicas: 1, Namespace: localNamespace,
+func (m *moving) Start(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	m.c, err = m.o.startCluster(ctx, "move", processes.Options{
+		Nodes: len(m.ids), Partitions: 1, Replicas: 1, Drivers: 1,
 		Configure: func(_ int, c *config.Config) { c.RsyncLimit = 0 },
 	})
 	if err != nil {
@@ -89,48 +66,16 @@ func (m *moving) Start(ctx context.Context) error {
 		var info struct {
 			ID json.Number `json:"node_id"`
 		}
-		if err := askNode(ctx, m.api, n, "/info", &info); err != nil {
+		if err := processes.GetJSON(ctx, n.HTTP(), "/info", &info); err != nil {
 			return err
 		}
 		m.ids[i] = info.ID.String()
 	}
-	port, err := freeport.Range(1)
-	if err != nil {
-		return err
-	}
-	m.at = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	m.driver, err = startProcess(ctx, "placedriver", "this placement driver leads", time.Minute, m.placedriver(), "--cluster-id", m.c.ClusterID,
-		"--cluster-leadership-addresses", m.c.Nodes[0].Config.EtcdAddresses[0], "--http-address", m.at)
-	return err
+	return m.c.Drivers[0].AwaitOutput(ctx, "this placement driver leads")
 }
 
 // Stop implements System.
-func (m *moving) Stop() {
-	m.driver.stop()
-	if m.c != nil {
-		m.c.Kill()
-	}
-}
-
-// askNode gets a page of a node's HTTP API. Without into, only the status counts.
-func askNode(ctx context.Context, api *http.Client, n *processes.Node, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP()+path, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := api.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s%s: %s", n.HTTP(), path, resp.Status)
-	}
-	if into == nil {
-		return nil
-	}
-	return json.NewDecoder(resp.Body).Decode(into)
-}
+func (m *moving) Stop() { removeCluster(m.c) }
 
 // idle moves the partition while nobody uses it, and copies its files with cp.
 func (m *moving) idle(ctx context.Context) (Samples, error) {
@@ -237,7 +182,7 @@ func (m *moving) move(ctx context.Context, from int) (c copied, err error) {
 		}
 	}
 	began, first := time.Now(), m.written.Load()
-	for askNode(ctx, m.api, to, "/cluster/israftsynced/"+localNamespace+"-0", nil) != nil {
+	for processes.GetJSON(ctx, to.HTTP(), "/cluster/israftsynced/"+localNamespace+"-0", nil) != nil {
 		if err := wait.For(ctx, look); err != nil {
 			return c, fmt.Errorf("the new replica on %s isn't complete: %w", to.Name, err)
 		}
@@ -247,6 +192,7 @@ func (m *moving) move(ctx context.Context, from int) (c copied, err error) {
 
 // ctl runs a command of placedriver ctl node.
 func (m *moving) ctl(ctx context.Context, command string, args ...string) error {
-	_, err := runTool(ctx, m.placedriver(), append([]string{"ctl", "node", command, "--driver", m.at}, args...)...)
+	args = append([]string{"ctl", "node", command, "--driver", m.c.Drivers[0].Address}, args...)
+	_, err := processes.Output(ctx, m.c.Driver, args...)
 	return err
 }

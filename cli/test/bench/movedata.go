@@ -87,14 +87,14 @@ func copyStore(ctx context.Context, from, to *processes.Node) (mib, seconds floa
 	source, copied := filepath.Join(partitionDir(from), "store"), filepath.Join(to.Config.DataDir, "copy")
 	defer func() { _ = os.RemoveAll(copied) }()
 	began := time.Now()
-	if err := runTo(ctx, nil, "nice", "cp", "-r", "--", source, copied); err != nil {
+	if _, err := processes.Output(ctx, "nice", "cp", "-r", "--", source, copied); err != nil {
 		return 0, 0, err
 	}
 	files, err := filepath.Glob(filepath.Join(copied, "*"))
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := runTo(ctx, nil, "sync", append([]string{"--", copied}, files...)...); err != nil {
+	if _, err := processes.Output(ctx, "sync", append([]string{"--", copied}, files...)...); err != nil {
 		return 0, 0, err
 	}
 	seconds = time.Since(began).Seconds()

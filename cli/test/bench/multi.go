@@ -25,7 +25,7 @@ func multiSection(o *Options, server *redisServer, zankv *zankvLocal) Section {
 		Name: "multi", About: "transactions: 1 node, 1 replica", Needs: []string{"redis"}, Systems: []System{zankv},
 		Rows: []Row{{What: "MULTI of 10 SETs, 50 clients, /s", Of: "zankv1.multi.rps", Over: "redis.multi.rps", AtLeast: 0.6}},
 	}
-	for name, port := range map[string]func() int{"redis": func() int { return server.port }, "zankv1": func() int { return zankv.base + portNamespace }} {
+	for name, port := range map[string]func() int{"redis": server.port, "zankv1": zankv.port} {
 		s.Measurements = append(s.Measurements, Measurement{Name: name + ".multi", Turn: turnMulti, Run: func(ctx context.Context) (Samples, error) {
 			rps, err := runMulti(ctx, port(), o.Each)
 			return Samples{name + ".multi.rps": rps}, err

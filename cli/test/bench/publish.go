@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 const (
@@ -25,7 +27,7 @@ func publishSection(o *Options, server *redisServer, zankv *zankvLocal) Section 
 		Name: "publish", About: "published messages: 1 node", Needs: []string{"redis"}, Systems: []System{zankv},
 		Rows: []Row{{What: "PUBLISH to 100 subscribers, 50 clients, /s", Of: "zankv1.publish.rps", Over: "redis.publish.rps", AtLeast: 0.5}},
 	}
-	for name, port := range map[string]func() int{"redis": func() int { return server.port }, "zankv1": func() int { return zankv.base + portNamespace }} {
+	for name, port := range map[string]func() int{"redis": server.port, "zankv1": zankv.port} {
 		s.Measurements = append(s.Measurements, Measurement{Name: name + ".publish", Turn: turnPublish, Run: func(ctx context.Context) (Samples, error) {
 			rps, err := runPublish(ctx, o, port(), publishTrial)
 			if err == nil {
@@ -56,7 +58,7 @@ func runPublish(ctx context.Context, o *Options, port, n int) (rps float64, err 
 	}
 	begin := time.Now()
 	group.Go(func() error {
-		_, err := runTool(ctx, o.RedisBenchmark, "-h", "127.0.0.1", "-p", strconv.Itoa(port), "-q", "-c", publishClients, "-n", strconv.Itoa(n), "PUBLISH", channel, value)
+		_, err := processes.Output(ctx, o.RedisBenchmark, "-h", "127.0.0.1", "-p", strconv.Itoa(port), "-q", "-c", publishClients, "-n", strconv.Itoa(n), "PUBLISH", channel, value)
 		return err
 	})
 	if err := group.Wait(); err != nil {

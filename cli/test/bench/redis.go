@@ -4,11 +4,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // redisServer is the redis-server that everything is compared with. It syncs each write to its
@@ -16,15 +14,14 @@ import (
 // would slow it down now and then.
 type redisServer struct {
 	o     *Options
-	port  int
-	p     *process
+	p     *processes.Redis // nil before Start
 	route *redisRoute
 }
 
 func newRedisServer(o *Options) *redisServer {
 	s := &redisServer{o: o}
 	s.route = &redisRoute{o: o, name: "redis", rate: map[load]float64{},
-		targets: plainTarget(func() int { return s.port }), alive: func() error { return s.p.alive() }}
+		targets: plainTarget(s.port), alive: func() error { return s.p.Alive() }}
 	return s
 }
 
@@ -38,25 +35,30 @@ func (s *redisServer) Check() error {
 }
 
 func (s *redisServer) Version(ctx context.Context) (string, error) {
-	out, err := runTool(ctx, s.o.RedisServer, "--version")
+	out, err := version(ctx, s.o.RedisServer)
 	if fields := strings.Fields(out); len(fields) > 2 {
 		return "redis-server " + fields[2], err
 	}
-	return strings.TrimSpace(out), err
+	return out, err
 }
 
 func (s *redisServer) Start(ctx context.Context) (err error) {
-	if s.port, err = freeport.Range(1); err != nil {
-		return err
-	}
 	dir := filepath.Join(s.o.Dir, "redis")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	s.p, err = startProcess(ctx, "redis-server", "Ready to accept connections", 30*time.Second, s.o.RedisServer,
-		"--bind", "127.0.0.1", "--port", strconv.Itoa(s.port), "--dir", dir, "--save", "",
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	s.p, err = processes.StartRedis(ctx, s.o.RedisServer, dir,
 		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
 	return err
 }
 
-func (s *redisServer) Stop() { s.p.stop() }
+func (s *redisServer) port() int    { return s.p.Port }
+func (s *redisServer) addr() string { return s.p.Addr() }
+
+func (s *redisServer) Stop() {
+	if s.p != nil {
+		stopProcess(s.p.Process)
+	}
+}

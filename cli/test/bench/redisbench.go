@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // load is a load of redis-benchmark.
@@ -151,7 +153,7 @@ func (r *redisRoute) runOne(ctx context.Context, l load, t target, keys, n int) 
 	if l.command == "SET" {
 		args = append(args, value)
 	}
-	out, err := runTool(ctx, r.o.RedisBenchmark, args...)
+	out, err := processes.Output(ctx, r.o.RedisBenchmark, args...)
 	if err != nil {
 		return result{}, err
 	}
@@ -175,7 +177,7 @@ func parseBenchmark(out string) (result, error) {
 			columns = fields
 		}
 	}
-	return result{}, fmt.Errorf("redis-benchmark: no figures in %q", last(out))
+	return result{}, fmt.Errorf("redis-benchmark: no figures in %q", out[max(0, len(out)-500):])
 }
 
 func benchmarkLine(columns, fields []string) (r result, err error) {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // scriptCode is a script that reads a key and writes it.
@@ -18,7 +20,7 @@ func scriptsSection(o *Options, server *redisServer, zankv *zankvLocal) Section 
 		Name: "scripts", About: "Lua scripts: 1 node, 1 replica", Needs: []string{"redis"}, Systems: []System{zankv},
 		Rows: []Row{{What: "EVALSHA of a GET and a SET, 50 clients, /s", Of: "zankv1.script.rps", Over: "redis.script.rps", AtLeast: 0.5}},
 	}
-	for name, port := range map[string]func() int{"redis": func() int { return server.port }, "zankv1": func() int { return zankv.base + portNamespace }} {
+	for name, port := range map[string]func() int{"redis": server.port, "zankv1": zankv.port} {
 		s.Measurements = append(s.Measurements, Measurement{Name: name + ".script", Turn: turnScripts, Run: func(ctx context.Context) (Samples, error) {
 			rps, err := runScripts(ctx, o, port())
 			return Samples{name + ".script.rps": rps}, err
@@ -46,7 +48,7 @@ const (
 // commandRate returns how often 50 clients run a command per second. It runs it at most most times.
 func commandRate(ctx context.Context, o *Options, port, most int, command ...string) (rps float64, err error) {
 	for _, n := range []func() int{func() int { return commandTrial }, func() int { return max(commandTrial, int(rps*o.Each.Seconds())) }} {
-		out, err := runTool(ctx, o.RedisBenchmark, append([]string{"-h", "127.0.0.1", "-p", strconv.Itoa(port), "--csv", "--precision", "3",
+		out, err := processes.Output(ctx, o.RedisBenchmark, append([]string{"-h", "127.0.0.1", "-p", strconv.Itoa(port), "--csv", "--precision", "3",
 			"-c", commandClients, "-r", "100000", "-n", strconv.Itoa(min(n(), most))}, command...)...)
 		if err != nil {
 			return 0, err

@@ -45,11 +45,15 @@ func snapshots(ctx context.Context, f *changefeeds) (_ Samples, err error) {
 	if err := z.direct.fill(ctx); err != nil {
 		return nil, err
 	}
-	if err := rested(ctx, z.p.cmd.Process.Pid); err != nil {
+	if err := rested(ctx, z.p.PID()); err != nil {
 		return nil, err
 	}
 	s, keys := Samples{}, z.direct.keys(localPartitions)*localPartitions
-	s["snapshot.mib"], err = grown(z.p.cmd.Process.Pid, func() error {
+	before, err := z.p.Memory()
+	if err != nil {
+		return nil, err
+	}
+	most, err := z.p.MemoryDuring(func() error {
 		if s["snapshot.read.rps"], err = readState(ctx, z, keys); err != nil {
 			return err
 		}
@@ -64,6 +68,7 @@ func snapshots(ctx context.Context, f *changefeeds) (_ Samples, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s["snapshot.mib"] = inMiB(max(0, most.Resident-before.Resident))
 	z.Stop()
 	began := time.Now()
 	err = scan(filepath.Join(dir, "node0"))

@@ -26,21 +26,17 @@ import (
 // again and again. So after some minutes nothing should grow any more: Soak returns an error if
 // the last minute took more time, memory or disk space than the fifth.
 func Soak(ctx context.Context, o Options, lasting time.Duration) (err error) {
-	dir, err := os.MkdirTemp(o.Dir, "zankv-soak-")
-	if err != nil {
+	if o.Dir, err = os.MkdirTemp(o.Dir, "zankv-soak-"); err != nil {
 		return err
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	zankv, err := filepath.Abs(o.Zankv)
+	defer func() { _ = os.RemoveAll(o.Dir) }()
+	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return err
 	}
 	o.say("start 3 nodes")
-	c, err := processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: dir, Nodes: 3, Partitions: localPartitions, Replicas: 3, Namespace: localNamespace,
+	c, err := o.startCluster(ctx, "nodes", processes.Options{
+		Nodes: 3, Partitions: localPartitions, Replicas: 3,
 		// The log is kept for so short a time, and the caches are so small, that they are full after
 		// the fourth minute. Whatever grows after that is a leak.
 		Configure: func(_ int, c *config.Config) {
@@ -52,7 +48,7 @@ func Soak(ctx context.Context, o Options, lasting time.Duration) (err error) {
 		return err
 	}
 	defer c.Kill()
-	_, err = runTool(ctx, o.ZankvCDC, "changefeed", "create", "-c", "soak", "--namespace", localNamespace,
+	_, err = processes.Output(ctx, o.ZankvCDC, "changefeed", "create", "-c", "soak", "--namespace", localNamespace,
 		"--nodes", strings.Join(c.GRPCAddrs(), ","), "--sink-uri", "file://"+filepath.Join(dir, "archive")+"?compression=zstd&keep-bytes=256MiB")
 	if err != nil {
 		return err
@@ -150,9 +146,9 @@ func (s *soaking) look() (f figures, err error) {
 	slices.Sort(took)
 	f.median = float64(took[len(took)/2].Microseconds()) / 1000
 	for _, n := range s.c.Nodes {
-		mib, merr := residentMiB(n.PID())
+		memory, merr := n.Memory()
 		disk, derr := size(n.Config.DataDir)
-		f.memory, f.disk, err = f.memory+mib, f.disk+disk, errors.Join(err, merr, derr)
+		f.memory, f.disk, err = f.memory+inMiB(memory.Resident), f.disk+disk, errors.Join(err, merr, derr)
 	}
 	return f, err
 }

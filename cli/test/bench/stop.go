@@ -4,17 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -44,69 +39,34 @@ type stopping struct {
 
 func (s *stopping) Name() string { return "zankv, 3 processes" }
 
-func (s *stopping) Check() error { return binary(s.o.Zankv, "build it with `make build`") }
+func (s *stopping) Check() error { return built(s.o.Zankv) }
 
 // Version implements System.
-func (s *stopping) Version(ctx context.Context) (string, error) {
-	out, err := runTool(ctx, s.o.Zankv, "--version")
-	return strings.TrimSpace(out), err
-}
+func (s *stopping) Version(ctx context.Context) (string, error) { return version(ctx, s.o.Zankv) }
 
 // Start implements System. Leaderships return after a second, so that the measurement sees it.
 func (s *stopping) Start(ctx context.Context) (err error) {
-	zankv, err := filepath.Abs(s.o.Zankv)
-	if err != nil {
-		return err
-	}
-	s.c, err = processes.Start(ctx, processes.Options{
-		Binaries: processes.Binaries{Zankv: zankv}, Dir: s.o.Dir, Nodes: 3, Partitions: localPartitions, Replicas: 3, Namespace: localNamespace,
+	s.c, err = s.o.startCluster(ctx, "stop", processes.Options{
+		Nodes: 3, Partitions: localPartitions, Replicas: 3,
 		Configure: func(_ int, c *config.Config) { c.LeaderReturnSeconds = 1 },
 	})
 	return err
 }
 
 // Stop implements System.
-func (s *stopping) Stop() {
-	if s.c != nil {
-		s.c.Kill()
-	}
-}
+func (s *stopping) Stop() { removeCluster(s.c) }
 
 // client returns a client with go-redis's defaults that connects to any node which accepts it, as behind
 // a load balancer. It begins with the given node.
 func (s *stopping) client(first int) *redis.Client {
-	var next atomic.Int64
-	next.Store(int64(first))
-	return redis.NewClient(&redis.Options{PoolSize: 1, Dialer: func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-		for range s.c.Nodes {
-			n := s.c.Nodes[int(next.Add(1)-1)%len(s.c.Nodes)]
-			if conn, err = new(net.Dialer).DialContext(ctx, "tcp", n.Bound(localNamespace)); err == nil {
-				return conn, nil
-			}
-		}
-		return nil, err
-	}})
+	return redis.NewClient(&redis.Options{PoolSize: 1, Dialer: s.c.AnyNode(first)})
 }
 
 // ready waits until all nodes serve.
 func (s *stopping) ready(ctx context.Context) error {
-	api := direct.HTTP(0, nil)
 	for _, n := range s.c.Nodes {
-		for {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP()+"/health", nil)
-			if err != nil {
-				return err
-			}
-			resp, err := api.Do(req)
-			if err == nil {
-				_ = resp.Body.Close()
-			}
-			if err == nil && resp.StatusCode == http.StatusOK {
-				break
-			}
-			if err := wait.For(ctx, 50*time.Millisecond); err != nil {
-				return fmt.Errorf("%s isn't healthy: %w", n.Name, err)
-			}
+		if err := n.Healthy(ctx); err != nil {
+			return err
 		}
 		if err := s.c.Ready(ctx, n); err != nil {
 			return err
@@ -157,15 +117,13 @@ func (s *stopping) kill(ctx context.Context) (Samples, error) {
 // returns waits until a node leads partition 0 again. It is the partition's preferred leader, because it
 // led when the cluster was new.
 func (s *stopping) returns(ctx context.Context, leader int) error {
-	for {
+	return wait.Until(ctx, func(ctx context.Context) error {
 		now, err := s.c.Leader(ctx, 0)
-		if err == nil && now == leader {
-			return nil
+		if err == nil && now != leader {
+			err = errors.New("partition 0 doesn't return to its leader")
 		}
-		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("partition 0 doesn't return to its leader: %w", err)
-		}
-	}
+		return err
+	})
 }
 
 // stop stops a leader as planned and starts it again while clients write, until it leads again.
@@ -202,7 +160,6 @@ func (s *stopping) stop(ctx context.Context) (Samples, error) {
 	}
 	back := w.longest()
 	w.end()
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	return Samples{"stop.calm.ms": ms(calm), "stop.away.ms": ms(away), "stop.back.ms": ms(back), "stop.errors": float64(w.errors.Load())}, nil
 }
 

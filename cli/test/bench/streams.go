@@ -22,7 +22,7 @@ func streamsSection(o *Options, server *redisServer, zankv *zankvLocal) Section 
 			{What: "XREADGROUP COUNT 1, 50 clients, /s", Of: "zankv1.streams.read.rps", Over: "redis.streams.read.rps", AtLeast: 0.4},
 		},
 	}
-	for name, port := range map[string]func() int{"redis": func() int { return server.port }, "zankv1": func() int { return zankv.base + portNamespace }} {
+	for name, port := range map[string]func() int{"redis": server.port, "zankv1": zankv.port} {
 		s.Measurements = append(s.Measurements, Measurement{Name: name + ".streams", Turn: turnStreams, Run: func(ctx context.Context) (Samples, error) {
 			add, read, err := runStreams(ctx, o, port())
 			return Samples{name + ".streams.add.rps": add, name + ".streams.read.rps": read}, err

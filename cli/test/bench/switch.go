@@ -5,18 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -57,7 +57,7 @@ type switching struct {
 	o       *Options
 	name    string
 	sides   [2]*zankvLocal
-	syncers []*process
+	syncers []*processes.Process
 }
 
 func newSwitching(o *Options, name string) *switching {
@@ -66,16 +66,7 @@ func newSwitching(o *Options, name string) *switching {
 
 func (s *switching) Name() string { return "two clusters of one node" }
 
-func (s *switching) repair() string { return filepath.Join(filepath.Dir(s.o.Zankv), "zankv-repair") }
-
-func (s *switching) Check() error {
-	for _, path := range []string{s.o.Zankv, s.o.ZankvCDC, s.repair()} {
-		if err := binary(path, "build it with `make build`"); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (s *switching) Check() error { return built(s.o.Zankv, s.o.ZankvCDC, s.o.binaries().Repair) }
 
 // Version implements System.
 func (s *switching) Version(ctx context.Context) (string, error) { return s.sides[0].Version(ctx) }
@@ -96,7 +87,7 @@ func (s *switching) Start(ctx context.Context) error {
 // Stop implements System.
 func (s *switching) Stop() {
 	for _, syncer := range s.syncers {
-		syncer.stop()
+		stopProcess(syncer)
 	}
 	for _, side := range s.sides {
 		side.Stop()
@@ -110,8 +101,9 @@ func (s *switching) prepare(ctx context.Context) error {
 		return err
 	}
 	for i := range s.sides {
-		syncer, err := startProcess(ctx, s.name+" syncer", "", 0, s.o.ZankvCDC, "sync", "--quiet", "--source", s.sides[i].grpc()[0], "--target", s.sides[1-i].grpc()[0])
-		if err != nil {
+		syncer := s.o.newProcess(s.sides[i].name+" syncer", s.o.ZankvCDC,
+			"sync", "--quiet", "--source", s.sides[i].grpc()[0], "--target", s.sides[1-i].grpc()[0])
+		if err := syncer.Start(); err != nil {
 			return err
 		}
 		s.syncers = append(s.syncers, syncer)
@@ -145,21 +137,14 @@ func (s *switching) adopt(ctx context.Context) error {
 
 // follows waits until a switch to the second cluster wouldn't be refused.
 func (s *switching) follows(ctx context.Context) error {
-	for {
-		err := s.command(ctx, "--dry-run", "--verify", "none")
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
-	}
+	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
+		return s.command(ctx, "--dry-run", "--verify", "none")
+	}))
 }
 
 func (s *switching) command(ctx context.Context, more ...string) error {
 	args := []string{"switchover", "--from", s.sides[0].grpc()[0], "--to", s.sides[1].grpc()[0], "--state", filepath.Join(s.o.Dir, s.name+".json")}
-	_, err := runTool(ctx, s.repair(), append(args, more...)...)
+	_, err := processes.Output(ctx, s.o.binaries().Repair, append(args, more...)...)
 	return err
 }
 
@@ -203,7 +188,7 @@ func (s *switching) measure(ctx context.Context) (Samples, error) {
 func (s *switching) write(ctx context.Context, number int) (longest time.Duration, err error) {
 	var clients [2]*redis.Client
 	for i, side := range s.sides {
-		clients[i] = redis.NewClient(&redis.Options{Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(side.base+portNamespace)), MaxRetries: -1})
+		clients[i] = redis.NewClient(&redis.Options{Addr: side.addr(), MaxRetries: -1})
 		defer clients[i].Close()
 	}
 	last, at := time.Now(), 0

@@ -21,7 +21,7 @@ func typesSection(o *Options, server *redisServer, zankv *zankvLocal) Section {
 	for i, command := range typeCommands {
 		sample := ".types." + strings.ToLower(command[0])
 		s.Rows = append(s.Rows, Row{What: command[0] + ", 50 clients, /s", Of: "zankv1" + sample + ".rps", Over: "redis" + sample + ".rps"})
-		for name, port := range map[string]func() int{"redis": func() int { return server.port }, "zankv1": func() int { return zankv.base + portNamespace }} {
+		for name, port := range map[string]func() int{"redis": server.port, "zankv1": zankv.port} {
 			s.Measurements = append(s.Measurements, Measurement{Name: name + sample, Turn: turnTypes + i, Run: func(ctx context.Context) (Samples, error) {
 				rps, err := commandRate(ctx, o, port(), math.MaxInt, command...)
 				return Samples{name + sample + ".rps": rps}, err

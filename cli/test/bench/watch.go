@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // watcher reads the changes of one partition as they are made. Marks are keys written before and
@@ -33,7 +36,7 @@ type watcher interface {
 const markKey = "mark:"
 
 // watchWait bounds the time that watchers need to start, and to read the rest.
-const watchWait = 30 * time.Second
+const watchWait = 2 * time.Minute
 
 // watch starts a watcher for each partition that begins at the current time. The caller must stop
 // the returned watchers even if there is an error.
@@ -45,7 +48,7 @@ func (f *feedCost) watch(ctx context.Context, how string) (all []watcher, err er
 	for p := range localPartitions {
 		var w watcher
 		if how == "tail" {
-			w, err = newTailWatcher(ctx, f.o, f.z.grpc(), p, now)
+			w, err = newTailWatcher(f.o, f.z.grpc(), p, now)
 		} else {
 			w, err = newReaderWatcher(ctx, f.z.grpc(), p, now)
 		}
@@ -105,19 +108,16 @@ func setOne(ctx context.Context, port int, key string) error {
 	return c.Set(ctx, key, value, 0).Err()
 }
 
-func awaitMark(ctx context.Context, w watcher, mark string) error {
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		if ok, err := w.saw(mark); ok || err != nil {
-			return err
+// awaitMark returns when a watcher has seen a mark, or has failed.
+func awaitMark(ctx context.Context, w watcher, mark string) (failed error) {
+	err := wait.Until(ctx, func(context.Context) error {
+		var ok bool
+		if ok, failed = w.saw(mark); ok || failed != nil {
+			return nil
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+		return errors.New("it hasn't come")
+	})
+	return cmp.Or(failed, err)
 }
 
 // sawAll checks that the watchers have seen the n mutations of a load, and the marks before and
@@ -203,22 +203,23 @@ func (w *readerWatcher) stop() {
 // tailWatcher is a `zankv-cdc tail --follow` that prints to a file, in memory if possible. A pipe
 // would wake this program for every line, which is a cost of the pipe's reader, not of the tail.
 type tailWatcher struct {
-	p    *process
+	p    *processes.Process
 	file *os.File
 }
 
-func newTailWatcher(ctx context.Context, o *Options, nodes []string, partition int, from time.Time) (*tailWatcher, error) {
+func newTailWatcher(o *Options, nodes []string, partition int, from time.Time) (*tailWatcher, error) {
 	file, err := memoryFile(o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	w := &tailWatcher{file: file}
-	w.p, err = startProcessTo(ctx, file, "zankv-cdc tail", "", 0, o.ZankvCDC, "tail", "--nodes", strings.Join(nodes, ","), "--namespace", localNamespace,
-		"--partition", strconv.Itoa(partition), "--from", from.UTC().Format(time.RFC3339Nano), "--follow")
-	if err != nil {
+	p := o.newProcess("zankv-cdc tail", o.ZankvCDC, "tail", "--nodes", strings.Join(nodes, ","), "--follow",
+		"--namespace", localNamespace, "--partition", strconv.Itoa(partition),
+		"--from", from.UTC().Format(time.RFC3339Nano))
+	p.Stdout = file
+	if err := p.Start(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return w, nil
+	return &tailWatcher{p: p, file: file}, nil
 }
 
 // memoryFile creates a file without a name. It is gone when the last process closes it.
@@ -236,7 +237,7 @@ func memoryFile(dir string) (*os.File, error) {
 
 // saw searches the last lines.
 func (w *tailWatcher) saw(mark string) (bool, error) {
-	if err := w.p.alive(); err != nil {
+	if err := w.p.Alive(); err != nil {
 		return false, err
 	}
 	info, err := w.file.Stat()
@@ -267,6 +268,6 @@ func (w *tailWatcher) mutations() (n int, err error) {
 }
 
 func (w *tailWatcher) stop() {
-	w.p.stop()
+	stopProcess(w.p)
 	_ = w.file.Close()
 }

@@ -3,8 +3,6 @@ package bench
 import (
 	"context"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -12,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // counters returns what a system has used since its start, by the last part of a sample's name.
@@ -26,7 +24,7 @@ func workSection(redis *redisServer, three, one *zankvLocal) Section {
 		used  counters
 		syncs bool
 	}{
-		{redis.route, func() (Samples, error) { return processCounters(redis.p, redis.o.Dir) }, false},
+		{redis.route, func() (Samples, error) { return processCounters(redis.p.Process, redis.o.Dir) }, false},
 		{three.direct, three.counters, true}, {one.direct, one.counters, true},
 	}
 	for _, l := range []load{{"SET", 50, 1}, {"SET", 50, 16}} {
@@ -71,18 +69,18 @@ func (r *redisRoute) work(l load, used counters) Measurement {
 }
 
 // processCounters reads a process's counters from the kernel. Its files are in dir.
-func processCounters(p *process, dir string) (Samples, error) {
-	seconds, err := processorTime(p.cmd.Process.Pid)
+func processCounters(p *processes.Process, dir string) (Samples, error) {
+	seconds, err := processorTime(p.PID())
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
 	if err != nil {
 		return nil, err
 	}
 	n, err := numbersAfter(string(text), "syscr:", "syscw:", "write_bytes:")
 	if err != nil {
-		return nil, fmt.Errorf("input and output of %s: %w", p.name, err)
+		return nil, fmt.Errorf("input and output of %s: %w", p.Name, err)
 	}
 	// The kernel charges a process with each whole unit of the page cache that it changes. That may be 256 KiB,
 	// of which one block is written. So this count serves only where there is no better one.
@@ -111,10 +109,10 @@ func deviceBytes(dir string) (float64, bool) {
 
 // counters adds the syncs of all nodes' logs to the counters of the process.
 func (z *zankvLocal) counters() (Samples, error) {
-	used, err := processCounters(z.p, z.o.Dir)
+	used, err := processCounters(z.p.Process, z.o.Dir)
 	for i := 0; i < z.nodes && err == nil; i++ {
 		var syncs float64
-		syncs, err = metric(net.JoinHostPort("127.0.0.1", strconv.Itoa(z.base+portStep*i+portHTTP)), "zankv_wal_sync_seconds_count")
+		syncs, err = metric(z.p.Addr(processes.HTTPPort, i), "zankv_wal_sync_seconds_count")
 		used["millisyncs"] += 1000 * syncs
 	}
 	return used, err
@@ -122,14 +120,9 @@ func (z *zankvLocal) counters() (Samples, error) {
 
 // metric returns the value of a node's metric that has no labels.
 func metric(address, name string) (float64, error) {
-	c := direct.HTTP(0, nil)
-	c.Timeout = 30 * time.Second
-	resp, err := c.Get("http://" + address + "/metrics")
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(resp.Body)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	text, err := processes.Get(ctx, address, "/metrics")
 	if err != nil {
 		return 0, err
 	}

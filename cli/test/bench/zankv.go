@@ -4,16 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // zankvLocal is a cluster in one process, started with `zankv local`.
@@ -23,9 +18,8 @@ type zankvLocal struct {
 	nodes      int
 	replicas   int
 	partitions int
-	base       int  // first port
-	tailed     bool // zankv-cdc is needed, too
-	p          *process
+	tailed     bool             // zankv-cdc is needed, too
+	p          *processes.Local // nil before Start
 
 	direct  *redisRoute // straight to the leaders, through their cluster ports
 	forward *redisRoute // everything through one node's namespace port; nil with one node
@@ -36,32 +30,15 @@ const (
 	localNamespace  = "default"
 )
 
-// portStep is the distance between the ports of two neighbouring nodes.
-const portStep = 10
-
-// The ports of node 0, relative to the base. Each further node's ports are 10 higher. Etcd may use
-// the port after portEtcd for its peers.
-const (
-	portEtcd = iota
-	_
-	portRedis
-	portHTTP
-	portGRPC
-	portRaft
-	portNamespace
-	portCluster
-	portPprof
-)
-
 func newZankvLocal(o *Options, name string, nodes, replicas int) *zankvLocal {
 	z := &zankvLocal{o: o, name: name, nodes: nodes, replicas: replicas, partitions: localPartitions}
-	port := func(offset int) func() int { return func() int { return z.base + offset } }
-	alive := func() error { return z.p.alive() }
+	clusterPort := func() string { return z.p.Addr(processes.ClusterPort, 0) }
+	alive := func() error { return z.p.Alive() }
 	z.direct = &redisRoute{o: o, name: name, rate: map[load]float64{}, alive: alive,
-		targets: leaderTargets(port(portCluster), localPartitions)}
+		targets: leaderTargets(clusterPort, localPartitions)}
 	if nodes > 1 {
 		z.forward = &redisRoute{o: o, name: name + "fwd", rate: map[load]float64{}, alive: alive,
-			targets: plainTarget(port(portNamespace))}
+			targets: plainTarget(z.port)}
 	}
 	return z
 }
@@ -82,62 +59,51 @@ func (z *zankvLocal) Check() error {
 	return binary(z.o.RedisBenchmark, "install Debian's redis-tools")
 }
 
-func (z *zankvLocal) Start(ctx context.Context) error {
-	base, err := freeport.Range(portStep * z.nodes)
+func (z *zankvLocal) Start(ctx context.Context) (err error) {
+	dir := filepath.Join(z.o.Dir, z.name)
+	z.p, err = processes.NewLocal(processes.LocalOptions{
+		Zankv: z.o.Zankv, Dir: dir, LogFile: dir + ".log", Flags: []string{"--cluster-id", z.name},
+		Nodes: z.nodes, Replicas: z.replicas, Partitions: z.partitions,
+	})
 	if err != nil {
 		return err
 	}
-	z.base = base
-	z.p, err = startProcess(ctx, z.name, "ready: ", 2*time.Minute, z.o.Zankv, z.args()...)
-	return err
+	return within(ctx, startLimit, z.p.Start)
 }
 
 // Version includes the version of RocksDB.
-func (z *zankvLocal) Version(ctx context.Context) (string, error) {
-	out, err := runTool(ctx, z.o.Zankv, "--version")
-	return strings.TrimSpace(out), err
-}
+func (z *zankvLocal) Version(ctx context.Context) (string, error) { return version(ctx, z.o.Zankv) }
 
 // grpc returns the addresses of the nodes' feeds.
 func (z *zankvLocal) grpc() (addresses []string) {
 	for i := range z.nodes {
-		addresses = append(addresses, net.JoinHostPort("127.0.0.1", strconv.Itoa(z.base+portStep*i+portGRPC)))
+		addresses = append(addresses, z.p.Addr(processes.GRPCPort, i))
 	}
 	return addresses
 }
 
-func (z *zankvLocal) args() []string {
-	args := []string{"local", "--cluster-id", z.name, "--data-dir", filepath.Join(z.o.Dir, z.name),
-		"--nodes", strconv.Itoa(z.nodes), "--replicas", strconv.Itoa(z.replicas), "--partitions", strconv.Itoa(z.partitions), "--pprof", z.local(portPprof)}
-	for flag, port := range map[string]int{
-		"etcd": portEtcd, "redis": portRedis, "http": portHTTP, "grpc": portGRPC, "raft": portRaft,
-		"namespace": portNamespace, "cluster": portCluster,
-	} {
-		args = append(args, "--"+flag+"-port", strconv.Itoa(z.base+port))
-	}
-	return args
-}
-
 // examine writes the stacks of the process's goroutines to a file that outlives the run.
 func (z *zankvLocal) examine() (path string, err error) {
-	c := direct.HTTP(0, nil)
-	c.Timeout = 30 * time.Second
-	resp, err := c.Get(fmt.Sprintf("http://%s/debug/pprof/goroutine?debug=2", z.local(portPprof)))
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	stacks, err := processes.Get(ctx, z.p.Addr(processes.PprofPort, 0), "/debug/pprof/goroutine?debug=2")
 	if err != nil {
 		return "", fmt.Errorf("ask %s for its goroutines: %w", z.name, err)
 	}
-	defer func() { _ = resp.Body.Close() }()
 	f, err := os.CreateTemp("", "zankv-bench-"+z.name+"-goroutines-")
 	if err != nil {
 		return "", err
 	}
-	_, err = io.Copy(f, resp.Body)
+	_, err = f.Write(stacks)
 	return f.Name(), errors.Join(err, f.Close())
 }
 
-// local returns an address of node 0.
-func (z *zankvLocal) local(port int) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(z.base+port))
-}
+// port returns the namespace's port of node 0, and addr its address.
+func (z *zankvLocal) port() int    { return z.p.Port(processes.NamespacePort, 0) }
+func (z *zankvLocal) addr() string { return z.p.Addr(processes.NamespacePort, 0) }
 
-func (z *zankvLocal) Stop() { z.p.stop() }
+func (z *zankvLocal) Stop() {
+	if z.p != nil {
+		stopProcess(z.p.Process)
+	}
+}

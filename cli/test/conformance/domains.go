@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
 
@@ -25,7 +25,7 @@ func patterns(t *testing.T, ours, oracle Target, seed uint64) {
 	for range 120 {
 		p.do([]byte("set"), text("abc-]^[*\xff", 4), []byte("v"))
 	}
-	for range 1500 {
+	for range testkit.Rounds(t, 500) {
 		p.do([]byte("scan"), []byte("0"), []byte("count"), []byte("1000"), []byte("match"), text("ab*?[]^-\\c\xff", 7))
 	}
 }
@@ -35,7 +35,7 @@ func numbers(t *testing.T, ours, oracle Target, seed uint64) {
 	draw := rand.New(rand.NewPCG(seed, 4))
 	p := &pair{tb: t, ours: ours, oracle: oracle}
 	p.reset()
-	for range 1500 {
+	for range testkit.Rounds(t, 500) {
 		p.do([]byte("set"), []byte("k"), numeral(draw))
 		p.do([]byte("incrbyfloat"), []byte("k"), numeral(draw))
 		p.line("get k")
@@ -81,21 +81,12 @@ func expiryPasses(t *testing.T, ours, oracle Target) {
 		p.line("set k v")
 		p.line(line)
 		for _, target := range []Target{ours, oracle} {
-			awaitGone(t, target)
+			testkit.Eventually(t, "k to expire", func() bool {
+				return string(target.Do(commandtest.Words("exists k")...)) == ":0\r\n"
+			})
 		}
 		for _, after := range []string{"get k", "ttl k", "type k", "scan 0", "del k", "incr k", "ttl k"} {
 			p.line(after)
-		}
-	}
-}
-
-// awaitGone waits until k doesn't exist.
-func awaitGone(t *testing.T, target Target) {
-	t.Helper()
-	deadline := time.Now().Add(ioTimeout)
-	for string(target.Do(commandtest.Words("exists k")...)) != ":0\r\n" {
-		if time.Now().After(deadline) {
-			t.Fatal("k doesn't expire")
 		}
 	}
 }

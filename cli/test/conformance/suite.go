@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
@@ -32,7 +32,7 @@ func Run(t *testing.T, ours, oracle Target, seed uint64) {
 	t.Run("patterns", func(t *testing.T) { patterns(t, ours, oracle, seed) })
 	t.Run("numbers", func(t *testing.T) { numbers(t, ours, oracle, seed) })
 	t.Run("expiry passes", func(t *testing.T) { expiryPasses(t, ours, oracle) })
-	t.Run("random", func(t *testing.T) { random(t, ours, oracle, seed, 40) })
+	t.Run("random", func(t *testing.T) { random(t, ours, oracle, seed, testkit.Rounds(t, 8)) })
 }
 
 // RunBrief is Run for a target that syncs a disk on each write. It runs all cases and differences
@@ -42,7 +42,7 @@ func RunBrief(t *testing.T, ours, oracle Target, seed uint64) {
 	t.Run("descriptions", func(t *testing.T) { descriptions(t, ours, oracle) })
 	t.Run("differences", func(t *testing.T) { differences(t, ours, oracle) })
 	t.Run("expiry passes", func(t *testing.T) { expiryPasses(t, ours, oracle) })
-	t.Run("random", func(t *testing.T) { random(t, ours, oracle, seed, 3) })
+	t.Run("random", func(t *testing.T) { random(t, ours, oracle, seed, testkit.Rounds(t, 2)) })
 }
 
 // RunStreams runs a short random part with streams whose keys are in one slot. So it fits targets with any
@@ -112,7 +112,7 @@ func options(t *testing.T, ours, oracle Target, seed uint64) {
 	}
 	draw := rand.New(rand.NewPCG(seed, 1))
 	for _, line := range slices.Sorted(maps.Keys(families)) {
-		for _, tokens := range combinations(families[line], draw) {
+		for _, tokens := range combinations(families[line], testkit.Rounds(t, 20), draw) {
 			for _, state := range slices.Sorted(maps.Keys(states)) {
 				p := &pair{tb: t, ours: ours, oracle: oracle}
 				p.reset()
@@ -130,8 +130,8 @@ func options(t *testing.T, ours, oracle Target, seed uint64) {
 	}
 }
 
-// combinations returns the empty text, each token, each pair of tokens, and 200 random triples.
-func combinations(tokens []string, draw *rand.Rand) []string {
+// combinations returns the empty text, each token, each pair of tokens, and some random triples.
+func combinations(tokens []string, triples int, draw *rand.Rand) []string {
 	list := append([]string{""}, tokens...)
 	for _, a := range tokens {
 		for _, b := range tokens {
@@ -139,7 +139,7 @@ func combinations(tokens []string, draw *rand.Rand) []string {
 		}
 	}
 	pick := func() string { return tokens[draw.IntN(len(tokens))] }
-	for range 200 {
+	for range triples {
 		list = append(list, strings.Join([]string{pick(), pick(), pick()}, " "))
 	}
 	return list
@@ -158,12 +158,14 @@ func differences(t *testing.T, ours, oracle Target) {
 			name, want string
 			target     Target
 		}{{"ours", d.Ours, ours}, {"Redis", d.Redis, oracle}} {
-			got := side.target.Do(commandtest.Words(d.Line)...)
-			// A node that doesn't lead may answer these without the latest writes.
-			for end := time.Now().Add(10 * time.Second); strings.HasPrefix(d.Line, "stale.") && !strings.HasPrefix(string(got), side.want) && time.Now().Before(end); {
+			var got []byte
+			says := func() bool {
 				got = side.target.Do(commandtest.Words(d.Line)...)
+				return strings.HasPrefix(string(got), side.want)
 			}
-			if !strings.HasPrefix(string(got), side.want) {
+			if strings.HasPrefix(d.Line, "stale.") { // a node that doesn't lead may lack the latest writes
+				testkit.Eventually(t, side.name+" to answer "+d.Line+" with "+side.want, says)
+			} else if !says() {
 				t.Errorf("%.60s: %s says %.100q, and the table (%s) %q", d.Line, side.name, got, d.Reason, side.want)
 			}
 		}

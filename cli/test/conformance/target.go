@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
 
@@ -24,9 +25,6 @@ type Target interface {
 	// Do sends one command and returns the raw bytes of its reply.
 	Do(args ...[]byte) []byte
 }
-
-// ioTimeout is longer than a healthy server needs for any command.
-const ioTimeout = 30 * time.Second
 
 // Conn is a Target at the other end of a TCP connection. A connection error fails the test.
 type Conn struct {
@@ -40,7 +38,7 @@ type Conn struct {
 // AUTH or HELLO 3. Each must succeed.
 func Dial(tb testing.TB, addr string, first ...string) *Conn {
 	tb.Helper()
-	conn, err := net.DialTimeout("tcp", addr, ioTimeout)
+	conn, err := net.DialTimeout("tcp", addr, testkit.Patience)
 	if err != nil {
 		tb.Fatalf("conformance: %v", err)
 	}
@@ -77,7 +75,7 @@ func (c *Conn) send(args [][]byte) {
 	for _, arg := range args {
 		c.out = fmt.Appendf(c.out, "$%d\r\n%s\r\n", len(arg), arg)
 	}
-	if err := c.conn.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
+	if err := c.conn.SetDeadline(time.Now().Add(testkit.Patience)); err != nil {
 		c.tb.Fatalf("conformance: %v", err)
 	}
 	if _, err := c.conn.Write(c.out); err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/rueidis"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // asynqTasks runs tasks with asynq's server: a result, a scheduled task, a unique one, and one that
@@ -83,7 +85,7 @@ func rueidisCache(t *testing.T, addr string) {
 	for i := range 20 {
 		want := strconv.Itoa(i)
 		must(t, "SET", plain(t, addr).Set(ctx, "rueidis", want, 0).Err())
-		await(t, "the new value", func() error {
+		testkit.Await(t, "the new value", func() error {
 			if got := get(); got != want {
 				return errors.New("got " + got + ", want " + want)
 			}

@@ -1,13 +1,14 @@
 package e2e
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // application is a program that uses an application as its users do. Its exit code tells whether
@@ -22,7 +23,7 @@ type application struct {
 // address. They share one namespace of one partition, as `make run` starts it.
 func TestApplications(t *testing.T) {
 	home := installedClients(t)
-	l := startLocal(t, 3, 1)
+	addr := startLocal(t, dataDir(t), 3, 1).Addr(processes.NamespacePort, 0)
 	python, node := "PYTHONPATH="+filepath.Join(home, "python"), "NODE_PATH="+filepath.Join(home, "node", "node_modules")
 	java := []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
 	applications := []application{
@@ -46,10 +47,9 @@ func TestApplications(t *testing.T) {
 	for _, a := range applications {
 		t.Run(a.program, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			cmd := exec.CommandContext(ctx, a.line[0], append(a.line[1:], filepath.Join("testdata", "applications", a.program))...)
-			cmd.Env = append(os.Environ(), a.env, "ADDRESS="+local(l.namespace, 0), "PYTHONDONTWRITEBYTECODE=1")
+			args := append(a.line[1:], filepath.Join("testdata", "applications", a.program))
+			cmd := exec.CommandContext(boundedForPrograms(t), a.line[0], args...)
+			cmd.Env = append(os.Environ(), a.env, "ADDRESS="+addr, "PYTHONDONTWRITEBYTECODE=1")
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with the workers that it starts
 			cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 			if out, err := cmd.CombinedOutput(); err != nil {
@@ -60,7 +60,7 @@ func TestApplications(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, string){"asynq": asynqTasks, "rueidis": rueidisCache} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			run(t, local(l.namespace, 0))
+			run(t, addr)
 		})
 	}
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,30 +49,12 @@ func restoreAndBackUp(b *testing.B, keys int) {
 // watched runs a program, and reports its speed and the peak of its memory.
 func watched(b *testing.B, p *processes.Process, keys int) {
 	b.Helper()
-	began := time.Now()
-	if err := p.Start(); err != nil {
+	took, peak, err := p.Measure(b.Context())
+	if err != nil {
 		b.Fatal(err)
 	}
-	status, kib := fmt.Sprintf("/proc/%d/status", p.PID()), 0.0
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for running := true; running; {
-		select {
-		case <-p.Ended():
-			running = false
-		case <-tick.C:
-			if text, err := os.ReadFile(status); err == nil { // it may have ended
-				if _, peak, ok := strings.Cut(string(text), "VmHWM:"); ok {
-					fmt.Sscan(peak, &kib)
-				}
-			}
-		}
-	}
-	if err := p.Wait(b.Context()); err != nil {
-		b.Fatalf("%s: %v\n%s", p.Name, err, p.LogTail())
-	}
-	b.ReportMetric(float64(keys)/time.Since(began).Seconds(), p.Name+"-keys/s")
-	b.ReportMetric(kib/1024, p.Name+"-MiB")
+	b.ReportMetric(float64(keys)/took.Seconds(), p.Name+"-keys/s")
+	b.ReportMetric(float64(peak)/(1<<20), p.Name+"-MiB")
 }
 
 // makeBackup writes a backup without a cluster.

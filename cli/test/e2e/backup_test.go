@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/restoretest"
@@ -48,7 +49,7 @@ func writeOn(t *testing.T, c *processes.Cluster) (stop func()) {
 	for _, n := range c.Nodes {
 		client := plain(t, n.Bound("default"))
 		all.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
+			for i := 0; wait.For(ctx, loadEvery) == nil; i++ {
 				client.Set(ctx, fmt.Sprintf("load:%d", i%1000), i, 0) // fails while its node is down
 			}
 		})
@@ -149,7 +150,7 @@ func TestBackupWithoutMajority(t *testing.T) {
 // backupFromLast kills all other nodes, and expects 100 keys in a backup from the last one.
 func backupFromLast(t *testing.T, c *processes.Cluster, last *processes.Node) {
 	client := plain(t, last.Redis())
-	await(t, "the last node's replica", func() error { return client.Do(t.Context(), "stale.get", "default:t:99").Err() })
+	testkit.Await(t, "the last node's replica", func() error { return client.Do(t.Context(), "stale.get", "default:t:99").Err() })
 	for _, n := range c.Nodes {
 		if n != last {
 			n.Kill()
@@ -157,7 +158,7 @@ func backupFromLast(t *testing.T, c *processes.Cluster, last *processes.Node) {
 	}
 	args := []string{"-lookup", last.GRPC(), "-ns", "default", "-qps", "0", "--json", "-data_dir"}
 	// A leader answers until its lease ends. Nobody else can take writes before that, so its backup is whole.
-	await(t, "a refusal", func() error {
+	testkit.Await(t, "a refusal", func() error {
 		out, errs, code := program(t, c.Backup, append(args, t.TempDir())...)
 		if code == 0 && strings.Contains(out, `"keys":100`) {
 			return errors.New("the node still leads")

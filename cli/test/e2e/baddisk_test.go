@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -248,11 +247,4 @@ func within(dir string, errno syscall.Errno, calls ...int) func(int, string) sys
 		}
 		return 0
 	}
-}
-
-// ends waits until a process ends by itself.
-func ends(ctx context.Context, wait func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return wait(ctx)
 }

@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -18,15 +20,15 @@ func TestBehindTheLog(t *testing.T) {
 		must(t, "SET", client.Set(t.Context(), fmt.Sprintf("before:%d", i), "v", 0).Err())
 	}
 	down.Kill()
-	await(t, "a leader without it", func() error { return client.Set(t.Context(), "without", "v", 0).Err() })
+	testkit.Await(t, "a leader without it", func() error { return client.Set(t.Context(), "without", "v", 0).Err() })
 	compact(t, c, client)
 	must(t, "start", down.Start())
-	await(t, "it has what the others have", func() error {
-		if err := c.Ready(t.Context(), down); err != nil {
+	testkit.Await(t, "it has what the others have", func() error {
+		if err := c.Ready(bounded(t), down); err != nil {
 			return err
 		}
-		if first := firstIndex(t, down); first < 20 {
-			return fmt.Errorf("its log begins at %d", first)
+		if first, err := down.FirstIndex(t.Context(), "default-0"); first < 20 {
+			return errors.Join(err, fmt.Errorf("its log begins at %d", first))
 		}
 		return plain(t, down.Bound("default")).Do(t.Context(), "stale.get", "without").Err()
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	topics "github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/test/processes"
@@ -24,11 +25,11 @@ func remakeTopic(t *testing.T, k *processes.Kafka, topic string) {
 	t.Helper()
 	transport := &kafka.Transport{}
 	defer transport.CloseIdleConnections()
-	admin := &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: patience}
+	admin := &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: testkit.Patience}
 	deleted, err := admin.DeleteTopics(t.Context(), &kafka.DeleteTopicsRequest{Topics: []string{topic}})
 	must(t, "delete", err)
 	must(t, "delete "+topic, deleted.Errors[topic])
-	await(t, "another topic", func() error {
+	testkit.Await(t, "another topic", func() error {
 		made, err := admin.CreateTopics(t.Context(), &kafka.CreateTopicsRequest{Topics: []kafka.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}})
 		if err == nil {
 			err = made.Errors[topic]

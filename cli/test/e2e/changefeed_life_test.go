@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/message"
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
 
@@ -32,11 +35,15 @@ func (f *feedOf) ask(t *testing.T, into any, args ...string) {
 	must(t, strings.Join(args, " "), f.Ask(bounded(t), into, args...))
 }
 
-func (f *feedOf) events() (n int) {
-	for _, s := range f.topic.Partitions {
-		events, _, _ := s.Counts()
-		n += events
-	}
+// events counts the changes that the broker has. The test's own reader may lack the last ones.
+func (f *feedOf) events(t *testing.T) (n int) {
+	t.Helper()
+	must(t, "the topic", eachMessage(bounded(t), f.source, func(m *message.Message) error {
+		if m.Kind == message.Change {
+			n++
+		}
+		return nil
+	}))
 	return n
 }
 
@@ -78,14 +85,14 @@ func (f *feedOf) rests(t *testing.T) {
 	if q.State != changefeed.Paused || q.Totals.Owned != 0 {
 		t.Errorf("paused: %+v", q)
 	}
-	before := f.events()
+	before := f.events(t)
 	clients(t, f.cluster, f.namespace, 200)
-	if after := f.events(); after != before {
+	if after := f.events(t); after != before {
 		t.Errorf("%d events came while it was paused", after-before)
 	}
 	f.ask(t, &q, "changefeed", "resume", "-c", f.id)
 	f.caughtUp(t)
-	if f.events() == before {
+	if f.events(t) == before {
 		t.Error("nothing came when it went on")
 	}
 }
@@ -152,13 +159,13 @@ func (f *feedOf) goesBack(t *testing.T) {
 		t.Errorf("set back partition 1 of %+v: %+v", shown.Partitions, set.Partitions)
 	}
 	f.ask(t, nil, "changefeed", "resume", "-c", f.id)
-	must(t, "the replay", robustness.Until(bounded(t), func(ctx context.Context) error {
+	must(t, "the replay", wait.Until(bounded(t), processes.Sparingly(func(ctx context.Context) error {
 		done, err := f.Run(ctx, "verify", "--json", f.source)
 		if err == nil && done.Code != 1 {
 			err = fmt.Errorf("a replay passes strictly: %s", done.Stdout)
 		}
 		return err
-	}))
+	})))
 	f.until(t, "it comes on", func(q *robustness.Feed) bool {
 		return q.Partitions[1].Position.Compare(shown.Partitions[1].Position) >= 0 && q.State == changefeed.Normal
 	})

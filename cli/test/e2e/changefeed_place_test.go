@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
@@ -59,11 +61,11 @@ func TestChangefeedLosesItsPlace(t *testing.T) {
 		f.ask(t, nil, "changefeed", "pause", "-c", f.id)
 	}
 	lost := with.until(t, "it rests", func(q *robustness.Feed) bool { return q.State == changefeed.Paused }).Partitions[0].Position
-	await(t, "the log goes on without them", func() error {
+	testkit.Await(t, "the log goes on without them", func() error {
 		with.write(t, 8)
 		with.inArchive(t, folder) // otherwise the archive would lose its own position
-		if first := firstIndex(t, c.Nodes[0]); first <= lost.Index+1 {
-			return fmt.Errorf("it begins at %d, their place is %s", first, lost)
+		if first, err := c.Nodes[0].FirstIndex(t.Context(), "default-0"); first <= lost.Index+1 {
+			return errors.Join(err, fmt.Errorf("it begins at %d, their place is %s", first, lost))
 		}
 		return nil
 	})
@@ -100,7 +102,7 @@ func (f *feedOf) inArchive(t *testing.T, folder string) {
 	t.Helper()
 	mark := fmt.Sprintf("mark:%d", time.Now().UnixNano())
 	must(t, "SET", f.bound.Set(t.Context(), mark, "", 0).Err())
-	await(t, "the archive", func() error {
+	testkit.Await(t, "the archive", func() error {
 		segments, err := filepath.Glob(filepath.Join(folder, "*", "*.jsonl"))
 		if err != nil {
 			return err

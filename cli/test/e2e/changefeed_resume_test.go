@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
@@ -51,7 +52,7 @@ func TestResumeFromEveryPosition(t *testing.T) {
 		if i > 0 && positionOf(t, all[i]) == positionOf(t, all[i-1]) {
 			continue
 		}
-		await(t, "the changefeed from "+positionOf(t, all[i]), func() error {
+		testkit.Await(t, "the changefeed from "+positionOf(t, all[i]), func() error {
 			got := archived(t, filepath.Join(dir, resumeID(i)))
 			if fmt.Sprint(got) != fmt.Sprint(all[i:]) {
 				return fmt.Errorf("%d lines, want %d:\n%s", len(got), len(all)-i, strings.Join(got, ""))

@@ -3,27 +3,18 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
-	"strconv"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/kafka"
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
-
-// stateRow is the object that a record of state has for a key.
-type stateRow struct {
-	Key      string          `json:"key"`
-	Type     string          `json:"type"`
-	Value    json.RawMessage `json:"value"`
-	Encoding string          `json:"encoding"`
-	ExpireAt int64           `json:"expire_at"`
-}
 
 // TestRecordsOfState copies a topic into a table as a program does that knows nothing of ZanKV: the last
 // record of a key is its content.
@@ -53,7 +44,7 @@ func TestRecordsOfState(t *testing.T) {
 	for id := range feeds {
 		must(t, "another owner", errors.Join(o.Ask(bounded(t), nil, "changefeed", "pause", "-c", id), o.Ask(bounded(t), nil, "changefeed", "resume", "-c", id)))
 	}
-	await(t, "the state before the removal", func() error {
+	testkit.Await(t, "the state before the removal", func() error {
 		got, err := tableOf(bounded(t), uri+"state-old", jsonRow)
 		if _, there := got["gone"]; err == nil && !there {
 			err = errors.New("it lacks the key")
@@ -70,7 +61,7 @@ func TestRecordsOfState(t *testing.T) {
 		return value, nil
 	}
 	for id, content := range map[string]func(key, value []byte) ([]byte, error){"state-json": jsonRow, "state-spread": jsonRow, "state-debezium": debeziumRow, "state-old": oldRow} {
-		await(t, id, func() error {
+		testkit.Await(t, id, func() error {
 			want, err := robustness.ReadStore(bounded(t), c.Nodes[0].Bound(nsFeedState))
 			if err != nil {
 				return err
@@ -83,7 +74,7 @@ func TestRecordsOfState(t *testing.T) {
 		})
 	}
 	beats := map[string]bool{}
-	await(t, "heartbeats of both partitions", func() error {
+	testkit.Await(t, "heartbeats of both partitions", func() error {
 		_, err := tableOf(bounded(t), uri+"state-beats", func(key, value []byte) ([]byte, error) {
 			var beat struct {
 				Position string
@@ -105,59 +96,57 @@ func TestRecordsOfState(t *testing.T) {
 }
 
 // tableOf returns the content that the records of a topic tell.
-func tableOf(ctx context.Context, uri string, content func(key, value []byte) ([]byte, error)) (map[string]robustness.Entry, error) {
-	config, err := kafka.ParseURI(uri)
+func tableOf(ctx context.Context, uri string, content func(key, value []byte) ([]byte, error)) (contents, error) {
+	rows := map[string][]byte{}
+	err := eachMessage(ctx, uri, func(m *message.Message) error {
+		if len(m.Key) == 0 {
+			return fmt.Errorf("%s at %s has no key", m.Kind, m.Position)
+		}
+		row, err := content(m.Key, m.Value)
+		if err != nil {
+			return fmt.Errorf("%s at %s, key %q: %w: %s", m.Kind, m.Position, m.Key, err, m.Value)
+		}
+		if rows[string(m.Key)] = bytes.Clone(row); row == nil {
+			delete(rows, string(m.Key))
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
+	return contentsOf(rows, false)
+}
+
+// eachMessage reads all partitions of a topic to their present end.
+func eachMessage(ctx context.Context, uri string, visit func(*message.Message) error) error {
+	config, err := kafka.ParseURI(uri)
+	if err != nil {
+		return err
+	}
 	topic, err := kafka.OpenTopic(ctx, config, "", "")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer topic.Close()
 	ends, err := topic.Ends(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	rows := map[string][]byte{}
 	for partition, r := range ends {
-		reader := topic.Reader(uint32(partition), r.First, r.End)
-		for {
+		for reader := topic.Reader(uint32(partition), r.First, r.End); ; {
 			m, err := reader.Next(ctx)
 			if err == io.EOF {
 				break
 			}
+			if err == nil {
+				err = visit(m)
+			}
 			if err != nil {
-				return nil, err
-			}
-			if len(m.Key) == 0 {
-				return nil, fmt.Errorf("%s at %s has no key", m.Kind, m.Position)
-			}
-			row, err := content(m.Key, m.Value)
-			if err != nil {
-				return nil, fmt.Errorf("%s at %s, key %q: %w: %s", m.Kind, m.Position, m.Key, err, m.Value)
-			}
-			if rows[string(m.Key)] = bytes.Clone(row); row == nil {
-				delete(rows, string(m.Key))
+				return err
 			}
 		}
 	}
-	entries := map[string]robustness.Entry{}
-	for _, row := range rows {
-		var r stateRow
-		if err := json.Unmarshal(row, &r); err != nil {
-			return nil, fmt.Errorf("%w: %s", err, row)
-		}
-		if r.Key == "YmluYXJ5/w==" {
-			r.Key = "binary\xff"
-		}
-		entry, err := r.entry()
-		if err != nil {
-			return nil, fmt.Errorf("%w: %s", err, row)
-		}
-		entries[r.Key] = entry
-	}
-	return entries, nil
+	return nil
 }
 
 func jsonRow(_, value []byte) ([]byte, error) { return value, nil }
@@ -174,7 +163,7 @@ func debeziumRow(key, value []byte) ([]byte, error) {
 	if err := json.Unmarshal(value, &e); err != nil {
 		return nil, err
 	}
-	var id stateRow
+	var id copiedRow
 	before, after := string(e.Before) != "null", string(e.After) != "null"
 	if before != (e.Op == "u" || e.Op == "d") || after == (e.Op == "d") || json.Unmarshal(key, &id) != nil || id.Key == "" {
 		return nil, errors.New("no change of a row")
@@ -183,46 +172,6 @@ func debeziumRow(key, value []byte) ([]byte, error) {
 		return nil, nil
 	}
 	return e.After, nil
-}
-
-// entry returns the content in the form in which that of a store is compared.
-func (r *stateRow) entry() (e robustness.Entry, err error) {
-	text := func(s string) string {
-		if r.Encoding == "" {
-			return s
-		}
-		plain, wrong := base64.StdEncoding.DecodeString(s)
-		err = errors.Join(err, wrong)
-		return string(plain)
-	}
-	e = robustness.Entry{Type: r.Type, ExpireAt: r.ExpireAt}
-	var elements []string
-	switch r.Type {
-	case "string":
-		var value string
-		err = json.Unmarshal(r.Value, &value)
-		e.Value = text(value)
-		return e, err
-	case "hash":
-		fields := map[string]string{}
-		err = json.Unmarshal(r.Value, &fields)
-		for field, value := range fields {
-			elements = append(elements, robustness.Joined(text(field), text(value)))
-		}
-	case "zset":
-		scores := map[string]float64{}
-		err = json.Unmarshal(r.Value, &scores)
-		for member, score := range scores {
-			elements = append(elements, robustness.Joined(text(member), strconv.FormatFloat(score, 'g', -1, 64)))
-		}
-	default:
-		err = json.Unmarshal(r.Value, &elements)
-		for i := range elements {
-			elements[i] = text(elements[i])
-		}
-	}
-	e.Value = robustness.Collected(r.Type, elements)
-	return e, err
 }
 
 func differences(got, want map[string]robustness.Entry) error {

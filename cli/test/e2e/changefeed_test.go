@@ -12,6 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -114,7 +116,7 @@ func (f *feedOf) equal(t *testing.T) map[string]robustness.Entry {
 func (f *feedOf) until(t *testing.T, what string, ok func(*robustness.Feed) bool) *robustness.Feed {
 	t.Helper()
 	var last robustness.Feed
-	err := robustness.Until(bounded(t), func(ctx context.Context) error {
+	err := wait.Until(bounded(t), processes.Sparingly(func(ctx context.Context) error {
 		q, err := f.Query(ctx, f.id)
 		if err != nil {
 			return err
@@ -123,7 +125,7 @@ func (f *feedOf) until(t *testing.T, what string, ok func(*robustness.Feed) bool
 			return errors.New("it isn't")
 		}
 		return nil
-	})
+	}))
 	if err != nil {
 		t.Fatalf("%s: %v; %s was %+v with trouble %+v", what, err, f.id, last, last.Trouble)
 	}
@@ -157,7 +159,7 @@ func TestChangefeedIntoKafka(t *testing.T) {
 	namespace(t, c, nsFeeds, "--partitions", "4", "--replicas", "3")
 	clients(t, c, nsFeeds, 500)
 	f := newFeed(t, c, k, nsFeeds, "into-kafka", "", "--heartbeat", "200ms")
-	clients(t, c, nsFeeds, 2500)
+	clients(t, c, nsFeeds, int64(testkit.Rounds(t, 1500)))
 	f.caughtUp(t)
 	f.idles(t)
 	q := f.until(t, "it has caught up", func(q *robustness.Feed) bool { return q.Totals.LagEntries == 0 && q.Totals.Owned == 4 })
@@ -178,7 +180,7 @@ func (f *feedOf) idles(t *testing.T) {
 		before[p], _ = f.topic.Kinds[p].Of(message.Heartbeat)
 	}
 	for p, k := range f.topic.Kinds {
-		await(t, "heartbeats", func() error {
+		testkit.Await(t, "heartbeats", func() error {
 			if n, _ := k.Of(message.Heartbeat); n < before[p]+3 {
 				return fmt.Errorf("partition %d: %d more heartbeats", p, n-before[p])
 			}

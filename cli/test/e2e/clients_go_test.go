@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // goSuite runs the suite of testdata/clients with go-redis. Like the suites in other languages it
@@ -39,13 +42,16 @@ func runGoSuite(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := context.Background() // the test kills a suite that hangs
 	s := &goSuite{clustered: args[0] == "cluster", protocol: protocol, prefix: args[3], ctx: ctx}
 	if s.clustered {
-		s.UniversalClient = redis.NewClusterClient(&redis.ClusterOptions{Addrs: args[2:3], Protocol: protocol})
+		s.UniversalClient = redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: args[2:3], Protocol: protocol, ReadTimeout: testkit.Patience,
+		})
 	} else {
-		s.UniversalClient = redis.NewClient(&redis.Options{Addr: args[2], Protocol: protocol})
+		s.UniversalClient = redis.NewClient(&redis.Options{
+			Addr: args[2], Protocol: protocol, ReadTimeout: testkit.Patience,
+		})
 	}
 	defer s.Close()
 	steps := []func(){
@@ -118,7 +124,7 @@ func (s *goSuite) expiry() {
 	k, ctx := s.key("expiry"), s.ctx
 	same(got(s.Set(ctx, k, "v", 100*time.Millisecond)), "OK")
 	same(list(got(s.HSet(ctx, k+"h", "f", "v")), got(s.PExpire(ctx, k+"h", 100*time.Millisecond))), list(int64(1), true))
-	if err := awaitErr(ctx, func() error {
+	if err := wait.Until(ctx, func(context.Context) error {
 		if n := got(s.Exists(ctx, k, k+"h")); n != 0 {
 			return fmt.Errorf("%d keys are still there", n)
 		}

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -86,7 +87,7 @@ func newSuiteRun(c client, mode, protocol, addr string) *suiteRun {
 // calls move and lets the waiting ones continue.
 func runSuites(t *testing.T, runs []*suiteRun, move func()) {
 	t.Helper()
-	ctx := bounded(t)
+	ctx := boundedForPrograms(t)
 	moved := make(chan struct{})
 	var all sync.WaitGroup
 	for _, r := range runs {
@@ -169,7 +170,7 @@ func moveLeader(t *testing.T, c *processes.Cluster) {
 	must(t, "leader", err)
 	old := c.Nodes[before]
 	old.Kill()
-	await(t, "another leader", func() error {
+	testkit.Await(t, "another leader", func() error {
 		now, err := c.Leader(ctx, partition)
 		if err == nil && now == before {
 			err = fmt.Errorf("node %d still leads", before)
@@ -178,7 +179,7 @@ func moveLeader(t *testing.T, c *processes.Cluster) {
 	})
 	must(t, "start", old.Start())
 	must(t, "ready", c.Ready(ctx, old))
-	await(t, "MOVED from the former leader", func() error {
+	testkit.Await(t, "MOVED from the former leader", func() error {
 		err := plain(t, old.Cluster("default")).Get(ctx, "{moved}").Err()
 		if err != nil && strings.HasPrefix(err.Error(), "MOVED ") {
 			return nil

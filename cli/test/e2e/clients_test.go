@@ -90,7 +90,9 @@ func TestGoRedis(t *testing.T) {
 	c := sharedCluster(t)
 	for i, n := range c.Nodes {
 		for _, protocol := range []int{2, 3} {
-			client := redis.NewClient(&redis.Options{Addr: n.Bound("default"), Protocol: protocol, ReadTimeout: patience})
+			client := redis.NewClient(&redis.Options{
+				Addr: n.Bound("default"), Protocol: protocol, ReadTimeout: testkit.Patience,
+			})
 			prefix := fmt.Sprintf("goredis%d:%d", i, protocol)
 			exercise(t, client, prefix)
 			scatter(t, client, prefix+":many")
@@ -105,7 +107,9 @@ func TestGoRedisCluster(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	for i, n := range c.Nodes {
-		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n.Cluster("default")}, Protocol: 2 + i%2, ReadTimeout: patience})
+		client := redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: []string{n.Cluster("default")}, Protocol: 2 + i%2, ReadTimeout: testkit.Patience,
+		})
 		exercise(t, client, "gocluster"+strconv.Itoa(i))
 		shards, err := client.ClusterShards(bounded(t)).Result()
 		must(t, "CLUSTER SHARDS", err)
@@ -122,10 +126,12 @@ func TestGoRedisCluster(t *testing.T) {
 		if nodes != 3 {
 			t.Errorf("CLUSTER SHARDS names %d nodes, want 3: %+v", nodes, shards)
 		}
-		readers := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n.Cluster("default")}, ReadOnly: true, RouteRandomly: true, ReadTimeout: patience})
+		readers := redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: []string{n.Cluster("default")}, ReadOnly: true, RouteRandomly: true, ReadTimeout: testkit.Patience,
+		})
 		key := "goreplica" + strconv.Itoa(i)
 		must(t, "SET", readers.Set(bounded(t), key, "v", 0).Err())
-		await(t, "a replica has "+key, func() error { return readers.Get(t.Context(), key).Err() })
+		testkit.Await(t, "a replica has "+key, func() error { return readers.Get(t.Context(), key).Err() })
 		must(t, "close", errors.Join(client.Close(), readers.Close()))
 	}
 }
@@ -225,6 +231,7 @@ func TestConformance(t *testing.T) {
 		leads     bool
 	}{{nsConformance2, nil, true}, {nsConformance3, []string{"hello 3"}, false}} {
 		t.Run(side.namespace, func(t *testing.T) {
+			t.Parallel()
 			namespace(t, c, side.namespace, "--partitions", "1", "--replicas", "3")
 			leader := leaderOf(t, c, side.namespace, 0)
 			at := c.Nodes[slices.IndexFunc(c.Nodes, func(n *processes.Node) bool { return (n == leader) == side.leads })]
@@ -264,18 +271,7 @@ func TestConformanceOfPartitions(t *testing.T) {
 // leaderOf returns the node that leads a slot's partition.
 func leaderOf(t *testing.T, c *processes.Cluster, ns string, slot int) *processes.Node {
 	t.Helper()
-	shards, err := plain(t, c.Nodes[0].Bound(ns)).ClusterShards(bounded(t)).Result()
-	must(t, "CLUSTER SHARDS", err)
-	holds := func(r redis.SlotRange) bool { return r.Start <= int64(slot) && int64(slot) <= r.End }
-	for _, shard := range shards {
-		for _, node := range shard.Nodes {
-			for _, n := range c.Nodes {
-				if node.Role == "master" && slices.ContainsFunc(shard.Slots, holds) && n.Config.ClusterPorts[ns] == int(node.Port) {
-					return n
-				}
-			}
-		}
-	}
-	t.Fatalf("slot %d of %s has no leader: %+v", slot, ns, shards)
-	return nil
+	i, err := c.LeaderOfSlot(bounded(t), ns, slot)
+	must(t, "the leader", err)
+	return c.Nodes[i]
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -58,11 +57,9 @@ type cli:c
 `
 	const want = "OK\n3\n1\n1\nOK\nQUEUED\nQUEUED\n1\n2\nx\ny\nz\n1\nm\n1.5\nWRONGTYPE Operation against a key holding the wrong kind of value\n\nhash\n"
 	for _, n := range c.Nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		cmd := exec.CommandContext(ctx, "redis-cli", "-c", "-p", port(n.Cluster("default")))
+		cmd := exec.CommandContext(bounded(t), "redis-cli", "-c", "-p", port(n.Cluster("default")))
 		cmd.Stdin = strings.NewReader(script)
 		out, err := cmd.CombinedOutput()
-		cancel()
 		if got := redirected.ReplaceAllString(string(out), ""); err != nil || got != want {
 			t.Errorf("redis-cli -c on %s: %v\n%q, want\n%q", n.Name, err, got, want)
 		}

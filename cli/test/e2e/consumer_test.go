@@ -3,12 +3,12 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
@@ -27,10 +27,10 @@ type printed struct {
 // checked.
 func checkConsumer(t *testing.T, k *processes.Kafka, topic string, content map[string]robustness.Entry) {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "kafka-consumer")
-	succeeds(t, "go", "build", "-o", program, "github.com/zankv/zankv/deployments/examples/kafka-consumer")
+	program, err := processes.BuildExample("kafka-consumer")
+	must(t, "the consumer", err)
 	out := succeeds(t, program, "--brokers", k.Addr(), "--topic", topic, "--group", fmt.Sprint("e2e-", topic, time.Now().UnixNano()), "--until-idle", "2s", "--print", "fold")
-	soon := time.Now().Add(patience).UnixMilli()
+	soon := time.Now().Add(testkit.Patience).UnixMilli()
 	seen := map[string]bool{}
 	for line := range strings.Lines(out) {
 		var s printed

@@ -37,9 +37,7 @@ func TestBadDiskStopsTheNode(t *testing.T) {
 			d := newBadDisk(t)
 			c := nodeOn(t, d)
 			n := c.Nodes[0]
-			client := redis.NewClient(&redis.Options{Addr: n.Bound("default"), MaxRetries: -1, ReadTimeout: patience})
-			defer client.Close()
-			w := writer{t: t, client: client}
+			w := writer{t: t, client: plain(t, n.Bound("default"))}
 			for range 50 {
 				if err := w.next(); err != nil {
 					t.Fatal(err)
@@ -51,7 +49,7 @@ func TestBadDiskStopsTheNode(t *testing.T) {
 					t.Fatalf("%d writes were acknowledged; failed: %v", len(w.acked), d.failed())
 				}
 			}
-			err := ends(t.Context(), n.Wait)
+			err := n.Wait(bounded(t))
 			var exit *exec.ExitError
 			if !errors.As(err, &exit) || exit.ExitCode() != 1 {
 				t.Errorf("the node ends with %v, want exit code 1", err)

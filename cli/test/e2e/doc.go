@@ -26,5 +26,6 @@
 //	behind_test.go     a replica whose position is no longer in the others' logs
 //
 // Tests that do no harm share one cluster, each with its own namespace. Tests that kill processes
-// have their own cluster. Each failure's message includes the last lines of the processes' logs.
+// have their own cluster. The shared one has a long election timeout, so that a busy machine doesn't
+// move its leaders. Each failure's message includes the last lines of the processes' logs.
 package e2e

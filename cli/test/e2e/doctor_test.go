@@ -17,6 +17,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
@@ -71,24 +73,17 @@ const examineEvery = 500 * time.Millisecond
 // examined runs doctor until check accepts its findings.
 func (f *feedOf) examined(t *testing.T, want string, check func([]finding) error) {
 	t.Helper()
-	ctx, began := bounded(t), time.Now()
-	tick := time.NewTicker(examineEvery)
-	defer tick.Stop()
-	for {
+	err := wait.Until(bounded(t), func(ctx context.Context) error {
 		found, err := f.findings(t)
 		if err == nil {
 			err = check(found)
 		}
-		if err == nil {
-			t.Logf("doctor on %s: %s after %v", f.id, want, time.Since(began).Round(100*time.Millisecond))
-			return
+		if err != nil {
+			_ = wait.For(ctx, examineEvery) // wait.Until reports ctx's end
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("doctor on %s, want %s: in %v: %v", f.id, want, patience, err)
-		}
-	}
+		return err
+	})
+	must(t, fmt.Sprintf("doctor on %s, want %s", f.id, want), err)
 }
 
 // well waits until doctor has no findings.
@@ -112,7 +107,9 @@ func load(t *testing.T, c *processes.Cluster) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		client := redis.NewClient(&redis.Options{Addr: c.Nodes[0].Bound("default"), MaxRetries: -1, ReadTimeout: patience})
+		client := redis.NewClient(&redis.Options{
+			Addr: c.Nodes[0].Bound("default"), MaxRetries: -1, ReadTimeout: testkit.Patience,
+		})
 		defer client.Close()
 		tick := time.NewTicker(loadEvery)
 		defer tick.Stop()

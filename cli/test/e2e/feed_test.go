@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
@@ -60,7 +62,7 @@ func partitionOf(t *testing.T, c *processes.Cluster, key string, partitions int)
 func TestTailShowsWhatWasSet(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	p := partitionOf(t, c, "greeting", 4)
+	p, began := partitionOf(t, c, "greeting", 4), time.Now().Truncate(time.Millisecond)
 	if out := succeeds(t, "redis-cli", "-p", port(c.Nodes[1].Bound("default")), "set", "greeting", "hello"); out != "OK\n" {
 		t.Fatalf("redis-cli set: %q", out)
 	}
@@ -71,7 +73,7 @@ func TestTailShowsWhatWasSet(t *testing.T) {
 		}
 	}
 	if set == nil || set.Op != "set" || set.Value != "hello" || set.Command != "set" || set.Namespace != "default" || set.Partition != p ||
-		set.Cluster != c.Nodes[0].Config.ClusterID || time.Since(set.Time) > patience {
+		set.Cluster != c.Nodes[0].Config.ClusterID || set.Time.Before(began) {
 		t.Fatalf("the feed has %+v for greeting", set)
 	}
 	if at, err := event.ParsePosition(set.Position); err != nil || at.Index == 0 {
@@ -184,9 +186,8 @@ func TestTailFollows(t *testing.T) {
 			t.Errorf("after %s: %v", name, err)
 		}
 	}
-	must(t, "SET", client.Set(t.Context(), "greeting", "again", 0).Err())
-	line := strings.Join(tailArgs(c, "default", partitionOf(t, c, "greeting", 4), "--from", "earliest", "--follow"), " ")
-	must(t, "SET", client.Set(t.Context(), "{greeting}2", "v", 0).Err())
+	line := strings.Join(tailArgs(c, "default", partitionOf(t, c, "follow:pipe", 4), "--from", "earliest", "--follow"), " ")
+	must(t, "SET", client.Set(t.Context(), "follow:pipe", "v", 0).Err())
 	stop := make(chan struct{})
 	writing := make(chan struct{})
 	go func() { // until the process notices, on a write, that its output is closed
@@ -196,7 +197,7 @@ func TestTailFollows(t *testing.T) {
 			case <-stop:
 				return
 			default:
-				_ = client.Set(t.Context(), "{greeting}2", "v", 0).Err()
+				_ = client.Set(t.Context(), "follow:pipe", "v", 0).Err()
 			}
 		}
 	}()
@@ -223,7 +224,7 @@ func TestTailOutlivesItsNode(t *testing.T) {
 		client := plain(t, c.Nodes[(round+1)%3].Bound("default"))
 		for i := range 30 {
 			key := fmt.Sprintf("marker:%d:%d", round, i)
-			await(t, "SET with node "+down.Name+" down", func() error { return client.Set(t.Context(), key, "v", 0).Err() })
+			testkit.Await(t, "SET with node "+down.Name+" down", func() error { return client.Set(t.Context(), key, "v", 0).Err() })
 			written[key] = true
 			if _, err := tail.Await(bounded(t), key, "v"); err != nil {
 				t.Fatal(err)
@@ -239,15 +240,20 @@ func TestTailOutlivesItsNode(t *testing.T) {
 	}
 }
 
-// TestTailOfACompactedPosition reads from a position that no replica has any more. The error must
-// name the oldest remaining one, from which a reader can continue.
-func TestTailOfACompactedPosition(t *testing.T) {
+// TestCompactedPosition reads from a position that no replica has any more. The error must name the
+// oldest remaining one, from which a reader can continue.
+func TestCompactedPosition(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 1, Partitions: 1, Replicas: 1, Configure: tinyLog})
 	client := plain(t, c.Nodes[0].Bound("default"))
 	must(t, "SET", client.Set(t.Context(), "first", "v", 0).Err())
 	first := changes(t, succeeds(t, built.CDC, tailArgs(c, "default", 0)...))[0]
 	compact(t, c, client)
+	t.Run("tail", func(t *testing.T) { tailCompacted(t, c, first) })
+	t.Run("XREAD", func(t *testing.T) { xreadCompacted(t, client, first.Position) })
+}
+
+func tailCompacted(t *testing.T, c *processes.Cluster, first change) {
 	out, errs, code := program(t, built.CDC, tailArgs(c, "default", 0, "--from", first.Position, "--count", "1")...)
 	if code != 3 || out != "" || !strings.Contains(errs, first.Position) {
 		t.Fatalf("exit code %d, want 3 and an error that names %s: %s%s", code, first.Position, out, errs)
@@ -274,7 +280,7 @@ func compact(t *testing.T, c *processes.Cluster, client *redis.Client) {
 	t.Helper()
 	value := strings.Repeat("x", 1<<20)
 	n := 0
-	await(t, "the log's beginning goes", func() error {
+	testkit.Await(t, "the log's beginning goes", func() error {
 		for range 8 {
 			n++
 			must(t, "SET", client.Set(t.Context(), fmt.Sprintf("compact:%d", n%50), value, 0).Err())
@@ -283,28 +289,10 @@ func compact(t *testing.T, c *processes.Cluster, client *redis.Client) {
 			if node.PID() == 0 {
 				continue
 			}
-			if first := firstIndex(t, node); first < 20 {
-				return fmt.Errorf("%s still has index %d after %d MiB", node.Name, first, n)
+			if first, err := node.FirstIndex(t.Context(), "default-0"); first < 20 {
+				return errors.Join(err, fmt.Errorf("%s still has index %d after %d MiB", node.Name, first, n))
 			}
 		}
 		return nil
 	})
-}
-
-func firstIndex(t *testing.T, n *processes.Node) uint64 {
-	t.Helper()
-	var stats struct {
-		Stats struct {
-			Partitions []struct {
-				Log struct {
-					First uint64 `json:"first_index"`
-				}
-			} `json:"ns_stats"`
-		}
-	}
-	jsonGet(t, "http://"+n.HTTP()+"/stats?leader_only=false", &stats)
-	if len(stats.Stats.Partitions) == 0 {
-		return 0 // not yet
-	}
-	return stats.Stats.Partitions[0].Log.First
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // TestFlushUnderLoad runs FLUSHDB while clients write. FLUSHDB and the writes must succeed, no
@@ -35,7 +37,7 @@ func TestFlushUnderLoad(t *testing.T) {
 	}
 	for round := range 10 {
 		n := written.Load()
-		await(t, "writers go on", func() error {
+		testkit.Await(t, "writers go on", func() error {
 			if written.Load() < n+50 {
 				return fmt.Errorf("%d writes since the last FLUSHDB", written.Load()-n)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
@@ -204,7 +205,7 @@ func equalChecksums(t *testing.T, c *processes.Cluster, partition string) {
 	t.Helper()
 	sums := make([]string, len(c.Nodes))
 	var at string
-	await(t, "checksums of "+partition, func() error {
+	testkit.Await(t, "checksums of "+partition, func() error {
 		at = quietPosition(t, c.Nodes[0].HTTP(), partition)
 		position, err := event.ParsePosition(at)
 		for i, n := range c.Nodes {

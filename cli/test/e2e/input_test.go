@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -30,7 +30,7 @@ func dialRaw(t *testing.T, addr string) *raw {
 	c, err := net.Dial("tcp", addr)
 	must(t, "dial", err)
 	t.Cleanup(func() { _ = c.Close() })
-	must(t, "deadline", c.SetDeadline(time.Now().Add(patience)))
+	must(t, "deadline", c.SetDeadline(time.Now().Add(testkit.Patience)))
 	return &raw{Conn: c, in: bufio.NewReader(c), t: t}
 }
 
@@ -86,7 +86,6 @@ func TestMalformedProtocol(t *testing.T) {
 			"*1\r\n$" + strings.Repeat("1", 70_000): "too big bulk count string",
 		} {
 			r := dialRaw(t, addr)
-			must(t, "deadline", r.SetDeadline(time.Now().Add(patience/3)))
 			_, _ = io.WriteString(r, sent) // the server may close before all is sent
 			got, err := r.in.ReadString('\n')
 			if strings.TrimRight(got, "\r\n") != "-ERR Protocol error: "+want {
@@ -174,20 +173,6 @@ func TestHalfCommands(t *testing.T) {
 	}
 }
 
-// memory returns a process's current and peak resident memory in bytes.
-func memory(t *testing.T, p *processes.Process) (now, most int64) {
-	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
-	must(t, "status", err)
-	field := func(name string) int64 {
-		_, rest, _ := bytes.Cut(b, []byte("\n"+name+":"))
-		kib, err := strconv.ParseInt(strings.Fields(string(rest))[0], 10, 64)
-		must(t, name, err)
-		return kib << 10
-	}
-	return field("VmRSS"), field("VmHWM")
-}
-
 // TestClientsThatDontRead runs clients that request gigabytes and read nothing. The node must
 // buffer only a bounded part, and serve other clients.
 func TestClientsThatDontRead(t *testing.T) {
@@ -196,7 +181,8 @@ func TestClientsThatDontRead(t *testing.T) {
 	n := c.Nodes[0]
 	other := plain(t, n.Bound("default"))
 	must(t, "SET", other.Set(t.Context(), "large", strings.Repeat("x", 1<<20), 0).Err())
-	before, _ := memory(t, n.Process)
+	first, err := n.Memory()
+	must(t, "memory", err)
 	const clients, asked = 16, 500 // 8 GiB
 	ask := strings.Repeat(command("GET", "large"), asked)
 	for range clients {
@@ -213,7 +199,9 @@ func TestClientsThatDontRead(t *testing.T) {
 	if processes.Race {
 		limit *= 4
 	}
-	_, most := memory(t, n.Process)
+	last, err := n.Memory()
+	must(t, "memory", err)
+	before, most := first.Resident, last.Peak
 	t.Logf("the node held %d MiB, and then at most %d", before>>20, most>>20)
 	if most-before > limit {
 		t.Errorf("the node grew from %d to %d MiB, want at most %d more", before>>20, most>>20, limit>>20)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -72,13 +73,7 @@ func newLearnerNode(t *testing.T, name string, from *processes.Cluster, to strin
 	must(t, "start", n.Start())
 	t.Cleanup(n.Kill)
 	showLogs(t, n.LogTail)
-	await(t, name, func() error {
-		resp, err := http.Get("http://" + n.http + "/ping")
-		if err == nil {
-			err = resp.Body.Close()
-		}
-		return err
-	})
+	testkit.Await(t, name, func() error { return processes.GetJSON(t.Context(), n.http, "/ping", nil) })
 	return n
 }
 
@@ -113,7 +108,7 @@ func TestLearnersReplicate(t *testing.T) {
 	}
 	arrived := func(what string) {
 		t.Helper()
-		await(t, what, func() error {
+		testkit.Await(t, what, func() error {
 			for i := range lists {
 				got, err := target.LRange(t.Context(), fmt.Sprint("list:", i), 0, -1).Result()
 				if err != nil || !slices.Equal(got, items) {
@@ -128,7 +123,7 @@ func TestLearnersReplicate(t *testing.T) {
 	active := newLearnerNode(t, "first", from, to.Nodes[0].GRPC(), false)
 	arrived("what was there before")
 	standby := newLearnerNode(t, "second", from, to.Nodes[0].GRPC(), false)
-	await(t, "the second node learns", func() error {
+	testkit.Await(t, "the second node learns", func() error {
 		var s struct{ Learners int }
 		if jsonGet(t, "http://"+driver+"/learner/state", &s); s.Learners != 2*partitions {
 			return fmt.Errorf("there are %d learners", s.Learners)
@@ -140,7 +135,7 @@ func TestLearnersReplicate(t *testing.T) {
 	active.Kill()
 	push(20)
 	arrived("the second node's")
-	await(t, "the second node takes over", func() error { return standby.sends(t, partitions) })
+	testkit.Await(t, "the second node takes over", func() error { return standby.sends(t, partitions) })
 	post := func(path string) {
 		t.Helper()
 		resp, err := http.Post("http://"+path, "", nil)
@@ -151,17 +146,17 @@ func TestLearnersReplicate(t *testing.T) {
 		}
 	}
 	post(driver + "/learner/stop")
-	await(t, "the end", func() error { return standby.sends(t, 0) })
+	testkit.Await(t, "the end", func() error { return standby.sends(t, 0) })
 	push(20)
 	post(driver + "/learner/start")
 	arrived("what came meanwhile")
 
 	post(from.Nodes[0].HTTP() + "/synceronly?enable=true")
 	post(driver + "/learner/stop")
-	await(t, "the end", func() error { return standby.sends(t, 0) })
+	testkit.Await(t, "the end", func() error { return standby.sends(t, 0) })
 	learnerDriver(t, to)
 	back := newLearnerNode(t, "back", to, from.Nodes[0].GRPC(), true)
-	await(t, "the way back", func() error { return back.sends(t, 3) })
+	testkit.Await(t, "the way back", func() error { return back.sends(t, 3) })
 	log, err := os.ReadFile(back.LogFile)
 	must(t, "log", err)
 	if !strings.Contains(string(log), "the clusters are equal") {

@@ -2,16 +2,21 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/wal"
 )
 
 // TestKilledNodeWithoutItsLog checks that a killed node doesn't start if its log is missing or cut
@@ -26,26 +31,26 @@ func TestKilledNodeWithoutItsLog(t *testing.T) {
 		must(t, "set", client.Set(t.Context(), fmt.Sprint("key:", i), i, 0).Err())
 	}
 	n.Kill()
-	wal := filepath.Join(n.Config.DataDir, "wal")
+	logDir := filepath.Join(n.Config.DataDir, "wal")
 	away := filepath.Join(t.TempDir(), "wal")
-	must(t, "copy", os.CopyFS(away, os.DirFS(wal)))
+	must(t, "copy", os.CopyFS(away, os.DirFS(logDir)))
 	for name, damage := range map[string]func(){
 		"missing":   func() {},
-		"cut short": func() { must(t, "copy", os.CopyFS(wal, os.DirFS(away))); cutInHalf(t, wal) },
+		"cut short": func() { must(t, "copy", os.CopyFS(logDir, os.DirFS(away))); cutInHalf(t, logDir) },
 	} {
-		must(t, "remove", os.RemoveAll(wal))
+		must(t, "remove", os.RemoveAll(logDir))
 		damage()
 		must(t, "start", n.Start())
-		if err := ends(t.Context(), n.Wait); err == nil {
+		if err := n.Wait(bounded(t)); err == nil {
 			t.Errorf("%s: the node ends without an error", name)
 		}
 		_, last, _ := strings.Cut(n.LogTail(), "\nzankv: ")
-		if !strings.Contains(last, wal) || !strings.Contains(last, filepath.Join(n.Config.DataDir, "rejoin")) {
+		if !strings.Contains(last, logDir) || !strings.Contains(last, filepath.Join(n.Config.DataDir, "rejoin")) {
 			t.Errorf("%s: its last words don't name the log and the remedy: %s", name, last)
 		}
 	}
-	must(t, "remove", os.RemoveAll(wal))
-	must(t, "copy", os.CopyFS(wal, os.DirFS(away)))
+	must(t, "remove", os.RemoveAll(logDir))
+	must(t, "copy", os.CopyFS(logDir, os.DirFS(away)))
 	must(t, "start", n.Start())
 	must(t, "ready", c.Ready(bounded(t), n))
 	if size, err := plain(t, n.Bound("default")).DBSize(t.Context()).Result(); err != nil || size != 50 {
@@ -54,9 +59,9 @@ func TestKilledNodeWithoutItsLog(t *testing.T) {
 }
 
 // cutInHalf truncates a log's first segment in the middle of its written part.
-func cutInHalf(t *testing.T, wal string) {
+func cutInHalf(t *testing.T, logDir string) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(wal, "*.wal"))
+	files, err := filepath.Glob(filepath.Join(logDir, "*.wal"))
 	must(t, "list", err)
 	content, err := os.ReadFile(files[0])
 	must(t, "read", err)
@@ -71,10 +76,12 @@ func cutInHalf(t *testing.T, wal string) {
 func TestOlderCopyOfANode(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 1, Replicas: 3})
-	i, err := c.Leader(t.Context(), 0)
+	i, err := c.Leader(bounded(t), 0)
 	must(t, "leader", err)
 	leader, restored, third := c.Nodes[i], c.Nodes[(i+1)%3], c.Nodes[(i+2)%3]
-	w := writer{t: t, client: redis.NewClient(&redis.Options{Addr: leader.Bound("default"), ReadTimeout: patience})}
+	w := writer{t: t, client: redis.NewClient(&redis.Options{
+		Addr: leader.Bound("default"), ReadTimeout: testkit.Patience,
+	})}
 	defer w.client.Close()
 	write := func(n int) {
 		t.Helper()
@@ -88,9 +95,8 @@ func TestOlderCopyOfANode(t *testing.T) {
 	must(t, "copy", os.CopyFS(saved, os.DirFS(dir)))
 	must(t, "start", restored.Start())
 	must(t, "ready", c.Ready(bounded(t), restored))
-	for began := time.Now(); time.Since(began) < 3*time.Second; { // the nodes tell each other once a second how far their logs reach
-		write(1)
-	}
+	write(20)
+	awaitWitness(t, third, restored, saved)
 	third.Kill()
 	write(20)
 	restored.Kill()
@@ -103,4 +109,37 @@ func TestOlderCopyOfANode(t *testing.T) {
 	must(t, "start", leader.Start())
 	must(t, "ready", c.Ready(bounded(t), third))
 	w.check(plain(t, third.Bound("default")))
+}
+
+// awaitWitness waits until witness has stored that n's log reaches further than in an older copy of
+// n's directory. No API shows that, so it reads the logs: see cluster/multiraft/witness.go.
+func awaitWitness(t *testing.T, witness, n *processes.Node, older string) {
+	t.Helper()
+	var info struct {
+		ID uint64 `json:"node_id"`
+	}
+	jsonGet(t, "http://"+n.HTTP()+"/info", &info)
+	read := func(dataDir string, get func(*wal.Log) uint64) (uint64, error) {
+		dir := t.TempDir()
+		defer os.RemoveAll(dir)
+		if err := os.CopyFS(dir, os.DirFS(filepath.Join(dataDir, "wal"))); err != nil {
+			return 0, err
+		}
+		log, err := wal.Open(wal.Options{Dir: dir, NoPrezero: true, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			return 0, err
+		}
+		return get(log), log.Close()
+	}
+	end, err := read(older, func(l *wal.Log) uint64 { return l.Extent().Opened })
+	must(t, "the older log", err)
+	must(t, "the witness", wait.Until(bounded(t), processes.Sparingly(func(context.Context) error {
+		known, err := read(witness.Config.DataDir, func(l *wal.Log) uint64 {
+			return l.Group(math.MaxUint64 - info.ID).HardState().Commit
+		})
+		if err == nil && known <= end {
+			err = fmt.Errorf("%s knows of frame %d, and the copy ends with %d", witness.Name, known, end)
+		}
+		return err
+	})))
 }

@@ -1,12 +1,10 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -14,11 +12,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/datanode/config"
 )
-
-// patience bounds each single wait. It is long enough for a busy machine.
-const patience = 90 * time.Second
 
 // built are the binaries under test.
 var built processes.Binaries
@@ -51,7 +48,7 @@ func run(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if built, err = processes.Build(dir, processes.Race); err != nil {
+	if built, err = processes.Build(processes.Race); err != nil {
 		return 1, errors.Join(err, os.RemoveAll(dir))
 	}
 	sharedDir = dir
@@ -99,10 +96,14 @@ var (
 		sharedStarted = true
 		return processes.Start(context.Background(), processes.Options{
 			Binaries: built, Dir: sharedDir, Nodes: 3, Partitions: 4, Replicas: 3, Namespace: "default",
-			Further: []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState},
+			Configure: steadyLeaders,
+			Further:   []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState},
 		})
 	})
 )
+
+// steadyLeaders keeps a busy machine from deposing leaders, for clusters that need no failover.
+func steadyLeaders(_ int, c *config.Config) { c.ElectionTick = 50 }
 
 // sharedCluster returns the cluster for tests that don't harm it. If the test fails, it prints the
 // cluster's logs.
@@ -120,7 +121,7 @@ func sharedCluster(t *testing.T) *processes.Cluster {
 func ownCluster(t *testing.T, o processes.Options) *processes.Cluster {
 	t.Helper()
 	o.Binaries, o.Dir, o.Namespace = built, t.TempDir(), "default"
-	c, err := processes.Start(t.Context(), o)
+	c, err := processes.Start(bounded(t), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func namespace(t *testing.T, c *processes.Cluster, name string, flags ...string)
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
-		await(t, "namespace "+name+" on "+n.Name, func() error {
+		testkit.Await(t, "namespace "+name+" on "+n.Name, func() error {
 			conn := plain(t, n.Bound(name))
 			err := conn.Do(t.Context(), "DBSIZE").Err()
 			if err != nil && strings.HasPrefix(err.Error(), "NOAUTH") {
@@ -155,42 +156,26 @@ func showLogs(t *testing.T, logs func() string) {
 	})
 }
 
-// await calls ask repeatedly until it returns nil.
-func await(t *testing.T, what string, ask func() error) {
-	t.Helper()
-	if err := awaitErr(t.Context(), ask); err != nil {
-		t.Fatalf("%s: %v", what, err)
-	}
-}
-
-func awaitErr(ctx context.Context, ask func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for {
-		err := ask()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("in %v: %w", patience, err)
-		case <-again.C:
-		}
-	}
-}
-
-// bounded returns the test's context with a timeout of patience.
+// bounded returns the test's context with a timeout that only ends a hang.
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// boundedForPrograms is bounded for whole programs in other languages. Java takes minutes to start on a
+// busy machine.
+func boundedForPrograms(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
 // plain returns a client with an application's defaults, except that it never retries a command.
 func plain(t *testing.T, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: patience, WriteTimeout: patience})
+	c := redis.NewClient(&redis.Options{
+		Addr: addr, MaxRetries: -1, ReadTimeout: testkit.Patience, WriteTimeout: testkit.Patience,
+	})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -207,17 +192,11 @@ func must(t *testing.T, what string, err error) {
 // proves nothing.
 func program(t *testing.T, name string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && (!errors.As(err, &exit) || ctx.Err() != nil) {
-		t.Fatalf("%s %s: %v (`make deps-test` installs what tests need)\n%s", name, strings.Join(args, " "), err, errs.String())
+	done, err := processes.Run(bounded(t), name, args...)
+	if err != nil {
+		t.Fatalf("%v (`make deps-test` installs what tests need)", err)
 	}
-	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
+	return done.Stdout, done.Stderr, done.Code
 }
 
 // succeeds runs a command line that must exit with 0, and returns its standard output.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -37,7 +38,7 @@ func startPostgres(t *testing.T) *postgres {
 	succeeds(t, as[0], slices.Concat(as[1:], []string{filepath.Join(bin, "initdb"), "-D", data, "-U", databaseUser, "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync"})...)
 	ports, err := freeport.Find(1)
 	must(t, "a port", err)
-	db := &postgres{addr: local(ports[0], 0), port: strconv.Itoa(ports[0])}
+	db := &postgres{addr: "127.0.0.1:" + strconv.Itoa(ports[0]), port: strconv.Itoa(ports[0])}
 	p := processes.New("postgres", filepath.Join(t.TempDir(), "log"), filepath.Join(bin, "postgres"), "-D", data, "-p", db.port, "-k", "", "-c", "listen_addresses=127.0.0.1", "-c", "fsync=off")
 	p.Wrapper = as
 	must(t, "PostgreSQL", p.Start())
@@ -46,7 +47,7 @@ func startPostgres(t *testing.T) *postgres {
 		_ = p.Wait(context.Background())
 	})
 	showLogs(t, p.LogTail)
-	await(t, "PostgreSQL", func() error {
+	testkit.Await(t, "PostgreSQL", func() error {
 		_, err := db.query(t.Context(), "select 1")
 		return err
 	})

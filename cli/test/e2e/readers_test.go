@@ -3,13 +3,13 @@ package e2e
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
@@ -18,29 +18,21 @@ import (
 // forLargeValues lets a topic take values of 6 MB. Its readers need no setting.
 const forLargeValues = "?topic-config.max.message.bytes=16777216"
 
-// readersPatience bounds all waits for readers. Java takes minutes to start on a busy machine.
-const readersPatience = 15 * time.Minute
-
 // TestReaders lets other people's software copy a namespace by Kafka while a node and the
 // broker are killed. Each copy must end with the store's content.
 func TestReaders(t *testing.T) {
 	t.Parallel()
 	home := installedClients(t)
 	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 2, Replicas: 3})
-	k, err := processes.StartKafka(bounded(t), processes.KafkaOptions{Dir: filepath.Join(t.TempDir(), "kafka")})
-	must(t, "a broker", err)
-	t.Cleanup(k.Kill)
-	showLogs(t, k.LogTail)
-
-	ctx, cancel := context.WithTimeout(t.Context(), readersPatience)
-	t.Cleanup(cancel)
+	k := ownBroker(t, processes.KafkaOptions{})
+	ctx := boundedForPrograms(t)
 
 	store := plain(t, c.Nodes[2].Bound("default"))
 	writeAllTypes(t, store, "before")
 	for topic, flags := range map[string][]string{"changes": nil, "state": {"--records", "state"}, "envelope": {"--format", "debezium"}, "schemas": {"--format", "debezium", "--schemas", "--old-value"}} {
 		_, err := operator(c).Create(bounded(t), topic, "default", "kafka://"+k.Addr()+"/"+topic+forLargeValues, flags...)
 		must(t, "create", err)
-		await(t, "topic "+topic, func() error { return hasTopic(t.Context(), k, topic) })
+		testkit.Await(t, "topic "+topic, func() error { return hasTopic(t.Context(), k, topic) })
 	}
 	database := startPostgres(t)
 	connect := startConnect(t, home, k, database)
@@ -97,10 +89,10 @@ func TestReaders(t *testing.T) {
 	}
 }
 
-// awaitCopy is await for what programs in Java do.
+// awaitCopy waits until a reader has done its part. Each check reads a whole copy.
 func awaitCopy(ctx context.Context, t *testing.T, name string, ask func() error) {
 	t.Helper()
-	must(t, name, robustness.Until(ctx, func(context.Context) error { return ask() }))
+	must(t, name, wait.Until(ctx, processes.Sparingly(func(context.Context) error { return ask() })))
 }
 
 // writeAllTypes writes a key of each type, and content that is difficult for databases and

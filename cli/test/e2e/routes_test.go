@@ -8,13 +8,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // single returns a client with one connection, so that settings of the connection, such as
 // READONLY, apply to all its commands.
 func single(t *testing.T, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, PoolSize: 1, ReadTimeout: patience, WriteTimeout: patience})
+	c := redis.NewClient(&redis.Options{
+		Addr: addr, MaxRetries: -1, PoolSize: 1, ReadTimeout: testkit.Patience, WriteTimeout: testkit.Patience,
+	})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -67,7 +70,7 @@ func TestClusterPortMoves(t *testing.T) {
 				}
 			}
 			must(t, "READONLY", conn.Do(ctx, "READONLY").Err())
-			await(t, "GET after READONLY", func() error { return conn.Get(ctx, key).Err() })
+			testkit.Await(t, "GET after READONLY", func() error { return conn.Get(ctx, key).Err() })
 			if err := conn.Set(ctx, key, "w", 0).Err(); err == nil || err.Error() != want {
 				t.Errorf("SET after READONLY: %v, want %s", err, want)
 			}
@@ -76,7 +79,7 @@ func TestClusterPortMoves(t *testing.T) {
 				t.Errorf("GET after READWRITE: %v, want %s", err, want)
 			}
 			stale := plain(t, n.Bound("default"))
-			await(t, "stale.get", func() error { return stale.Do(ctx, "stale.get", key).Err() })
+			testkit.Await(t, "stale.get", func() error { return stale.Do(ctx, "stale.get", key).Err() })
 		}
 	}
 }
@@ -115,7 +118,7 @@ func namespace2(t *testing.T, c *processes.Cluster, name string, flags ...string
 	t.Helper()
 	_, err := c.CreateNamespace(t.Context(), name, flags...)
 	must(t, "namespace", err)
-	await(t, "a leader of "+name+" on every node", func() error {
+	testkit.Await(t, "a leader of "+name+" on every node", func() error {
 		for i, n := range c.Nodes {
 			shards, err := plain(t, n.Bound(name)).ClusterShards(t.Context()).Result()
 			if err != nil || len(shards) == 0 {

@@ -1,12 +1,9 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
@@ -21,17 +19,7 @@ import (
 // anyNode returns a client with an application's defaults that connects to any node that accepts it, as
 // behind a load balancer.
 func anyNode(t *testing.T, c *processes.Cluster, first int) *redis.Client {
-	var next atomic.Int64
-	next.Store(int64(first))
-	client := redis.NewClient(&redis.Options{ReadTimeout: patience, Dialer: func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-		for range c.Nodes {
-			n := c.Nodes[int(next.Add(1)-1)%len(c.Nodes)]
-			if conn, err = new(net.Dialer).DialContext(ctx, "tcp", n.Bound(c.Namespace)); err == nil {
-				return conn, nil
-			}
-		}
-		return nil, err
-	}})
+	client := redis.NewClient(&redis.Options{ReadTimeout: testkit.Patience, Dialer: c.AnyNode(first)})
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -96,7 +84,7 @@ func TestPlannedStops(t *testing.T) {
 		t.Helper()
 		for i := range reached {
 			from := reached[i].Load()
-			await(t, fmt.Sprintf("client %d goes on %s", i, when), func() error {
+			testkit.Await(t, fmt.Sprintf("client %d goes on %s", i, when), func() error {
 				if !t.Failed() && reached[i].Load() < from+10 {
 					return errors.New("it doesn't")
 				}
@@ -109,17 +97,7 @@ func TestPlannedStops(t *testing.T) {
 		must(t, "stop", n.Stop(bounded(t)))
 		goOn("without " + n.Name)
 		must(t, "start", n.Start())
-		await(t, n.Name+" is healthy", func() error {
-			resp, err := http.Get("http://" + n.HTTP() + "/health")
-			if err != nil {
-				return err
-			}
-			_ = resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				return errors.New(resp.Status)
-			}
-			return nil
-		})
+		must(t, "health", n.Healthy(bounded(t)))
 	}
 	stop()
 	clients.Wait()

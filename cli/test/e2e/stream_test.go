@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -80,7 +81,7 @@ func TestXReadAcrossLeaderChanges(t *testing.T) {
 		down.Kill()
 		client := plain(t, c.Nodes[(leader+1)%3].Bound("default"))
 		for i := range 20 {
-			await(t, "a write with node "+down.Name+" down", func() error {
+			testkit.Await(t, "a write with node "+down.Name+" down", func() error {
 				pipe := client.TxPipeline()
 				pipe.Set(t.Context(), fmt.Sprintf("k:%d:%d", round, i), "v\xff\r\n", 0)
 				pipe.HSet(t.Context(), "h", fmt.Sprint(i), round, "twice", i)
@@ -89,7 +90,7 @@ func TestXReadAcrossLeaderChanges(t *testing.T) {
 			})
 		}
 		marker := fmt.Sprintf("marker:%d", round)
-		await(t, "SET", func() error { return client.Set(t.Context(), marker, "v", 0).Err() })
+		testkit.Await(t, "SET", func() error { return client.Set(t.Context(), marker, "v", 0).Err() })
 		must(t, "XREAD", reading.until(bounded(t), marker))
 		must(t, "start", down.Start())
 		must(t, "ready", c.Ready(bounded(t), down))
@@ -100,7 +101,7 @@ func TestXReadAcrossLeaderChanges(t *testing.T) {
 	}
 	for i, n := range c.Nodes {
 		// A node that was just started may still be behind.
-		await(t, fmt.Sprintf("XRANGE on node %d gives every line", i), func() error {
+		testkit.Await(t, fmt.Sprintf("XRANGE on node %d gives every line", i), func() error {
 			entries, err := plain(t, n.Bound("default")).XRange(t.Context(), reading.key, "-", "+").Result()
 			if err != nil {
 				return err
@@ -194,26 +195,19 @@ func TestStreamsOfOtherNodes(t *testing.T) {
 	}
 }
 
-// TestXReadOfACompactedPosition checks that reading from a compacted position returns an error that
-// names the oldest remaining one, and never leaves a gap.
-func TestXReadOfACompactedPosition(t *testing.T) {
-	t.Parallel()
-	c := ownCluster(t, processes.Options{Nodes: 1, Partitions: 1, Replicas: 1, Configure: tinyLog})
-	client := plain(t, c.Nodes[0].Bound("default"))
-	must(t, "SET", client.Set(t.Context(), "first", "v", 0).Err())
+// xreadCompacted checks that reading from the compacted position first returns an error that names
+// the oldest remaining one, and never leaves a gap.
+func xreadCompacted(t *testing.T, client *redis.Client, first string) {
 	const key = "__cdc__:default:0"
-	first, err := client.XRange(t.Context(), key, "-", "+").Result()
-	must(t, "XRANGE", err)
-	compact(t, c, client)
 	oldest, err := client.XRangeN(bounded(t), key, "-", "+", 1).Result()
 	must(t, "XRANGE", err)
 	before := changes(t, fmt.Sprint(oldest[0].Values["0"]))[0].Previous
 	for what, err := range map[string]error{
-		"XREAD":  client.XRead(bounded(t), &redis.XReadArgs{Streams: []string{key, first[0].ID}, Block: -1}).Err(),
-		"XRANGE": client.XRange(bounded(t), key, first[0].ID, "+").Err(),
+		"XREAD":  client.XRead(bounded(t), &redis.XReadArgs{Streams: []string{key, first}, Block: -1}).Err(),
+		"XRANGE": client.XRange(bounded(t), key, first, "+").Err(),
 	} {
-		if err == nil || !strings.HasPrefix(err.Error(), "COMPACTED ") || !strings.Contains(err.Error(), first[0].ID) || !strings.Contains(err.Error(), before) {
-			t.Errorf("%s from %s: %v; want an error that names %s", what, first[0].ID, err, before)
+		if err == nil || !strings.HasPrefix(err.Error(), "COMPACTED ") || !strings.Contains(err.Error(), first) || !strings.Contains(err.Error(), before) {
+			t.Errorf("%s from %s: %v; want an error that names %s", what, first, err, before)
 		}
 	}
 	if after, err := client.XReadStreams(bounded(t), key, before).Result(); err != nil || after[0].Messages[0].ID != oldest[0].ID {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,14 +10,16 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // tableScan runs a scan of a table to its end.
 func tableScan(t *testing.T, c *redis.Client, name, table string, options ...any) (found []any) {
 	t.Helper()
-	cursor := ""
+	ctx, cursor := bounded(t), ""
 	for range 10_000 {
-		page, err := c.Do(bounded(t), append([]any{name, table + cursor}, options...)...).Slice()
+		page, err := c.Do(ctx, append([]any{name, table + cursor}, options...)...).Slice()
 		must(t, name, err)
 		found = append(found, page[1].([]any)...)
 		if cursor = page[0].(string); cursor == "" {
@@ -80,12 +83,16 @@ func TestTableScansSeeEverything(t *testing.T) {
 		return nil
 	})
 	must(t, "pipeline", err)
-	for kind, names := range want {
+	// Each type and each node meets each COUNT. With more effort, each combination of the three occurs.
+	counts := []int{1, 50, 100000}
+	for k, kind := range slices.Sorted(maps.Keys(want)) {
+		names := want[kind]
 		slices.Sort(names)
 		slices.Sort(elements[kind])
 		for i, n := range c.Nodes {
 			bound, shared := plain(t, n.Bound(ns)), plain(t, n.Redis())
-			for _, count := range []int{1, 50, 100000} {
+			for round := range min(len(counts), testkit.Rounds(t, 1)) {
+				count := counts[(k+i+round)%len(counts)]
 				for what, found := range map[string][]any{
 					"advscan":                       tableScan(t, bound, "advscan", "t:", kind, "count", count),
 					"advrevscan":                    tableScan(t, bound, "advrevscan", "t:", kind, "COUNT", count),

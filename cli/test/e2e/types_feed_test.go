@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/robustness"
 )
@@ -34,17 +35,18 @@ func odd() (lines [][]any) {
 	}
 }
 
-// many are commands that each write up to a hundred thousand elements of keys that fill has
-// created.
-var many = []string{
-	"rename list list2", "copy list2 list3", "copy hash hash2", "rename hash2 hash3", "sunionstore set2 set none", "sdiffstore set3 set2 small", "zunionstore zset2 2 zset set weights 2 -1",
-	"zrangestore zset3 zset 0 -1", "sort list2 alpha store sorted", "ltrim list3 50000 -1", "lrem list2 0 item", "zremrangebyrank zset2 10 -10", "copy set3 set4", "del set4", "spop set2 70000",
+// many returns commands that each write most elements of keys that fill has created.
+func many(elements int) []string {
+	return []string{
+		"rename list list2", "copy list2 list3", "copy hash hash2", "rename hash2 hash3", "sunionstore set2 set none",
+		"sdiffstore set3 set2 small", "zunionstore zset2 2 zset set weights 2 -1", "zrangestore zset3 zset 0 -1",
+		"sort list2 alpha store sorted", fmt.Sprintf("ltrim list3 %d -1", elements/2), "lrem list2 0 item",
+		"zremrangebyrank zset2 10 -10", "copy set3 set4", "del set4", fmt.Sprint("spop set2 ", elements*7/10),
+	}
 }
 
-const elements = 100_000
-
 // fill creates a list, a hash, a set and a sorted set with many elements.
-func fill(t *testing.T, c *redis.Client) {
+func fill(t *testing.T, c *redis.Client, elements int) {
 	t.Helper()
 	const batch = 5000
 	for from := 0; from < elements; from += batch {
@@ -67,7 +69,7 @@ func fill(t *testing.T, c *redis.Client) {
 		})
 		must(t, "fill", err)
 	}
-	must(t, "SADD", c.SAdd(t.Context(), "small", 1, 2, 3, 99_999).Err())
+	must(t, "SADD", c.SAdd(t.Context(), "small", 1, 2, 3, elements-1).Err())
 }
 
 // done runs a command. On a slow machine, a large command may outlast the leader's lease, and is
@@ -75,7 +77,7 @@ func fill(t *testing.T, c *redis.Client) {
 // content shows whether the command was executed.
 func done(t *testing.T, c *redis.Client, line []any) {
 	t.Helper()
-	await(t, fmt.Sprintf("%.60q", line), func() error {
+	testkit.Await(t, fmt.Sprintf("%.60q", line), func() error {
 		err := c.Do(bounded(t), line...).Err()
 		if err != nil && strings.HasPrefix(err.Error(), "ERR_CLUSTER_CHANGED") {
 			return err
@@ -90,7 +92,8 @@ func done(t *testing.T, c *redis.Client, line []any) {
 // TestTailOfAllTypes checks that zankv-cdc tail can print any content. The lines must parse, their
 // chain must be valid, and their fold must equal the content that a client reads. All replicas must
 // have the same checksum.
-func TestTailOfAllTypes(t *testing.T) { // not parallel, because it keeps the machine busy
+func TestTailOfAllTypes(t *testing.T) {
+	t.Parallel()
 	c := sharedCluster(t)
 	const ns = nsTypes
 	namespace(t, c, ns, "--partitions", "1", "--replicas", "3")
@@ -101,13 +104,10 @@ func TestTailOfAllTypes(t *testing.T) { // not parallel, because it keeps the ma
 	for _, line := range odd() {
 		done(t, client, line)
 	}
-	fill(t, client)
-	for _, line := range many {
-		var args []any
-		for word := range strings.FieldsSeq(line) {
-			args = append(args, word)
-		}
-		done(t, client, args)
+	elements := min(testkit.Rounds(t, 25_000), 100_000)
+	fill(t, client, elements)
+	for _, line := range many(elements) {
+		done(t, client, words(line))
 	}
 	must(t, "SET", client.Set(t.Context(), "marker:end", "1", 0).Err())
 	at, err := tail.Await(bounded(t), "marker:end", "1")
@@ -117,7 +117,7 @@ func TestTailOfAllTypes(t *testing.T) { // not parallel, because it keeps the ma
 	fold, err := tail.Stop()
 	must(t, "the feed", err)
 	must(t, "compare", robustness.CompareFold([]*event.Fold{fold}, content, time.Now()))
-	checkOddContent(t, client)
+	checkOddContent(t, client, int64(elements))
 	sums := map[string]bool{}
 	for _, n := range c.Nodes {
 		sum, err := robustness.Checksum(bounded(t), n.HTTP(), ns+"-0", at.Position)
@@ -131,10 +131,10 @@ func TestTailOfAllTypes(t *testing.T) { // not parallel, because it keeps the ma
 
 // checkOddContent checks some of the expected results, so that the comparison can't pass on empty
 // content.
-func checkOddContent(t *testing.T, c *redis.Client) {
+func checkOddContent(t *testing.T, c *redis.Client, elements int64) {
 	t.Helper()
 	ctx := context.Background()
-	for key, want := range map[string]int64{"list2": elements - elements/3 - 1, "list3": elements / 2, "hash3": elements / 2, "set2": elements - 70_000, "set3": elements - 4, "zset3": elements, "zset2": 19, "sorted": elements} {
+	for key, want := range map[string]int64{"list2": elements - (elements+2)/3, "list3": elements / 2, "hash3": elements / 2, "set2": elements * 3 / 10, "set3": elements - 4, "zset3": elements, "zset2": 19, "sorted": elements} {
 		kind := c.Type(ctx, key).Val()
 		got := map[string]func() int64{
 			"list": c.LLen(ctx, key).Val, "hash": c.HLen(ctx, key).Val, "set": c.SCard(ctx, key).Val, "zset": c.ZCard(ctx, key).Val,

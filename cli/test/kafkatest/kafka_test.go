@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -20,9 +20,18 @@ import (
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-func within(t *testing.T, d time.Duration) context.Context {
+// TestMain sets the passwords of TestSecurity, which t.Setenv can't do for a parallel test.
+func TestMain(m *testing.M) {
+	if err := errors.Join(os.Setenv("KAFKA_PASSWORD", "se:cret=/x"), os.Setenv("KAFKA_WRONG", "guess")); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// bounded returns a context that ends a test that hangs.
+func bounded(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), d)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -30,7 +39,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 func start(t *testing.T, o processes.KafkaOptions) *processes.Kafka {
 	t.Helper()
 	o.Dir = filepath.Join(t.TempDir(), "kafka")
-	k, err := processes.StartKafka(within(t, time.Minute), o)
+	k, err := processes.StartKafka(bounded(t), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +90,7 @@ func lines(n int) []message.Message {
 // read returns the values in partition 0 of a topic.
 func read(t *testing.T, c *kafka.Config) (values []string) {
 	t.Helper()
-	ctx := within(t, time.Minute)
+	ctx := bounded(t)
 	topic, err := kafka.OpenTopic(ctx, c, "dc-a", "default")
 	if err != nil {
 		t.Fatal(err)
@@ -119,6 +128,7 @@ func isWritten(t *testing.T, c *kafka.Config, want []message.Message) {
 
 // TestSecurity covers TLS with certificates on both sides, and each kind of login.
 func TestSecurity(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	certificates, err := processes.MakeCertificates(dir)
 	if err != nil {
@@ -130,18 +140,16 @@ func TestSecurity(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("se:cret=/x\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("KAFKA_PASSWORD", "se:cret=/x")
-	t.Setenv("KAFKA_WRONG", "guess")
 	tls := fmt.Sprintf("tls=true&ca=%s&cert=%s&key=%s", certificates.CAFile, certificates.CertFile, certificates.KeyFile)
 	for i, login := range []string{"sasl=plain&user=feed&password-file=" + secret, "sasl=plain&user=feed&password-env=KAFKA_PASSWORD",
 		"sasl=scram-sha-256&user=feed&password-file=" + secret, "sasl=scram-sha-512&user=feed&password-file=" + secret} {
 		s, c := sink(t, fmt.Sprintf("kafka://%s/secure-%d?%s&%s", k.Addr(), i, tls, login))
-		a, _, err := s.Appender(within(t, time.Minute), target(1))
+		a, _, err := s.Appender(bounded(t), target(1))
 		if err != nil {
 			t.Fatalf("%s: %v", login, err)
 		}
 		want := lines(10)
-		if err := a.Append(within(t, time.Minute), &message.Batch{Messages: want}); err != nil {
+		if err := a.Append(bounded(t), &message.Batch{Messages: want}); err != nil {
 			t.Fatalf("%s: %v", login, err)
 		}
 		isWritten(t, c, want)
@@ -159,7 +167,7 @@ func TestSecurity(t *testing.T) {
 		"sasl=plain&user=feed&password-env=KAFKA_PASSWORD":          {"", "tls=true"},
 	} {
 		s, _ := sink(t, fmt.Sprintf("kafka://%s/secure-0?%s", k.Addr(), query))
-		_, _, err := s.Appender(within(t, 5*time.Second), target(2))
+		_, _, err := s.Appender(bounded(t), target(2))
 		var e *changefeed.Error
 		if !errors.As(err, &e) || want.code != "" && e.Code != want.code || e.Final || !strings.Contains(e.Error(), want.word) {
 			t.Errorf("%s gives %v", query, err)
@@ -172,9 +180,10 @@ func TestSecurity(t *testing.T) {
 // TestExampleConsumer checks that the example prints each change once, and the state that results
 // from them.
 func TestExampleConsumer(t *testing.T) {
+	t.Parallel()
 	k := start(t, processes.KafkaOptions{})
 	s, _ := sink(t, "kafka://"+k.Addr()+"/shown?compression=zstd")
-	a, _, err := s.Appender(within(t, time.Minute), target(1))
+	a, _, err := s.Appender(bounded(t), target(1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,23 +197,21 @@ func TestExampleConsumer(t *testing.T) {
 		}
 	}
 	for range 2 { // a consumer may get messages again
-		if err := a.Append(within(t, time.Minute), &message.Batch{Messages: cut}); err != nil {
+		if err := a.Append(bounded(t), &message.Batch{Messages: cut}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	program := filepath.Join(t.TempDir(), "kafka-consumer")
-	build := exec.Command("go", "build", "-o", program, "github.com/zankv/zankv/deployments/examples/kafka-consumer")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	program, err := processes.BuildExample("kafka-consumer")
+	if err != nil {
+		t.Fatal(err)
 	}
 	consume := func(print string) string {
-		c := exec.CommandContext(within(t, time.Minute), program, "--brokers", k.Addr(), "--topic", "shown", "--group", "test-"+print, "--until-idle", "2s",
-			"--print", print)
-		out, err := c.Output()
+		out, err := processes.Output(bounded(t), program,
+			"--brokers", k.Addr(), "--topic", "shown", "--group", "test-"+print, "--until-idle", "2s", "--print", print)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return string(out)
+		return out
 	}
 	var all strings.Builder
 	for _, m := range want {

@@ -1,12 +1,7 @@
-// Package processes runs a cluster as in production: each part is its own process, started from the
-// shipped binaries, and all talk over sockets. It also runs the cluster's peers, such as a Kafka
-// broker. It is for tests that watch a whole system from the outside and inject faults.
-//
-// Concurrency: any goroutine may signal a Process. Only its owner starts and ends it, one call at a
-// time.
 package processes
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,6 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // Binaries are the paths of the built commands.
@@ -26,32 +25,80 @@ type Binaries struct {
 	Driver  string
 }
 
-// Build builds the commands of this source tree into dir, with the race detector if race is set.
-func Build(dir string, race bool) (Binaries, error) {
-	root, err := sourceRoot()
-	if err != nil {
-		return Binaries{}, err
-	}
-	args := []string{"build", "-o", dir + string(filepath.Separator)}
-	if race {
-		args = append(args, "-race")
-	}
-	args = append(args, "./cli/zankv", "./cli/zankv-cdc", "./cli/zankv-repair", "./cli/backup", "./cli/restore", "./cli/placedriver")
-	cmd := exec.Command("go", args...)
-	cmd.Dir = root
-	cmd.Stderr = os.Stderr
-	if err := cmd.Run(); err != nil {
-		return Binaries{}, fmt.Errorf("processes: go %s: %w", strings.Join(args, " "), err)
-	}
+// BinariesIn returns the paths of the commands in a directory.
+func BinariesIn(dir string) Binaries {
 	in := func(name string) string { return filepath.Join(dir, name) }
-	return Binaries{Zankv: in("zankv"), CDC: in("zankv-cdc"), Repair: in("zankv-repair"), Backup: in("backup"), Restore: in("restore"), Driver: in("placedriver")}, nil
+	return Binaries{
+		Zankv: in("zankv"), CDC: in("zankv-cdc"), Repair: in("zankv-repair"),
+		Backup: in("backup"), Restore: in("restore"), Driver: in("placedriver"),
+	}
+}
+
+// Build returns the commands of this source tree, with the race detector if race is set.
+//
+// Linking them takes many seconds. So all tests share them in bin/test, or in the directory that
+// ZANKV_BINARIES names, and go build replaces only those that are out of date.
+func Build(race bool) (Binaries, error) {
+	dir, err := build(race,
+		"./cli/zankv", "./cli/zankv-cdc", "./cli/zankv-repair", "./cli/backup", "./cli/restore", "./cli/placedriver")
+	return BinariesIn(dir), err
+}
+
+// BuildExample is Build for a program in deployments/examples. It returns the program's path.
+func BuildExample(name string) (string, error) {
+	dir, err := build(false, "./deployments/examples/"+name)
+	return filepath.Join(dir, name), err
+}
+
+// builds maps the arguments of go build to a func() error that runs it once.
+var builds sync.Map
+
+// build builds main packages and returns the directory of their programs.
+func build(race bool, packages ...string) (dir string, err error) {
+	root, err := testkit.Root()
+	if err != nil {
+		return "", err
+	}
+	dir = cmp.Or(os.Getenv("ZANKV_BINARIES"), filepath.Join(root, "bin", "test"))
+	if race {
+		dir, packages = filepath.Join(dir, "race"), append([]string{"-race"}, packages...)
+	}
+	once, _ := builds.LoadOrStore(strings.Join(packages, " "), sync.OnceValue(func() error {
+		if err := goBuild(root, dir, packages); err != nil {
+			return fmt.Errorf("processes: go build %s: %w", strings.Join(packages, " "), err)
+		}
+		return nil
+	}))
+	return dir, once.(func() error)()
+}
+
+// goBuild locks dir while it builds, so that the tests of several packages don't link the same
+// programs, and none runs a program that is half written.
+func goBuild(root, dir string, args []string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	cmd := exec.Command("go", append([]string{"build", "-o", dir + string(filepath.Separator)}, args...)...)
+	cmd.Dir, cmd.Stderr = root, os.Stderr
+	return cmd.Run()
 }
 
 // seeSources reads every folder of the sources. go test caches a passed test until a package linked
 // into it, or a file that it looked at within m.Run, changes. The binaries built here are neither.
 // Without this, a cached pass would hide that the test never ran with the new binaries.
 var seeSources = sync.OnceValue(func() error {
-	root, err := sourceRoot()
+	if !testing.Testing() {
+		return nil
+	}
+	root, err := testkit.Root()
 	if err != nil {
 		return err
 	}
@@ -67,12 +114,3 @@ var seeSources = sync.OnceValue(func() error {
 	}
 	return nil
 })
-
-// sourceRoot returns the root folder of the module that the test belongs to.
-func sourceRoot() (string, error) {
-	out, err := exec.Command("go", "env", "GOMOD").Output()
-	if err != nil {
-		return "", fmt.Errorf("processes: go env GOMOD: %w", err)
-	}
-	return filepath.Dir(strings.TrimSpace(string(out))), nil
-}

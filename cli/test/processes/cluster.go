@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
@@ -239,7 +239,7 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 // CreateNamespace runs zankv namespace create with more flags, and returns its output.
 func (c *Cluster) CreateNamespace(ctx context.Context, name string, flags ...string) (string, error) {
 	args := append([]string{"namespace", "create", "--etcd", "http://" + c.etcd, "--cluster-id", c.ClusterID,
-		"--name", name, "--min-nodes", strconv.Itoa(len(c.Nodes)), "--wait", "60s"}, flags...)
+		"--name", name, "--min-nodes", strconv.Itoa(len(c.Nodes)), "--wait", testkit.Patience.String()}, flags...)
 	cmd := exec.CommandContext(ctx, c.Zankv, args...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -253,49 +253,7 @@ func (c *Cluster) CreateNamespace(ctx context.Context, name string, flags ...str
 func (c *Cluster) Ready(ctx context.Context, n *Node) error {
 	client := redis.NewClient(&redis.Options{Addr: n.Bound(c.Namespace), MaxRetries: -1, ContextTimeoutEnabled: true})
 	defer client.Close()
-	return n.until(ctx, func(ctx context.Context) error { return client.DBSize(ctx).Err() })
-}
-
-// Leader returns the index of the node that leads a partition. CLUSTER SHARDS names the cluster
-// port of the master of the partition's slots.
-func (c *Cluster) Leader(ctx context.Context, partition int) (int, error) {
-	var errs []error
-	for _, n := range c.Nodes {
-		if n.cmd == nil {
-			continue
-		}
-		i, err := c.leaderFrom(ctx, n, partition)
-		if err == nil {
-			return i, nil
-		}
-		errs = append(errs, err)
-	}
-	return 0, fmt.Errorf("processes: leader of partition %d: %w", partition, errors.Join(errs...))
-}
-
-const slots = 16384
-
-func (c *Cluster) leaderFrom(ctx context.Context, n *Node, partition int) (int, error) {
-	client := redis.NewClient(&redis.Options{Addr: n.Bound(c.Namespace), MaxRetries: -1})
-	defer client.Close()
-	shards, err := client.ClusterShards(ctx).Result()
-	if err != nil {
-		return 0, err
-	}
-	first := int64((partition*slots + c.Partitions - 1) / c.Partitions)
-	holds := func(r redis.SlotRange) bool { return r.Start <= first && first <= r.End }
-	for _, s := range shards {
-		for _, m := range s.Nodes {
-			if i := c.byClusterPort(int(m.Port)); m.Role == "master" && i >= 0 && slices.ContainsFunc(s.Slots, holds) {
-				return i, nil
-			}
-		}
-	}
-	return 0, fmt.Errorf("slot %d has no leader among %+v", first, shards)
-}
-
-func (c *Cluster) byClusterPort(port int) int {
-	return slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Config.ClusterPorts[c.Namespace] == port })
+	return n.await(ctx, func(ctx context.Context) error { return client.DBSize(ctx).Err() })
 }
 
 // Partition returns the partition of a slot.

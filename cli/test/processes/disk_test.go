@@ -8,9 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/segmentio/kafka-go"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // smallDisk creates a disk for a test.
@@ -25,11 +26,12 @@ func smallDisk(t *testing.T, dir string, size int64) *Disk {
 // A broker with a full disk refuses new messages, and ends. After space is free again, it still has
 // all acknowledged messages.
 func TestKafkaFullDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	disk := smallDisk(t, filepath.Join(dir, "disk"), 64<<20)
 	k := broker(t, KafkaOptions{Disk: disk})
-	c := client(t, k, nil)
-	mustDo(t, "make a topic", makeTopic(t.Context(), c, "t"))
+	mustDo(t, "make a topic", makeTopic(t.Context(), client(t, k, nil), "t"))
+	c := served(t, k)
 	mustDo(t, "put", put(t.Context(), c, "t", "before"))
 
 	mustDo(t, "fill", disk.Fill())
@@ -37,7 +39,7 @@ func TestKafkaFullDisk(t *testing.T) {
 	if err := put(t.Context(), c, "t", large); !errors.Is(err, kafka.KafkaStorageError) {
 		t.Fatalf("on a full disk: %v, want a storage error", err)
 	}
-	ends, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ends, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if err := k.Wait(ends); err == nil || ends.Err() != nil {
 		t.Fatalf("the broker's end: %v, want an error code", err)
@@ -48,7 +50,7 @@ func TestKafkaFullDisk(t *testing.T) {
 
 	mustDo(t, "free", disk.Free())
 	mustDo(t, "start with space", k.Start(t.Context()))
-	c = client(t, k, nil)
+	c = served(t, k)
 	mustDo(t, "put", put(t.Context(), c, "t", "after"))
 	got, err := all(t.Context(), c, "t")
 	mustDo(t, "read", err)

@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -59,7 +57,7 @@ func (c *Cluster) LeadingDriver(ctx context.Context) (*Driver, error) {
 		var answer struct {
 			Leader struct{ ID string } `json:"pdleader"`
 		}
-		if err := d.get(ctx, "/listpd", &answer); err != nil {
+		if err := GetJSON(ctx, d.Address, "/listpd", &answer); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -70,20 +68,4 @@ func (c *Cluster) LeadingDriver(ctx context.Context) (*Driver, error) {
 		}
 	}
 	return nil, fmt.Errorf("processes: no placement driver leads: %w", errors.Join(errs...))
-}
-
-// driverAPI sends HTTP requests to placement drivers.
-var driverAPI = direct.HTTP(1, nil)
-
-func (d *Driver) get(ctx context.Context, path string, to any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Address+path, nil)
-	if err != nil {
-		return err
-	}
-	answer, err := driverAPI.Do(req)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	return json.NewDecoder(answer.Body).Decode(to)
 }

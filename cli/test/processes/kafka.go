@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
@@ -90,7 +91,7 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 // kafkaScript returns the path of deployments/kafka/broker.sh, or an error if no broker is
 // installed.
 func kafkaScript() (string, error) {
-	root, err := sourceRoot()
+	root, err := testkit.Root()
 	if err != nil {
 		return "", err
 	}
@@ -146,7 +147,7 @@ func (k *Kafka) Start(ctx context.Context) error {
 
 // Serving waits until the broker lists itself as serving.
 func (k *Kafka) Serving(ctx context.Context) error {
-	return k.until(ctx, func(ctx context.Context) error { return askKafka(ctx, local(k.internal)) })
+	return k.await(ctx, func(ctx context.Context) error { return askKafka(ctx, local(k.internal)) })
 }
 
 // killedByTerm is the exit code of a Java process that ends normally on SIGTERM.

@@ -15,6 +15,8 @@ import (
 	"github.com/segmentio/kafka-go/sasl"
 	"github.com/segmentio/kafka-go/sasl/plain"
 	"github.com/segmentio/kafka-go/sasl/scram"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // broker runs a broker for a test, in a folder of its own.
@@ -37,12 +39,12 @@ func broker(t *testing.T, o KafkaOptions) *Kafka {
 // client returns a new client, because kafka-go remembers for seconds that a broker was down.
 func client(t *testing.T, k *Kafka, login sasl.Mechanism) *kafka.Client {
 	t.Helper()
-	transport := &kafka.Transport{SASL: login}
+	transport := &kafka.Transport{SASL: login, DialTimeout: testkit.Patience}
 	if k.TLS != nil {
 		transport.TLS = k.TLS.Client()
 	}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: 10 * time.Second}
+	return &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: testkit.Patience}
 }
 
 func makeTopic(ctx context.Context, c *kafka.Client, topic string) error {
@@ -51,6 +53,18 @@ func makeTopic(ctx context.Context, c *kafka.Client, topic string) error {
 		return err
 	}
 	return r.Errors[topic]
+}
+
+// served returns a new client when the topic t has a leader. That comes after the topic is created,
+// and after the broker serves again.
+func served(t *testing.T, k *Kafka) (c *kafka.Client) {
+	t.Helper()
+	testkit.Await(t, "the topic's leader", func() error {
+		c = client(t, k, nil)
+		_, err := all(t.Context(), c, "t")
+		return err
+	})
+	return c
 }
 
 func put(ctx context.Context, c *kafka.Client, topic string, values ...string) error {
@@ -69,7 +83,7 @@ func put(ctx context.Context, c *kafka.Client, topic string, values ...string) e
 func all(ctx context.Context, c *kafka.Client, topic string) ([]string, error) {
 	var values []string
 	for next, high := int64(0), int64(1); next < high; {
-		r, err := c.Fetch(ctx, &kafka.FetchRequest{Topic: topic, Offset: next, MinBytes: 1, MaxBytes: 1 << 20, MaxWait: time.Second})
+		r, err := c.Fetch(ctx, &kafka.FetchRequest{Topic: topic, Offset: next, MinBytes: 1, MaxBytes: 1 << 20, MaxWait: 10 * time.Millisecond})
 		if err == nil {
 			err = r.Error
 		}
@@ -104,6 +118,7 @@ func mustDo(t *testing.T, what string, err error) {
 
 // Acknowledged messages survive kill -9 and an orderly stop, and the address stays the same.
 func TestKafkaKeeps(t *testing.T) {
+	t.Parallel()
 	k := broker(t, KafkaOptions{})
 	mustDo(t, "make a topic", makeTopic(t.Context(), client(t, k, nil), "t"))
 	var want []string
@@ -113,7 +128,7 @@ func TestKafkaKeeps(t *testing.T) {
 		func() {},
 	}
 	for life, end := range lives {
-		c := client(t, k, nil)
+		c := served(t, k)
 		for i := range 10 {
 			v := fmt.Sprintf("%d.%d", life, i)
 			mustDo(t, "put", put(t.Context(), c, "t", v))
@@ -133,9 +148,10 @@ func TestKafkaKeeps(t *testing.T) {
 
 // A paused broker answers nothing, and continues afterwards.
 func TestKafkaPause(t *testing.T) {
+	t.Parallel()
 	k := broker(t, KafkaOptions{})
-	c := client(t, k, nil)
-	mustDo(t, "make a topic", makeTopic(t.Context(), c, "t"))
+	mustDo(t, "make a topic", makeTopic(t.Context(), client(t, k, nil), "t"))
+	c := served(t, k)
 	k.Pause()
 	paused, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -144,14 +160,15 @@ func TestKafkaPause(t *testing.T) {
 	}
 	k.Resume()
 	mustDo(t, "go on", k.Serving(t.Context()))
-	mustDo(t, "put", put(t.Context(), client(t, k, nil), "t", "b"))
+	mustDo(t, "put", put(t.Context(), served(t, k), "t", "b"))
 }
 
 // The caller's settings override those of the script.
 func TestKafkaProperties(t *testing.T) {
+	t.Parallel()
 	k := broker(t, KafkaOptions{LongLived: true, Properties: map[string]string{"message.max.bytes": "2000", "auto.create.topics.enable": "true"}})
-	c := client(t, k, nil)
-	mustDo(t, "make a topic", makeTopic(t.Context(), c, "t"))
+	mustDo(t, "make a topic", makeTopic(t.Context(), client(t, k, nil), "t"))
+	c := served(t, k)
 	mustDo(t, "put", put(t.Context(), c, "t", strings.Repeat("x", 1000)))
 	if err := put(t.Context(), c, "t", strings.Repeat("x", 3000)); !errors.Is(err, kafka.MessageSizeTooLarge) {
 		t.Errorf("a large message: %v, want that it is too large", err)
@@ -166,6 +183,7 @@ func TestKafkaProperties(t *testing.T) {
 
 // With each kind of authentication, only clients with the right credentials get in.
 func TestKafkaSecurity(t *testing.T) {
+	t.Parallel()
 	certificates, err := MakeCertificates(t.TempDir())
 	mustDo(t, "certificates", err)
 	const name, password = "zankv", `q"u\o te`
@@ -180,6 +198,7 @@ func TestKafkaSecurity(t *testing.T) {
 		{"TLS and passwords", KafkaOptions{TLS: certificates, Mechanisms: []string{"PLAIN", "SCRAM-SHA-512"}, Users: map[string]string{name: password}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			k := broker(t, c.options)
 			if len(c.options.Mechanisms) == 0 {
 				mustDo(t, "with a certificate", makeTopic(t.Context(), client(t, k, nil), "t"))
@@ -200,9 +219,9 @@ func TestKafkaSecurity(t *testing.T) {
 // refused checks that clients without a required login, certificate or TLS are refused.
 func refused(t *testing.T, k *Kafka) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	bare := &kafka.Transport{}
+	bare := &kafka.Transport{DialTimeout: testkit.Patience}
 	defer bare.CloseIdleConnections()
 	if k.TLS != nil {
 		inTheClear := &kafka.Transport{}

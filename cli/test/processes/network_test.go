@@ -4,11 +4,13 @@ import (
 	"net"
 	"os/exec"
 	"testing"
-	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // A host answers, and doesn't while its cable is cut or it can't send or receive.
 func TestNetwork(t *testing.T) {
+	t.Parallel()
 	if apart, err := Apart("^TestNetwork$", t.Output()); !apart {
 		mustDo(t, "apart", err)
 		return
@@ -37,20 +39,13 @@ func TestNetwork(t *testing.T) {
 		return exec.Command(line[0], line[1:]...).Run() == nil
 	}
 	// A cable needs a moment until it carries packets.
-	awaitAnswer := func(when string) {
-		for began := time.Now(); !answers(); {
-			if time.Since(began) > time.Minute {
-				t.Fatalf("%s the host doesn't answer", when)
-			}
-		}
-	}
-	awaitAnswer("at first")
+	testkit.Eventually(t, "the first answer", answers)
 	for name, cut := range map[string]func(int) error{"cut": n.Cut, "mute": n.Mute, "deaf": n.Deafen} {
 		mustDo(t, name, cut(1))
 		if answers() {
 			t.Errorf("%s: the host answers", name)
 		}
 		mustDo(t, "heal", n.Heal(1))
-		awaitAnswer("after " + name)
+		testkit.Eventually(t, "an answer after "+name, answers)
 	}
 }

@@ -1,15 +1,19 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Process is a command that can be restarted after it has ended.
@@ -17,6 +21,7 @@ type Process struct {
 	Name    string
 	LogFile string   // stdout and stderr; each start appends to it
 	Wrapper []string // put before the command line: a program that finally executes the rest
+	Stdout  *os.File // if not nil, it gets the standard output instead of LogFile
 	path    string
 	args    []string
 	env     []string // added to this process's environment
@@ -24,6 +29,7 @@ type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the current run has ended
 	err  error         // how it ended
+	from int64         // where its output begins in LogFile
 }
 
 // New describes a process; Start starts it.
@@ -46,12 +52,14 @@ func (p *Process) Start() error {
 		return fmt.Errorf("processes: %s: %w", p.Name, err)
 	}
 	defer log.Close() // the process has its own descriptor
+	if p.from, err = log.Seek(0, io.SeekEnd); err != nil {
+		return fmt.Errorf("processes: %s: %w", p.Name, err)
+	}
 	line := slices.Concat(p.Wrapper, []string{p.path}, p.args)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Env = append(os.Environ(), p.env...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // an aborted test leaves no process behind
-	if err := cmd.Start(); err != nil {
+	cmd.Stdout, cmd.Stderr = cmp.Or(p.Stdout, log), log
+	if err := start(cmd); err != nil {
 		return fmt.Errorf("processes: %s: %w", p.Name, err)
 	}
 	done := make(chan struct{})
@@ -63,8 +71,39 @@ func (p *Process) Start() error {
 	return nil
 }
 
+// StartUntil starts the process, and returns when its output contains text. On an error it leaves no
+// process running.
+func (p *Process) StartUntil(ctx context.Context, text string) error {
+	if err := p.Start(); err != nil {
+		return err
+	}
+	if err := p.AwaitOutput(ctx, text); err != nil {
+		p.Kill()
+		return err
+	}
+	return nil
+}
+
+// AwaitOutput waits until the output of the current run contains text.
+func (p *Process) AwaitOutput(ctx context.Context, text string) error {
+	return p.await(ctx, func(context.Context) error {
+		out, err := p.Output()
+		if err == nil && !strings.Contains(out, text) {
+			err = fmt.Errorf("its output lacks %q", text)
+		}
+		return err
+	})
+}
+
 // Kill kills the process without warning, and waits until it has ended.
-func (p *Process) Kill() { p.end(syscall.SIGKILL) }
+func (p *Process) Kill() {
+	if p.cmd == nil {
+		return
+	}
+	p.Signal(syscall.SIGKILL)
+	<-p.done
+	p.cmd = nil
+}
 
 // Stop sends SIGTERM and waits for the process to end. It returns an error if ctx ends first, or if
 // the process exits with an error.
@@ -85,15 +124,6 @@ func (p *Process) Stop(ctx context.Context) error {
 	return nil
 }
 
-func (p *Process) end(sig syscall.Signal) {
-	if p.cmd == nil {
-		return
-	}
-	p.Signal(sig)
-	<-p.done
-	p.cmd = nil
-}
-
 // Wait waits until the process ends by itself. It returns nil for exit code 0.
 func (p *Process) Wait(ctx context.Context) error {
 	select {
@@ -112,30 +142,33 @@ func (p *Process) Signal(sig syscall.Signal) {
 	}
 }
 
-// poll is the interval between two checks whether a process is ready. attempt bounds one check.
-const (
-	poll    = 50 * time.Millisecond
-	attempt = 2 * time.Second
-)
+// attempt bounds one check whether a process is ready. A request may hang while its server starts.
+const attempt = 5 * time.Second
 
-// until calls ask until it returns nil. It fails if the process or ctx ends first.
-func (p *Process) until(ctx context.Context, ask func(context.Context) error) error {
-	tick := time.NewTicker(poll)
-	defer tick.Stop()
-	for {
-		one, cancel := context.WithTimeout(ctx, attempt)
-		err := ask(one)
-		cancel()
-		if err == nil {
+// await calls ask until it returns nil. It fails if the process or ctx ends first.
+func (p *Process) await(ctx context.Context, ask func(context.Context) error) error {
+	var ended error
+	err := wait.Until(ctx, func(ctx context.Context) error {
+		if ended = p.Alive(); ended != nil {
 			return nil
 		}
-		select {
-		case <-p.Ended():
-			return fmt.Errorf("processes: %s has ended\n%s", p.Name, p.LogTail())
-		case <-ctx.Done():
-			return fmt.Errorf("processes: %s isn't ready: last answer: %w\n%s", p.Name, err, p.LogTail())
-		case <-tick.C:
-		}
+		ctx, cancel := context.WithTimeout(ctx, attempt)
+		defer cancel()
+		return ask(ctx)
+	})
+	if err != nil {
+		return fmt.Errorf("processes: %s isn't ready: %w\n%s", p.Name, err, p.LogTail())
+	}
+	return ended
+}
+
+// Alive returns an error with the end of the log if the process has ended.
+func (p *Process) Alive() error {
+	select {
+	case <-p.done:
+		return fmt.Errorf("processes: %s has ended (%v)\n%s", p.Name, p.err, p.LogTail())
+	default:
+		return nil
 	}
 }
 
@@ -146,6 +179,12 @@ func (p *Process) Ended() <-chan struct{} {
 		return nil
 	}
 	return p.done
+}
+
+// Output returns what the current or last run has written to LogFile.
+func (p *Process) Output() (string, error) {
+	b, err := os.ReadFile(p.LogFile)
+	return string(b[min(p.from, int64(len(b))):]), err
 }
 
 // logTail is the number of bytes of a log that errors show.

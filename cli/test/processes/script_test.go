@@ -1,6 +1,8 @@
 package processes
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,14 +11,16 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
-// script runs deployments/local/cluster.sh and returns its output.
-func script(t *testing.T, bin Binaries, args ...string) (string, error) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), filepath.Join("..", "..", "..", "deployments", "local", "cluster.sh"), args...)
-	cmd.Env = append(os.Environ(), "ZANKV="+bin.Zankv)
+// script runs deployments/local/cluster.sh with more variables, and returns its output.
+func script(env []string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience) // it runs in cleanups, too
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join("..", "..", "..", "deployments", "local", "cluster.sh"), args...)
+	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -37,21 +41,22 @@ func pidOf(t *testing.T, dir, name string) int {
 // start brings up a cluster, and restarts a node that has died. stop ends everything, and the next
 // start finds the data again.
 func TestClusterScript(t *testing.T) {
-	bin, err := Build(t.TempDir(), Race)
+	t.Parallel()
+	bin, err := Build(false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	startSlowly(t)
+	env := []string{"ZANKV=" + bin.Zankv, "PATH=" + slowPath(t)}
 	dir := filepath.Join(t.TempDir(), "cluster")
 	base := freeBase(t)
 	start := []string{"start", "--dir", dir}
 	for i, port := range []string{"etcd", "redis", "http", "grpc", "raft", "namespace", "cluster"} {
 		start = append(start, "--"+port+"-port", strconv.Itoa(base+30*i))
 	}
-	t.Cleanup(func() { _, _ = script(t, bin, "stop", "--dir", dir) })
+	t.Cleanup(func() { _, _ = script(env, "stop", "--dir", dir) })
 	run := func(want bool, args ...string) string {
 		t.Helper()
-		out, err := script(t, bin, args...)
+		out, err := script(env, args...)
 		if (err == nil) != want {
 			t.Fatalf("cluster.sh %s: %v, want success: %v\n%s", strings.Join(args, " "), err, want, out)
 		}
@@ -65,6 +70,10 @@ func TestClusterScript(t *testing.T) {
 	if err := syscall.Kill(node, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
+	testkit.Eventually(t, "the end of node1", func() bool {
+		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", node)) // empty or missing when it has ended
+		return len(line) == 0
+	})
 	if out := run(false, "status", "--dir", dir); !strings.Contains(out, "node1: not running") {
 		t.Fatalf("status says %s", out)
 	}
@@ -84,9 +93,9 @@ func TestClusterScript(t *testing.T) {
 	run(false, "restart")
 }
 
-// startSlowly makes the script's processes take a while until they show their arguments, as on a busy
-// machine.
-func startSlowly(t *testing.T) {
+// slowPath returns a PATH with which the script's processes take a while until they show their
+// arguments, as on a busy machine.
+func slowPath(t *testing.T) string {
 	t.Helper()
 	real, err := exec.LookPath("setsid")
 	if err != nil {
@@ -97,7 +106,7 @@ func startSlowly(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "setsid"), []byte(slow), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	return dir + string(os.PathListSeparator) + os.Getenv("PATH")
 }
 
 // freeBase returns the first port for the script such that all ports it uses are free: seven kinds,

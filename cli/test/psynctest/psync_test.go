@@ -5,83 +5,76 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/local"
 )
 
-// redis-server follows a namespace. It has the keys from before, and gets every later change.
+// Redis gets a namespace's content as a file, and as a replica.
 func TestReplica(t *testing.T) {
+	t.Parallel()
 	for _, partitions := range []int{1, 3} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+			t.Parallel()
 			r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
-			s := pairtest.NewSide(t, "dc-a", partitions)
-			restoretest.Fill(t, r, s.Client)
-			s.Client.Persist(t.Context(), "short:1")
-			host, port, err := net.SplitHostPort(s.Client.Options().Addr)
+			ours := pairtest.NewSide(t, "dc-a", partitions).Client
+			restoretest.Fill(t, r, ours)
+			ours.Persist(t.Context(), "short:1")
+			host, port, err := net.SplitHostPort(ours.Options().Addr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			replica := restoretest.Redis(t, t.TempDir(), "--masteruser", local.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
-			await(t, func() bool {
-				return strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
-			})
-			for range 2000 {
-				s.Client.Do(t.Context(), restoretest.Command(r)...)
+			if partitions > 1 {
+				t.Run("file", func(t *testing.T) { checkFile(t, ours, host, port) })
 			}
-			want := restoretest.Describe(t, s.Client)
-			await(t, func() bool { return maps.Equal(restoretest.Describe(t, replica), want) })
-			restoretest.Same(t, "the replica", restoretest.Describe(t, replica), want)
+			t.Run("changes", func(t *testing.T) { checkChanges(t, r, ours, host, port) })
 		})
 	}
 }
 
-// await returns when a condition holds, or after a minute.
-func await(t *testing.T, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for until := time.Now().Add(time.Minute); !holds() && time.Now().Before(until); <-tick.C {
+// checkChanges lets redis-server follow the namespace. It must have the keys from before, and get every
+// later change.
+func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port string) {
+	replica := restoretest.Redis(t, t.TempDir(),
+		"--masteruser", local.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
+	testkit.Eventually(t, "the full sync", func() bool {
+		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
+	})
+	for range testkit.Rounds(t, 2000) {
+		ours.Do(t.Context(), restoretest.Command(r)...)
 	}
+	want := restoretest.Describe(t, ours)
+	defer func() { restoretest.Same(t, "the replica", restoretest.Describe(t, replica), want) }() // names differences
+	testkit.Eventually(t, "the changes", func() bool { return maps.Equal(restoretest.Describe(t, replica), want) })
 }
 
-// redis-cli gets a file that Redis finds intact and loads.
-func TestFile(t *testing.T) {
-	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
-	s := pairtest.NewSide(t, "dc-a", 3)
-	restoretest.Fill(t, r, s.Client)
-	s.Client.Persist(t.Context(), "short:1")
-	host, port, err := net.SplitHostPort(s.Client.Options().Addr)
+// checkFile checks that redis-cli gets a file that Redis finds intact and loads.
+func checkFile(t *testing.T, ours *redis.Client, host, port string) {
+	path := filepath.Join(t.TempDir(), "dump.rdb")
+	_, err := processes.Output(t.Context(), "redis-cli", "-h", host, "-p", port,
+		"--user", local.Namespace, "--pass", "none", "--no-auth-warning", "--rdb", path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "dump.rdb")
-	run := func(name string, args ...string) string {
-		out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", name, err, out)
-		}
-		return string(out)
-	}
-	run("redis-cli", "-h", host, "-p", port, "--user", local.Namespace, "--pass", "none", "--no-auth-warning", "--rdb", path)
-	if out := run("redis-check-rdb", path); !strings.Contains(out, "Checksum OK") || !strings.Contains(out, "RDB looks OK") {
-		t.Error(out)
+	out, err := processes.Output(t.Context(), "redis-check-rdb", path)
+	if err != nil || !strings.Contains(out, "Checksum OK") || !strings.Contains(out, "RDB looks OK") {
+		t.Error(out, err)
 	}
 	loaded := restoretest.Redis(t, filepath.Dir(path), "--dbfilename", filepath.Base(path))
-	restoretest.Same(t, "redis-server", restoretest.Describe(t, loaded), restoretest.Describe(t, s.Client))
+	restoretest.Same(t, "redis-server", restoretest.Describe(t, loaded), restoretest.Describe(t, ours))
 }
 
 // Redis and ZanKV read each other's FUNCTION DUMP.
 func TestFunctions(t *testing.T) {
+	t.Parallel()
 	s, server := pairtest.NewSide(t, "dc-a", 2).Client, restoretest.Redis(t, t.TempDir())
 	long := "#!lua name=long\n" + strings.Repeat("-- a comment that can be compressed\n", 100) + "redis.register_function('f', function() return 7 end)"
 	short := "#!lua name=short\nredis.register_function('g', function() return 8 end)"
@@ -117,6 +110,7 @@ func TestFunctions(t *testing.T) {
 
 // Clients that may not have a namespace get an error, and other ones go on.
 func TestRefused(t *testing.T) {
+	t.Parallel()
 	s := pairtest.NewSide(t, "dc-a", 1)
 	c, err := net.Dial("tcp", s.Client.Options().Addr)
 	if err != nil {

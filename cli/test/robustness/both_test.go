@@ -3,7 +3,6 @@ package robustness
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
@@ -37,8 +37,6 @@ func tolerant(int) processes.Configure {
 		c.WALRetainBytes = 1 << 30
 	}
 }
-
-var cuts = flag.Int("cuts", 2, "how often TestBothAreWritten cuts the links between the clusters")
 
 // TestBothAreWritten checks the promises to clients that write in both clusters. When writing
 // stops, both clusters have the same content: the latest write of each register. Each lost write
@@ -72,7 +70,7 @@ func TestBothAreWritten(t *testing.T) {
 			writing.Go(func() { r.Run(running) })
 		}
 	}
-	err = cutLinks(ctx, p, rand.New(rand.NewPCG(s, 1)), rivals)
+	err = cutLinks(ctx, p, rand.New(rand.NewPCG(s, 1)), rivals, testkit.Rounds(t, 2))
 	stop()
 	writing.Wait()
 	if err != nil {
@@ -101,10 +99,10 @@ func TestBothAreWritten(t *testing.T) {
 
 // prepareExpiring writes the strings whose expiries the clients compete for.
 func prepareExpiring(ctx context.Context, p *Pair, s Shared) error {
-	c := boundTo(p.Clusters[0], s.Name)(0, 0)
+	c := patientClient(p.Clusters[0].Nodes[0], s.Name)
 	defer c.Close()
 	for i := range rivalKeys {
-		if err := c.redis.Set(ctx, fmt.Sprintf("rx:%d", i), "x", 0).Err(); err != nil {
+		if err := c.Set(ctx, fmt.Sprintf("rx:%d", i), "x", 0).Err(); err != nil {
 			return err
 		}
 	}
@@ -114,8 +112,8 @@ func prepareExpiring(ctx context.Context, p *Pair, s Shared) error {
 
 // cutLinks cuts the syncers' connections to one cluster or to both, and heals them. Clients must
 // make progress in each phase.
-func cutLinks(ctx context.Context, p *Pair, rng *rand.Rand, rivals []*Rivals) error {
-	for range *cuts {
+func cutLinks(ctx context.Context, p *Pair, rng *rand.Rand, rivals []*Rivals, cuts int) error {
+	for range cuts {
 		if err := allProgress(ctx, rivals); err != nil {
 			return err
 		}
@@ -138,7 +136,7 @@ func cutLinks(ctx context.Context, p *Pair, rng *rand.Rand, rivals []*Rivals) er
 const rivalProgress = 400
 
 func allProgress(ctx context.Context, rivals []*Rivals) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	for _, r := range rivals {
 		if err := r.Progress(ctx, rivalProgress); err != nil {
@@ -181,9 +179,9 @@ func checkLost(t *testing.T, ctx context.Context, p *Pair, s Shared) {
 // and that strings and fields don't differ.
 func checkDiverged(t *testing.T, ctx context.Context, p *Pair, s Shared) {
 	t.Helper()
-	waiting, cancel := context.WithTimeout(ctx, MaxQuiet)
+	waiting, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	err := Until(waiting, func(ctx context.Context) error {
+	err := wait.Until(waiting, processes.Sparingly(func(ctx context.Context) error {
 		logs, err := p.ReadConflicts(ctx, s.Name)
 		if err != nil {
 			return err
@@ -200,7 +198,7 @@ func checkDiverged(t *testing.T, ctx context.Context, p *Pair, s Shared) {
 			}
 		}
 		return nil
-	})
+	}))
 	if err != nil {
 		t.Error(err)
 	}
@@ -266,9 +264,9 @@ func checkAlike(t *testing.T, ctx context.Context, p *Pair) {
 }
 
 func awaitAlike(ctx context.Context, c *processes.Cluster, namespace string, partitions int) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	return Until(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		if _, err := SlotSums(ctx, c, namespace, partitions); err != nil {
 			return err
 		}
@@ -282,5 +280,5 @@ func awaitAlike(ctx context.Context, c *processes.Cluster, namespace string, par
 			}
 		}
 		return nil
-	})
+	}))
 }

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -32,6 +30,7 @@ func TestChangefeedUnderFaults(t *testing.T) {
 	dir := artifacts(t)
 	f := startFeed(t, ctx, dir, built, processes.Options{Nodes: 3, Partitions: partitions, Replicas: 3})
 	w := NewWorkload(s, clients, connector(f.Cluster))
+	w.Pause = clientPause(t)
 	f.Faults.Workload, f.Rand = w, rand.New(rand.NewPCG(s, 0))
 	running, stop := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -43,10 +42,7 @@ func TestChangefeedUnderFaults(t *testing.T) {
 		w.Run(running)
 		<-more
 	}()
-	err := f.progress(ctx, during)
-	if err == nil {
-		err = f.Round(ctx)
-	}
+	err := f.Round(ctx)
 	stop()
 	<-ended
 	if err != nil {
@@ -78,7 +74,7 @@ func startFeed(t *testing.T, ctx context.Context, dir string, build func() (proc
 	}
 	t.Cleanup(c.Kill)
 	f := &FeedFaults{Faults: &Faults{Cluster: c, Logf: t.Logf}, ID: feedID, Broker: broker}
-	bound := redis.NewClient(&redis.Options{Addr: c.Nodes[0].Bound(namespace), MaxRetries: -1, ReadTimeout: patience})
+	bound := patientClient(c.Nodes[0], namespace)
 	defer bound.Close()
 	if f.Markers, err = MarkerKeys(ctx, bound, c.Partitions); err != nil {
 		t.Fatal(err)

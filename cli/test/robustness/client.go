@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // Client runs commands one at a time on one node.
@@ -27,6 +30,15 @@ func Dial(addr, prefix string, resp int) *Client {
 		Addr: addr, Protocol: resp, MaxRetries: -1, PoolSize: 1,
 		DialTimeout: time.Second, DialerRetries: 1, ReadTimeout: answerLimit, WriteTimeout: time.Second, ContextTimeoutEnabled: true,
 	})}
+}
+
+// patientClient returns a client of a namespace for commands whose outcome must be known: those that
+// prepare a test and check its result. A busy machine doesn't reach its timeouts.
+func patientClient(n *processes.Node, namespace string) *redis.Client {
+	return redis.NewClient(&redis.Options{
+		Addr: n.Bound(namespace), MaxRetries: -1, ContextTimeoutEnabled: true,
+		DialTimeout: testkit.Patience, ReadTimeout: testkit.Patience, WriteTimeout: testkit.Patience,
+	})
 }
 
 // Close drops the connection.

@@ -64,7 +64,7 @@ func (c *Collections) client(ctx context.Context, id int) {
 	s := &session{Workload: c.Workload, rng: rand.New(rand.NewPCG(c.Seed, uint64(1000+id))), id: id, node: id}
 	s.connect()
 	defer func() { s.client.Close() }()
-	for n := 0; ctx.Err() == nil; n++ {
+	for n := 0; c.goesOn(ctx); n++ {
 		switch {
 		case id >= len(c.queues):
 			c.jobs.take(s)
@@ -244,6 +244,14 @@ func (c *Collections) count(lines []string, args [][]any, errs []error) (trouble
 // have succeeded at least once, and none may have met an error that no state of the key explains.
 func (c *Collections) Check(content map[string]Entry) error {
 	errs := append([]error{c.CheckQueues(content), c.jobs.check(content), checkPairs(content)}, c.tally.wrong[:min(10, len(c.tally.wrong))]...)
+	return errors.Join(append(errs, c.allSucceeded())...)
+}
+
+// allSucceeded returns an error that names the lines of mixes that haven't succeeded yet.
+func (c *Collections) allSucceeded() error {
+	c.tally.Lock()
+	defer c.tally.Unlock()
+	var errs []error
 	for line, t := range c.tally.lines {
 		if t.succeeded == 0 {
 			errs = append(errs, fmt.Errorf("robustness: %s never succeeded: %+v", line, *t))

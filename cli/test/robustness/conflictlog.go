@@ -48,14 +48,11 @@ func (l *ConflictLog) read(ctx context.Context, c *processes.Cluster, namespace 
 	if diverged {
 		args = append(args, "--diverged")
 	}
-	done, err := (&Operator{Binary: c.Repair}).Run(ctx, args...)
-	if err == nil {
-		err = done.Err()
-	}
+	out, err := processes.Output(ctx, c.Repair, args...)
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(done.Stdout) {
+	for line := range strings.Lines(out) {
 		var row conflictLine
 		if err := json.Unmarshal([]byte(line), &row); err != nil {
 			return fmt.Errorf("robustness: conflicts list: %w: %s", err, line)

@@ -16,7 +16,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	defer cancel()
 	shared := Shared{Name: "shared", Partitions: [2]int{2, 2}, Policy: "element"}
 	p := startPair(t, ctx, PairOptions{Nodes: 1, Replicas: 1, Shared: []Shared{shared}, Env: offset, Configure: tolerant})
-	a, b := boundTo(p.Clusters[0], shared.Name)(0, 0), boundTo(p.Clusters[1], shared.Name)(0, 0)
+	a, b := patientClient(p.Clusters[0].Nodes[0], shared.Name), patientClient(p.Clusters[1].Nodes[0], shared.Name)
 	defer a.Close()
 	defer b.Close()
 	if err := errors.Join(p.Adopt(ctx, 0), p.Adopt(ctx, 1), p.Carry(0), p.Carry(1)); err != nil {
@@ -26,7 +26,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		return errors.Join(c.Set(ctx, "s", value, 0).Err(), c.HSet(ctx, "h", "f", value, "g", value).Err(), c.HSet(ctx, "fields", "f", value, "g", value).Err(),
 			c.SAdd(ctx, "m", value).Err(), c.SAdd(ctx, "members", "x", "y").Err(), c.ZAdd(ctx, "z", redis.Z{Score: 1, Member: value}).Err())
 	}
-	if err := fill(b.redis, "first"); err != nil { // B's clock is behind
+	if err := fill(b, "first"); err != nil { // B's clock is behind
 		t.Fatal(err)
 	}
 	if _, err := p.AwaitEqual(ctx, shared); err != nil {
@@ -37,8 +37,8 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	}
 	// A's deletes are 20 minutes later than B's writes. Without A's tombstones the writes would
 	// apply, because B knows the versions that A deleted.
-	err := errors.Join(a.redis.Del(ctx, "s", "h", "m", "z").Err(), a.redis.HDel(ctx, "fields", "f").Err(), a.redis.SRem(ctx, "members", "x").Err(),
-		fill(b.redis, "older"), b.redis.SRem(ctx, "members", "x").Err(), b.redis.SAdd(ctx, "members", "x").Err())
+	err := errors.Join(a.Del(ctx, "s", "h", "m", "z").Err(), a.HDel(ctx, "fields", "f").Err(), a.SRem(ctx, "members", "x").Err(),
+		fill(b, "older"), b.SRem(ctx, "members", "x").Err(), b.SAdd(ctx, "members", "x").Err())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,6 @@
 //	stream.go      the code that topic.go and feed.go share
 //	markers.go     keys that show how far a stream has come
 //	feedfaults.go  faults of owners, leaders and the broker, each until the feed continues
-//	memory.go      the memory of processes
 //
 // Syncers are checked between two such clusters, which know nothing of each other:
 //

@@ -186,30 +186,3 @@ func postOK(ctx context.Context, url string) error {
 	}
 	return err
 }
-
-// firstIndex returns the first index in a partition's log, according to the node's /stats.
-func firstIndex(ctx context.Context, n *processes.Node, namespace string, partition int) (uint64, error) {
-	body, status, err := getPage(ctx, "http://"+n.HTTP()+"/stats?leader_only=false")
-	if err != nil || status != http.StatusOK {
-		return 0, fmt.Errorf("robustness: stats of %s: status %d: %w", n.Name, status, err)
-	}
-	var stats struct {
-		Stats struct {
-			Partitions []struct {
-				Name string
-				Log  struct {
-					First uint64 `json:"first_index"`
-				}
-			} `json:"ns_stats"`
-		}
-	}
-	if err := json.Unmarshal(body, &stats); err != nil {
-		return 0, fmt.Errorf("robustness: stats of %s: %w: %s", n.Name, err, body)
-	}
-	for _, p := range stats.Stats.Partitions {
-		if p.Name == fmt.Sprintf("%s-%d", namespace, partition) {
-			return p.Log.First, nil
-		}
-	}
-	return 0, fmt.Errorf("robustness: stats of %s have no partition %d of %s", n.Name, partition, namespace)
-}

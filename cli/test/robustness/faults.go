@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -25,8 +26,6 @@ const (
 	// it.
 	during = 1500
 	after  = 500
-	// patience bounds the wait for either, and for the restart of a process.
-	patience = 60 * time.Second
 )
 
 // fault is one kind of fault.
@@ -58,14 +57,14 @@ func (f *Faults) Round(ctx context.Context) error {
 }
 
 func (f *Faults) progress(ctx context.Context, commands int64) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	return f.Workload.Progress(ctx, commands)
 }
 
 // restart starts nodes again and waits until each answers for every partition.
 func (f *Faults) restart(ctx context.Context, nodes ...*processes.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	for _, n := range nodes {
 		if err := n.Start(); err != nil {
@@ -81,6 +80,8 @@ func (f *Faults) restart(ctx context.Context, nodes ...*processes.Node) error {
 }
 
 func (f *Faults) leader(ctx context.Context) (*processes.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
+	defer cancel()
 	i, err := f.Cluster.Leader(ctx, f.Rand.IntN(f.Cluster.Partitions))
 	if err != nil {
 		return nil, err

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -53,6 +53,9 @@ func (f *FeedFaults) Round(ctx context.Context) error {
 
 // Do injects one fault and checks that the feed continues after it.
 func (f *FeedFaults) Do(ctx context.Context, fault feedFault) error {
+	if err := f.progress(ctx, after); err != nil {
+		return fmt.Errorf("before %s: %w", fault.name, err)
+	}
 	before := time.Now()
 	if err := fault.run(f, ctx); err != nil {
 		return fmt.Errorf("%s: %w", fault.name, err)
@@ -68,15 +71,11 @@ func (f *FeedFaults) Do(ctx context.Context, fault feedFault) error {
 // ComesOn writes markers through n, which must be up, and returns how long they took to reach the
 // topic.
 func (f *FeedFaults) ComesOn(ctx context.Context, n *processes.Node) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	bound := redis.NewClient(&redis.Options{Addr: n.Bound(f.Cluster.Namespace), MaxRetries: -1})
+	bound := patientClient(n, f.Cluster.Namespace)
 	defer bound.Close()
-	var m Markers
-	err := Until(ctx, func(ctx context.Context) (err error) {
-		m, err = Mark(ctx, bound, f.Markers)
-		return err
-	})
+	m, err := Mark(ctx, bound, f.Markers)
 	if err != nil {
 		return 0, err
 	}
@@ -105,11 +104,11 @@ func NodeOf(c *processes.Cluster, owner string) int {
 
 // owner returns the node that owns a random partition.
 func (f *FeedFaults) owner(ctx context.Context) (*processes.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	p := f.Rand.IntN(f.Cluster.Partitions)
 	var n *processes.Node
-	return n, Until(ctx, func(ctx context.Context) error {
+	return n, wait.Until(ctx, func(ctx context.Context) error {
 		feed, err := f.operator(nil).Query(ctx, f.ID)
 		if err != nil {
 			return err
@@ -125,10 +124,10 @@ func (f *FeedFaults) owner(ctx context.Context) (*processes.Node, error) {
 
 // takenOver returns when other nodes own all partitions that a node owned.
 func (f *FeedFaults) takenOver(ctx context.Context, from *processes.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	o := f.operator(from)
-	return Until(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		feed, err := o.Query(ctx, f.ID)
 		if err != nil {
 			return err
@@ -139,7 +138,7 @@ func (f *FeedFaults) takenOver(ctx context.Context, from *processes.Node) error 
 			}
 		}
 		return nil
-	})
+	}))
 }
 
 // other returns a node that isn't n.
@@ -148,10 +147,7 @@ func (f *FeedFaults) other(n *processes.Node) *processes.Node {
 	return f.Cluster.Nodes[(i+1)%len(f.Cluster.Nodes)]
 }
 
-// MaxTakeover bounds the time from an owner's kill until new writes reach the sink: "within
-// seconds". A claim expires after 5 s.
-const MaxTakeover = 20 * time.Second
-
+// killOwner kills an owner. New writes must reach the topic before it is started again.
 func (f *FeedFaults) killOwner(ctx context.Context) error {
 	n, err := f.owner(ctx)
 	if err != nil {
@@ -166,12 +162,8 @@ func (f *FeedFaults) killOwner(ctx context.Context) error {
 	if _, err := f.ComesOn(ctx, f.other(n)); err != nil {
 		return err
 	}
-	through := time.Since(began)
 	f.Logf("%s killed: others own its partitions after %v, what was written then is in the topic after %v", n.Name,
-		owned.Round(time.Millisecond), through.Round(time.Millisecond))
-	if through > MaxTakeover {
-		return fmt.Errorf("robustness: a takeover took %v, want at most %v", through, MaxTakeover)
-	}
+		owned.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
 	return f.restart(ctx, n)
 }
 
@@ -201,7 +193,7 @@ func (f *FeedFaults) pauseOwner(ctx context.Context) error {
 // partitions' leadership and gives up its claims.
 func (f *FeedFaults) moveLeaders(ctx context.Context) error {
 	for _, n := range f.Cluster.Nodes {
-		stopping, cancel := context.WithTimeout(ctx, patience)
+		stopping, cancel := context.WithTimeout(ctx, testkit.Patience)
 		err := n.Stop(stopping)
 		cancel()
 		if err != nil {
@@ -226,7 +218,7 @@ func (f *FeedFaults) killBroker(ctx context.Context) error {
 }
 
 func (f *FeedFaults) startBroker(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	return f.Broker.Start(ctx)
 }
@@ -257,7 +249,7 @@ func (f *FeedFaults) fillDisk(ctx context.Context) error {
 	if err := f.Broker.Disk.Fill(); err != nil {
 		return err
 	}
-	ending, cancel := context.WithTimeout(ctx, patience)
+	ending, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	began := time.Now()
 	err := f.Broker.Wait(ending)

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -60,26 +61,24 @@ func TestSlowBrokerBoundsMemory(t *testing.T) {
 // least that many bytes behind. It returns the node's peak memory during this time.
 func (f *FeedFaults) memoryOfBulk(t *testing.T, ctx context.Context, behind uint64) (int64, changefeed.Figures) {
 	t.Helper()
-	w := WatchMemory(f.Cluster.Nodes)
-	began := time.Now()
-	err := f.bulk(ctx)
-	t.Logf("%d MiB written in %v", bulkWrites*bulkValue>>20, time.Since(began).Round(time.Millisecond))
 	var figures changefeed.Figures
-	if err == nil {
-		figures, err = f.behind(ctx, behind)
+	most, err := f.Cluster.Nodes[0].MemoryDuring(func() (err error) {
+		if err = f.bulk(ctx); err == nil {
+			figures, err = f.behind(ctx, behind)
+		}
+		return err
+	})
+	if err != nil || most.Resident == 0 {
+		t.Fatalf("%v; memory: %+v", err, most)
 	}
-	most, watched := w.Stop()
-	if err != nil || watched != nil {
-		t.Fatal(err, watched)
-	}
-	return most[0], figures
+	return most.Resident, figures
 }
 
 // behind returns when the feed reports a lag of at least that many bytes.
 func (f *FeedFaults) behind(ctx context.Context, bytes uint64) (figures changefeed.Figures, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	return figures, Until(ctx, func(ctx context.Context) error {
+	return figures, wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		feed, err := f.operator(nil).Query(ctx, feedID)
 		if err != nil {
 			return err
@@ -88,14 +87,14 @@ func (f *FeedFaults) behind(ctx context.Context, bytes uint64) (figures changefe
 			return fmt.Errorf("robustness: it is %d bytes behind, want %d", figures.LagBytes, bytes)
 		}
 		return nil
-	})
+	}))
 }
 
 // bulk writes values that compress badly.
 func (f *FeedFaults) bulk(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	c := redis.NewClient(&redis.Options{Addr: f.Cluster.Nodes[0].Bound(f.Cluster.Namespace), MaxRetries: -1, ReadTimeout: patience})
+	c := patientClient(f.Cluster.Nodes[0], f.Cluster.Namespace)
 	defer c.Close()
 	noise, raw := rand.NewChaCha8([32]byte{}), make([]byte, bulkValue/2)
 	for from := 0; from < bulkWrites; from += bulkAtOnce {

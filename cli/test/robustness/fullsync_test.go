@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -13,6 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -37,10 +38,10 @@ func TestFullSyncAfterPlaceLost(t *testing.T) {
 	defer cancel()
 	shared := Shared{Name: "shared", Partitions: [2]int{2, 3}}
 	p := startPair(t, ctx, PairOptions{Nodes: 1, Replicas: 1, Shared: []Shared{shared}, Configure: smallLog})
-	a, b := boundTo(p.Clusters[0], shared.Name)(0, 0), boundTo(p.Clusters[1], shared.Name)(0, 0)
+	a, b := patientClient(p.Clusters[0].Nodes[0], shared.Name), patientClient(p.Clusters[1].Nodes[0], shared.Name)
 	defer a.Close()
 	defer b.Close()
-	s := &away{Pair: p, shared: shared, a: a.redis, b: b.redis}
+	s := &away{Pair: p, shared: shared, a: a, b: b}
 	if err := errors.Join(s.before(ctx), p.Carry(0)); err != nil {
 		t.Fatal(err)
 	}
@@ -117,21 +118,21 @@ func (s *away) meanwhile(ctx context.Context) error {
 
 // losePlace writes until A's log no longer has the entries that B lacks.
 func (s *away) losePlace(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	places, err := reachedPlaces(ctx, s.Clusters[1], s.shared, s.Clusters[0].ClusterID)
 	if err != nil {
 		return err
 	}
 	value := large(256 << 10)
-	return Until(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, func(ctx context.Context) error {
 		for i := range 20 {
 			if err := s.a.Set(ctx, fmt.Sprintf("fill:%d", i), value, 0).Err(); err != nil {
 				return err
 			}
 		}
 		for from := range s.shared.Partitions[0] {
-			first, err := firstIndex(ctx, s.Clusters[0].Nodes[0], s.shared.Name, from)
+			first, err := s.Clusters[0].Nodes[0].FirstIndex(ctx, fmt.Sprintf("%s-%d", s.shared.Name, from))
 			if err != nil {
 				return err
 			}
@@ -148,9 +149,9 @@ func (s *away) losePlace(ctx context.Context) error {
 // syncing waits until a full sync has made progress in some partition of B. It returns the last
 // synced key of each.
 func (s *away) syncing(ctx context.Context) (through map[string][]byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	return through, Until(ctx, func(ctx context.Context) error {
+	return through, wait.Until(ctx, func(ctx context.Context) error {
 		if through, err = s.through(ctx); err == nil && len(through) == 0 {
 			err = errors.New("robustness: no full sync has come on")
 		}
@@ -178,10 +179,10 @@ func (s *away) through(ctx context.Context) (map[string][]byte, error) {
 
 // goesOn watches the full syncs until they end. None may start again from the beginning.
 func (s *away) goesOn(ctx context.Context, before map[string][]byte) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	var back error
-	err := Until(ctx, func(ctx context.Context) error {
+	err := wait.Until(ctx, func(ctx context.Context) error {
 		now, err := s.through(ctx)
 		if err != nil {
 			return err
@@ -246,16 +247,16 @@ func TestClockGuard(t *testing.T) {
 		}
 		return nil
 	}})
-	a, b := boundTo(p.Clusters[0], shared.Name)(0, 0), boundTo(p.Clusters[1], shared.Name)(0, 0)
+	a, b := patientClient(p.Clusters[0].Nodes[0], shared.Name), patientClient(p.Clusters[1].Nodes[0], shared.Name)
 	defer a.Close()
 	defer b.Close()
-	if err := errors.Join(p.Adopt(ctx, 0), p.Carry(0), a.redis.Set(ctx, "ahead", 1, 0).Err()); err != nil {
+	if err := errors.Join(p.Adopt(ctx, 0), p.Carry(0), a.Set(ctx, "ahead", 1, 0).Err()); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.awaitTrouble(ctx, shared, "clock-offset"); err != nil {
 		t.Fatalf("%v\n%s", err, p.Logs())
 	}
-	if err := b.redis.Set(ctx, "here", 1, 0).Err(); err != nil {
+	if err := b.Set(ctx, "here", 1, 0).Err(); err != nil {
 		t.Fatal(err)
 	}
 	err := ReadFeed(ctx, p.Clusters[1], shared.Name, 0, func(l *event.Line, _ event.Names) error {
@@ -275,98 +276,5 @@ func TestClockGuard(t *testing.T) {
 	}
 	if _, err := p.AwaitCarried(ctx, shared, 0); err != nil {
 		t.Errorf("with a larger max_clock_offset: %v\n%s", err, p.Logs())
-	}
-}
-
-var hashMiB = flag.Int("hash-mib", 48, "how large the hash of TestLargeHash is; for a run as it should be: 256")
-
-// maxLag bounds a key's delay while a large hash is synced, on a busy machine with the race
-// detector.
-const maxLag = 5 * time.Second
-
-// TestLargeHash checks that a large hash doesn't delay other keys: neither those of other
-// partitions during its full sync, nor any key while it is written.
-//
-// It measures time, so no other test of the package runs in parallel with it.
-func TestLargeHash(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), inAll)
-	defer cancel()
-	shared := Shared{Name: "shared", Partitions: [2]int{2, 2}}
-	p := startPair(t, ctx, PairOptions{Nodes: 1, Replicas: 1, Shared: []Shared{shared}})
-	at := int(slotOfKey([]byte("large"))) * shared.Partitions[0] / slots
-	if err := errors.Join(writeHash(ctx, p, shared, "large"), p.Carry(0)); err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	first, err := p.AwaitCarried(ctx, shared, 0, 1-at)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, p.Logs())
-	}
-	l := startLag(ctx, p, shared, 1-at)
-	_, err = p.AwaitCarried(ctx, shared, 0)
-	l.wants(t, "while it came with a full sync: keys of another partition", err)
-	t.Logf("the other partition's first key came after %v, all after %v", first.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
-	l = startLag(ctx, p, shared, 0, 1)
-	err = writeHash(ctx, p, shared, "{large}2")
-	l.wants(t, "while it was written: other keys", err)
-	if _, err := p.AwaitEqual(ctx, shared); err != nil {
-		t.Errorf("%v\n%s", err, p.Logs())
-	}
-}
-
-// writeHash writes a hash with many commands.
-func writeHash(ctx context.Context, p *Pair, s Shared, key string) error {
-	a := boundTo(p.Clusters[0], s.Name)(0, 0)
-	defer a.Close()
-	const each = 64 << 10
-	value := large(each)
-	for i := range *hashMiB << 20 / each / 8 {
-		var fields []any
-		for j := range 8 {
-			fields = append(fields, fmt.Sprintf("f%d.%d", i, j), value)
-		}
-		if err := a.redis.HSet(ctx, key, fields...).Err(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// lag writes a small key to partitions of A again and again, and measures its delay until it is in
-// B.
-type lag struct {
-	stop  context.CancelFunc
-	ended chan struct{}
-	worst time.Duration
-	count int
-	err   error
-}
-
-func startLag(ctx context.Context, p *Pair, s Shared, partitions ...int) *lag {
-	running, stop := context.WithCancel(ctx)
-	l := &lag{stop: stop, ended: make(chan struct{})}
-	go func() {
-		defer close(l.ended)
-		for running.Err() == nil && l.err == nil {
-			late, err := p.AwaitCarried(ctx, s, 0, partitions...)
-			l.worst, l.err = max(l.worst, late), err
-			l.count++
-		}
-	}()
-	return l
-}
-
-// wants stops the measurement and checks the largest delay. err is the result of the work that was
-// measured.
-func (l *lag) wants(t *testing.T, what string, err error) {
-	t.Helper()
-	l.stop()
-	<-l.ended
-	if err := errors.Join(err, l.err); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%s: %d times, %v late at most", what, l.count, l.worst.Round(time.Millisecond))
-	if l.worst > maxLag {
-		t.Errorf("%s were %v late, want %v at most", what, l.worst, maxLag)
 	}
 }

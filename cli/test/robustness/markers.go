@@ -7,6 +7,9 @@ import (
 	"sync"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Markers are keys, one in each partition, with a new value. A reader that has seen a partition's
@@ -47,14 +50,17 @@ func MarkerKeys(ctx context.Context, bound *redis.Client, partitions int) ([]str
 	return keys, nil
 }
 
-// Mark writes the markers. It doesn't retry, so the cluster must be available.
+// Mark writes the markers. It repeats a write that fails, as during an election.
 func Mark(ctx context.Context, bound *redis.Client, keys []string) (Markers, error) {
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
+	defer cancel()
 	marks.Lock()
 	defer marks.Unlock()
 	marks.last++
 	m := Markers{Keys: keys, Value: strconv.FormatInt(marks.last, 10)}
 	for _, key := range keys {
-		if err := bound.Set(ctx, key, m.Value, 0).Err(); err != nil {
+		set := func(ctx context.Context) error { return bound.Set(ctx, key, m.Value, 0).Err() }
+		if err := wait.Until(ctx, set); err != nil {
 			return m, fmt.Errorf("robustness: SET %s: %w", key, err)
 		}
 	}

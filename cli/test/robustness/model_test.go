@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // op returns an operation on key k from call to end. An end of 0 means an unknown outcome.
@@ -70,7 +72,7 @@ func TestModel(t *testing.T) {
 		{"an unknown delete", true, History{op(1, 2, set("a"), ok), op(3, 0, del, ok), op(4, 5, get, val("a")), op(6, 7, setnx("b"), num(1))}},
 		{"a value that nobody wrote", false, History{op(1, 2, get, val("z"))}},
 	} {
-		err := CheckLinearizable(tt.history, 10*time.Second, t.TempDir())
+		err := CheckLinearizable(tt.history, testkit.Patience, t.TempDir())
 		if (err == nil) != tt.want {
 			t.Errorf("%s: linearizable: %v, want %v: %v", tt.name, err == nil, tt.want, err)
 		}
@@ -82,10 +84,10 @@ func TestCheckNamesKey(t *testing.T) {
 	h := History{op(1, 2, set("a"), ok), op(3, 4, get, val("a"))}
 	bad := op(1, 2, get, val("never written"))
 	bad.Input = Input{Op: Get, Key: "bad"}
-	if err := CheckLinearizable(h, time.Second, t.TempDir()); err != nil {
+	if err := CheckLinearizable(h, testkit.Patience, t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
-	err := CheckLinearizable(append(h, bad), time.Second, t.TempDir())
+	err := CheckLinearizable(append(h, bad), testkit.Patience, t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), "key bad isn't linearizable") || !strings.Contains(err.Error(), "never written") {
 		t.Fatalf("got %v", err)
 	}

@@ -1,17 +1,14 @@
 package robustness
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
-	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // Operator runs zankv-cdc as a person or a script does, with a process for each command.
@@ -20,33 +17,10 @@ type Operator struct {
 	Nodes  []string // gRPC addresses
 }
 
-// Outcome is the result of a command.
-type Outcome struct {
-	Args           []string
-	Stdout, Stderr string
-	Code           int
-}
-
-// Err is nil if the exit code is 0.
-func (o *Outcome) Err() error {
-	if o.Code == 0 {
-		return nil
-	}
-	return fmt.Errorf("robustness: zankv-cdc %s: exit code %d\n%s%s", strings.Join(o.Args, " "), o.Code, o.Stdout, o.Stderr)
-}
-
 // Run runs a command to its end. It returns an error if the command can't be run or doesn't end in
 // time. A nonzero exit code is no error.
-func (o *Operator) Run(ctx context.Context, args ...string) (*Outcome, error) {
-	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, o.Binary, args...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && (!errors.As(err, &exit) || ctx.Err() != nil) {
-		return nil, fmt.Errorf("robustness: zankv-cdc %s: %w\n%s", strings.Join(args, " "), errors.Join(err, ctx.Err()), errs.String())
-	}
-	return &Outcome{Args: args, Stdout: out.String(), Stderr: errs.String(), Code: cmd.ProcessState.ExitCode()}, nil
+func (o *Operator) Run(ctx context.Context, args ...string) (*processes.Outcome, error) {
+	return processes.Run(ctx, o.Binary, args...)
 }
 
 // Ask runs a command on the cluster with --json, which must succeed, and decodes its output into a
@@ -120,25 +94,4 @@ func (f *Feed) Owners() []string {
 		owners[i] = p.Owner
 	}
 	return owners
-}
-
-// pollEvery is the interval at which tests poll a state that they can't wait for.
-const pollEvery = 50 * time.Millisecond
-
-// Until calls ask repeatedly until it returns nil. If ctx ends first, the error includes the last
-// one from ask.
-func Until(ctx context.Context, ask func(ctx context.Context) error) error {
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for {
-		err := ask(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%w: last: %w", ctx.Err(), err)
-		}
-	}
 }

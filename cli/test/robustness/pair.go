@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/peer/equal"
@@ -181,17 +183,14 @@ func (p *Pair) Logs() string {
 	return strings.Join(logs, "\n")
 }
 
-// MaxQuiet bounds how long two clusters may take to become equal after the last write.
-const MaxQuiet = 90 * time.Second
-
 // AwaitEqual returns when all replicas of each namespace agree and both clusters have the same
 // content, according to checksums of hash slots. It returns how long this took.
 func (p *Pair) AwaitEqual(ctx context.Context, namespaces ...Shared) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, MaxQuiet)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	began := time.Now()
 	for _, s := range namespaces {
-		err := Until(ctx, func(ctx context.Context) error { return p.compare(ctx, s) })
+		err := wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error { return p.compare(ctx, s) }))
 		if err != nil {
 			return 0, fmt.Errorf("robustness: namespace %s isn't equal in both clusters: %w", s.Name, err)
 		}
@@ -260,13 +259,13 @@ func (p *Pair) differences(ctx context.Context) error {
 // AwaitCarried writes a marker to each of the given partitions of one cluster, or to all if none is
 // given. It returns how long the markers took to reach the other cluster.
 func (p *Pair) AwaitCarried(ctx context.Context, s Shared, direction int, partitions ...int) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
-	from := boundTo(p.Clusters[direction], s.Name)(0, 0)
+	from := patientClient(p.Clusters[direction].Nodes[0], s.Name)
 	defer from.Close()
-	to := boundTo(p.Clusters[1-direction], s.Name)(0, 0)
+	to := patientClient(p.Clusters[1-direction].Nodes[0], s.Name)
 	defer to.Close()
-	keys, err := MarkerKeys(ctx, from.redis, s.Partitions[direction])
+	keys, err := MarkerKeys(ctx, from, s.Partitions[direction])
 	if err != nil {
 		return 0, err
 	}
@@ -277,7 +276,7 @@ func (p *Pair) AwaitCarried(ctx context.Context, s Shared, direction int, partit
 			keys = append(keys, all[n])
 		}
 	}
-	m, err := Mark(ctx, from.redis, keys)
+	m, err := Mark(ctx, from, keys)
 	if err != nil {
 		return 0, err
 	}
@@ -287,8 +286,8 @@ func (p *Pair) AwaitCarried(ctx context.Context, s Shared, direction int, partit
 	}
 	began := time.Now()
 	for _, key := range keys {
-		err := Until(ctx, func(ctx context.Context) error {
-			got, err := to.redis.Get(ctx, key).Int64()
+		err := wait.Until(ctx, func(ctx context.Context) error {
+			got, err := to.Get(ctx, key).Int64()
 			if err == nil && got < want {
 				err = fmt.Errorf("robustness: %s is %d, want %d", key, got, want)
 			}
@@ -311,16 +310,16 @@ func (p *Pair) StopCarrying(direction int) {
 
 // awaitTrouble returns when the changefeed from A to B reports a trouble with this code.
 func (p *Pair) awaitTrouble(ctx context.Context, s Shared, code changefeed.Code) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	o := &Operator{Binary: p.Clusters[0].CDC, Nodes: p.Clusters[0].GRPCAddrs()}
-	return Until(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		feed, err := o.Query(ctx, fmt.Sprintf("sync-%s-to-%s", s.Name, p.Clusters[1].ClusterID))
 		if err == nil && (feed.Trouble == nil || feed.Trouble.Code != code) {
 			err = fmt.Errorf("robustness: the trouble of %s is %+v, want %s", feed.ID, feed.Trouble, code)
 		}
 		return err
-	})
+	}))
 }
 
 // boundTo returns a function that connects clients to a namespace's own port on any node.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // Probes are connections to one node that were opened before it paused. The node answers requests
@@ -26,13 +28,13 @@ type Probes struct {
 func (w *Workload) OpenProbes(addr string, n int) (*Probes, error) {
 	p := &Probes{workload: w}
 	for range n {
-		c, err := net.DialTimeout("tcp", addr, time.Second)
+		c, err := net.DialTimeout("tcp", addr, testkit.Patience)
 		if err != nil {
 			p.Close()
 			return nil, fmt.Errorf("robustness: probe: %w", err)
 		}
 		p.conns = append(p.conns, c)
-		if _, _, err := p.ask(c, "no such key"); err != nil { // makes the node accept the connection
+		if _, _, err := p.ask(c, "no such key"); err != nil && !errors.Is(err, errReply) { // the node has accepted it
 			p.Close()
 			return nil, err
 		}
@@ -102,7 +104,7 @@ var errReply = errors.New("robustness: probe: error reply")
 // receive reads the answer to one GET. The connection has no other answer pending, so nothing is
 // lost with the buffered reader.
 func receive(c net.Conn) (value string, there bool, err error) {
-	if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
 		return "", false, fmt.Errorf("robustness: probe: %w", err)
 	}
 	r := bufio.NewReader(c)

@@ -3,19 +3,17 @@ package robustness
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -27,10 +25,8 @@ const (
 	// inAll bounds the run. It ends much earlier unless something hangs.
 	inAll = 15 * time.Minute
 	// keyLimit is how long the checker may take for one key.
-	keyLimit = 30 * time.Second
+	keyLimit = testkit.Patience
 )
-
-var rounds = flag.Int("rounds", 3, "how often each fault happens")
 
 // quiet discards go-redis's messages about refused connections.
 type quiet struct{}
@@ -39,40 +35,20 @@ func (quiet) Printf(context.Context, string, ...any) {}
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(quiet{})
-	code, err := runTests(m)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
+	m.Run()
 }
 
-// binariesEnv names the folder of the binaries under test. A process that processes.Apart starts
-// finds there what this one has built.
-const binariesEnv = "ZANKV_BINARIES"
+// built returns the binaries under test, and plain those without the race detector.
+func built() (processes.Binaries, error) { return processes.Build(processes.Race) }
+func plain() (processes.Binaries, error) { return processes.Build(false) }
 
-func runTests(m *testing.M) (code int, err error) {
-	if os.Getenv(binariesEnv) != "" {
-		return m.Run(), nil
+// clientPause returns Workload.Pause for tests that mostly wait for recoveries. With more effort,
+// clients make none.
+func clientPause(t *testing.T) time.Duration {
+	if testkit.Rounds(t, 1) > 1 {
+		return 0
 	}
-	dir, err := os.MkdirTemp("", "zankv-binaries")
-	if err != nil {
-		return 1, err
-	}
-	if err := os.Setenv(binariesEnv, dir); err != nil {
-		return 1, err
-	}
-	return m.Run(), os.RemoveAll(dir)
-}
-
-// built are the binaries under test, and plain those without the race detector. They are built once
-// for all tests, because linking them takes many seconds.
-var built, plain = buildOnce(processes.Race), buildOnce(false)
-
-func buildOnce(race bool) func() (processes.Binaries, error) {
-	return sync.OnceValues(func() (processes.Binaries, error) {
-		return processes.Build(filepath.Join(os.Getenv(binariesEnv), "race-"+strconv.FormatBool(race)), race)
-	})
+	return 50 * time.Millisecond
 }
 
 // TestKillProcesses lets clients compete for keys while processes are killed and paused, and reads
@@ -98,10 +74,15 @@ func TestKillProcesses(t *testing.T) {
 	}()
 	f := &Faults{Cluster: c, Workload: w, Rand: rand.New(rand.NewPCG(s, 0)), Logf: t.Logf}
 	err := f.progress(ctx, during)
-	for range *rounds {
+	for range testkit.Rounds(t, 1) {
 		if err == nil {
 			err = f.Round(ctx)
 		}
+	}
+	if err == nil {
+		waiting, cancel := context.WithTimeout(ctx, testkit.Patience)
+		defer cancel()
+		err = wait.Until(waiting, func(context.Context) error { return collections.allSucceeded() })
 	}
 	stop()
 	<-ended
@@ -194,7 +175,7 @@ func connector(c *processes.Cluster) func(node, kind int) *Client {
 // checkAgreement compares the store, the feeds, the replicas and what clients know with each other.
 func checkAgreement(t *testing.T, ctx context.Context, c *processes.Cluster, w *Workload, collections *Collections, tails []*Tail) {
 	t.Helper()
-	bound := redis.NewClient(&redis.Options{Addr: c.Nodes[1].Bound(namespace), MaxRetries: -1, ReadTimeout: patience})
+	bound := patientClient(c.Nodes[1], namespace)
 	defer bound.Close()
 	for p, tail := range tails {
 		if err := checkReplicas(ctx, c, bound, tail, p); err != nil {
@@ -235,10 +216,11 @@ const attempts = 20
 // checkReplicas writes a marker and compares all replicas' checksums at its position, and the feeds
 // that they serve up to there. first is the feed that was read during the run.
 func checkReplicas(ctx context.Context, c *processes.Cluster, bound *redis.Client, first *Tail, p int) error {
-	key, err := markerOf(ctx, c, bound, p)
+	keys, err := MarkerKeys(ctx, bound, c.Partitions)
 	if err != nil {
 		return err
 	}
+	key := keys[p]
 	for n := range attempts {
 		value := strconv.Itoa(n)
 		if err := bound.Set(ctx, key, value, 0).Err(); err != nil {
@@ -300,19 +282,4 @@ func compareAt(ctx context.Context, c *processes.Cluster, partition string, at e
 		}
 	}
 	return nil
-}
-
-// markerOf returns a marker key that lies in a partition.
-func markerOf(ctx context.Context, c *processes.Cluster, bound *redis.Client, p int) (string, error) {
-	for i := range 1000 {
-		key := markerPrefix + strconv.Itoa(i)
-		slot, err := bound.ClusterKeySlot(ctx, key).Result()
-		if err != nil {
-			return "", fmt.Errorf("robustness: CLUSTER KEYSLOT %s: %w", key, err)
-		}
-		if c.Partition(slot) == p {
-			return key, nil
-		}
-	}
-	return "", fmt.Errorf("robustness: no marker key lies in partition %d", p)
 }

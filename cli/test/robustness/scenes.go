@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -58,7 +60,10 @@ var scenes = []scene{
 // Play plays a scene. It returns when clients have made progress and every partition is well again.
 func (s *Stage) Play(ctx context.Context, scene scene) error {
 	began := time.Now()
-	err := scene.run(s, ctx)
+	err := s.progress(ctx, after) // the scene begins under full load
+	if err == nil {
+		err = scene.run(s, ctx)
+	}
 	if err == nil {
 		err = s.progress(ctx, after)
 	}
@@ -76,9 +81,9 @@ func nothingMore(*placedriver.Health) error { return nil }
 
 // settle waits until all partitions are well, nothing moves, and more holds.
 func (s *Stage) settle(ctx context.Context, more func(*placedriver.Health) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*testkit.Patience)
 	defer cancel()
-	return Until(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		h, err := s.Cluster.Health(ctx)
 		if err != nil {
 			return err
@@ -96,15 +101,15 @@ func (s *Stage) settle(ctx context.Context, more func(*placedriver.Health) error
 			return fmt.Errorf("robustness: replicas are moving: %+v", steps)
 		}
 		return more(&h)
-	})
+	}))
 }
 
 // id returns the id under which a node has registered. A new node needs a moment for that.
 func (s *Stage) id(ctx context.Context, n *processes.Node) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	if s.ids[n] == 0 {
-		err := Until(ctx, func(ctx context.Context) error {
+		err := wait.Until(ctx, func(ctx context.Context) error {
 			h, err := s.Cluster.Health(ctx)
 			if err != nil {
 				return err
@@ -135,7 +140,7 @@ func (s *Stage) whileLeaderDies(ctx context.Context, work func(context.Context) 
 		}
 		return err
 	}
-	if err := Until(ctx, moving); err != nil {
+	if err := wait.Until(ctx, moving); err != nil {
 		return err
 	}
 	if err := s.killDriver(ctx); err != nil {
@@ -146,12 +151,18 @@ func (s *Stage) whileLeaderDies(ctx context.Context, work func(context.Context) 
 
 // killDriver kills the leading placement driver and starts it again when the other one leads.
 func (s *Stage) killDriver(ctx context.Context) error {
-	leader, err := s.Cluster.LeadingDriver(ctx)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
+	defer cancel()
+	var leader *processes.Driver
+	err := wait.Until(ctx, func(ctx context.Context) (err error) {
+		leader, err = s.Cluster.LeadingDriver(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	leader.Kill()
-	err = Until(ctx, func(ctx context.Context) error {
+	err = wait.Until(ctx, func(ctx context.Context) error {
 		next, err := s.Cluster.LeadingDriver(ctx)
 		if err == nil && next == leader {
 			err = errors.New("robustness: the killed placement driver leads")

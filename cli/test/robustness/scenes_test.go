@@ -39,7 +39,7 @@ func TestScenes(t *testing.T) {
 	seed := testkit.Seed(t)
 	s.Rand = rand.New(rand.NewPCG(seed, 0))
 	w := NewWorkload(seed, clients, s.connect)
-	s.Workload = w
+	s.Workload, w.Pause = w, clientPause(t)
 	running, stop := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() { defer close(ended); w.Run(running) }()
@@ -164,13 +164,13 @@ func (s *stageUnderTest) check(t *testing.T, ctx context.Context) {
 // folds ends the feeds when they have everything, and returns their content.
 func (s *stageUnderTest) folds(t *testing.T, ctx context.Context) (folds []*event.Fold) {
 	t.Helper()
-	client := s.connect(0, 0)
+	client := patientClient(s.Cluster.Nodes[0], namespace)
 	defer client.Close()
-	keys, err := MarkerKeys(ctx, client.redis, partitions)
+	keys, err := MarkerKeys(ctx, client, partitions)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := Mark(ctx, client.redis, keys)
+	m, err := Mark(ctx, client, keys)
 	if err != nil {
 		t.Fatal(err)
 	}

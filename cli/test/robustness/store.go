@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -24,7 +25,9 @@ const scanCount = 500
 // ReadStore reads a namespace's whole content as a client bound to it does: SCAN, TYPE, the type's
 // read command and PEXPIRETIME. Keys that expire meanwhile may be missing.
 func ReadStore(ctx context.Context, addr string) (map[string]Entry, error) {
-	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: patience, WriteTimeout: patience})
+	c := redis.NewClient(&redis.Options{
+		Addr: addr, MaxRetries: -1, ReadTimeout: testkit.Patience, WriteTimeout: testkit.Patience,
+	})
 	defer c.Close()
 	content := map[string]Entry{}
 	for cursor := uint64(0); ; {

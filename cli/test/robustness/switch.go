@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -69,7 +70,7 @@ func startRepair(ctx context.Context, binary string, args ...string) (*repairing
 
 // reaches returns when a step is in a state, or when the run has ended.
 func (r *repairing) reaches(ctx context.Context, name, state string) error {
-	return Until(ctx, func(context.Context) error {
+	return wait.Until(ctx, func(context.Context) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, s := range r.mu.steps {

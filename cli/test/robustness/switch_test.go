@@ -58,7 +58,7 @@ func (s *switching) quiet() {
 
 func (s *switching) progress(t *testing.T, ctx context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	if err := s.tallies.Progress(ctx, during); err != nil {
 		t.Fatalf("%v\n%s", err, s.Logs())
@@ -185,9 +185,9 @@ func TestUnplannedSwitch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := boundTo(b, s.shared.Name)(0, 0)
+	client := patientClient(b.Nodes[0], s.shared.Name)
 	defer client.Close()
-	if err := client.redis.Set(ctx, "open", "1", 0).Err(); err != nil {
+	if err := client.Set(ctx, "open", "1", 0).Err(); err != nil {
 		t.Errorf("B isn't open: %v", err)
 	}
 	if err := errors.Join(a.Etcd.Start(), (&Faults{Cluster: a}).restart(ctx, a.Nodes...)); err != nil {

@@ -3,7 +3,6 @@ package robustness
 import (
 	"context"
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
-
-var kills = flag.Int("kills", 12, "how many processes TestSyncUnderKills kills; for a run of 500: -run TestSyncUnderKills -kills 500 -timeout 60m")
 
 // killTime is how long each kill may take on a busy machine, with everything that it causes.
 const killTime = 6 * time.Second
@@ -22,7 +19,8 @@ const killTime = 6 * time.Second
 // contents, in namespaces with equal and unequal partitions.
 func TestSyncUnderKills(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), inAll+time.Duration(*kills)*killTime)
+	rounds := testkit.Rounds(t, 2)
+	ctx, cancel := context.WithTimeout(t.Context(), inAll+time.Duration(rounds*victims)*killTime)
 	defer cancel()
 	s := testkit.Seed(t)
 	shared := []Shared{
@@ -49,7 +47,7 @@ func TestSyncUnderKills(t *testing.T) {
 	}
 	f := NewSyncFaults(p, rand.New(rand.NewPCG(s, 0)), t.Logf)
 	if err == nil {
-		err = f.Run(ctx, *kills)
+		err = f.Run(ctx, rounds)
 	}
 	stop()
 	writing.Wait()

@@ -3,7 +3,6 @@ package robustness
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -53,17 +52,24 @@ func NewSyncFaults(p *Pair, rng *rand.Rand, logf func(string, ...any)) *SyncFaul
 	return f
 }
 
-// Run kills the given number of processes and returns when all are up again.
-func (f *SyncFaults) Run(ctx context.Context, kills int) error {
+// victims is the number of kills in a round: a leader of each cluster, and two syncers.
+const victims = 4
+
+// Run kills for the given number of rounds, and returns when all processes are up again.
+func (f *SyncFaults) Run(ctx context.Context, rounds int) error {
 	defer f.restarts.Wait()
-	for range kills {
+	var order []int
+	for range rounds {
+		order = append(order, f.Rand.Perm(victims)...)
+	}
+	for _, victim := range order {
 		if err := f.pause(ctx, maxGap); err != nil {
 			return err
 		}
 		if err := f.failed(); err != nil {
 			return err
 		}
-		if err := f.one(ctx); err != nil {
+		if err := f.one(ctx, victim); err != nil {
 			return err
 		}
 	}
@@ -71,10 +77,10 @@ func (f *SyncFaults) Run(ctx context.Context, kills int) error {
 	return f.failed()
 }
 
-// one kills a syncer, or a leader of A or of B.
-func (f *SyncFaults) one(ctx context.Context) error {
+// one kills a leader of A (0) or of B (1), or else a syncer.
+func (f *SyncFaults) one(ctx context.Context, victim int) error {
 	down := time.Duration(f.Rand.Int64N(int64(maxDown)))
-	if victim := f.Rand.IntN(4); victim < 2 {
+	if victim < 2 {
 		return f.killLeader(ctx, victim, down)
 	}
 	direction := f.Rand.IntN(2)
@@ -92,10 +98,8 @@ func (f *SyncFaults) pause(ctx context.Context, most time.Duration) error {
 func (f *SyncFaults) killSyncer(ctx context.Context, direction int, down time.Duration) error {
 	select {
 	case s := <-f.idle[direction]:
-		select {
-		case <-s.Ended():
-			return fmt.Errorf("robustness: %s has ended by itself\n%s", s.Name, s.LogTail())
-		default:
+		if err := s.Alive(); err != nil {
+			return err
 		}
 		s.Kill()
 		f.killed(s.Name)
@@ -113,38 +117,14 @@ func (f *SyncFaults) killLeader(ctx context.Context, cluster int, down time.Dura
 		return ctx.Err()
 	}
 	c := f.Pair.Clusters[cluster]
-	n, err := f.leader(ctx, c)
+	n, err := (&Faults{Cluster: c, Rand: f.Rand}).leader(ctx)
 	if err != nil {
 		return err
 	}
 	n.Kill()
 	f.killed("a leader of " + c.ClusterID)
-	f.again(ctx, down, func() error { return f.start(ctx, c, n) }, func() { <-f.busy[cluster] })
+	f.again(ctx, down, func() error { return (&Faults{Cluster: c}).restart(ctx, n) }, func() { <-f.busy[cluster] })
 	return nil
-}
-
-// leader returns the node that leads a random partition.
-func (f *SyncFaults) leader(ctx context.Context, c *processes.Cluster) (n *processes.Node, err error) {
-	p := f.Rand.IntN(c.Partitions)
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return n, Until(ctx, func(ctx context.Context) error {
-		i, err := c.Leader(ctx, p)
-		if err == nil {
-			n = c.Nodes[i]
-		}
-		return err
-	})
-}
-
-// start starts a node and returns when it answers for every partition.
-func (f *SyncFaults) start(ctx context.Context, c *processes.Cluster, n *processes.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if err := n.Start(); err != nil {
-		return err
-	}
-	return c.Ready(ctx, n)
 }
 
 // again starts a process after a delay, in the background. Then it calls free, so that the process

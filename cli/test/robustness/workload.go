@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Workload is concurrent clients that compete for a few keys. After a number of commands, a new key
@@ -22,11 +24,16 @@ type Workload struct {
 	Connect func(node, kind int) *Client
 	Seed    uint64
 	Clients int
+	// Pause is each client's pause between commands while nobody waits for progress. It leaves the
+	// CPU to the recovery from a fault. Clients keep their full speed for spare more commands after
+	// Progress has returned, so that the next fault meets commands in flight.
+	Pause time.Duration
 
 	began time.Time
 	// acked counts answered commands. changed is signalled when it grows.
 	acked   atomic.Int64
 	changed chan struct{}
+	wanted  atomic.Int64 // the value of acked up to which clients make no Pause
 	keys    [keySlots]keySlot
 
 	mu struct {
@@ -50,7 +57,8 @@ const (
 	// unknownShare is how many commands an unknown outcome counts for. Such a command may take
 	// effect at any later time, so a few of them already make a history hard to check.
 	unknownShare = 25
-	keptEvery    = 8 // one command in this many writes a key of its own
+	keptEvery    = 8   // one command in this many writes a key of its own
+	spare        = 500 // see Pause
 )
 
 // keySlot holds one key in use. used counts the commands on all keys that the slot has held.
@@ -78,7 +86,7 @@ func (w *Workload) client(ctx context.Context, id int) {
 	rec := &Recorder{Client: id, began: w.began}
 	s := &session{Workload: w, rng: rng, rec: rec, id: id, node: id}
 	s.connect()
-	for n := 0; ctx.Err() == nil; n++ {
+	for n := 0; w.goesOn(ctx); n++ {
 		if rng.IntN(keptEvery) == 0 {
 			s.keep(n)
 			continue
@@ -89,6 +97,14 @@ func (w *Workload) client(ctx context.Context, id int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.mu.history = append(w.mu.history, rec.history...)
+}
+
+// goesOn makes a client's Pause, and reports whether it should send another command.
+func (w *Workload) goesOn(ctx context.Context) bool {
+	if w.Pause > 0 && w.acked.Load() >= w.wanted.Load() {
+		return wait.For(ctx, w.Pause) == nil
+	}
+	return ctx.Err() == nil
 }
 
 // session is a client with its current connection. It moves from node to node.
@@ -214,6 +230,7 @@ func (w *Workload) count() {
 // the error says how many were. Only one goroutine may call it at a time.
 func (w *Workload) Progress(ctx context.Context, commands int64) error {
 	start := w.acked.Load()
+	w.wanted.Store(start + commands + spare)
 	for w.acked.Load() < start+commands {
 		select {
 		case <-w.changed:
@@ -257,12 +274,14 @@ func (w *Workload) Keys() []string {
 func (w *Workload) ReadAll(ctx context.Context, c *Client) error {
 	rec := &Recorder{Client: w.Clients, began: w.began}
 	for _, key := range w.Keys() {
-		err := rec.Do(Input{Op: Get, Key: key}, func(in Input) (Output, error) {
-			out, err := c.Run(ctx, in)
-			if err == nil && out.Unknown {
-				err = fmt.Errorf("robustness: GET %s wasn't answered", key)
-			}
-			return out, err
+		err := wait.Until(ctx, func(ctx context.Context) error { // a read without an answer says nothing
+			return rec.Do(Input{Op: Get, Key: key}, func(in Input) (Output, error) {
+				out, err := c.Run(ctx, in)
+				if err == nil && out.Unknown {
+					err = fmt.Errorf("robustness: GET %s wasn't answered", key)
+				}
+				return out, err
+			})
 		})
 		if err != nil {
 			return err

@@ -1,0 +1,144 @@
+package processes
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/wait"
+)
+
+// Leader returns the index of the node that leads a partition. It waits until a node names one.
+func (c *Cluster) Leader(ctx context.Context, partition int) (leader int, err error) {
+	return c.LeaderOfSlot(ctx, c.Namespace, (partition*slots+c.Partitions-1)/c.Partitions)
+}
+
+const slots = 16384
+
+// LeaderOfSlot is Leader for a hash slot of any namespace.
+func (c *Cluster) LeaderOfSlot(ctx context.Context, namespace string, slot int) (leader int, err error) {
+	err = wait.Until(ctx, func(ctx context.Context) error {
+		errs := []error{fmt.Errorf("processes: slot %d of %s has no leader", slot, namespace)}
+		for _, n := range c.Nodes {
+			if n.cmd == nil {
+				continue
+			}
+			ports, err := LeaderPorts(ctx, n.Bound(namespace), slot)
+			if err != nil {
+				errs = append(errs, err)
+				continue
+			}
+			leads := func(n *Node) bool { return n.Config.ClusterPorts[namespace] == ports[0] }
+			if leader = slices.IndexFunc(c.Nodes, leads); leader >= 0 {
+				return nil
+			}
+		}
+		return errors.Join(errs...)
+	})
+	return leader, err
+}
+
+// LeaderPorts asks the server at addr for the cluster port of each slot's leader.
+func LeaderPorts(ctx context.Context, addr string, slots ...int) (ports []int, err error) {
+	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+	defer client.Close()
+	shards, err := client.ClusterShards(ctx).Result()
+	if err != nil {
+		return nil, err
+	}
+	leads := func(n redis.Node) bool { return n.Role == "master" }
+	for _, slot := range slots {
+		holds := func(r redis.SlotRange) bool { return r.Start <= int64(slot) && int64(slot) <= r.End }
+		i := slices.IndexFunc(shards, func(s redis.ClusterShard) bool {
+			return slices.ContainsFunc(s.Slots, holds) && slices.ContainsFunc(s.Nodes, leads)
+		})
+		if i < 0 {
+			return nil, fmt.Errorf("CLUSTER SHARDS: nobody leads slot %d", slot)
+		}
+		ports = append(ports, int(shards[i].Nodes[slices.IndexFunc(shards[i].Nodes, leads)].Port))
+	}
+	return ports, nil
+}
+
+// AnyNode returns a dialer for go-redis that acts as a load balancer. It connects to the next node
+// that accepts the connection, and begins with the given one.
+func (c *Cluster) AnyNode(first int) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	var next atomic.Int64
+	next.Store(int64(first))
+	return func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
+		for range c.Nodes {
+			n := c.Nodes[int(next.Add(1)-1)%len(c.Nodes)]
+			if conn, err = new(net.Dialer).DialContext(ctx, "tcp", n.Bound(c.Namespace)); err == nil {
+				return conn, nil
+			}
+		}
+		return nil, err
+	}
+}
+
+// Healthy waits until a node's /health answers with 200.
+func (n *Node) Healthy(ctx context.Context) error {
+	return n.await(ctx, func(ctx context.Context) error { return GetJSON(ctx, n.HTTP(), "/health", nil) })
+}
+
+// api sends HTTP requests to nodes and placement drivers.
+var api = direct.HTTP(1, nil)
+
+// Get returns a page of the HTTP server at addr. Any status but 200 is an error.
+func Get(ctx context.Context, addr, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := api.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if err == nil && answer.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s: %s", req.URL, answer.Status, body)
+	}
+	return body, err
+}
+
+// GetJSON decodes the page that Get returns. If into is nil, only the status counts.
+func GetJSON(ctx context.Context, addr, path string, into any) error {
+	body, err := Get(ctx, addr, path)
+	if err != nil || into == nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// FirstIndex returns the first index in the node's log of a partition, such as default-0.
+func (n *Node) FirstIndex(ctx context.Context, partition string) (uint64, error) {
+	var stats struct {
+		Stats struct {
+			Partitions []struct {
+				Name string
+				Log  struct {
+					First uint64 `json:"first_index"`
+				}
+			} `json:"ns_stats"`
+		}
+	}
+	if err := GetJSON(ctx, n.HTTP(), "/stats?leader_only=false", &stats); err != nil {
+		return 0, fmt.Errorf("processes: stats of %s: %w", n.Name, err)
+	}
+	for _, p := range stats.Stats.Partitions {
+		if p.Name == partition {
+			return p.Log.First, nil
+		}
+	}
+	return 0, fmt.Errorf("processes: %s has no partition %s", n.Name, partition)
+}
