@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -292,5 +294,19 @@ func TestPairsInTheFeed(t *testing.T) {
 	}
 	if checkPairs(map[string]Entry{text: {Value: "7"}}) == nil || checkPairs(map[string]Entry{hash: {Value: "7"}}) == nil {
 		t.Error("one side alone was taken")
+	}
+}
+
+// A topic's reader goes on when the broker closes the connection, and ends on damage.
+func TestPassing(t *testing.T) {
+	for err, want := range map[error]bool{
+		&changefeed.Error{Code: changefeed.CodeBrokerDown, Err: io.EOF}: true,
+		&changefeed.Error{Code: changefeed.CodeCorrupt}:                 false,
+		&changefeed.Error{Code: changefeed.CodeTopic, Final: true}:      false,
+		io.EOF: false,
+	} {
+		if got := passing(err); got != want {
+			t.Errorf("%#v: %v, want %v", err, got, want)
+		}
 	}
 }

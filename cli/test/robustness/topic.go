@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
+	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -81,13 +82,16 @@ func (r *topicReader) run(ctx context.Context) error {
 		if err != nil && !passing(err) {
 			return err
 		}
+		if err != nil {
+			_ = wait.For(ctx, 50*time.Millisecond) // the next turn notices ctx's end
+		}
 	}
 }
 
 // passing reports whether an error comes from a broker that is temporarily away.
 func passing(err error) bool {
 	problem, ok := errors.AsType[*changefeed.Error](err)
-	return ok && !problem.Final && problem.Code != changefeed.CodeCorrupt && !errors.Is(err, io.EOF)
+	return ok && !problem.Final && problem.Code != changefeed.CodeCorrupt
 }
 
 func (r *topicReader) take(m *message.Message) error {
