@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	peers "github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
@@ -78,7 +78,7 @@ func (s *switching) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	c := peers.Dial(s.sides[1].grpc())
+	c := client.Dial(s.sides[1].grpc())
 	defer c.Close()
 	_, err := c.SetRole(ctx, localNamespace, true)
 	return err

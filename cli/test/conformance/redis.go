@@ -13,6 +13,7 @@ import (
 // oracle it would prove nothing.
 func StartRedis(tb testing.TB) (addr string) {
 	tb.Helper()
+	testkit.NeedsProcess(tb)
 	ctx, cancel := context.WithTimeout(tb.Context(), testkit.Patience)
 	defer cancel()
 	r, err := processes.StartRedis(ctx, "redis-server", tb.TempDir())

@@ -22,6 +22,7 @@ import (
 // Redis starts a redis-server in a folder, with further arguments.
 func Redis(t *testing.T, dir string, args ...string) *redis.Client {
 	t.Helper()
+	testkit.NeedsProcess(t)
 	ports, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
