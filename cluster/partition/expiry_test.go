@@ -37,7 +37,11 @@ func TestExpiry(t *testing.T) {
 		if got := c.do("exists", "a", "b", "stays"); got != ":1\r\n" {
 			t.Errorf("exists: %q", got)
 		}
+		due := time.Now()
 		testkit.Eventually(t, "they are removed", func() bool { s, _ := m.replica.State(); return s.Keys == 1 && s.Expiring == 0 })
+		if took := time.Since(due); took > 2*time.Second {
+			t.Errorf("they were removed %s after their time", took)
+		}
 		after, _ := m.replica.State()
 		if after.Events != before.Events+1 {
 			t.Errorf("%d events removed them, want one", after.Events-before.Events)

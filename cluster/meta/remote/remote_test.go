@@ -295,7 +295,11 @@ func TestSilentLine(t *testing.T) {
 		cut, other := open(t, "cut", line.address), open(t, "other", n.address)
 		c := feedOf(t, cut, 0, "cut")
 		line.silence(true)
+		began := time.Now()
 		next := claimOf(t, other, 0, "other")
+		if took := time.Since(began); took > patience+patience/4 {
+			t.Errorf("the partition was free after %s, with a patience of %s", took, patience)
+		}
 		select {
 		case <-c.Lost():
 		default:
