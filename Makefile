@@ -39,8 +39,8 @@ dist: deps ## build an archive and a .deb for other machines, into dist/
 # The race detector doubles the time of most packages. The build server uses it.
 RACE :=
 
-test: deps deps-test ## run all tests, in about 15 minutes on two cores; a skipped one fails (RACE=-race)
-	@echo 'running all tests: that takes about 15 minutes on two cores, and 8 more with RACE=-race'
+test: deps deps-test ## run all tests; a skipped one fails (RACE=-race)
+	@echo 'running all tests: that takes up to 25 minutes on two cores'
 	@.ci/test $(RACE)
 
 test-race: RACE := -race
