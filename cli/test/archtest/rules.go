@@ -54,7 +54,7 @@ var importers = []struct {
 	allowed    []string
 	strict     bool // also for tests
 }{
-	{"C", []string{"cluster/engine/rocks"}, true},
+	{"C", []string{"cluster/engine/rocks", "cluster/command/script"}, true},
 	{"github.com/linxGnu/grocksdb", []string{"cluster/engine/rocks"}, true},
 	{"go.etcd.io/etcd/client/v3", []string{"cluster/meta/etcdmeta", "cli/test/bench/etcdload"}, false},
 	{"go.etcd.io/etcd/server/v3", []string{"cluster/meta/etcdserver", "cli/test/bench/etcdload", "wal/walbench"}, false},
@@ -64,7 +64,6 @@ var importers = []struct {
 	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
 	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
 	{"github.com/gomodule/redigo", []string{"cdc/sink/redisstream"}, false},
-	{"github.com/yuin/gopher-lua", []string{"cluster/command/script"}, false},
 	{"github.com/urfave/cli", []string{"cli"}, false},
 	// Only the packages that assemble a process may choose an implementation.
 	{module + "cluster/engine/rocks", []string{"cli", "cluster/local", "cluster/engine/rocks"}, false},

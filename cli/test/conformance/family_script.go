@@ -30,6 +30,8 @@ func scriptCases() map[string][]string {
 		"flags": {
 			`eval "#!lua\nreturn 1" 0`, `eval "#!lua flags=no-writes\nreturn redis.call('set','k',1)" 0`, `eval "#!lua flags=no-writes\nreturn redis.call('get','k')" 0`, `eval_ro "#!lua\nreturn 1" 0`, `eval_ro "#!lua flags=no-writes,allow-stale\nreturn 1" 0`,
 			`eval "#!lua flags=nosuch\nreturn 1" 0`, `eval "#!lua x=1\nreturn 1" 0`, `eval "#!python\nreturn 1" 0`, `eval "#!lua\n\nreturn x" 0`, `eval "#!lua" 0`,
+			`eval "#!lua \t flags=no-writes \r\nreturn redis.call('set','k',1)" 0`, `eval "#!lua 'flags=no-writes' flags=\"allow-oom\"\nreturn 1" 0`,
+			`eval "#!lua \"flags\nreturn 1" 0`, `eval "#! lua\nreturn 1" 0`, `eval "#!LUA\nreturn 1" 0`, `eval "#!lua FLAGS=no-writes\nreturn 1" 0`,
 		},
 		"effects": {
 			`eval "redis.call('set',KEYS[1],1) error('x')" 1 k`, `get k`, `eval "redis.call('incr',KEYS[1]) return redis.call('incr',KEYS[1])" 1 k`, `eval "redis.call('rpush',KEYS[1],'a','b') redis.call('lpop',KEYS[1]) return redis.call('lrange',KEYS[1],0,-1)" 1 l`,
@@ -58,6 +60,7 @@ func functionCases() []string {
 	lines := []string{`function flush`}
 	for _, code := range []string{
 		"", "x", "#!lua", "#!lua\n", "#!lua name=a", "#!lua name=a name=b\n", "#!lua x=a\n", "#!lua name=a-b\nx", "#!js name=a\nx", "#!lua name=\nx", "#!LUA name=a\n", "#!lua name=a\n", "#!lua name=a\nx =", "#!lua name=a\nx = 1", "#!lua name=a\nreturn y",
+		"#!lua \t NAME=\"a\" \r\n", "#!lua 'name=a\n", "#! lua name=a\n", "#!lua 'name=a b'\n",
 		"#!lua name=a\nerror('boom')", "#!lua name=a\nredis.call('get','x')", "#!lua name=a\nlocal x = redis.LOG_NOTICE + redis.REDIS_VERSION_NUM redis.log(1, 'x')",
 	} {
 		lines = append(lines, fmt.Sprintf("function load %q", code))
@@ -75,16 +78,14 @@ func functionCases() []string {
 		`function list`, `function stats`, `function load "#!lua name=a\nredis.register_function('f',function() end)"`, `fcall f 0`, `get x`, `fcall_ro f 0`, `fcall nosuch 0`, `fcall f x`, `fcall f 1`, `fcall f -1`, `fcall f`,
 		library("b", "f", "", ""), library("a", "g", "return {keys[1],args[1],#keys}", ",description='what g does',flags={'no-writes'}"), `fcall f 0`, `fcall g 1 k v`, `fcall_ro g 1 k v`, `function list withcode`, `function list libraryname A*`, `function list libraryname x`, `function list libraryname`, `function list x`,
 		library("a", "g", "return redis.call('set',keys[1],1)", ",flags={'no-writes'}"), `fcall g 1 k`, library("a", "g", "return KEYS", ""), `fcall g 0`, library("a", "g", "return redis.register_function('x',1)", ""), `fcall g 0`, library("a", "g", "return nil + 1", ""), `fcall g 0`,
-		library("a", "g", "redis.call('incr',keys[1]) return redis.call('get',keys[1])", ""), `fcall g 1 n`, `fcall g 1 n`, `eval "return redis.register_function" 0`, `function delete x`, `function delete a`, `fcall g 0`, `function kill`, `function flush x`, `function load a b`, `function load`, `function restore x`, `function restore x y`, `function restore x flush y`, `function restore`, `function dump x`, `function flush async`, `function list`, `function nosuch`)
+		library("a", "g", "redis.call('incr',keys[1]) return redis.call('get',keys[1])", ""), `fcall g 1 n`, `fcall g 1 n`,
+		library("a", "Count", "n = n + 1 return n", ""), `fcall count 0`, `fcall COUNT 0`, `fcall_ro count 0`, library("b", "cOUNT", "", ""),
+		library("a", "g", "error('x')", ""), `fcall G 0`, `eval "return redis.register_function" 0`, `function delete x`, `function delete a`, `fcall g 0`, `function kill`, `function flush x`, `function load a b`, `function load`, `function restore x`, `function restore x y`, `function restore x flush y`, `function restore`, `function dump x`, `function flush async`, `function list`, `function nosuch`)
 }
 
 var scriptDifferences = []Difference{
 	{Line: `eval "return redis.call('echo',3.1)" 0`, Ours: "$3\r\n3.1\r\n", Redis: "$18\r\n3.1000000000000001\r\n",
 		Reason: "Redis 7.2 writes numbers with the fewest digits, 7.0 with 17"},
-	{Line: `eval "local s='' for k in pairs({b=1,a=2,c=3}) do s=s..k end return s" 0`, Ours: "$3\r\nbac\r\n", Redis: "$3\r\n",
-		Reason: "pairs visits string keys in the order in which they were added, and Redis in that of a hash table. Lua leaves it open"},
-	{Line: `eval "local t={1,2} t[5]=5 return #t" 0`, Ours: ":5\r\n", Redis: ":2\r\n",
-		Reason: "the length of a table with holes may be any index before a hole. Lua leaves it open"},
 	sinceRedis72(`rpush k a`, "'blpop',KEYS[1],0", "*2\r\n$1\r\nk\r\n$1\r\na\r\n"),
 	sinceRedis72(`rpush k a`, "'blmove',KEYS[1],KEYS[1],'left','right',0", "$1\r\na\r\n"),
 	sinceRedis72(`zadd k 1 a`, "'bzpopmin',KEYS[1],0", "*3\r\n$1\r\nk\r\n$1\r\na\r\n$1\r\n1\r\n"),

@@ -1,20 +1,108 @@
 package script
 
-import "github.com/zankv/zankv/cluster/command"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cluster/command"
+)
+
+// The default bounds of a run. A partition evaluates nothing else while a script runs. Redis lets
+// other clients end a script after the same time; here the script ends by itself.
+const (
+	DefaultTime   = 5 * time.Second
+	DefaultMemory = 256 << 20
+)
+
+// ErrLimit ends a script that needs too much time or memory. The errors that wrap it are replies.
+var ErrLimit = errors.New("the script was ended and changed nothing")
 
 // Error texts of EVAL. They are Redis's.
 const errReadOnlyCommand = "ERR Can not execute a script with write flag using *_ro command."
 
-// Eval runs a script for EVAL or one of its variants, with the fields of c. The host may use c
-// for the script's commands. Errors are those of Run.
+// Host evaluates the commands of a script.
+type Host interface {
+	// Run evaluates a command whose arguments have passed Spec.Check, and appends its reply. An error
+	// ends the script, and Run returns it.
+	Run(spec *command.Spec, args [][]byte, reply *command.Reply) error
+	// Log takes a message of redis.log. The level is 0 for debug, up to 3 for a warning.
+	Log(level int, text string)
+	// Publish takes a message for the subscribers of a channel, and returns their number. An error ends
+	// the script, and Run returns it. The host copies the message.
+	Publish(m command.Publication) (receivers int64, err error)
+}
+
+// Call describes one run of a script or function.
+type Call struct {
+	Keys, Args [][]byte
+	// ReadOnly refuses commands that write.
+	ReadOnly bool
+	// Now is the time for TIME, in ms since 1970. Random seeds math.random.
+	Now    int64
+	Random uint64
+	// Database is the only one that the script may select.
+	Database int
+	Limits   *command.Limits
+	Host     Host
+	Reply    *command.Reply
+	// Time and Memory bound the run; 0 means DefaultTime and DefaultMemory.
+	Time   time.Duration
+	Memory uint64
+}
+
+func (c *Call) timeLimit() time.Duration { return cmp.Or(c.Time, DefaultTime) }
+
+func (c *Call) memoryLimit() uint64 { return cmp.Or(c.Memory, DefaultMemory) }
+
+func (c *Call) memoryError() error {
+	return fmt.Errorf("ERR the script needs more than %d MiB of memory: %w", c.memoryLimit()>>20, ErrLimit)
+}
+
+// newCall describes the run for the command of c. The host may use c for the script's commands.
+func newCall(c *command.Context, keys, args [][]byte, noWrites bool, host Host) *Call {
+	return &Call{
+		Keys: keys, Args: args, ReadOnly: isReadOnly(c) || noWrites,
+		Now: c.Now, Random: c.Random, Database: c.Database, Limits: c.Limits, Host: host, Reply: c.Reply,
+	}
+}
+
+// isReadOnly reports whether the command is one of the variants that end in _RO.
+func isReadOnly(c *command.Context) bool { return c.Spec.Flags&command.Write == 0 }
+
+// Eval runs a script for EVAL or one of its variants, and appends its reply. A script's own error is
+// a reply. If Eval returns an error, it appended nothing, and the caller has to undo what the script
+// changed. Such an error wraps ErrLimit or comes from the Host.
 func Eval(c *command.Context, s *Script, keys, args [][]byte, host Host) error {
-	readOnly := c.Spec.Flags&command.Write == 0
-	if readOnly && s.Declared && !s.NoWrites {
+	if isReadOnly(c) && s.Declared && !s.NoWrites {
 		c.Reply.Error(errReadOnlyCommand)
 		return nil
 	}
-	return Run(&Call{
-		Script: s, Keys: keys, Args: args, ReadOnly: readOnly || s.NoWrites,
-		Now: c.Now, Random: c.Random, Database: c.Database, Limits: c.Limits, Host: host, Reply: c.Reply,
-	})
+	m := takeMachine()
+	defer returnMachine(m)
+	return m.eval(s, newCall(c, keys, args, s.NoWrites, host))
 }
+
+func (m *machine) eval(s *Script, c *Call) error {
+	failed, err := m.run(evalScript, s.id, s.code, c)
+	if failed != nil {
+		c.Reply.Error(failed.reply(s.SHA))
+	}
+	return err
+}
+
+// reply returns the error reply for the script or function with this name.
+func (f *failure) reply(name string) string {
+	if f.place == "" {
+		return oneLine(f.text)
+	}
+	return oneLine(f.text + " script: " + name + ", on " + f.place + ".")
+}
+
+// oneLine makes a text fit into an error reply.
+func oneLine(s string) string { return flat(strings.TrimRight(s, "\r\n")) }
+
+// flat replaces line breaks, which would break the framing of a reply.
+func flat(s string) string { return strings.NewReplacer("\r", " ", "\n", " ").Replace(s) }

@@ -19,13 +19,18 @@ const (
 	wrongFlushMode = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
 )
 
-// find returns a function and its library.
+// find returns a function and its library. Names ignore case. If stored functions differ only in
+// case, each is found by its own spelling.
 func (all Libraries) find(name string) (*Library, *Function) {
 	for _, l := range all {
-		for i := range l.Functions {
-			if l.Functions[i].Name == name {
-				return l, &l.Functions[i]
-			}
+		if i, ok := l.exact[name]; ok {
+			return l, &l.Functions[i]
+		}
+	}
+	folded := string(lowerCase([]byte(name)))
+	for _, l := range all {
+		if i, ok := l.folded[folded]; ok {
+			return l, &l.Functions[i]
 		}
 	}
 	return nil, nil
@@ -33,8 +38,7 @@ func (all Libraries) find(name string) (*Library, *Function) {
 
 // Call runs a function for FCALL or FCALL_RO, like Eval.
 func (all Libraries) Call(c *command.Context, host Host) error {
-	name := string(c.Args[1])
-	l, f := all.find(name)
+	l, f := all.find(string(c.Args[1]))
 	if f == nil {
 		c.Reply.Error(noFunction)
 		return nil
@@ -43,15 +47,12 @@ func (all Libraries) Call(c *command.Context, host Host) error {
 	if !ok {
 		return nil
 	}
-	readOnly, noWrites := c.Spec.Flags&command.Write == 0, slices.Contains(f.Flags, "no-writes")
-	if readOnly && !noWrites {
+	noWrites := slices.Contains(f.Flags, "no-writes")
+	if isReadOnly(c) && !noWrites {
 		c.Reply.Error(errReadOnlyCommand)
 		return nil
 	}
-	return Run(&Call{
-		Script: l.script, Function: name, Keys: keys, Args: args, ReadOnly: readOnly || noWrites,
-		Now: c.Now, Random: c.Random, Database: c.Database, Limits: c.Limits, Host: host, Reply: c.Reply,
-	})
+	return l.call(f.Name, newCall(c, keys, args, noWrites, host))
 }
 
 // Answer answers FUNCTION. It calls change for each library that changes, with "" for one that is
@@ -93,7 +94,7 @@ func isWord(b []byte, word string) bool { return string(lowerCase(b)) == word }
 func lowerCase(b []byte) []byte {
 	out := make([]byte, len(b))
 	for i, c := range b {
-		if isUpper(c) {
+		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
 		out[i] = c

@@ -3,16 +3,14 @@ package script
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
-	lua "github.com/yuin/gopher-lua"
-	"github.com/yuin/gopher-lua/ast"
-	"github.com/yuin/gopher-lua/parse"
+	"github.com/zankv/zankv/cluster/command"
 )
 
-// Script is a compiled script. It never changes.
+// Script is a script whose syntax is right. It never changes.
 type Script struct {
 	SHA  string // SHA-1 of the body in lower-case hexadecimal digits
 	Body string
@@ -20,13 +18,11 @@ type Script struct {
 	// one of them that matters here.
 	Declared, NoWrites bool
 
-	chunk      string // its name in error messages
-	proto      *lua.FunctionProto
-	operations []operation
+	code string // the body without that line
+	id   uint64 // by which machines know the script
 }
 
-// scriptChunk is the name of a script in error messages.
-const scriptChunk = "user_script"
+var lastID atomic.Uint64
 
 // SHA returns the name that a script with this body has in EVALSHA.
 func SHA(body []byte) string {
@@ -54,10 +50,9 @@ func Compile(body []byte) (s *Script, problem string) {
 	if s != nil {
 		return s, ""
 	}
-	s = &Script{SHA: SHA(body), Body: string(body), chunk: scriptChunk}
-	code, problem := s.readFlags()
-	if problem == "" {
-		problem = s.compile(code)
+	s = &Script{SHA: SHA(body), Body: string(body), id: lastID.Add(1)}
+	if s.code, problem = s.readFlags(); problem == "" {
+		problem = s.compile()
 	}
 	if problem != "" {
 		return nil, problem
@@ -85,7 +80,10 @@ func (s *Script) readFlags() (code, problem string) {
 		return "", "ERR Invalid script shebang"
 	}
 	s.Declared = true
-	parts := strings.Split(s.Body[:end], " ")
+	parts := firstLineWords(s.Body[:end])
+	if parts == nil {
+		return "", "ERR Invalid engine in script shebang"
+	}
 	if parts[0] != "#!lua" {
 		return "", "ERR Unexpected engine in script shebang: " + parts[0]
 	}
@@ -104,57 +102,26 @@ func (s *Script) readFlags() (code, problem string) {
 	return s.Body[end:], ""
 }
 
-func (s *Script) compile(code string) (problem string) {
-	proto, operations, err := compile(code, scriptChunk)
-	if err != nil {
-		return "ERR Error compiling script (new function): " + err.Error()
+// firstLineWords splits a line that begins with "#!". It returns nil if its quotes are wrong.
+func firstLineWords(line string) (parts []string) {
+	words, _ := command.SplitWords([]byte(line))
+	for _, word := range words {
+		parts = append(parts, string(word))
 	}
-	s.proto, s.operations = proto, operations
+	return parts
+}
+
+// compile checks the syntax. The machine that does so keeps the result, and the others compile the
+// script when they first run it.
+func (s *Script) compile() (problem string) {
+	m := takeMachine()
+	defer returnMachine(m)
+	failed, err := m.run(compileScript, s.id, s.code, &Call{})
+	switch {
+	case err != nil:
+		return err.Error()
+	case failed != nil:
+		return oneLine("ERR Error compiling script (new function): " + failed.text)
+	}
 	return ""
-}
-
-// compile compiles a chunk to a function that returns the chunk's function. It has to be called
-// with the function that concatenates strings (see rewriter).
-func compile(code, name string) (proto *lua.FunctionProto, operations []operation, err error) {
-	defer func() {
-		// The compiler panics on some programs, such as those with too many registers.
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%s:1: %v", name, p)
-		}
-	}()
-	if fault := checkSyntax(code); fault != nil {
-		return nil, nil, fmt.Errorf("%s:%d: %s", name, fault.line, fault.text)
-	}
-	chunk, err := parse.Parse(strings.NewReader(code), name)
-	if err != nil { // "goto" is a name in Lua 5.1, but not here
-		return nil, nil, fmt.Errorf("%s:1: %s", name, strings.TrimSpace(err.Error()))
-	}
-	w := rewriter{}
-	inner := &ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: chunk}
-	if err := w.chunk(inner); err != nil {
-		return nil, nil, fmt.Errorf("%s:%w", name, err)
-	}
-	lines := strings.Count(code, "\n") + 1
-	inner.SetLine(1)
-	inner.SetLastLine(lines)
-	take := &ast.LocalAssignStmt{Names: []string{concatName}, Exprs: []ast.Expr{&ast.Comma3Expr{}}}
-	give := &ast.ReturnStmt{Exprs: []ast.Expr{inner}}
-	for _, n := range []ast.PositionHolder{take, take.Exprs[0], give} {
-		n.SetLine(1)
-		n.SetLastLine(lines)
-	}
-	proto, err = lua.Compile([]ast.Stmt{take, give}, name)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s:1: %s", name, compileText(err))
-	}
-	return proto, w.operations, nil
-}
-
-// compileText returns the reason in a compiler's error, without the position in gopher-lua's form.
-func compileText(err error) string {
-	text := err.Error()
-	if e, ok := err.(*lua.CompileError); ok {
-		text = e.Message
-	}
-	return strings.TrimSpace(text)
 }

@@ -1,0 +1,65 @@
+// The allocator. It enforces the memory limit, and it knows all blocks of a machine, so it can free
+// a Lua state that was abandoned in the middle of an operation.
+#include <stdlib.h>
+#include <string.h>
+
+#include "machine.h"
+
+// What a block costs beyond its size: its link, and about as much inside malloc.
+#define OVERHEAD (2 * sizeof(struct link))
+
+// Lua collects garbage when its memory has doubled. Near the limit it does so at this percentage,
+// so that garbage doesn't end a run.
+#define TIGHT_PAUSE 120
+
+// zk_allocate is a lua_Alloc. It never returns NULL for a new block: it abandons the run instead,
+// so a script can't catch the error.
+void *zk_allocate(void *machine, void *block, size_t old_size, size_t size) {
+	struct machine *m = machine;
+	size_t others = m->used - (block ? old_size + OVERHEAD : 0);
+	if (size > old_size && (size > m->run.memory || others + size > m->run.memory)) {
+		zk_abandon(m, ZK_MEMORY);
+	}
+	zk_allow_abandon(m, false); // malloc takes locks
+	struct link *old = block ? (struct link *)block - 1 : NULL, *new = NULL;
+	if (old) {
+		link_remove(old);
+	}
+	if (size == 0) {
+		free(old);
+	} else if ((new = realloc(old, sizeof *new + size))) {
+		link_insert(&m->blocks, new);
+	} else {
+		free(old);
+		zk_abandon(m, ZK_MEMORY);
+	}
+	m->used = others + (new ? size + OVERHEAD : 0);
+	zk_allow_abandon(m, true);
+	if (m->used > m->run.memory / 3 && m->L) {
+		lua_gc(m->L, LUA_GCSETPAUSE, TIGHT_PAUSE); // only sets a field
+	}
+	return new ? new + 1 : NULL;
+}
+
+// zk_free_all stands in for lua_close. No finalizer is lost, because scripts can't make userdata.
+void zk_free_all(struct machine *m) {
+	for (struct link *block = m->blocks.next, *next; block != &m->blocks; block = next) {
+		next = block->next;
+		free(block);
+	}
+}
+
+// zk_reserve makes room for more bytes behind b's content, and returns that room.
+char *zk_reserve(struct machine *m, struct bytes *b, size_t more) {
+	if (!b->data || more > b->capacity - b->size) {
+		size_t capacity = b->size + b->size / 2 + more + 1024;
+		b->data = zk_allocate(m, b->data, b->capacity, capacity);
+		b->capacity = capacity;
+	}
+	return b->data + b->size;
+}
+
+void zk_append(struct machine *m, struct bytes *b, const char *data, size_t size) {
+	memcpy(zk_reserve(m, b, size), data, size);
+	b->size += size;
+}
