@@ -214,6 +214,9 @@ enum zk_outcome zk_start(struct zk_run *run, const char *code, size_t code_size,
 		run->worn = true;
 	}
 	zk_unwatch(m);
+	if (!run->worn) {
+		zk_return_memory(m);
+	}
 	m->code = m->input = NULL; // Go's memory
 	run->output = m->output.data;
 	run->output_size = m->output.size;

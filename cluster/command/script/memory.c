@@ -1,5 +1,6 @@
 // The allocator. It enforces the memory limit, and it knows all blocks of a machine, so it can free
 // a Lua state that was abandoned in the middle of an operation.
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,6 +38,7 @@ void *zk_allocate(void *machine, void *block, size_t old_size, size_t size) {
 	zk_allow_abandon(m, true);
 	if (m->used > m->run.memory / 3 && m->L) {
 		lua_gc(m->L, LUA_GCSETPAUSE, TIGHT_PAUSE); // only sets a field
+		m->swollen = true;
 	}
 	return new ? new + 1 : NULL;
 }
@@ -46,6 +48,16 @@ void zk_free_all(struct machine *m) {
 	for (struct link *block = m->blocks.next, *next; block != &m->blocks; block = next) {
 		next = block->next;
 		free(block);
+	}
+	zk_return_memory(m);
+}
+
+// zk_return_memory gives freed memory back to the system, if the machine has had much. malloc would
+// keep it for this thread alone.
+void zk_return_memory(struct machine *m) {
+	if (m->swollen) {
+		malloc_trim(0);
+		m->swollen = false;
 	}
 }
 

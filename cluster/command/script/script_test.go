@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -128,6 +129,47 @@ func TestWithinMemoryLimit(t *testing.T) {
 	} {
 		if got, err := runOn(t, m, code+" return 1", smallMemory); got != ":1\r\n" {
 			t.Errorf("%s: %q, %v", code, got, err)
+		}
+	}
+}
+
+// Long strings that differ in few bytes take linear time: with Lua's own hash, minutes. Equal ones are
+// one key, also when the collector was about to free the first.
+func TestLongStrings(t *testing.T) {
+	const code = `
+		local half, t = string.rep('x', 100), {}
+		local function long(i) return half .. string.format('%06d', i) .. half end
+		for i = 1, 2e5 do t[long(i)] = i end
+		for i = 1, 2e5 do assert(t[long(i)] == i) end
+		t = {}
+		collectgarbage() collectgarbage('setpause', 100) collectgarbage('setstepmul', 10)
+		for i = 1, 1e5 do
+			local at = i % 7
+			assert(i <= 7 or t[at] == long((i - 7) % 101))
+			t[at] = long(i % 101)
+		end
+		return 1`
+	if got, err := run(t, code, nil); got != ":1\r\n" {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// The system gets back what a script has used, whether it was ended or not.
+func TestMemoryIsReturned(t *testing.T) {
+	resident := func() (bytes int) {
+		debug.FreeOSMemory()
+		statm, err := os.ReadFile("/proc/self/statm")
+		var all, pages int
+		if _, scanErr := fmt.Sscan(string(statm), &all, &pages); err != nil || scanErr != nil {
+			t.Fatal(err, scanErr)
+		}
+		return pages * os.Getpagesize()
+	}
+	m, before := newMachine(t), resident()
+	for _, tables := range []string{"15e4", "1e9"} {
+		_, _ = runOn(t, m, "local t = {} for i = 1, "+tables+" do t[i] = {unpack(t, 1, 60)} end", nil)
+		if grown := resident() - before; grown > 50<<20 {
+			t.Errorf("after %s tables the process has %d MiB more", tables, grown>>20)
 		}
 	}
 }
