@@ -23,7 +23,7 @@ var commands = func() map[string]string {
 		"xadd", "xdel", "xtrim", "xsetid", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer",
 		"xgroup|delconsumer", "xreadgroup", "xack", "xclaim", "xautoclaim",
 		"json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.numincrby", "json.nummultby", "json.strappend", "json.arrappend",
-		"json.arrinsert", "json.arrpop", "json.arrtrim", "json.toggle", "json.clear",
+		"json.arrinsert", "json.arrpop", "json.arrtrim", "json.toggle", "json.clear", "json.numpowby",
 	}
 	m := make(map[string]string, len(known))
 	for _, name := range known {

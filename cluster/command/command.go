@@ -15,13 +15,13 @@
 //
 // The commands emit these mutations:
 //
-//	OpSet       SET, SETEX, PSETEX, SETNX, GETSET, MSET, MSETNX, setifeq. Floor is Assigned.
+//	OpSet       SET, SETEX, PSETEX, SETNX, GETSET, MSET, MSETNX, MSETEX, setifeq. Floor is Assigned.
 //	            ExpiryVersion is Assigned too, except for KEEPTTL on a live key, which keeps
 //	            ExpireAt and ExpiryVersion.
 //	OpValue     APPEND, SETRANGE, INCR and its variants, with the whole resulting value. They
 //	            aren't whole-key writes, so Floor stays, even if they create the key. A live key
 //	            keeps ExpireAt and ExpiryVersion; for a new key see "Creating a key".
-//	OpDel       DEL, UNLINK, GETDEL, delifeq, EXPIRE with a time in the past, FLUSHDB in a
+//	OpDel       DEL, UNLINK, GETDEL, DELEX, delifeq, EXPIRE with a time in the past, FLUSHDB in a
 //	            namespace that replicates, and other commands that remove a whole key.
 //	OpExpireAt  EXPIRE and its variants, GETEX with a time.
 //	OpPersist   PERSIST, GETEX PERSIST. Here and in OpExpireAt, Prev is the version of the expiry
@@ -324,11 +324,16 @@ type Spec struct {
 	// NumKeys is the index of an argument that gives the number of keys after it. They are in
 	// addition to those above. 0 means that there is no such argument.
 	NumKeys int
+	// NumKeysStep is KeyStep for the keys that NumKeys counts. 0 means 1.
+	NumKeysStep int
 	// MoreKeys appends the indexes of keys that depend on other arguments, such as the key after
 	// STORE. It may be nil.
 	MoreKeys func(dst []int, args [][]byte) []int
 	Scope    Scope
 	Gather   Gather
+	// Indivisible reports whether the arguments have a condition on all keys together. The keys must
+	// then lie in one partition, whatever Gather says. It may be nil.
+	Indivisible func(args [][]byte) bool
 	// Run evaluates the command; nil for ScopeConnection. Args must have passed Check. An error
 	// means that the state could not be read. The client then gets an error reply, the caller
 	// discards the emitted mutations, and the node handles the fault. A client's mistakes are

@@ -154,6 +154,7 @@ func TestReadErrors(t *testing.T) {
 	broken := errors.New("broken disk")
 	for _, line := range []string{"get k", "mget a b", "set k v", "set k v get", "setnx k v", "setex k 1 v", "getset k v", "getdel k", "getex k", "append k v",
 		"setrange k 1 v", "mset k v", "msetnx k v", "setifeq k a b", "delifeq k a", "incr k", "incrbyfloat k 1", "del k", "exists k", "type k", "expire k 1",
+		"set k v ifeq a", "delex k", "delex k ifeq a", "digest k", "msetex 1 k v", "msetex 1 k v nx",
 		"ttl k", "persist k", "strlen k", "getrange k 0 1", "stale.getversion k", "stale.getexpired k", "randomkey"} {
 		e := newExecutor(t)
 		e.Store.ReadError = broken

@@ -59,11 +59,8 @@ func keysOfLine(args [][]byte) (keys []int, problem string) {
 // numKeysFit reports whether the argument with the number of keys, if the command has one, is valid
 // and fits the number of arguments.
 func (s *Spec) numKeysFit(args [][]byte) bool {
-	if s.NumKeys == 0 {
-		return true
-	}
-	n, ok := parseInt(args[s.NumKeys])
-	return ok && n > 0 && n <= int64(len(args)-1-s.NumKeys)
+	_, _, step := s.CountedKeys(args)
+	return s.NumKeys == 0 || step > 0
 }
 
 // accessOf returns the access flags for the key at index at.
@@ -73,7 +70,7 @@ func (s *Spec) accessOf(at int, args [][]byte) string {
 	}
 	specs := s.keySpecsOf()
 	for i := range specs {
-		if specs[i].covers(at, args, max(s.KeyStep, 1)) {
+		if specs[i].covers(at, args, s.keyStep()) {
 			return specs[i].Access
 		}
 	}
@@ -97,7 +94,8 @@ func (k *KeySpec) covers(at int, args [][]byte, step int) bool {
 		first++
 	case k.NumKeys:
 		n, ok := parseInt(args[k.Index])
-		return ok && at > k.Index && int64(at) <= int64(k.Index)+n
+		behind := at - k.Index - 1
+		return ok && behind >= 0 && behind%step == 0 && int64(behind/step) < n
 	}
 	last := first + k.Last
 	if k.Last < 0 {

@@ -102,13 +102,12 @@ const (
 	errConditions     = "ERR Multiple condition flags specified"
 	errFieldTime      = "ERR invalid expire time, must be >= 0"
 	errNoTime         = "ERR missing expire time"
-	errArgument       = "ERR unknown argument" // of the other command
 	errFXX            = "ERR Only one of FXX or FNX arguments can be specified"
 	errTimesSet       = "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"
 	errTimesGet       = "ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified"
 )
 
-func unknownArgument(arg []byte) string { return errArgument + ": " + oneLine(cString(arg)) }
+func unknownArgument(arg []byte) string { return "ERR unknown argument: " + oneLine(cString(arg)) }
 
 // fieldTime parses the time at which fields expire. It replies any error.
 func (c *Context) fieldTime(arg []byte, unit, base int64) (when int64, ok bool) {

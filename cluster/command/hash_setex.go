@@ -47,9 +47,6 @@ func (c *Context) fieldOptions(per int) (o fieldOptions, ok bool) {
 		case equalFold(arg, "exat"):
 			unit = 1000
 		case equalFold(arg, "pxat"), equalFold(arg, "persist") && per == 1, equalFold(arg, "keepttl") && per == 2:
-		case equalFold(arg, "persist"), equalFold(arg, "keepttl"):
-			c.Reply.Error(errArgument)
-			return o, false
 		default:
 			c.Reply.Error(unknownArgument(arg))
 			return o, false

@@ -41,6 +41,8 @@ var jsons = []*Spec{
 	jsonSpec("json.type", "key [path]", -2, ReadOnly, runJSONType, "RO access", "Returns the types of values."),
 	jsonSpec("json.numincrby", "key path value", 4, Write|DenyOOM, runJSONIncrease, "RW access update", "Adds to numbers."),
 	jsonSpec("json.nummultby", "key path value", 4, Write|DenyOOM, runJSONMultiply, "RW access update", "Multiplies numbers."),
+	jsonSpec("json.numpowby", "key path value", 4, Write|DenyOOM, runJSONPower, "RW access update",
+		"Raises numbers to a power."),
 	jsonSpec("json.strappend", "key [path] value", -3, Write|DenyOOM, runJSONStrAppend, "RW access update", "Appends to strings."),
 	jsonSpec("json.strlen", "key [path]", -2, ReadOnly, runJSONStrLen, "RO access", "Returns the lengths of strings."),
 	jsonSpec("json.arrappend", "key path value...", -4, Write|DenyOOM, runJSONArrAppend, "RW access update", "Appends items to arrays."),

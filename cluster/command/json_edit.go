@@ -96,10 +96,26 @@ func runJSONIncrease(c *Context) error {
 }
 
 func runJSONMultiply(c *Context) error {
-	return c.calculateJSON(func(a, b int64) (int64, bool) {
-		hi, lo := bits.Mul64(magnitude(a), magnitude(b))
-		return a * b, hi == 0 && (lo <= math.MaxInt64 || lo == 1<<63 && (a < 0) != (b < 0))
-	}, func(a, b float64) float64 { return a * b })
+	return c.calculateJSON(mulInt, func(a, b float64) float64 { return a * b })
+}
+
+func runJSONPower(c *Context) error { return c.calculateJSON(powInt, math.Pow) }
+
+// mulInt multiplies. ok is false if the product overflows.
+func mulInt(a, b int64) (product int64, ok bool) {
+	hi, lo := bits.Mul64(magnitude(a), magnitude(b))
+	return a * b, hi == 0 && (lo <= math.MaxInt64 || lo == 1<<63 && (a < 0) != (b < 0))
+}
+
+// powInt raises base to a power. ok is false if the result overflows or the exponent is negative.
+func powInt(base, exponent int64) (power int64, ok bool) {
+	if magnitude(base) <= 1 && exponent > 2 { // only its parity matters
+		exponent = 2 - exponent%2
+	}
+	for power, ok = 1, exponent >= 0; ok && exponent > 0; exponent-- {
+		power, ok = mulInt(power, base)
+	}
+	return power, ok
 }
 
 func magnitude(n int64) uint64 {

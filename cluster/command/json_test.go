@@ -69,6 +69,15 @@ func TestJSON(t *testing.T) {
 		{`json.set n $ {"a":"b","b":[{"a":2},{"a":5.0}]}`, `OK`}, {`json.numincrby n .b[0].a 3`, `5`}, {`json.nummultby n .b[0].a 3`, `15`}, {`json.numincrby n .a 3`, `ERR Path '$.a' does not exist or does not contains a number`},
 		{`json.set n $ 9223372036854775807`, `OK`}, {`json.numincrby n . 1`, `ERR increment or decrement would overflow`}, {`json.nummultby n . -2`, `ERR increment or decrement would overflow`}, {`json.numincrby n . "1"`, `ERR bad input number`}, {`json.get n`, `9223372036854775807`},
 		{`json.set n $ 1e308`, `OK`}, {`json.nummultby n . 10`, `ERR result is not a number`},
+		// NUMPOWBY
+		{`json.set n $ [2,-2,1.5,"a"]`, `OK`}, {`json.numpowby n $[*] 3`, `[8,-8,3.375,null]`},
+		{`json.numpowby n [1] 21`, `-9223372036854775808`},
+		{`json.numpowby n [0] 21`, `ERR increment or decrement would overflow`},
+		{`json.numpowby n [0] -1`, `ERR increment or decrement would overflow`}, {`json.numpowby n [0] -1.0`, `0.125`},
+		{`json.numpowby n [1] 0.5`, `ERR result is not a number`}, {`json.numpowby n [1] 0`, `1`},
+		{`json.get n`, `[0.125,1,3.375,"a"]`},
+		{`json.set n $ [0,1,-1]`, `OK`}, {`json.numpowby n $[*] 9223372036854775807`, `[0,1,-1]`},
+		{`json.numpowby n $[*] 9223372036854775806`, `[0,1,1]`}, {`json.numpowby n $[*] "2"`, `ERR bad input number`},
 		// STRAPPEND, STRLEN
 		{`json.set t $ {"a":"foo","nested1":{"a":"hello"},"nested2":{"a":31}}`, `OK`}, {`json.strappend t $..a "bar"`, `[6 8 nil]`}, {`json.strappend t $.nested1.a "baz"`, `[11]`}, {`json.strappend t .*.a "é"`, `13`}, {`json.strlen t $..a`, `[6 13 nil]`},
 		{`json.get t .nested1.a`, `"hellobarbazé"`}, {`json.strlen t ..a`, `6`}, {`json.strlen none .a`, `nil`}, {`json.strlen none $.a`, `ERR could not perform this operation on a key that doesn't exist`}, {`json.strlen t .nested1`, `WRONGTYPE wrong type of path value - expected string but found object`},

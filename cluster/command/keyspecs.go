@@ -46,7 +46,7 @@ func (s *Spec) replyKeySpecs(r *Reply) {
 	specs := s.keySpecsOf()
 	r.Set(len(specs))
 	for i := range specs {
-		specs[i].reply(r, max(s.KeyStep, 1))
+		specs[i].reply(r, s.keyStep())
 	}
 }
 
@@ -89,7 +89,7 @@ func (k *KeySpec) replyFind(r *Reply, step int) {
 		replyUnknown(r)
 	case k.NumKeys:
 		replyTyped(r, "keynum", 3)
-		replyNumbers(r, "keynumidx", 0, "firstkey", 1, "keystep", 1)
+		replyNumbers(r, "keynumidx", 0, "firstkey", 1, "keystep", step)
 	default:
 		replyTyped(r, "range", 3)
 		replyNumbers(r, "lastkey", k.Last, "keystep", step, "limit", k.Limit)

@@ -76,7 +76,7 @@ func lineFor(s *Spec, more int) [][]byte {
 func keysBySpecs(s *Spec, args [][]byte) (keys []int) {
 	specs := s.keySpecsOf()
 	for at := range args {
-		if slices.ContainsFunc(specs, func(k KeySpec) bool { return k.covers(at, args, max(s.KeyStep, 1)) }) {
+		if slices.ContainsFunc(specs, func(k KeySpec) bool { return k.covers(at, args, s.keyStep()) }) {
 			keys = append(keys, at)
 		}
 	}

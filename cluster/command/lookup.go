@@ -7,7 +7,7 @@ const maxName = 32
 
 // families are all commands. Each family has a file of its own.
 var families = [][]*Spec{
-	stringReads, stringWrites, counters, bitmaps, hyperLogLogs,
+	stringReads, stringWrites, stringConditions, counters, bitmaps, hyperLogLogs,
 	hashes, lists, sets, zsets, geos,
 	jsons, generics, expiries, keyOperations, objects, dumps, sorts, typed,
 	scripts, functions, keyspaces, scans, tableScans, streams, waits, transactions, connections, pubsubs, servers, operations,
@@ -176,6 +176,23 @@ func (s *Spec) Keys(args [][]byte) (first, last, step int) {
 	return s.FirstKey, min(last, len(args)-1), s.KeyStep
 }
 
+// CountedKeys is Keys for the keys that NumKeys counts. step is 0 if their number is invalid or
+// exceeds the arguments.
+func (s *Spec) CountedKeys(args [][]byte) (first, last, step int) {
+	if s.NumKeys == 0 || s.NumKeys >= len(args) {
+		return 0, 0, 0
+	}
+	first, step = s.NumKeys+1, s.keyStep()
+	n, ok := parseInt(args[s.NumKeys])
+	if !ok || n <= 0 || n > int64((len(args)-first)/step) {
+		return 0, 0, 0
+	}
+	return first, first + (int(n)-1)*step, step
+}
+
+// keyStep returns the distance between two keys in the arguments.
+func (s *Spec) keyStep() int { return max(s.KeyStep, s.NumKeysStep, 1) }
+
 // movable reports whether the command may have keys that Keys doesn't return.
 func (s *Spec) movable() bool { return s.NumKeys != 0 || s.MoreKeys != nil }
 
@@ -188,12 +205,9 @@ func (s *Spec) KeyPositions(dst []int, args [][]byte) []int {
 			dst = append(dst, i)
 		}
 	}
-	if s.NumKeys != 0 && s.NumKeys < len(args) {
-		n, ok := parseInt(args[s.NumKeys])
-		if ok && n > 0 && n <= int64(len(args)-1-s.NumKeys) {
-			for i := range int(n) {
-				dst = append(dst, s.NumKeys+1+i)
-			}
+	if first, last, step := s.CountedKeys(args); step > 0 {
+		for i := first; i <= last; i += step {
+			dst = append(dst, i)
 		}
 	}
 	if s.MoreKeys != nil {

@@ -17,12 +17,16 @@ const (
 // defaultScanCount is SCAN's default COUNT.
 const defaultScanCount = 10
 
+const errNoValues = "ERR NOVALUES option can only be used in HSCAN"
+
 // Scan holds the options of a SCAN.
 type Scan struct {
 	Count   int64
 	Counted bool   // COUNT was given
 	Pattern []byte // nil matches all keys
 	Type    []byte // nil matches all types
+
+	noValues bool
 }
 
 // ParseCursor parses a numeric cursor as Redis does with strtoul: "" is 0, and "-1" is the largest
@@ -50,13 +54,24 @@ func ParseCursor(b []byte) (cursor uint64, problem string) {
 
 // ParseScan parses the options of SCAN, which are the arguments after the cursor. The slices of the
 // result share memory with args. problem is the error to reply, or "".
-func ParseScan(args [][]byte) (q Scan, problem string) {
+func ParseScan(args [][]byte) (q Scan, problem string) { return parseScan(args, event.TypeNone) }
+
+// parseScan is ParseScan for the elements of a type, or for keys with TypeNone.
+func parseScan(args [][]byte, of event.Type) (q Scan, problem string) {
 	q.Count = defaultScanCount
-	for i := 0; i < len(args); i += 2 {
-		if i+1 == len(args) {
+	for len(args) > 0 {
+		if equalFold(args[0], "novalues") {
+			if of != event.TypeHash {
+				return q, errNoValues
+			}
+			q.noValues, args = true, args[1:]
+			continue
+		}
+		if len(args) == 1 {
 			return q, ErrSyntax
 		}
-		opt, value := args[i], args[i+1]
+		opt, value := args[0], args[1]
+		args = args[2:]
 		switch {
 		case equalFold(opt, "count"):
 			n, ok := parseInt(value)
@@ -72,7 +87,7 @@ func ParseScan(args [][]byte) (q Scan, problem string) {
 			if string(value) == "*" {
 				q.Pattern = nil
 			}
-		case equalFold(opt, "type"):
+		case equalFold(opt, "type") && of == event.TypeNone:
 			q.Type = value
 		default:
 			return q, ErrSyntax

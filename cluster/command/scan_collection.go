@@ -24,6 +24,9 @@ func elementScans() (specs []*Spec) {
 			Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys,
 			Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access", Group: f.group, Since: f.since, Complexity: "O(N), N being COUNT",
 		}
+		if f.t == event.TypeHash {
+			spec.Syntax += " [NOVALUES]"
+		}
 		forward, backward := spec, spec
 		forward.Flags |= NumericScan
 		forward.Name, forward.Run = f.letter+"scan", func(c *Context) error { return c.scanElements(f.t, false) }
@@ -54,11 +57,8 @@ func (c *Context) scanElements(t event.Type, reverse bool) error {
 		c.replyScan(nil, t, nil)
 		return nil
 	}
-	q, problem := ParseScan(c.Args[3:])
-	if problem != "" || q.Type != nil {
-		if problem == "" {
-			problem = ErrSyntax // only SCAN has the option TYPE
-		}
+	q, problem := parseScan(c.Args[3:], t)
+	if problem != "" {
 		c.Reply.Error(problem)
 		return nil
 	}
@@ -81,7 +81,11 @@ func (c *Context) scanElements(t event.Type, reverse bool) error {
 		left--
 		last = append(last[:0], sub...)
 		if q.Pattern == nil || glob.Match(q.Pattern, sub) {
-			found = append(found, scanPart{sub: c.hold(sub), value: c.hold(e.Value), score: e.Score})
+			part := scanPart{sub: c.hold(sub), score: e.Score}
+			if !q.noValues {
+				part.value = c.hold(e.Value)
+			}
+			found = append(found, part)
 			size += len(sub) + len(e.Value)
 		}
 		return true
@@ -91,6 +95,9 @@ func (c *Context) scanElements(t event.Type, reverse bool) error {
 	}
 	if !more {
 		last = nil
+	}
+	if q.noValues {
+		t = event.TypeSet // the fields alone look like members
 	}
 	c.replyScan(last, t, found)
 	return nil

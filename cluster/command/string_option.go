@@ -2,7 +2,7 @@ package command
 
 import "math"
 
-// setOptions are the options of SET and GETEX.
+// setOptions are the options of SET, MSETEX and GETEX.
 type setOptions struct {
 	nx, xx, get, keepTTL, persist bool
 	// The argument of EX, PX, EXAT or PXAT; nil if there is none.
@@ -10,43 +10,52 @@ type setOptions struct {
 	unit     int64  // unit of when in ms
 	relative bool   // when counts from now
 	timed    string // which of the four options was given
+	// IFEQ, IFNE, IFDEQ or IFDNE with its argument; nil if there is none.
+	compare *comparison
+	operand []byte
 }
 
-// optionSet selects the command whose options are parsed. SET and GETEX share the options for times
-// and differ in the others.
+// optionSet selects the command whose options are parsed. All share the options for times and
+// differ in the others.
 type optionSet uint8
 
 const (
 	forSet optionSet = iota + 1
 	forGet
+	forMSet
 )
 
 // setOptions parses the options from Args[i] on. As in Redis, an option for a time excludes the
-// other three, KEEPTTL and PERSIST. It may be repeated, and the last one counts.
+// other three, KEEPTTL and PERSIST. A condition excludes the other conditions. An option may be
+// repeated, and the last one counts.
 func (c *Context) setOptions(i int, set optionSet) (o setOptions, ok bool) {
 	for ; i < len(c.Args); i++ {
 		opt := c.Args[i]
-		if set == forSet && o.setOnly(opt) || set == forGet && o.getOnly(opt) {
-			continue
-		}
-		if i+1 == len(c.Args) || !o.time(opt) {
+		more := i+1 < len(c.Args)
+		switch {
+		case set == forGet && o.getOnly(opt), set != forGet && o.setOnly(opt):
+		case set == forSet && equalFold(opt, "get"):
+			o.get = true
+		case more && o.time(opt):
+			i++
+			o.when = c.Args[i]
+		case more && set == forSet && o.comparison(opt):
+			i++
+			o.operand = c.Args[i]
+		default:
 			c.Reply.Error(ErrSyntax)
 			return o, false
 		}
-		i++
-		o.when = c.Args[i]
 	}
 	return o, true
 }
 
 func (o *setOptions) setOnly(opt []byte) bool {
 	switch {
-	case equalFold(opt, "nx") && !o.xx:
+	case equalFold(opt, "nx") && !o.xx && o.compare == nil:
 		o.nx = true
-	case equalFold(opt, "xx") && !o.nx:
+	case equalFold(opt, "xx") && !o.nx && o.compare == nil:
 		o.xx = true
-	case equalFold(opt, "get"):
-		o.get = true
 	case equalFold(opt, "keepttl") && o.timed == "":
 		o.keepTTL = true
 	default:
@@ -62,6 +71,19 @@ func (o *setOptions) getOnly(opt []byte) bool {
 	o.persist = true
 	return true
 }
+
+// comparison parses the name of IFEQ, IFNE, IFDEQ or IFDNE.
+func (o *setOptions) comparison(opt []byte) bool {
+	how := comparisonNamed(opt)
+	if how == nil || o.nx || o.xx || o.compare != nil && o.compare != how {
+		return false
+	}
+	o.compare = how
+	return true
+}
+
+// allows reports whether NX and XX allow a write of the key.
+func (o *setOptions) allows(r *row) bool { return r.live && !o.nx || !r.live && !o.xx }
 
 // time parses the name of EX, PX, EXAT or PXAT.
 func (o *setOptions) time(opt []byte) bool {

@@ -2,7 +2,10 @@ package command
 
 // stringWrites are the commands that write strings.
 var stringWrites = []*Spec{
-	{Name: "set", Syntax: "key value [condition=(NX|XX)@2.6.12] [GET@6.2.0] [expiration=(EX seconds@2.6.12|PX milliseconds@2.6.12|EXAT unix-time-seconds@6.2.0|PXAT unix-time-milliseconds@6.2.0|KEEPTTL@6.0.0)]",
+	{Name: "set", Syntax: "key value [condition=(NX|XX|IFEQ ifeq-value@8.4.0|IFNE ifne-value@8.4.0|" +
+		"IFDEQ ifdeq-digest:integer@8.4.0|IFDNE ifdne-digest:integer@8.4.0)@2.6.12] " +
+		"[GET@6.2.0] [expiration=(EX seconds@2.6.12|PX milliseconds@2.6.12|" +
+		"EXAT unix-time-seconds@6.2.0|PXAT unix-time-milliseconds@6.2.0|KEEPTTL@6.0.0)]",
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSet,
 		KeyAccess: "RW access update variable_flags", AccessFor: setAccess, KeyNotes: "RW and ACCESS due to the optional `GET` argument",
 		Summary: "Sets a string, whatever the key held before.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
@@ -44,6 +47,13 @@ var stringWrites = []*Spec{
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 2, Scope: ScopeKeys, Run: runMSetNX,
 		KeyAccess: "OW insert",
 		Summary:   "Sets several strings of one partition if none of the keys exists.", Since: "1.0.1", Group: "string", Complexity: "O(N), N being the number of keys"},
+	{Name: "msetex", Syntax: "numkeys data=(key value)... [condition=(NX|XX)] " +
+		"[expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)]",
+		Arity: -4, Flags: Write | DenyOOM | MovableKeys, NumKeys: 1, NumKeysStep: 2, Scope: ScopeKeys, Run: runMSetEX,
+		Gather: GatherLeast, Indivisible: msetexHasCondition, KeyAccess: "OW update",
+		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+		Summary: "Sets several strings with one expiry; atomic within a partition.",
+		Since:   "8.4.0", Group: "string", Complexity: "O(N), N being the number of keys"},
 	{Name: "setifeq", Syntax: "key expected value [EX seconds]",
 		Arity: -4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSetIfEq,
 		KeyAccess: "RW access update", Summary: "Sets a string if it equals a given one; the empty one stands for an absent key too.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
@@ -55,6 +65,9 @@ var stringWrites = []*Spec{
 func setAccess(args [][]byte) string {
 	if hasWord(args[3:], "get") {
 		return "RW access update"
+	}
+	if hasComparison(args[3:]) {
+		return "RW update"
 	}
 	return storeAccess
 }
@@ -73,12 +86,18 @@ func runSet(c *Context) error {
 	if err != nil {
 		return err
 	}
+	holds := o.allows(r)
+	if o.compare != nil {
+		if holds, ok, err = c.compare(key, r, o.compare, o.operand); !ok {
+			return err
+		}
+	}
 	if o.get {
 		if ok, err := c.replyOld(key, r); !ok {
 			return err
 		}
 	}
-	if (o.nx && r.live) || (o.xx && !r.live) {
+	if !holds {
 		if !o.get {
 			c.Reply.Null()
 		}

@@ -104,8 +104,12 @@ func (d *deriver) changed(m *event.Mutation) {
 		if by.class != 0 {
 			of = by.class
 		}
+		timed := m.Op == event.OpSet && by.class == 0 && m.ExpireAt != 0 && m.ExpiryVersion == m.Version
+		if timed && by.expiryFirst {
+			d.visit(Generic, "expire", m.Key)
+		}
 		d.visit(of, name, m.Key)
-		if m.Op == event.OpSet && by.class == 0 && m.ExpireAt != 0 && m.ExpiryVersion == m.Version {
+		if timed && !by.expiryFirst {
 			d.visit(Generic, "expire", m.Key)
 		}
 		if m.RemovesKey() {

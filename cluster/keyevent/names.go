@@ -29,6 +29,8 @@ type naming struct {
 	silent   bool
 	// expires: the command sets or removes the expiry of fields. change is of a write besides that.
 	expires bool
+	// expiryFirst: Redis notifies of the key's new expiry before the write.
+	expiryFirst bool
 }
 
 // commands has the commands whose notifications aren't named by the operation.
@@ -36,7 +38,7 @@ var commands = map[string]naming{
 	"append": {change: "append"}, "setrange": {change: "setrange"}, "bitop": {change: "set"},
 	"incr": {change: "incrby"}, "decr": {change: "incrby"}, "incrby": {change: "incrby"}, "decrby": {change: "incrby"},
 	"incrbyfloat": {change: "incrbyfloat"}, "pfadd": {change: "pfadd"}, "pfmerge": {change: "pfadd"},
-	"setbit": {change: "setbit"}, "bitfield": {change: "setbit"},
+	"setbit": {change: "setbit"}, "bitfield": {change: "setbit"}, "msetex": {expiryFirst: true},
 
 	"hincrby": {change: "hincrby"}, "hincrbyfloat": {change: "hincrbyfloat"},
 	"hexpire": {expires: true}, "hpexpire": {expires: true}, "hexpireat": {expires: true}, "hpexpireat": {expires: true},

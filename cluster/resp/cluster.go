@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
@@ -163,12 +162,9 @@ func shardNode(r *command.Reply, n Node, role string) {
 
 func clusterNodes(who *session, r *command.Reply, _ [][]byte) {
 	var text strings.Builder
-	line := func(n Node, role, master string, spans []slotSpan) {
-		if n.ID == who.srv.opt.NodeID {
-			role = "myself," + role
-		}
-		fmt.Fprintf(&text, "%s %s:%d@%d %s %s 0 0 1 connected", hexID(n.ID), n.Host, n.ClusterPort, n.ClusterPort, role, master)
-		for _, span := range spans {
+	for _, s := range topology(who) {
+		text.WriteString(nodeLine(who, s.leader, "master", "-"))
+		for _, span := range s.spans {
 			if span.first == span.last {
 				fmt.Fprintf(&text, " %d", span.first)
 			} else {
@@ -176,14 +172,40 @@ func clusterNodes(who *session, r *command.Reply, _ [][]byte) {
 			}
 		}
 		text.WriteByte('\n')
-	}
-	for _, s := range topology(who) {
-		line(s.leader, "master", "-", s.spans)
 		for _, n := range s.replicas {
-			line(n, "slave", hexID(s.leader.ID), nil)
+			text.WriteString(nodeLine(who, n, "slave", hexID(s.leader.ID)) + "\n")
 		}
 	}
 	r.Verbatim(text.String())
+}
+
+// nodeLine returns a line of CLUSTER NODES without the slots.
+func nodeLine(who *session, n Node, role, master string) string {
+	if n.ID == who.srv.opt.NodeID {
+		role = "myself," + role
+	}
+	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 1 connected",
+		hexID(n.ID), n.Host, n.ClusterPort, n.ClusterPort, role, master)
+}
+
+// clusterReplicas answers with the lines that CLUSTER NODES has for the replicas of a node.
+func clusterReplicas(who *session, r *command.Reply, args [][]byte) {
+	id := string(args[2])
+	named := func(n Node) bool { return hexID(n.ID) == id }
+	for _, s := range topology(who) {
+		if named(s.leader) {
+			r.Array(len(s.replicas))
+			for _, n := range s.replicas {
+				r.BulkString(nodeLine(who, n, "slave", id))
+			}
+			return
+		}
+		if slices.ContainsFunc(s.replicas, named) {
+			r.Error("ERR The specified node is not a master")
+			return
+		}
+	}
+	r.Error("ERR Unknown node " + id)
 }
 
 func clusterMyID(who *session, r *command.Reply, _ [][]byte) {
@@ -211,39 +233,4 @@ func clusterInfo(who *session, r *command.Reply, _ [][]byte) {
 		"cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%d\r\ncluster_size:%d\r\n"+
 		"cluster_current_epoch:1\r\ncluster_my_epoch:1\r\n",
 		state, store.Slots, covered, store.Slots-covered, nodes, len(shards)))
-}
-
-// clusterCountKeys reads all keys of the slot's partition, so it costs as much as a full SCAN of
-// that partition.
-func clusterCountKeys(rd *round, args [][]byte) (problem string) {
-	if !rd.session.clusterEnabled() {
-		return noClusterMode
-	}
-	slot, ok := parseInt(args[2])
-	if !ok {
-		return command.ErrNotInteger
-	}
-	if slot < 0 || slot >= store.Slots {
-		return "ERR Invalid slot"
-	}
-	spec := command.Lookup([]byte("scan"))
-	partition, count := slotPartition(rd.session.ns, int(slot)), int64(0)
-	for next := []byte{}; next != nil; {
-		reply := rd.ask(partition, spec, [][]byte{[]byte("scan"), next, []byte("COUNT"), []byte("5000")})
-		from, keys, ok := splitScan(reply)
-		if !ok {
-			rd.replies.raw(reply)
-			return ""
-		}
-		next = bytes.Clone(from)
-		for keys = keys[valueHead(keys):]; len(keys) > 0; {
-			n := valueLen(keys)
-			if keySlot(keys[valueHead(keys):n-2]) == int(slot) {
-				count++
-			}
-			keys = keys[n:]
-		}
-	}
-	rd.replies.integer(count)
-	return ""
 }

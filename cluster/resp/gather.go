@@ -10,7 +10,7 @@ import (
 
 // scatter splits a command on many keys by partition.
 func (rd *round) scatter(t *target, spec *command.Spec, args [][]byte, stale bool) (problem string) {
-	if !mayScatter(spec) {
+	if !mayScatter(spec, args) {
 		return crossSlot
 	}
 	rd.separateLargeReads(spec.Flags&command.Write != 0)
@@ -24,7 +24,10 @@ func (rd *round) scatter(t *target, spec *command.Spec, args [][]byte, stale boo
 }
 
 // mayScatter reports whether the keys of a command may lie in several partitions.
-func mayScatter(spec *command.Spec) bool {
+func mayScatter(spec *command.Spec, args [][]byte) bool {
+	if spec.Indivisible != nil && spec.Indivisible(args) {
+		return false
+	}
 	return spec.Gather != command.GatherNone && spec.Gather != command.GatherOwn
 }
 
@@ -35,13 +38,17 @@ func (rd *round) split(whole *call, t *target, args [][]byte, stale bool) {
 		return
 	}
 	first, last, step := whole.Spec.Keys(args)
+	numKeys := whole.Spec.NumKeys
+	if numKeys != 0 {
+		first, last, step = whole.Spec.CountedKeys(args)
+	}
 	index := rd.partIndex(t.ns.Partitions)
 	for i := first; i <= last; i += step {
 		p := t.ns.partition(args[i])
 		if index[p] < 0 {
 			index[p] = int32(len(whole.parts))
 			part := rd.newPart(whole, t.ns, p, stale, t.prefixed)
-			part.args = append(part.args, args[0])
+			part.args = append(part.args, args[:first]...)
 		}
 		part := whole.parts[index[p]]
 		part.args = append(part.args, args[i:i+step]...)
@@ -49,6 +56,10 @@ func (rd *round) split(whole *call, t *target, args [][]byte, stale bool) {
 	}
 	for _, part := range whole.parts {
 		index[part.partition] = -1
+		if numKeys != 0 { // each part counts its own keys, and gets all options
+			part.args[numKeys] = strconv.AppendInt(nil, int64((len(part.args)-first)/step), 10)
+			part.args = append(part.args, args[last+step:]...)
+		}
 		part.Args = part.args
 	}
 }

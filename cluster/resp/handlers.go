@@ -32,6 +32,7 @@ var (
 		"pubsub|numsub": subscriberCounts(pubsub.Channel), "pubsub|shardnumsub": subscriberCounts(pubsub.Shard),
 		"cluster|slots": inCluster(clusterSlots), "cluster|shards": inCluster(clusterShards), "cluster|nodes": inCluster(clusterNodes),
 		"cluster|myid": inCluster(clusterMyID), "cluster|keyslot": inCluster(clusterKeySlot), "cluster|info": inCluster(clusterInfo),
+		"cluster|replicas": inCluster(clusterReplicas), "cluster|slaves": inCluster(clusterReplicas),
 	}
 	transactionAnswers = map[string]func(tx *transaction, r *command.Reply){
 		"multi": (*transaction).multi, "discard": (*transaction).discard, "unwatch": (*transaction).unwatch,
@@ -48,6 +49,7 @@ var (
 var (
 	roundCommands = map[string]func(rd *round, args [][]byte) (problem string){
 		"wait": waitReplicas, "waitaof": waitDisk, "cluster|countkeysinslot": clusterCountKeys,
+		"cluster|getkeysinslot": clusterGetKeys,
 	}
 	connCommands = map[string]func(c *conn, args [][]byte) (problem string){
 		"exec": runTransaction, "watch": watch, "xread": xread, "xrange": xrange, "monitor": startMonitor, "client|reply": clientReply, "reset": reset,

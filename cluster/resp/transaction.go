@@ -188,7 +188,7 @@ func (tx *transaction) route(it *queuedCommand, args [][]byte) (problem string) 
 		}
 	}
 	if t.spread != spreadOne {
-		if t.spread == spreadCross || !tx.maySpread(t.ns) || !mayScatter(it.Spec) {
+		if t.spread == spreadCross || !tx.maySpread(t.ns) || !mayScatter(it.Spec, args) {
 			return crossSlot
 		}
 		it.ns, it.partition, it.prefixed = t.ns, several, t.prefixed
