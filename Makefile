@@ -19,7 +19,7 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 # Not every source comes with its repository. Without paths in the programs, all clones share the build cache.
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath
 
-.PHONY: help run build dist test test-race quick stress check fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
+.PHONY: help run build dist test test-race quick stress check conformance fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 12
@@ -59,6 +59,9 @@ stress: deps deps-test ## repeat tests while all cores are busy (PKG=./cluster/r
 
 check: deps deps-test ## formatting, linters for Go, shell and Python, import rules, public API, generated code
 	@.ci/check
+
+conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
+	@.ci/conformance
 
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
 	@.ci/fuzz $(FUZZTIME)

@@ -22,9 +22,11 @@ func newLayer(t *testing.T, resp3 bool) *layer {
 }
 
 func TestCommandLayerRESP2(t *testing.T) {
-	Run(t, newLayer(t, false), Dial(t, StartRedis(t)), testkit.Seed(t))
+	ours, oracle := withoutChanges(newLayer(t, false), Dial(t, startOracle(t)), changes)
+	Run(t, ours, oracle, testkit.Seed(t))
 }
 
 func TestCommandLayerRESP3(t *testing.T) {
-	Run(t, newLayer(t, true), Dial(t, StartRedis(t), "hello 3"), testkit.Seed(t))
+	ours, oracle := withoutChanges(newLayer(t, true), Dial(t, startOracle(t), "hello 3"), changes)
+	Run(t, ours, oracle, testkit.Seed(t))
 }

@@ -34,4 +34,5 @@ var stringDifferences = []Difference{
 	{Line: `scan "0\x00"`, Ours: "-ERR invalid cursor", Redis: "*2", Reason: "Redis reads it as a C string"},
 }
 
-var stringNewer = []string{"client|no-touch", "client|setinfo", "setifeq", "delifeq", "plset", "getnolock", "stale.getversion", "stale.getexpired"}
+var stringNewer = []string{"client|no-touch", "client|setinfo", "setifeq", "delifeq", "plset", "getnolock", "stale.getversion", "stale.getexpired",
+	"delex", "digest", "msetex"}

@@ -16,6 +16,8 @@ var newerArguments = map[string]bool{
 	"command|getkeys": true, "command|getkeysandflags": true, "zrank": true, "zrevrank": true,
 	"xadd": true, "xsetid": true, "xgroup|create": true, "xgroup|createconsumer": true, "xgroup|delconsumer": true, "xgroup|destroy": true, "xgroup|setid": true,
 	"xreadgroup": true, "xclaim": true, "xinfo|consumers": true, "xinfo|stream": true,
+
+	"set": true, "hscan": true, // they have options of later releases
 }
 
 // The fields of a reply to COMMAND INFO that differ between releases of Redis.

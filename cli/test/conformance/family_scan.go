@@ -28,7 +28,7 @@ func many(command string, n int, element string) string {
 var elementScanCases = map[string][]string{
 	"hscan": {
 		`hscan`, `hscan h`, `hscan none 0`, `hscan none x`, `hscan none 0 foo`, `hscan none 0 count x`, `hscan h 0 count`, `hset h a 1 b 2 c 3 "" "" d ""`, `hscan h 0`, `HSCAN h 0 COUNT 1`, `hscan h 0 count 2`, `hscan h 0 count 1000000`, `hscan h 0 count 0`, `hscan h 0 count -1`,
-		`hscan h 0 count x`, `hscan h 0 count 9223372036854775807`, `hscan h 0 count 9223372036854775808`, `hscan h 0 match a`, `hscan h 0 match *`, `hscan h 0 match [ab] count 1`, `hscan h 0 match ""`, `hscan h 0 match`, `hscan h 0 foo bar`, `hscan h 0 type hash`, `hscan h 0 novalues`, `hscan h 0 count 1 count 2`, `hscan h x`, `hscan h ""`, `hscan h -`, `hscan h " 0"`, `hscan h "0 "`, `hscan h 1.5`, `hscan h 18446744073709551616`,
+		`hscan h 0 count x`, `hscan h 0 count 9223372036854775807`, `hscan h 0 count 9223372036854775808`, `hscan h 0 match a`, `hscan h 0 match *`, `hscan h 0 match [ab] count 1`, `hscan h 0 match ""`, `hscan h 0 match`, `hscan h 0 foo bar`, `hscan h 0 type hash`, `hscan h 0 count 1 count 2`, `hscan h x`, `hscan h ""`, `hscan h -`, `hscan h " 0"`, `hscan h "0 "`, `hscan h 1.5`, `hscan h 18446744073709551616`,
 		many("hset big", 200, "# v#"), `hscan big 0`, `hscan big 0 count 7`, `hscan big 0 count 7 match a*`, `hscan big 0 match *xxx`, `hdel big a ax b`, `hscan big 0 count 3`, `hset big a new`, `hscan big 0`, `pexpireat big 1`, `hscan big 0`, `set s v`, `hscan s 0`, `hscan s x`, `hscan s 0 count x`, `hscan s 0 foo`,
 		`hset h x "y"*70000 "f\x00\r\n" "\xff"`, `hscan h 0 count 1`,
 	},

@@ -1,11 +1,13 @@
 package conformance
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/command/commandtest"
 	"github.com/zankv/zankv/cluster/keyevent"
 )
 
@@ -40,5 +42,34 @@ func (d *derived) Heard() (all []string) {
 }
 
 func TestNotifications(t *testing.T) {
-	RunNotifications(t, &derived{layer: newLayer(t, false)}, DialListener(t, StartRedis(t)), testkit.Seed(t), 1)
+	ours, oracle := &derived{layer: newLayer(t, false)}, DialListener(t, startOracle(t))
+	toOurs, toOracle := withoutChanges(ours, oracle, slices.Concat(changes, notificationChanges))
+	RunNotifications(t, sending{ours, toOurs}, sending{oracle, toOracle}, testkit.Seed(t), 1)
+}
+
+// TestNotificationsOfNewerCommands covers commands that Debian's Redis lacks. With -record it holds the
+// current Redis to the same table.
+func TestNotificationsOfNewerCommands(t *testing.T) {
+	sides := map[string]Listener{"ours": &derived{layer: newLayer(t, false)}}
+	if *recording {
+		sides["Redis"] = DialListener(t, startOracle(t))
+	}
+	for name, side := range sides {
+		side.Listen("EAn")
+		for _, step := range [][2]string{
+			{"msetex 2 a 1 b 2 ex 100", "new a, expire a, set a, new b, expire b, set b"},
+			{"msetex 2 a 1 c 2 nx", ""},
+			{"msetex 1 a 2 keepttl", "set a"},
+			{"set a 3 ifeq 1", ""},
+			{"set a 3 ifeq 2 ex 100", "set a, expire a"},
+			{"delex a ifne 3", ""},
+			{"delex a ifeq 3", "del a"},
+			{"delex b", "del b"},
+		} {
+			side.Do(commandtest.Words(step[0])...)
+			if got := strings.ReplaceAll(strings.Join(side.Heard(), ", "), "__keyevent@0__:", ""); got != step[1] {
+				t.Errorf("%s: %s notifies %q, want %q", step[0], name, got, step[1])
+			}
+		}
+	}
 }

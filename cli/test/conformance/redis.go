@@ -13,10 +13,15 @@ import (
 // oracle it would prove nothing.
 func StartRedis(tb testing.TB) (addr string) {
 	tb.Helper()
+	return startRedis(tb, "redis-server")
+}
+
+func startRedis(tb testing.TB, program string) (addr string) {
+	tb.Helper()
 	testkit.NeedsProcess(tb)
 	ctx, cancel := context.WithTimeout(tb.Context(), testkit.Patience)
 	defer cancel()
-	r, err := processes.StartRedis(ctx, "redis-server", tb.TempDir())
+	r, err := processes.StartRedis(ctx, program, tb.TempDir())
 	if err != nil {
 		tb.Fatalf("conformance: redis-server is the oracle of these tests, and `make deps-test` installs it: %v", err)
 	}

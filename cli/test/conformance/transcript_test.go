@@ -3,6 +3,7 @@ package conformance
 import (
 	"flag"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,23 +11,48 @@ import (
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
 
-var newerRedis = flag.String("newer-redis", "", "address of a Redis 8.6 that records its replies in testdata/fields.txt anew")
+var recording = flag.Bool("record", false, "first record the transcripts in testdata from the server of -current")
 
-// The commands on fields that expire are newer than the redis-server of Debian 12. So testdata/fields.txt has the
-// replies of Redis 8.6.2: after each command line comes its reply, quoted. "flushdb" begins a new case.
-func TestFieldsThatExpire(t *testing.T) {
-	const name = "testdata/fields.txt"
-	text, err := os.ReadFile(name)
+// TestTranscripts covers the commands that are newer than Debian's redis-server, with the recorded
+// replies of a current Redis.
+//
+// A transcript is a file in testdata whose first line is "flushdb". After each command line comes its
+// reply, quoted. "flushdb" begins a new case. To add a command line, leave its reply out and run
+// `make conformance`.
+func TestTranscripts(t *testing.T) {
+	names, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if *newerRedis != "" {
-		record(t, name, lines, Dial(t, *newerRedis))
-		return
+	found := false
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasPrefix(string(text), "flushdb\n") {
+			continue
+		}
+		found = true
+		t.Run(filepath.Base(name), func(t *testing.T) {
+			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+			if *recording {
+				lines = record(t, name, lines)
+			}
+			replay(t, lines)
+		})
 	}
+	if !found {
+		t.Fatal("testdata has no transcript")
+	}
+}
+
+func replay(t *testing.T, lines []string) {
 	ours, history := newLayer(t, false), ""
-	for i := 0; i+1 < len(lines); i += 2 {
+	for i := 0; i < len(lines); i += 2 {
+		if i+1 == len(lines) || !isReply(lines[i+1]) {
+			t.Fatalf("line %d has no reply: run `make conformance`", i+1)
+		}
 		if lines[i] == "flushdb" {
 			history = ""
 		}
@@ -37,14 +63,22 @@ func TestFieldsThatExpire(t *testing.T) {
 	}
 }
 
-func record(t *testing.T, name string, lines []string, redis Target) {
-	var out strings.Builder
+func isReply(line string) bool { return strings.HasPrefix(line, `"`) }
+
+// record sends the command lines of a transcript to the current server, and writes the file again.
+// It returns the new lines.
+func record(t *testing.T, name string, lines []string) (recorded []string) {
+	if *currentServer == "" {
+		t.Fatal("-record needs -current")
+	}
+	redis := Dial(t, startRedis(t, *currentServer))
 	for _, line := range lines {
-		if line != "" && line[0] != '"' {
-			out.WriteString(line + "\n" + strconv.Quote(string(redis.Do(commandtest.Words(line)...))) + "\n")
+		if line != "" && !isReply(line) {
+			recorded = append(recorded, line, strconv.Quote(string(redis.Do(commandtest.Words(line)...))))
 		}
 	}
-	if err := os.WriteFile(name, []byte(out.String()), 0o644); err != nil {
+	if err := os.WriteFile(name, []byte(strings.Join(recorded, "\n")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	return recorded
 }
