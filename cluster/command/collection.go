@@ -125,8 +125,12 @@ func hold(chunk *[]byte, p []byte) []byte {
 type Block struct {
 	// Wanted says that the command found nothing. Reply then holds the answer for a timeout. Until
 	// then the caller runs the command again whenever one of its keys was written. Waiting commands
-	// run in the order of their arrival.
+	// run in the order of their arrival. If the command has emitted something, the caller commits
+	// that first and runs it again; what a command emits when it goes on waiting is discarded.
 	Wanted bool
 	// Milliseconds is the timeout; 0 means none.
 	Milliseconds int64
+	// Recheck is the time in ms after which the command must run again even if no key was written,
+	// because a key expires. 0 means never.
+	Recheck int64
 }

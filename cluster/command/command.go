@@ -193,6 +193,8 @@ type Context struct {
 	// MayBlock says that the caller can keep a blocking command waiting (see Block). Otherwise the
 	// command answers at once, as within MULTI.
 	MayBlock bool
+	// Waited says that the blocking command found nothing before, and is being run again.
+	Waited bool
 	// Block is set by a blocking command that found nothing. The caller clears it.
 	Block Block
 	// Ahead lets a command that copies a large collection have it read first. The caller clears

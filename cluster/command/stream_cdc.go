@@ -13,7 +13,7 @@ const (
 	errStreamID        = "ERR Invalid stream ID specified as stream command argument"
 	errStreamStart     = "ERR invalid start ID for the interval"
 	errStreamEnd       = "ERR invalid end ID for the interval"
-	errStreamList      = "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified."
+	errStreamList      = "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."
 	errStreamGroup     = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errStreamGreater   = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 	errTimeoutNotInt   = "ERR timeout is not an integer or out of range"
@@ -30,6 +30,8 @@ type FeedFrom struct {
 	Oldest, Newest bool
 	Position       event.Position
 	Inclusive      bool
+	// Last asks for the last event alone. The front end looks up its position before it reads.
+	Last bool
 }
 
 // XRead holds the arguments of an XREAD.
@@ -131,6 +133,8 @@ func parseFeedID(id []byte) (from FeedFrom, problem string) {
 	switch string(id) {
 	case streamFromNow:
 		return FeedFrom{Newest: true}, ""
+	case streamNewest:
+		return FeedFrom{Last: true}, ""
 	case ">":
 		return from, errStreamGreater
 	}

@@ -27,8 +27,8 @@ func TestParseXRead(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"xread streams a":             "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.",
-		"xread streams a b 0":         "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.",
+		"xread streams a":             "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.",
+		"xread streams a b 0":         "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.",
 		"xread count x streams a 0":   "ERR value is not an integer or out of range",
 		"xread block x streams a 0":   "ERR timeout is not an integer or out of range",
 		"xread block -1 streams a 0":  "ERR timeout is negative",

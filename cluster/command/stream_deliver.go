@@ -2,6 +2,8 @@ package command
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command/rdb"
@@ -9,8 +11,8 @@ import (
 
 const (
 	errGroupList = "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
-	errGroupFrom = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, " +
-		"or use the > ID to get new messages. The $ ID would just return an empty result set."
+	errGroupFrom = "ERR The %[1]s ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, " +
+		"or use the > ID to get new messages. The %[1]s ID would just return an empty result set."
 )
 
 // runXReadGroup delivers entries to a consumer.
@@ -40,8 +42,8 @@ func runXReadGroup(c *Context) error {
 		switch arg := q.first + len(q.keys) + i; string(c.Args[arg]) {
 		case ">":
 			fresh[i] = true
-		case streamFromNow:
-			c.Reply.Error(errGroupFrom)
+		case streamFromNow, streamNewest:
+			c.Reply.Error(fmt.Sprintf(errGroupFrom, c.Args[arg]))
 			return nil
 		default:
 			if from[i], ok = c.idArg(arg); !ok {
@@ -67,7 +69,9 @@ func runXReadGroup(c *Context) error {
 		}
 		return int64(len(next.ids)) > taken, err
 	}
-	return c.read(&q, found, func(i int, s *stream) error {
+	served := make([]bool, len(q.keys))
+	err := c.read(&q, found, func(i int, s *stream) error {
+		served[i] = true
 		g, _, err := c.groupOf(&q, s)
 		if err != nil {
 			return err
@@ -92,6 +96,36 @@ func runXReadGroup(c *Context) error {
 		}
 		return c.saveGroup(g)
 	})
+	for i := 0; i < len(q.keys) && err == nil; i++ {
+		if !served[i] {
+			err = c.deliverNothing(&q, i)
+		}
+	}
+	return err
+}
+
+// longestRecheck bounds Block.Recheck, in ms, so that it fits a time.Duration.
+const longestRecheck = 3_600_000
+
+// deliverNothing ends XREADGROUP for a stream without new entries. It creates the consumer. One that
+// exists keeps its seen time, because otherwise each empty poll would be an event.
+func (c *Context) deliverNothing(q *reading, i int) error {
+	s, _, err := c.streamOf(q, i)
+	if err != nil {
+		return err
+	}
+	if c.Block.Wanted && s.ExpireAt != 0 {
+		c.Block.Recheck = min(s.ExpireAt-c.Now+1, cmp.Or(c.Block.Recheck, longestRecheck))
+	}
+	g, _, err := c.groupOf(q, s)
+	if err != nil {
+		return err
+	}
+	one, err := c.consumer(g, q.consumer, true)
+	if err != nil || !one.isNew {
+		return err
+	}
+	return c.saveGroup(g)
 }
 
 // mostDelivered returns the number of entries that one XREADGROUP delivers at most. They must fit into

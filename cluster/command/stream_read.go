@@ -141,6 +141,7 @@ func runXRead(c *Context) error {
 		c.Reply.Error(problem)
 		return nil
 	}
+	q.anyType = c.Waited
 	from := make([]event.StreamID, len(q.keys))
 	for i := range q.keys {
 		s, ok, err := c.streamOf(&q, i)
@@ -152,6 +153,12 @@ func runXRead(c *Context) error {
 			from[i] = s.last
 			// When the command waits and is run again, it must begin here too.
 			c.Args[arg] = s.last.Append(nil)
+		case streamNewest:
+			last, err := c.lastEntry(s)
+			if err != nil {
+				return err
+			}
+			from[i], _ = previousID(last) // without entries: the highest id, which nothing follows
 		case ">":
 			c.Reply.Error(errStreamGreater)
 			return nil
@@ -225,6 +232,7 @@ type reading struct {
 	block           int64 // in ms; 0 waits without a limit, a negative value doesn't wait
 	group, consumer []byte
 	noAck           bool
+	anyType         bool // a key of another type counts as absent
 
 	latest      *stream // that streamOf returned, for keys[at]
 	at          int
@@ -235,8 +243,12 @@ type reading struct {
 // one key, it looks only once. It must not come back to a key that it has changed.
 func (c *Context) streamOf(q *reading, i int) (s *stream, ok bool, err error) {
 	if q.latest == nil || q.at != i {
+		start := len(c.Reply.Buf)
 		if s, ok, err = c.lookStream(q.keys[i]); !ok {
-			return nil, false, err
+			if err != nil || !q.anyType {
+				return nil, false, err
+			}
+			c.Reply.Buf, s = c.Reply.Buf[:start], &stream{row: &row{}}
 		}
 		q.latest, q.at = s, i
 	}

@@ -22,6 +22,9 @@ type wait struct {
 	order    uint64
 	deadline time.Time
 	reply    []byte // to send at the timeout
+	// due is when the command runs again even if no key is written: at the deadline, or earlier when a
+	// key expires. The expiry's event wouldn't do, because a partition that replicates delays it.
+	due time.Time
 	// final: the wait has timed out. The command runs once more as an ordinary one, so that its
 	// answer is as reliable as a read's.
 	final bool
@@ -29,7 +32,7 @@ type wait struct {
 	// flight.
 	deferred      bool
 	queueElements []*list.Element // its elements in the queues of its keys
-	at            int             // index in the heap of deadlines, -1 if it isn't there
+	at            int             // index in blocked.timed, -1 if it isn't there
 }
 
 // blocked holds the waits of a replica, in a queue per key: first come, first served.
@@ -77,7 +80,7 @@ func (b *blocked) released(now time.Time) (offers []offer) {
 // next returns the time at which a wait or the hold of a key ends, or zero.
 func (b *blocked) next() (at time.Time) {
 	if len(b.timed) > 0 {
-		at = b.timed[0].deadline
+		at = b.timed[0].due
 	}
 	if len(b.releases) > 0 && (at.IsZero() || b.releases[0].at.Before(at)) {
 		at = b.releases[0].at
@@ -121,7 +124,23 @@ func (b *blocked) enter(w *wait) {
 	}
 	b.waits[w.req] = w
 	b.requests += len(w.lane.reqs)
-	if !w.deadline.IsZero() {
+}
+
+// schedule sets when a queued wait is due. recheck is that of command.Block.
+func (b *blocked) schedule(w *wait, recheck int64) {
+	due := w.deadline
+	if recheck > 0 {
+		if at := time.Now().Add(time.Duration(recheck) * time.Millisecond); due.IsZero() || at.Before(due) {
+			due = at
+		}
+	}
+	if w.at >= 0 {
+		if due.Equal(w.due) {
+			return
+		}
+		heap.Remove(&b.timed, w.at)
+	}
+	if w.due = due; !due.IsZero() {
 		heap.Push(&b.timed, w)
 	}
 }
@@ -158,9 +177,9 @@ func (b *blocked) leave(w *wait) {
 	}
 }
 
-// overdue removes and returns a wait whose deadline has passed, or returns nil.
+// overdue removes and returns a wait that is due, or returns nil.
 func (b *blocked) overdue(now time.Time) *wait {
-	if len(b.timed) == 0 || b.timed[0].deadline.After(now) {
+	if len(b.timed) == 0 || b.timed[0].due.After(now) {
 		return nil
 	}
 	w := b.timed[0]
@@ -168,11 +187,11 @@ func (b *blocked) overdue(now time.Time) *wait {
 	return w
 }
 
-// waitHeap is a heap with the earliest deadline at its top.
+// waitHeap is a heap with the wait that is due first at its top.
 type waitHeap []*wait
 
 func (h waitHeap) Len() int           { return len(h) }
-func (h waitHeap) Less(i, j int) bool { return h[i].deadline.Before(h[j].deadline) }
+func (h waitHeap) Less(i, j int) bool { return h[i].due.Before(h[j].due) }
 func (h waitHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i]; h[i].at, h[j].at = i, j }
 
 // Push implements heap.Interface.

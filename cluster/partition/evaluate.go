@@ -194,6 +194,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	if emitted == 0 {
 		b.whole, b.flushed = false, false
 	}
+	waits := ctx.Block.Wanted && !l.overdue(req)
 	switch {
 	case errors.Is(err, errAlone):
 		ld.runAlone(l, req, b, before)
@@ -209,8 +210,8 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case ctx.Ahead.Read != nil:
 		ld.readAhead(l, req)
 		return
-	case ctx.Block.Wanted && !l.overdue(req):
-		ld.block(l, req, ctx.Block.Milliseconds)
+	case waits && emitted == 0:
+		ld.block(l, req, ctx.Block)
 		return
 	case emitted == 0 && !dirty && l.open > 1 && l.last != b && flags&command.Write != 0:
 		l.postpone(req) // else it would be answered before the lane's earlier writes
@@ -221,7 +222,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		ld.proposer.nextGroup++
 		b.noteWriter(req, before)
 	}
-	if ctx.More != nil {
+	if ctx.More != nil || waits { // a command waits only when its changes are applied
 		ld.runAgain(l, req, ctx.More)
 		return
 	}
@@ -272,6 +273,7 @@ func (ld *leader) runAgain(l *lane, req *command.Request, more []byte) {
 	l.open--
 	if demands(req)&command.Barrier != 0 {
 		ld.flights.makeBarrier(ld.proposer.open)
+		ld.offerAgain(ld.proposer.open)
 	}
 	ld.proposer.open.pageOf = l
 	ld.proposer.closeBatch()

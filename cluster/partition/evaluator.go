@@ -70,13 +70,14 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	b.whole = b.whole || req.Alone
 	c := eval.prepare(req.Spec, req.Args, &req.Reply, b)
 	c.Resume, c.MayBlock = l.resume, req.Spec.Flags&command.Blocking != 0
+	c.Waited = l.hasBlocked(req)
 	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
 	l.resume, l.ahead = nil, nil
 	before := len(b.ev.Mutations)
 	err := req.Spec.Run(c)
 	eval.figures.countLookups(c)
 	c.Ahead.Content = nil // it may be large
-	if req.Peek && len(b.ev.Mutations) > before {
+	if (req.Peek || c.Waited && c.Block.Wanted) && len(b.ev.Mutations) > before {
 		eval.rollback(b, before)
 		eval.view.dirty = eval.view.dirty && before > 0
 	}
@@ -104,6 +105,6 @@ func (eval *evaluator) prepare(spec *command.Spec, args [][]byte, reply *command
 	format := eval.settings.Load().EventFormat
 	c.Streams, c.JSON, c.FieldExpiry = format >= event.StreamFormat, format >= event.JSONFormat, format >= event.FieldExpiryFormat
 	c.Resume, c.More = nil, nil
-	c.MayBlock, c.Block, c.Ahead = false, command.Block{}, command.Ahead{}
+	c.MayBlock, c.Waited, c.Block, c.Ahead = false, false, command.Block{}, command.Ahead{}
 	return c
 }

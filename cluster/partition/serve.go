@@ -12,7 +12,7 @@ const blockedText = "BUSY too many commands wait for keys of this partition; not
 // block makes a request that found nothing wait for its keys. A blocked lane doesn't count as
 // queued and holds no batch. If the lane has earlier requests in flight, the request is run again
 // when those are settled.
-func (ld *leader) block(l *lane, req *command.Request, milliseconds int64) {
+func (ld *leader) block(l *lane, req *command.Request, how command.Block) {
 	if l.open > 1 {
 		l.postpone(req)
 		l.alone = true
@@ -25,8 +25,8 @@ func (ld *leader) block(l *lane, req *command.Request, milliseconds int64) {
 			return
 		}
 		l.wait = &wait{lane: l, req: req, kind: kindOf(req.Spec), keys: waitedKeys(req), at: -1, reply: append([]byte(nil), req.Reply.Buf...)}
-		if milliseconds > 0 {
-			l.wait.deadline = time.Now().Add(time.Duration(milliseconds) * time.Millisecond)
+		if how.Milliseconds > 0 {
+			l.wait.deadline = time.Now().Add(time.Duration(how.Milliseconds) * time.Millisecond)
 		}
 	}
 	if !l.uncounted {
@@ -36,6 +36,7 @@ func (ld *leader) block(l *lane, req *command.Request, milliseconds int64) {
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.blocked = true
 	ld.blocked.enter(l.wait)
+	ld.blocked.schedule(l.wait, how.Recheck)
 }
 
 // fills reports whether a mutation may have added an item that a blocked command waits for.
@@ -49,11 +50,23 @@ func fills(m *event.Mutation) bool {
 func (ld *leader) wake(b *batch, n int) {
 	for i := n; i < len(b.ev.Mutations) && ld.blocked.any(); i++ {
 		m := &b.ev.Mutations[i]
+		if m.Op == event.OpRange {
+			ld.offerStreams()
+			continue
+		}
 		if o := (offer{m.Type, asString(m.Key)}); fills(m) || ld.blocked.held[o] {
 			delete(ld.blocked.held, o)
 			ld.serve(o)
 		}
 		ld.serve(offer{event.TypeStream, asString(m.Key)})
+	}
+}
+
+// offerStreams offers every stream that a command waits for, after a range delete. That is a barrier,
+// so the commands run when it is applied.
+func (ld *leader) offerStreams() {
+	for key := range ld.blocked.streams {
+		ld.offers = append(ld.offers, offer{event.TypeStream, key})
 	}
 }
 
@@ -134,6 +147,7 @@ func (ld *leader) runWaiter(w *wait, o offer) {
 		return
 	case ctx.Block.Wanted:
 		w.req.Reply.Buf = w.req.Reply.Buf[:0]
+		ld.blocked.schedule(w, ctx.Block.Recheck)
 		return
 	case b.Bytes > ld.opts.MaxEventBytes:
 		ld.evaluator.rollback(b, before)
@@ -199,13 +213,13 @@ func (ld *leader) noteRun(l *lane) {
 	}
 }
 
-// offerAgain offers the keys of a dropped batch to their waiters again. The batch may have emptied
-// a key, and that didn't happen.
+// offerAgain offers the keys of a batch to their waiters, as soon as no barrier is in flight. A
+// dropped batch may have emptied a key, and that didn't happen. A page of FLUSHDB may remove a stream.
 func (ld *leader) offerAgain(b *batch) {
 	for i := range b.ev.Mutations {
 		for _, kind := range []event.Type{event.TypeList, event.TypeZSet, event.TypeStream} {
-			if key := asString(b.ev.Mutations[i].Key); ld.blocked.queues(kind)[key] != nil {
-				ld.offers = append(ld.offers, offer{kind, key})
+			if key := b.ev.Mutations[i].Key; ld.blocked.queues(kind)[string(key)] != nil {
+				ld.offers = append(ld.offers, offer{kind, string(key)})
 			}
 		}
 	}
@@ -234,7 +248,8 @@ func (ld *leader) resumeLanes() {
 	}
 }
 
-// endOverdue ends the waits whose deadline has passed, and offers the keys that were held long enough.
+// endOverdue ends the waits whose deadline has passed, runs the commands again whose key has expired,
+// and offers the keys that were held long enough.
 func (ld *leader) endOverdue() {
 	if ld.blocked.next().IsZero() {
 		return
@@ -242,7 +257,12 @@ func (ld *leader) endOverdue() {
 	now := time.Now()
 	ld.offers = append(ld.offers, ld.blocked.released(now)...)
 	for w := ld.blocked.overdue(now); w != nil; w = ld.blocked.overdue(now) {
-		ld.endWait(w)
+		if w.due.Equal(w.deadline) {
+			ld.endWait(w)
+			continue
+		}
+		ld.again(w)
+		ld.resumed = append(ld.resumed, w.lane)
 	}
 }
 

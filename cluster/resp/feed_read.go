@@ -169,11 +169,32 @@ func (f *feedReading) open(ctx context.Context) (problem string) {
 			return problem
 		}
 		if ok {
-			s.in = f.c.srv.opt.Feed.OpenFeed(ctx, f.c.session.mu.bound, partition, f.q.From[i])
+			from := f.q.From[i]
+			if from.Last {
+				if from, problem = lastEvent(&f.c.session, partition); problem != "" {
+					return problem
+				}
+			}
+			s.in = f.c.srv.opt.Feed.OpenFeed(ctx, f.c.session.mu.bound, partition, from)
 		}
 		f.streams = append(f.streams, s)
 	}
 	return ""
+}
+
+// lastEvent returns the start of a read at a partition's last event. If the log has none, that is the
+// next one.
+func lastEvent(who *session, partition int) (from command.FeedFrom, problem string) {
+	ctx, cancel := context.WithTimeout(context.Background(), who.srv.opt.ForwardTimeout)
+	defer cancel()
+	ends, err := who.srv.opt.Feed.FeedEnds(ctx, who.mu.bound, partition)
+	switch {
+	case err != nil:
+		return from, feedProblem(err)
+	case ends.Last.Index <= ends.Before.Index:
+		return command.FeedFrom{Position: ends.Before, Oldest: ends.Before.IsZero()}, ""
+	}
+	return command.FeedFrom{Position: ends.Last, Inclusive: true}, ""
 }
 
 func (f *feedReading) close() {
@@ -194,7 +215,11 @@ func (f *feedReading) read() (problem string) {
 		if s.in == nil {
 			continue
 		}
-		if problem = s.fill(f.c.srv, s.in, maxPosition, countOr(f.q.Count, feedCount), size); problem != "" {
+		count := countOr(f.q.Count, feedCount)
+		if f.q.From[i].Last {
+			count = 1
+		}
+		if problem = s.fill(f.c.srv, s.in, maxPosition, count, size); problem != "" {
 			return problem
 		}
 	}

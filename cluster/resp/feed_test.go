@@ -176,6 +176,7 @@ func TestXRead(t *testing.T) {
 		c.want("*1\r\n"+one(eventKey+"0", f.entry(0, 2)), "XREAD", "STREAMS", eventKey+"0", "absent", "1-1", "5-5")
 		c.want("*2\r\n"+one(eventKey+"1", f.entry(1, 1))+one(eventKey+"0", f.entry(0, 2)), "XREAD", "STREAMS", eventKey+"1", eventKey+"0", "0", "1-1")
 		c.want("*-1\r\n", "XREAD", "STREAMS", eventKey+"0", "$")
+		c.want("*1\r\n"+one(eventKey+"0", f.entry(0, 2)), "XREAD", "COUNT", "5", "STREAMS", eventKey+"0", "absent", "+", "+")
 		c.want("*-1\r\n", "XREAD", "BLOCK", "1", "STREAMS", eventKey+"0", "1-2")
 		c.want("*2\r\n"+first+f.entry(0, 2), "XRANGE", eventKey+"0", "-", "+")
 		c.want("*1\r\n"+first, "XRANGE", eventKey+"0", "-", "1-1")
@@ -194,6 +195,24 @@ func TestXRead(t *testing.T) {
 		}
 		c.want("%1\r\n"+strings.TrimPrefix(one(eventKey+"0", f.entry(0, 2)), "*2\r\n"), "XREAD", "STREAMS", eventKey+"0", "1-1")
 		c.want("_\r\n", "XREAD", "STREAMS", eventKey+"0", "1-2")
+	})
+}
+
+// With +, XREAD waits if the log has no event, and then returns one.
+func TestXReadWaitsForTheLastEvent(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		f, cl := feedCluster(t, nil)
+		c := cl.nodes[0].dial(NamespacePort)
+		for index := 1; index <= 2; index++ {
+			c.want("*-1\r\n", "XREAD", "STREAMS", eventKey+"0", "+")
+			c.send(encode("XREAD", "BLOCK", "0", "STREAMS", eventKey+"0", "+"))
+			<-f.waits
+			f.add(0, "a")
+			if got := c.reply(); !strings.HasSuffix(got, "*1\r\n"+f.entry(0, index)) {
+				t.Errorf("event %d: %q", index, got)
+			}
+			f.lost.Store(uint64(index))
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 var streams = family{
 	name: "streams", cases: streamCases, differences: streamDifferences, templates: streamTemplates, domains: streamDomains, options: "tcbx",
+	newer:   []string{"xackdel", "xdelex"},
 	compare: map[string]comparison{"xpending": sameStreamTimes, "xinfo": sameStreamTimes, "xgroup": sameCreation, "xread": sameStreamTexts, "xreadgroup": sameStreamTexts},
 }
 
@@ -32,7 +33,7 @@ var streamCases = map[string][]string{
 		`xsetid k 1`, `xsetid k`, `xadd k 5 a 1`, `xsetid k 4`, `xsetid k 5`, `xsetid k 9-1`, `xadd k 9 a 1`, `xadd k 9-* a 1`, `xinfo stream k`, `xsetid k x`, `xsetid k +`, `xsetid k 20 entriesadded 1`, `xsetid k 20 entriesadded 7 maxdeletedid 21`, `xsetid k 20 entriesadded 7 maxdeletedid 19`, `xinfo stream k`, `xsetid k 19`, `xsetid k 30 entriesadded -1`, `xsetid k 30 entriesadded x`, `xsetid k 30 entriesadded`, `xsetid k 30 foo 1`, `xsetid k 30 maxdeletedid x`, `xsetid none 1 maxdeletedid 2`, `set s v`, `xsetid s 1`, `xdel k 5 9-2`, `xsetid k 30`, `xinfo stream k`,
 	},
 	"read": {
-		`xread`, `xread streams k 0`, `xread count 1 streams k 0`, `xadd k 1 a 1`, `xadd k 2 b 2`, `xadd l 7 c 3`, `xread streams k 0`, `xread streams k 1`, `xread streams k 2`, `xread streams k $`, `xread streams k >`, `xread streams k -`, `xread streams k +`, `xread streams k x`, `xread streams k l 0 0`, `xread streams k none l 0 0 0`, `xread count 1 streams k l 0 0`, `xread count 0 streams k 0`, `xread count -5 streams k 0`, `xread count x streams k 0`, `xread streams`, `xread count 1 k 0`,
+		`xread`, `xread streams k 0`, `xread count 1 streams k 0`, `xadd k 1 a 1`, `xadd k 2 b 2`, `xadd l 7 c 3`, `xread streams k 0`, `xread streams k 1`, `xread streams k 2`, `xread streams k $`, `xread streams k >`, `xread streams k -`, `xread streams k x`, `xread streams k l 0 0`, `xread streams k none l 0 0 0`, `xread count 1 streams k l 0 0`, `xread count 0 streams k 0`, `xread count -5 streams k 0`, `xread count x streams k 0`, `xread streams`, `xread count 1 k 0`,
 		`xread block 1 streams k $`, `xread block 1 streams k 1`, `xread block -1 streams k 1`, `xread block x streams k 1`, `xread block 1.5 streams k 1`, `xread group g c streams k >`, `xread noack streams k 0`, `xread BLOCK 1 COUNT 2 STREAMS k none 2 $`, `set s v`, `xread streams s 0`, `xread streams k s 0 0`, `xread streams k k 0 1`, `xsetid k 9`, `xread streams k 2`, `xread block 1 streams k 3`,
 	},
 	"groups": {
@@ -65,7 +66,10 @@ var streamCases = map[string][]string{
 }
 
 var streamDifferences = []Difference{
-	{Line: `xread streams k l 0`, Ours: "-ERR Unbalanced 'xread' list", Redis: "-ERR Unbalanced XREAD list", Reason: "Redis 7.2's text"},
+	{Setup: []string{`xadd k 5 f v`}, Line: `eval "return #redis.call('xread', 'streams', KEYS[1], '+')" 1 k`,
+		Ours: ":1", Redis: "-ERR Invalid stream ID",
+		Reason: "Redis 7.4 reads the last entry; testdata/streams.txt has the replies of a newer Redis"},
+	{Line: `xread streams k l 0`, Ours: "-ERR Unbalanced 'xread' list", Redis: "-ERR Unbalanced XREAD list", Reason: "Redis 8's text"},
 	{Line: `xreadgroup group g c streams k l 0`, Ours: "-ERR Unbalanced 'xreadgroup' list", Redis: "-ERR Unbalanced XREAD list", Reason: "Redis 7.2's text"},
 	{Setup: []string{`xadd k 5 f v`, `xdel k 5`}, Line: `xsetid k 4`, Ours: "-ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", Redis: "+OK",
 		Reason: "Redis 7.2 refuses that, 7.0 doesn't"},

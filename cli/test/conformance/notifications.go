@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
 
@@ -60,8 +61,6 @@ func unlikeRedis(name string, args [][]byte) bool {
 		return has("incr")
 	case "bitfield": // the string may grow without an integer being set
 		return has("fail")
-	case "xclaim", "xautoclaim": // since 7.2 they create the consumer even if there is nothing to claim
-		return true
 	}
 	return false
 }
@@ -116,13 +115,31 @@ func (p *notified) do(args [][]byte) {
 	name := strings.ToLower(string(args[0]))
 	p.history = append(p.history, fmt.Sprintf("%.200q", args))
 	p.ours.Do(args...)
-	p.oracle.Do(args...)
+	if reply := p.oracle.Do(args...); reply[0] != '-' && string(reply) != "+QUEUED\r\n" {
+		p.createConsumer(name, args)
+	}
 	got, want := p.ours.Heard(), p.oracle.Heard()
 	if len(got) == 0 && slices.Contains(unnoticed, name) || unlikeRedis(name, args) {
 		return
 	}
 	if !slices.Equal(got, want) {
 		p.tb.Errorf("%s: notifies %q, and Redis %q; after\n  %s", p.history[len(p.history)-1], got, want, strings.Join(tail(p.history, 6), "\n  "))
+	}
+}
+
+// createConsumer creates the consumer of a command that has succeeded on the oracle. Since 7.2 Redis
+// does that itself, even if the consumer gets no entry.
+func (p *notified) createConsumer(name string, args [][]byte) {
+	create := func(key, group, consumer []byte) {
+		p.oracle.Do([]byte("xgroup"), []byte("createconsumer"), key, group, consumer)
+	}
+	switch name {
+	case "xclaim", "xautoclaim":
+		create(args[1], args[2], args[3])
+	case "xreadgroup": // GROUP comes first in all lines
+		for _, i := range command.Lookup(args[0]).KeyPositions(nil, args) {
+			create(args[i], args[2], args[3])
+		}
 	}
 }
 
