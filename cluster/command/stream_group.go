@@ -203,9 +203,17 @@ func (c *Context) releaseAll(g *group, ids []event.StreamID) error {
 	return nil
 }
 
-// saveGroup writes the rows of a group and of the consumers that the command has used, and emits the
-// change of the stream.
+// saveGroup is writeGroup, and emits the change of the stream.
 func (c *Context) saveGroup(g *group) error {
+	err := c.writeGroup(g)
+	if err == nil {
+		c.emitStream(g.s)
+	}
+	return err
+}
+
+// writeGroup writes the rows of a group and of the consumers that the command has used.
+func (c *Context) writeGroup(g *group) error {
 	lowest := g.s.rows[string(rdb.AppendRowID(g.pendingSub(), g.lowest))]
 	if g.pending > 0 && lowest != nil && len(lowest.value) == 0 {
 		from := rdb.AppendRowID(g.pendingSub(), g.lowest)
@@ -219,7 +227,6 @@ func (c *Context) saveGroup(g *group) error {
 		one.row.set(rdb.AppendRowNumber(rdb.AppendRowNumber(rdb.AppendRowNumber(nil, one.seen), one.active), one.pending))
 	}
 	g.row.set(g.value())
-	c.emitStream(g.s)
 	return nil
 }
 

@@ -157,16 +157,8 @@ func runXDel(c *Context) error {
 	}
 	before := s.length
 	for _, id := range ids {
-		r, err := c.entry(s, id)
-		if err != nil {
+		if _, err := c.deleteEntry(s, id); err != nil {
 			return err
-		}
-		if len(r.value) == 0 {
-			continue
-		}
-		s.removeEntry(id)
-		if compareIDs(id, s.maxDeleted) > 0 {
-			s.maxDeleted = id
 		}
 	}
 	if err := c.settleFirst(s); err != nil {
@@ -177,6 +169,20 @@ func runXDel(c *Context) error {
 		c.emitStream(s)
 	}
 	return nil
+}
+
+// deleteEntry removes an entry from any place, and reports whether it existed. The caller calls
+// settleFirst afterwards.
+func (c *Context) deleteEntry(s *stream, id event.StreamID) (existed bool, err error) {
+	r, err := c.entry(s, id)
+	if err != nil || len(r.value) == 0 {
+		return false, err
+	}
+	s.removeEntry(id)
+	if compareIDs(id, s.maxDeleted) > 0 {
+		s.maxDeleted = id
+	}
+	return true, nil
 }
 
 // entry reads an entry. The anchor is none.

@@ -165,6 +165,8 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 	switch {
 	case by.change != "":
 		d.visit(Stream, by.change, m.Key)
+	case (m.Command == "xdelex" || m.Command == "xackdel") && removed > 0:
+		d.visit(Stream, "xdel", m.Key)
 	case m.Command == "xadd":
 		d.visit(Stream, "xadd", m.Key)
 		if removed > 0 || added == 0 { // the new entry itself may be trimmed

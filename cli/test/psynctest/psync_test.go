@@ -1,6 +1,7 @@
 package psynctest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -40,6 +41,13 @@ func TestReplica(t *testing.T) {
 	}
 }
 
+// deletions has commands that Redis 7.0 lacks, and a read that only creates a consumer. The replica gets
+// their effects.
+const deletions = `XADD q 1 f v|XADD q 2 f v|XADD q 3 f v|XADD q 4 f v|XADD q 5 f v|XADD q 6 f v|
+XGROUP CREATE q g 0|XGROUP CREATE q h 0|XREADGROUP GROUP g c STREAMS q >|XREADGROUP GROUP h c STREAMS q >|
+XREADGROUP GROUP g idle STREAMS q >|XDELEX q IDS 1 1|XDELEX q DELREF IDS 1 2|XACKDEL q g ACKED IDS 2 3 4|
+XACKDEL q h ACKED IDS 1 3|XACKDEL q g DELREF IDS 2 1 6`
+
 // checkChanges lets redis-server follow the namespace. It must have the keys from before, and get every
 // later change.
 func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port string) {
@@ -50,6 +58,15 @@ func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port str
 	})
 	for range testkit.Rounds(t, 2000) {
 		ours.Do(t.Context(), restoretest.Command(r)...)
+	}
+	for line := range strings.SplitSeq(deletions, "|") {
+		var args []any
+		for word := range strings.FieldsSeq(line) {
+			args = append(args, word)
+		}
+		if err := ours.Do(t.Context(), args...).Err(); err != nil && !errors.Is(err, redis.Nil) {
+			t.Fatalf("%s: %v", line, err)
+		}
 	}
 	want := restoretest.Describe(t, ours)
 	defer func() { restoretest.Same(t, "the replica", restoretest.Describe(t, replica), want) }() // names differences
