@@ -36,7 +36,6 @@ var changes = []change{
 
 	{"redis", beginning(`xinfo stream `), theySay("idmp-"), "XINFO STREAM has fields about idempotent producers"},
 	{"redis", beginning(`restore .* 0 \x1b`), nil, "DUMP writes streams in a newer format"},
-	{both, beginning(`xread .* \+$`), weSay("Invalid stream ID"), "the id + stands for the last entry"},
 
 	{"redis", beginning(`eval `), weSay("not allowed with BLOCK option"), "scripts may call XREAD with BLOCK"},
 	{"redis", beginning(`eval `), theySay("Invalid log level"), "redis.log has another error"},
@@ -55,5 +54,4 @@ var notificationChanges = []change{
 	{both, beginning(`set .* (px|ex)at 1( |$)`), nil, "SET with a time in the past notifies del, or nothing"},
 	{"valkey", beginning(`p?expire(at)? \S+ (-\d+|0|1)( |$)|getex .* (px|ex)at 1( |$)`), nil,
 		"an expiry in the past notifies expired instead of del"},
-	{both, beginning(`xreadgroup `), nil, "XREADGROUP creates its consumer even if it finds nothing"},
 }
