@@ -435,6 +435,7 @@ type Request struct {
 	// Published are the messages that scripts of the request have published. The front end sends them
 	// if the outcome is Answered.
 	Published []Publication
+	Scripting Scripting
 	// AsOf lets a replica answer a read that has reached a ReadPoint. It is the point's time.
 	AsOf    int64
 	Outcome Outcome

@@ -125,7 +125,18 @@ func (c *Context) ScriptArguments() (keys, args [][]byte, ok bool) {
 
 func runScriptLoad(c *Context) error { return c.Scripts.Load(c, c.Args[2]) }
 
+// ScriptLender is implemented by Scripts that serve requests with the mode Lend.
+type ScriptLender interface {
+	// Lend answers SCRIPT EXISTS if the request has that mode.
+	Lend(c *Context) (answered bool, err error)
+}
+
 func runScriptExists(c *Context) error {
+	if lender, ok := c.Scripts.(ScriptLender); ok {
+		if answered, err := lender.Lend(c); answered {
+			return err
+		}
+	}
 	c.Reply.Array(len(c.Args) - 2)
 	for _, name := range c.Args[2:] {
 		known, err := c.Scripts.Exists(name)

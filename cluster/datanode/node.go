@@ -244,6 +244,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option()),
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
+		Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
@@ -415,7 +416,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines = event.Format, true
+	node.EventFormat, node.Lines, node.SharesLibraries = event.Format, true, true
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {

@@ -293,6 +293,9 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		},
 		Listened:    func() bool { return n.front.Listened(id.Namespace) },
 		Subscribers: func(sharded bool, channel []byte) int64 { return n.front.Subscribers(id.Namespace, sharded, channel) },
+		AnswerScript: func(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply) {
+			n.front.AnswerScript(id.Namespace, mode, spec, args, reply)
+		},
 	})
 	if err != nil {
 		return n.withRemedy(fmt.Errorf("open %s: %w", id, err))

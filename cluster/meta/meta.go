@@ -71,6 +71,9 @@ type Node struct {
 	EventFormat int `json:"EventFormat,omitempty"`
 	// Lines says that the node answers questions at its raft address (transport.Line).
 	Lines bool `json:"Lines,omitempty"`
+	// SharesLibraries says that the node finds the libraries of functions in database 0, whichever
+	// database a client has selected.
+	SharesLibraries bool `json:"SharesLibraries,omitempty"`
 }
 
 // Validate returns an error if the node can't be registered.

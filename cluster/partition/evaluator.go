@@ -33,6 +33,10 @@ type memo struct {
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
 	libraries script.Libraries          // of functions; nil if they have to be read
+	sharing   sharing
+	// librariesChanged has the next request forget libraries and sharing. The rest of a transaction
+	// would read the old rows again.
+	librariesChanged bool
 }
 
 func newMemo() memo { return memo{scripts: make(map[string]*script.Script)} }
@@ -62,7 +66,7 @@ func (eval *evaluator) openBatch() *batch {
 // evaluate runs the command of a request, or all commands of a transaction.
 func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
 	eval.view.dirty = false
-	eval.scripts.begin(req)
+	eval.scripts.begin(l, req)
 	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
 	if isTransaction(req) {
 		return &eval.ctx, eval.runQueue(req, b)

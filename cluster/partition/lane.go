@@ -36,6 +36,8 @@ type lane struct {
 	// ahead is what was read for the next request (ahead.go).
 	ahead *command.Elements
 	task  *task // set if the lane's only request isn't a client's command
+
+	traced traced
 }
 
 // finished reports whether every request has its outcome.

@@ -78,6 +78,9 @@ type Options struct {
 	// Subscribers returns the number of clients that get a message for a channel (default: 0). Scripts
 	// that publish return it.
 	Subscribers func(sharded bool, channel []byte) int64
+	// AnswerScript appends the reply to a script's command about the node, such as INFO. It must not wait
+	// for any partition. Default: scripts can't call those commands.
+	AnswerScript func(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply)
 	// OnApplied is called with each event that this replica has proposed, when it is applied and before its
 	// clients get their answers. So of all replicas only one calls it for an event. The event is borrowed,
 	// and OnApplied must not block (default: nothing). told is a time in ms since 1970: OnApplied has already

@@ -28,6 +28,7 @@ type scripts struct {
 	ran     time.Duration    // all scripts so far
 	page    command.Reply
 	cursors scriptCursors
+	tracer
 }
 
 var (
@@ -40,8 +41,12 @@ var (
 )
 
 // begin prepares the evaluation of a request, which may be a repeated one.
-func (s *scripts) begin(req *command.Request) {
+func (s *scripts) begin(l *lane, req *command.Request) {
 	s.req, s.sent, req.Published = req, 0, nil
+	s.tracer, req.Scripting.Trace = tracer{of: &req.Scripting, used: &l.traced}, nil
+	if memo := &s.eval.memo; memo.librariesChanged {
+		memo.libraries, memo.sharing, memo.librariesChanged = nil, sharing{}, false
+	}
 }
 
 // Error texts of commands in scripts. The first is Redis Cluster's.
@@ -69,6 +74,7 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 	eval, b := s.eval, s.eval.proposer.open
 	before, flushed, published := len(b.ev.Mutations), b.flushed, len(s.req.Published)
+	s.declare(eval.ctx.Spec, eval.ctx.Args)
 	began := eval.opts.Clock()
 	err := run()
 	s.ran += eval.opts.Clock().Sub(began)
@@ -87,6 +93,9 @@ func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) error {
 	eval, b := s.eval, s.eval.proposer.open
 	switch {
+	case spec.Scope == command.ScopeConnection && eval.opts.AnswerScript != nil:
+		eval.opts.AnswerScript(s.req.Scripting.Mode, spec, args, reply)
+		return nil
 	case spec.Run == nil:
 		reply.Error(fmt.Sprintf(notInScript, spec.Name))
 		return nil
@@ -117,6 +126,7 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 	case !landed:
 		return errAlone
 	}
+	s.noteReads(spec, args)
 	eval.tx.command = spec.Name
 	var err error
 	if at := cursorArgument(spec); at > 0 {

@@ -39,6 +39,11 @@ func (s *scripts) Call(c *command.Context) error {
 	if err != nil {
 		return err
 	}
+	all, problem := s.visible(c.Spec, all)
+	if problem != "" {
+		c.Reply.Error(problem)
+		return nil
+	}
 	return s.revertible(c.Reply, func() error { return all.Call(c, s) })
 }
 
@@ -48,9 +53,22 @@ func (s *scripts) Function(c *command.Context) error {
 	if err != nil {
 		return err
 	}
+	mode := s.req.Scripting.Mode
+	if mode&command.Lend != 0 {
+		s.lendLibraries(c.Reply, all)
+		return nil
+	}
+	all, problem := s.visible(c.Spec, all)
+	if problem != "" {
+		c.Reply.Error(problem)
+		return nil
+	}
 	all.Answer(c, func(name, code string) {
+		if mode&command.Yield != 0 {
+			code = ""
+		}
 		s.change(event.OwnLibrary, name, code)
-		s.eval.memo.libraries = nil
+		s.eval.memo.librariesChanged = true
 	})
 	return nil
 }

@@ -12,6 +12,7 @@ type call struct {
 	begun     int64    // start time: see meter. 0: not set yet; negative: recorded
 	isLarge   bool     // a read whose reply is written in parts when its turn comes
 	skip      bool     // the client wants no reply (CLIENT REPLY)
+	sentAt    uint64   // by the clock of recentChanges, for a script whose reads are traced
 	args      [][]byte // memory for a part's own arguments
 	rest      []byte   // elements of a part's array that aren't gathered yet
 	parts     []*call

@@ -65,13 +65,7 @@ func (s *session) databases() []*Namespace {
 	if s.kind == ClusterPort || s.home == nil || s.home.Database != 0 {
 		return []*Namespace{s.ns}
 	}
-	all := []*Namespace{s.home}
-	for n := 1; n < database.Count; n++ {
-		if ns := s.srv.database(database.Name(s.home.Name, n), n); ns != nil {
-			all = append(all, ns)
-		}
-	}
-	return all
+	return s.srv.allDatabases(s.home)
 }
 
 // leavesDatabase returns the error for a command of a transaction that needs another database than the selected
@@ -95,6 +89,9 @@ func (s *session) leavesDatabase(spec *command.Spec, args [][]byte) (problem str
 func (c *conn) openDatabase(spec *command.Spec) (problem string) {
 	who := &c.session
 	if who.ns != nil || who.mu.database == 0 || spec.Scope == command.ScopeConnection && spec.FirstKey == 0 {
+		return ""
+	}
+	if !c.tx.open() && who.concernsDatabases(spec) {
 		return ""
 	}
 	c.round.finish()

@@ -83,6 +83,9 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 	if withoutKeys(spec, args) {
 		t, problem := c.router.scriptTarget()
 		if problem == "" {
+			problem = c.prepareScript(t.ns, spec, args)
+		}
+		if problem == "" {
 			c.round.spreadScript(t.ns, spec, args)
 			c.round.single(&t, spec, args, false)
 		}
@@ -98,6 +101,9 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 	}
 	c.noteRead(t.ns, spec, args)
 	if spec.Flags&command.Scripted != 0 {
+		if problem := c.prepareScript(t.ns, spec, args); problem != "" {
+			return problem
+		}
 		c.round.spreadScript(t.ns, spec, args)
 		stale = false // only a leader runs scripts
 	}
@@ -138,6 +144,9 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 		return tableByPrefix(&c.round, spec, args)
 	case c.session.mu.bound == "":
 		return unboundCommand
+	case c.session.concernsDatabases(spec):
+		c.replies.raw(c.round.forDatabases(spec, args))
+		return ""
 	case c.session.ns == nil:
 		return noNamespace
 	case spec.Gather == command.GatherOwn:
@@ -145,6 +154,7 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 	case spec.Name == "script|flush":
 		c.srv.sent.forget()
 	}
+	c.round.scripts.shared.current = false // the command may change libraries
 	if c.session.kind == ClusterPort && sameAtEveryNode(spec) {
 		c.round.relayToAll(spec, args)
 	} else {

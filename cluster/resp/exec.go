@@ -10,6 +10,10 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 	if !c.tx.open() {
 		return execWithoutMulti
 	}
+	if problem := c.prepareQueued(); problem != "" {
+		c.tx.end()
+		return execAbortFor + problem
+	}
 	items, dirty := c.tx.items, c.tx.dirty
 	for i := range items {
 		if it := &items[i]; it.partition >= 0 || it.partition == several {
@@ -24,6 +28,7 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 	case at.refused(len(watched) > 0):
 		return crossSlot
 	case at.ns == nil:
+		c.round.runApart(items)
 		answerItems(c, items)
 	case !at.scattered && plain(items):
 		c.round.separateLargeReads(true)
@@ -40,6 +45,7 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 			c.replies.raw(refusal)
 			return ""
 		}
+		c.round.runApart(items)
 		answerItems(c, items)
 	}
 	return ""
@@ -54,7 +60,7 @@ func newExec(q *replies, args [][]byte, ns *Namespace, partition int) *call {
 // plain reports whether all commands go to a partition whose reply can be sent to the client unchanged.
 func plain(items []queuedCommand) bool {
 	for i := range items {
-		if it := &items[i]; it.partition < 0 || it.scan != nil || it.prefixed && it.Spec.Flags&command.RepliesKey != 0 {
+		if it := &items[i]; it.partition < 0 || it.apart || it.scan != nil || it.prefixed && it.Spec.Flags&command.RepliesKey != 0 {
 			return false
 		}
 	}
@@ -148,7 +154,7 @@ func answerItems(c *conn, items []queuedCommand) {
 	for i := range items {
 		it := &items[i]
 		switch {
-		case it.partition != unplaced:
+		case it.partition != unplaced || it.apart:
 			answerItem(c, it)
 		case it.problem != "":
 			c.replies.fail(it.problem)

@@ -262,8 +262,10 @@ func (p *nodeStream) stream() error {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- p.receive(stream) }()
+	var libraries carried
 	for {
 		for frame := p.nextFrame(); frame != nil; frame = p.nextFrame() {
+			libraries.omit(frame)
 			p.sending.Store(true)
 			err := stream.Send(frame)
 			p.sending.Store(false)
@@ -432,6 +434,11 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 			}
 			k.Reply.Buf = append(k.Reply.Buf[:0], replies[:a.Lengths[i]]...)
 			replies = replies[a.Lengths[i]:]
+		}
+	}
+	for _, t := range a.Traces {
+		if int(t.Command) < len(calls) {
+			calls[t.Command].Scripting.Trace = decodeTrace(t)
 		}
 	}
 	for _, p := range a.Published {

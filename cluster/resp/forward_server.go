@@ -156,6 +156,7 @@ func (v *servedStream) hold() bool {
 }
 
 func (v *servedStream) receive(ctx context.Context, stream grpc.BidiStreamingServer[forwardpb.Request, forwardpb.Response]) error {
+	var libraries carried
 	for {
 		req, err := stream.Recv()
 		if err != nil {
@@ -165,6 +166,7 @@ func (v *servedStream) receive(ctx context.Context, stream grpc.BidiStreamingSer
 			if err := v.waitForRoom(ctx); err != nil {
 				return err
 			}
+			libraries.restore(l)
 			v.run(l)
 		}
 		for _, c := range req.Cancels {
@@ -412,6 +414,9 @@ func answerOf(id uint64, reqs []*command.Request, large []bool) *forwardpb.Answe
 		}
 		a.Lengths[i] = uint32(len(r.Reply.Buf))
 		a.Replies = append(a.Replies, r.Reply.Buf...)
+		if t := r.Scripting.Trace; t != nil {
+			a.Traces = append(a.Traces, encodeTrace(i, t))
+		}
 		for _, p := range r.Published {
 			a.Published = append(a.Published, &forwardpb.Published{Command: uint32(i), Sharded: p.Sharded, Channel: p.Channel, Message: p.Message})
 		}

@@ -41,6 +41,9 @@ func encodeLane(l *lane) *forwardpb.Lane {
 			args = append([][]byte{[]byte(peekWord)}, args...)
 		}
 		w.Commands = appendCommand(w.Commands, args)
+		if shared := k.Scripting.Shared; shared != nil { // the same for all calls of a round
+			w.LibrariesDigest, w.Libraries = []byte(shared.Digest), shared.Dump
+		}
 		flags := flagsOf(k)
 		if reads && k.mayBeLarge() {
 			flags |= flagLarge
@@ -70,7 +73,7 @@ func flagsOf(k *call) (flags byte) {
 	if k.ReadStale {
 		flags |= flagStale
 	}
-	return flags
+	return flags | byte(k.Scripting.Mode&flagsScripting)
 }
 
 func encodeTransaction(req *command.Request) *forwardpb.Transaction {
@@ -151,7 +154,7 @@ func (s *Server) decode(l *forwardpb.Lane) (reqs []*command.Request) {
 	}
 	d := s.newDecoder(l.Commands)
 	all := make([]command.Request, len(l.Flags))
-	transactions := l.Transactions
+	transactions, shared := l.Transactions, sharedOf(l)
 	for i, flags := range l.Flags {
 		spec, args, problem, ok := d.next()
 		if !ok || (spec == command.Exec) != (flags&flagTransaction != 0) {
@@ -160,6 +163,8 @@ func (s *Server) decode(l *forwardpb.Lane) (reqs []*command.Request) {
 		req := &all[i]
 		*req = command.Request{Spec: spec, Args: args, Peek: d.peek, ReadStale: flags&flagStale != 0}
 		req.Reply.RESP3 = flags&flagRESP3 != 0
+		req.Scripting.Mode = command.ScriptMode(flags) & flagsScripting
+		req.Scripting.Shared = shared
 		if spec == command.Exec && problem == "" {
 			if len(transactions) == 0 {
 				return nil

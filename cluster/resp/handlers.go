@@ -23,7 +23,7 @@ var (
 		"client|id": clientID, "client|getname": clientGetName, "client|setname": clientSetName, "client|setinfo": clientSetInfo,
 		"client|no-evict": clientNoEvict, "client|no-touch": clientNoTouch,
 		"client|unblock": clientUnblock, "client|pause": clientPause, "client|unpause": clientUnpause,
-		"config|get": configGet, "config|set": configSet, "config|resetstat": configResetStat,
+		"config|get": configGet, "config|set": configSet, "config|resetstat": configResetStat, "lastsave": lastSave,
 		"slowlog|get": slowlogGet, "slowlog|len": slowlogLen, "slowlog|reset": slowlogReset,
 		"latency|latest": latencyLatest, "latency|history": latencyHistory, "latency|reset": latencyReset,
 		"latency|graph": latencyGraph, "latency|doctor": latencyDoctor, "latency|histogram": latencyHistogram,
@@ -57,6 +57,7 @@ var (
 		"psubscribe": subscribe("psubscribe", pubsub.Pattern), "punsubscribe": unsubscribe("punsubscribe", pubsub.Pattern),
 		"ssubscribe": subscribe("ssubscribe", pubsub.Shard), "sunsubscribe": unsubscribe("sunsubscribe", pubsub.Shard),
 		"publish": publish(false), "spublish": publish(true), "sync": copyNamespace(false), "psync": copyNamespace(true),
+		"save": save, "bgsave": backgroundSave,
 	}
 	partitionWalks = map[string]func(rd *round, spec *command.Spec, args [][]byte) (problem string){
 		"scan": scan, "randomkey": randomKey, "revscan": table, "advscan": table, "advrevscan": table, "fullscan": table,

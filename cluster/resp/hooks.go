@@ -37,6 +37,9 @@ func (c *conn) hooks(spec *command.Spec, args [][]byte) (problem string) {
 		}
 	}
 	if hooked&hookMonitor != 0 {
+		if c.round.scripts.shown { // the lines of the script come first
+			c.round.finish()
+		}
 		feedMonitors(c, spec, args)
 	}
 	return ""

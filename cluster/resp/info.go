@@ -78,6 +78,8 @@ func infoFields(who *session, section string) []InfoField {
 		f = who.srv.infoClients()
 	case "memory":
 		f = who.srv.infoMemory()
+	case "persistence":
+		f = who.srv.infoSaves()
 	case "stats":
 		f = who.srv.infoStats()
 	case "cluster":

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -55,6 +56,11 @@ func feedMonitors(c *conn, spec *command.Spec, args [][]byte) {
 	if spec.Flags&(command.SkipMonitor|command.Admin) != 0 && spec.Flags&command.Scripted == 0 {
 		return
 	}
+	showMonitors(c, c.session.mu.database, c.nc.RemoteAddr().String(), redacted(spec, args))
+}
+
+// showMonitors shows a command of a client or its script. from is the client's address, or "lua".
+func showMonitors(c *conn, database int, from string, args [][]byte) {
 	owner := c.session.owner()
 	var line []byte
 	all := &c.srv.monitors
@@ -65,7 +71,7 @@ func feedMonitors(c *conn, spec *command.Spec, args [][]byte) {
 			continue
 		}
 		if line == nil {
-			line = monitorLine(c, spec, args)
+			line = monitorLine(c.srv.now(), database, from, args)
 		}
 		m.pushes.add(line, monitorBuffer)
 	}
@@ -81,10 +87,9 @@ func (c *conn) mayMonitor(o owner) bool {
 	return c.session.mu.home == o.namespace && c.session.mu.authed
 }
 
-func monitorLine(c *conn, spec *command.Spec, args [][]byte) []byte {
-	now := c.srv.now()
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, c.session.mu.database, c.nc.RemoteAddr())
-	for _, a := range redacted(spec, args) {
+func monitorLine(now time.Time, database int, from string, args [][]byte) []byte {
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, database, from)
+	for _, a := range args {
 		line = append(line, ' ')
 		line = appendQuoted(line, a)
 	}

@@ -105,6 +105,15 @@ type Options struct {
 	// OpenDatabase creates a database of a namespace, unless it exists, and returns when this node can serve
 	// it. If it is nil, clients have database 0 only.
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
+	// OlderNodes reports whether a node of the cluster finds libraries of functions only in the selected
+	// database. FUNCTION stores them there as long as that holds. It may be nil.
+	OlderNodes func() bool
+	// Glance is Backend.Info for a script, for the sections "replication", "raft", "cdc" and "keyspace". A
+	// partition's goroutine calls it, so it must not wait for any partition. It may be nil.
+	Glance func(ns *Namespace, section string) []InfoField
+	// Save makes everything durable that the node's replicas have applied. It fails if stop is closed
+	// first. If it is nil, SAVE and BGSAVE are refused.
+	Save func(stop <-chan struct{}) error
 	// ResetStats sets the counters in Backend.Info to 0, for CONFIG RESETSTAT. It may be nil.
 	ResetStats func()
 	// Guard says which clients need a password. If it is nil, every client may use the namespaces

@@ -51,7 +51,7 @@ func (q *replies) reset() {
 			k.args = nil
 		}
 		k.Args, k.ns, k.rest = nil, nil, nil
-		k.Queue, k.Watched, k.Published = nil, nil, nil
+		k.Queue, k.Watched, k.Published, k.Scripting = nil, nil, nil, command.Scripting{}
 	}
 	if len(q.calls) > roundLimit {
 		q.calls = q.calls[:roundLimit:roundLimit]

@@ -22,6 +22,7 @@ type round struct {
 	borrowed int64      // bytes to give back to the node's budget at the end of the round
 	wrote    *Namespace // namespace of the connection's last write
 	partOf   []int32    // see partIndex
+	scripts  roundScripts
 	// putPushes adds pushes to the output. It is nil if the client gets none.
 	putPushes func()
 }
@@ -40,6 +41,7 @@ func (rd *round) separateLargeReads(write bool) {
 
 // send appends a call to its partition's lane.
 func (rd *round) send(k *call) {
+	rd.equip(k)
 	rd.lanes.add(k)
 	if k.isWrite() {
 		rd.wrote = k.ns
@@ -93,6 +95,7 @@ func (rd *round) end(biggest int) {
 		rd.srv.budget.reserve(-rd.borrowed)
 	}
 	rd.borrowed, rd.large = 0, false
+	rd.scripts.shown, rd.scripts.shared.current = false, false
 }
 
 // Limits of the reads that may wait behind writes in a round. Their replies have unknown sizes and

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"strings"
 	"sync"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -95,21 +94,24 @@ func (s *sentScripts) forget() {
 
 var scriptLoad = command.Lookup([]byte("script")).Subcommand([]byte("load"))
 
-// spreadScript loads the script of an EVAL into all partitions, if this node hasn't seen it
-// before. If that fails, EVALSHA may answer NOSCRIPT, for which clients are prepared.
+// spreadScript loads the script of an EVAL into all partitions of all databases, if this node hasn't
+// seen it before. If that fails, EVALSHA may answer NOSCRIPT, for which clients are prepared.
 func (rd *round) spreadScript(ns *Namespace, spec *command.Spec, args [][]byte) {
-	if spec.Name != "eval" && spec.Name != "eval_ro" || !rd.srv.sent.first(ns.Name, args[1]) {
+	if spec.Name != "eval" && spec.Name != "eval_ro" || !rd.srv.sent.first(ns.home(), args[1]) {
 		return
 	}
 	rd.finish()
 	whole := rd.replies.newCall()
 	whole.Spec, whole.Args = scriptLoad, [][]byte{[]byte("script"), []byte("load"), args[1]}
-	for p := range ns.Partitions {
-		if rd.session.kind != ClusterPort || rd.session.covers(p) {
-			part := rd.newPart(whole, ns, p, false, false)
-			part.Args = whole.Args
-			rd.start(part)
-		}
+	all := []*Namespace{ns}
+	if rd.session.kind != ClusterPort {
+		all = rd.srv.allDatabases(ns)
+	}
+	for _, db := range all {
+		rd.copyToAll(whole, db, whole.Args)
+	}
+	for _, part := range whole.parts {
+		rd.start(part)
 	}
 	rd.lanes.run()
 	rd.end(0)
@@ -120,7 +122,7 @@ func (rd *round) spreadScript(ns *Namespace, spec *command.Spec, args [][]byte) 
 // move between two of these calls. Commands that change libraries are left out: FUNCTION LOAD would
 // fail at the second node.
 func sameAtEveryNode(spec *command.Spec) bool {
-	return spec.Flags&command.Scripted != 0 && (spec.Flags&command.Write == 0 || strings.HasPrefix(spec.Name, "script|"))
+	return spec.Flags&command.Scripted != 0 && (spec.Flags&command.Write == 0 || isScriptCommand(spec))
 }
 
 // relayToAll runs a command at the leaders of all partitions, in a round of its own.

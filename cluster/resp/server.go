@@ -36,6 +36,8 @@ type Server struct {
 	budget    budget
 	cursors   cursors
 	sent      sentScripts
+	loans     loans
+	saves     saves
 	scanJobs  atomic.Int64 // running scans of tables
 	runID     string
 	settings  settings
@@ -74,6 +76,7 @@ func New(opt Options) (*Server, error) {
 	opt = opt.withDefaults()
 	s := &Server{opt: opt, backend: opt.Backend, stop: make(chan struct{}), runID: randomHex(20)}
 	s.started = s.now()
+	s.saves.last = s.started
 	s.budget.limit = opt.MemoryBudget
 	s.stats.init()
 	s.settings.init(&opt)

@@ -14,6 +14,8 @@ import (
 // before any client can read them. A client that reads another key is told at once that the key may
 // have changed.
 type tracked struct {
+	recent recentChanges
+
 	active atomic.Int64 // number of tracking clients; without one, changes cost nothing
 	mu     struct {
 		sync.Mutex
@@ -99,6 +101,7 @@ func (t *tracked) dropAll(namespace string) {
 	if t.active.Load() == 0 {
 		return
 	}
+	t.recent.note(nil)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for k := range t.mu.keys {
@@ -121,6 +124,7 @@ func (s *Server) KeysChanged(namespace string, keys [][]byte, writers []command.
 		s.tracked.dropAll(namespace)
 		return
 	}
+	s.tracked.recent.note(keys)
 	var own ownChanges
 	if len(writers) > 0 {
 		own = make(ownChanges)

@@ -68,6 +68,7 @@ type queuedCommand struct {
 	scan      *cursor // for SCAN and scans of elements: the position to continue from
 	problem   string  // an error that EXEC finds; it becomes the command's reply
 	reply     []byte  // the partitions' reply, once EXEC has it
+	apart     bool    // it concerns several databases, and gets its reply from runApart
 }
 
 func (tx *transaction) multi(r *command.Reply) {
@@ -147,6 +148,10 @@ func (tx *transaction) queue(r *command.Reply, spec *command.Spec, args [][]byte
 func (tx *transaction) route(it *queuedCommand, args [][]byte) (problem string) {
 	if problem := tx.session.leavesDatabase(it.Spec, args); problem != "" {
 		return problem
+	}
+	// SCRIPT runs in the transaction as well, so that a later EVALSHA in it sees the effect.
+	if it.apart = tx.session.concernsDatabases(it.Spec); it.apart && !isScriptCommand(it.Spec) {
+		return ""
 	}
 	switch it.Spec.Scope {
 	case command.ScopeConnection:

@@ -673,14 +673,18 @@ type Lane struct {
 	Commands []byte `protobuf:"bytes,5,opt,name=commands,proto3" json:"commands,omitempty"`
 	// flags has one byte for each command: 1 reply in RESP3, 2 any replica may answer, 4 a large reply
 	// may be left to Read, 8 the command runs the next one of transactions. A command that may wait has
-	// a lane of its own.
+	// a lane of its own. 16, 32, 64 and 128 are those of command.ScriptMode; earlier releases ignore them.
 	Flags        []byte         `protobuf:"bytes,6,opt,name=flags,proto3" json:"flags,omitempty"`
 	Transactions []*Transaction `protobuf:"bytes,7,rep,name=transactions,proto3" json:"transactions,omitempty"`
 	// password is the namespace's. It is needed if the sender connects from an address that isn't known as
 	// a node's.
-	Password      []byte `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Password []byte `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`
+	// libraries_digest and libraries are the commands' command.SharedLibraries. libraries is left out if
+	// the stream has carried it since the libraries on it last exceeded 16 MiB.
+	LibrariesDigest []byte `protobuf:"bytes,12,opt,name=libraries_digest,json=librariesDigest,proto3" json:"libraries_digest,omitempty"`
+	Libraries       []byte `protobuf:"bytes,13,opt,name=libraries,proto3" json:"libraries,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Lane) Reset() {
@@ -769,6 +773,20 @@ func (x *Lane) GetPassword() []byte {
 	return nil
 }
 
+func (x *Lane) GetLibrariesDigest() []byte {
+	if x != nil {
+		return x.LibrariesDigest
+	}
+	return nil
+}
+
+func (x *Lane) GetLibraries() []byte {
+	if x != nil {
+		return x.Libraries
+	}
+	return nil
+}
+
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       []*Answer              `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -825,6 +843,7 @@ type Answer struct {
 	Replies []byte   `protobuf:"bytes,5,opt,name=replies,proto3" json:"replies,omitempty"`
 	// published are the messages that scripts have published. The client's node sends them.
 	Published     []*Published `protobuf:"bytes,6,rep,name=published,proto3" json:"published,omitempty"`
+	Traces        []*Trace     `protobuf:"bytes,12,rep,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -901,6 +920,135 @@ func (x *Answer) GetPublished() []*Published {
 	return nil
 }
 
+func (x *Answer) GetTraces() []*Trace {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
+// Trace is the command.Trace of a command whose flags ask for one.
+type Trace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// command is the index of the script's command in the lane.
+	Command       uint32    `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
+	Called        []*Called `protobuf:"bytes,2,rep,name=called,proto3" json:"called,omitempty"`
+	Omitted       uint64    `protobuf:"varint,3,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	Reads         [][]byte  `protobuf:"bytes,4,rep,name=reads,proto3" json:"reads,omitempty"`
+	MoreReads     bool      `protobuf:"varint,5,opt,name=more_reads,json=moreReads,proto3" json:"more_reads,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trace) Reset() {
+	*x = Trace{}
+	mi := &file_forward_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trace) ProtoMessage() {}
+
+func (x *Trace) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trace.ProtoReflect.Descriptor instead.
+func (*Trace) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Trace) GetCommand() uint32 {
+	if x != nil {
+		return x.Command
+	}
+	return 0
+}
+
+func (x *Trace) GetCalled() []*Called {
+	if x != nil {
+		return x.Called
+	}
+	return nil
+}
+
+func (x *Trace) GetOmitted() uint64 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+func (x *Trace) GetReads() [][]byte {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+func (x *Trace) GetMoreReads() bool {
+	if x != nil {
+		return x.MoreReads
+	}
+	return false
+}
+
+type Called struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Args          [][]byte               `protobuf:"bytes,1,rep,name=args,proto3" json:"args,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Called) Reset() {
+	*x = Called{}
+	mi := &file_forward_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Called) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Called) ProtoMessage() {}
+
+func (x *Called) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Called.ProtoReflect.Descriptor instead.
+func (*Called) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Called) GetArgs() [][]byte {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
 type Published struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// command is the index of the script's command in the lane.
@@ -914,7 +1062,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1074,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1087,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{13}
+	return file_forward_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Published) GetCommand() uint32 {
@@ -1013,7 +1161,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x04Part\x123\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x14\n" +
 	"\x05reply\x18\x02 \x01(\fR\x05reply\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\bR\x04last\"\x83\x02\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\"\xcc\x02\n" +
 	"\x04Lane\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -1024,16 +1172,28 @@ const file_forward_proto_rawDesc = "" +
 	"\bcommands\x18\x05 \x01(\fR\bcommands\x12\x14\n" +
 	"\x05flags\x18\x06 \x01(\fR\x05flags\x12A\n" +
 	"\ftransactions\x18\a \x03(\v2\x1d.zankv.forward.v1.TransactionR\ftransactions\x12\x1a\n" +
-	"\bpassword\x18\b \x01(\fR\bpassword\">\n" +
+	"\bpassword\x18\b \x01(\fR\bpassword\x12)\n" +
+	"\x10libraries_digest\x18\f \x01(\fR\x0flibrariesDigest\x12\x1c\n" +
+	"\tlibraries\x18\r \x01(\fR\tlibraries\">\n" +
 	"\bResponse\x122\n" +
-	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xd8\x01\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\x89\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\boutcomes\x18\x03 \x01(\fR\boutcomes\x12\x18\n" +
 	"\alengths\x18\x04 \x03(\rR\alengths\x12\x18\n" +
 	"\areplies\x18\x05 \x01(\fR\areplies\x129\n" +
-	"\tpublished\x18\x06 \x03(\v2\x1b.zankv.forward.v1.PublishedR\tpublished\"s\n" +
+	"\tpublished\x18\x06 \x03(\v2\x1b.zankv.forward.v1.PublishedR\tpublished\x12/\n" +
+	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\"\xa2\x01\n" +
+	"\x05Trace\x12\x18\n" +
+	"\acommand\x18\x01 \x01(\rR\acommand\x120\n" +
+	"\x06called\x18\x02 \x03(\v2\x18.zankv.forward.v1.CalledR\x06called\x12\x18\n" +
+	"\aomitted\x18\x03 \x01(\x04R\aomitted\x12\x14\n" +
+	"\x05reads\x18\x04 \x03(\fR\x05reads\x12\x1d\n" +
+	"\n" +
+	"more_reads\x18\x05 \x01(\bR\tmoreReads\"\x1c\n" +
+	"\x06Called\x12\x12\n" +
+	"\x04args\x18\x01 \x03(\fR\x04args\"s\n" +
 	"\tPublished\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x12\x18\n" +
 	"\asharded\x18\x02 \x01(\bR\asharded\x12\x18\n" +
@@ -1062,7 +1222,7 @@ func file_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_forward_proto_goTypes = []any{
 	(Refusal)(0),        // 0: zankv.forward.v1.Refusal
 	(*Question)(nil),    // 1: zankv.forward.v1.Question
@@ -1078,7 +1238,9 @@ var file_forward_proto_goTypes = []any{
 	(*Lane)(nil),        // 11: zankv.forward.v1.Lane
 	(*Response)(nil),    // 12: zankv.forward.v1.Response
 	(*Answer)(nil),      // 13: zankv.forward.v1.Answer
-	(*Published)(nil),   // 14: zankv.forward.v1.Published
+	(*Trace)(nil),       // 14: zankv.forward.v1.Trace
+	(*Called)(nil),      // 15: zankv.forward.v1.Called
+	(*Published)(nil),   // 16: zankv.forward.v1.Published
 }
 var file_forward_proto_depIdxs = []int32{
 	2,  // 0: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
@@ -1090,16 +1252,18 @@ var file_forward_proto_depIdxs = []int32{
 	7,  // 6: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
 	13, // 7: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
 	0,  // 8: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	14, // 9: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
-	5,  // 10: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	9,  // 11: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	12, // 12: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	10, // 13: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	16, // 9: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	14, // 10: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
+	15, // 11: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	5,  // 12: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	9,  // 13: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	12, // 14: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	10, // 15: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	14, // [14:16] is the sub-list for method output_type
+	12, // [12:14] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }
@@ -1113,7 +1277,7 @@ func file_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_forward_proto_rawDesc), len(file_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

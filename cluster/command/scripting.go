@@ -1,0 +1,51 @@
+package command
+
+import "crypto/sha1"
+
+// Scripting is what the front end and a partition tell each other about the scripts of a Request. It is
+// zero for nearly all requests. A leader of an earlier release ignores it.
+type Scripting struct {
+	Mode ScriptMode
+	// Shared are the libraries of the namespace, for a request to one of its databases 1 to 15.
+	Shared *SharedLibraries
+	// Trace is set by the partition, if Mode asks for it and a script has called a command.
+	Trace *Trace
+}
+
+// ScriptMode holds the options of Scripting. The numbers are those of a command's flags between nodes.
+type ScriptMode uint8
+
+const (
+	// OnClusterPort says that the client uses a cluster port. Its scripts are never forwarded.
+	OnClusterPort ScriptMode = 1
+	// TraceCommands asks for Trace.Commands, TraceReads for Trace.Reads.
+	TraceCommands ScriptMode = 16
+	TraceReads    ScriptMode = 32
+	// Lend asks for code on behalf of another database. SCRIPT EXISTS replies the body of its first
+	// script, or null. FUNCTION DUMP replies null if Shared.Digest is still that of the libraries.
+	Lend ScriptMode = 64
+	// Yield makes FUNCTION delete the libraries that it would store. They are stored in database 0.
+	Yield ScriptMode = 128
+)
+
+// SharedLibraries are the libraries of a namespace at one moment. The value is immutable.
+type SharedLibraries struct {
+	Digest string // identifies Dump
+	Dump   []byte // as FUNCTION DUMP returns it
+}
+
+// ShareLibraries returns the libraries of a dump, which must not change afterwards.
+func ShareLibraries(dump []byte) *SharedLibraries {
+	digest := sha1.Sum(dump)
+	return &SharedLibraries{Digest: string(digest[:]), Dump: dump}
+}
+
+// Trace is what the scripts of a request have done.
+type Trace struct {
+	// Commands are the commands that they called, in order. Omitted counts those that didn't fit.
+	Commands [][][]byte
+	Omitted  uint64
+	// Reads are the keys that they read without declaring them. MoreReads says that not all fit.
+	Reads     [][]byte
+	MoreReads bool
+}
