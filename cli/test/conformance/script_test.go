@@ -64,6 +64,9 @@ func (l *layerScripts) Run(_ *command.Spec, args [][]byte, reply *command.Reply)
 // Publish implements script.Host.
 func (l *layerScripts) Publish(command.Publication) (int64, error) { return 0, nil }
 
+// Trace implements script.Host.
+func (l *layerScripts) Trace([][]byte) {}
+
 // Log implements script.Host.
 func (l *layerScripts) Log(int, string) {}
 

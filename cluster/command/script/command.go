@@ -69,6 +69,7 @@ func (m *machine) runCommand() (problem string) {
 	case spec.Group == "stream" && command.BlockAt(args) > 0:
 		return "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
 	}
+	m.call.Host.Trace(args)
 	limits := m.call.Limits
 	if limits == nil {
 		limits = &command.DefaultLimits
@@ -76,7 +77,8 @@ func (m *machine) runCommand() (problem string) {
 	if problem := spec.Check(args, limits); problem != "" {
 		return problem
 	}
-	if spec.Scope == command.ScopeConnection {
+	aboutNode := spec.Name == "info" || spec.Name == "lastsave" || strings.HasPrefix(spec.Name, "pubsub|")
+	if spec.Scope == command.ScopeConnection && !aboutNode {
 		return m.runConnection(spec)
 	}
 	m.stopped = m.call.Host.Run(spec, args, &m.answer)

@@ -26,12 +26,14 @@ const errReadOnlyCommand = "ERR Can not execute a script with write flag using *
 // Host evaluates the commands of a script.
 type Host interface {
 	// Run evaluates a command whose arguments have passed Spec.Check, and appends its reply. An error
-	// ends the script, and Run returns it.
+	// ends the script, and Eval returns it. Run also answers INFO, LASTSAVE and PUBSUB.
 	Run(spec *command.Spec, args [][]byte, reply *command.Reply) error
+	// Trace is told of each command that the script may call, before it runs. args are borrowed.
+	Trace(args [][]byte)
 	// Log takes a message of redis.log. The level is 0 for debug, up to 3 for a warning.
 	Log(level int, text string)
 	// Publish takes a message for the subscribers of a channel, and returns their number. An error ends
-	// the script, and Run returns it. The host copies the message.
+	// the script, and Eval returns it. The host copies the message.
 	Publish(m command.Publication) (receivers int64, err error)
 }
 
