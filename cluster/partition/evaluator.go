@@ -33,10 +33,11 @@ type memo struct {
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
 	libraries script.Libraries          // of functions; nil if they have to be read
+	former    script.Libraries          // those that the next reading can keep
 	sharing   sharing
-	// librariesChanged has the next request forget libraries and sharing. The rest of a transaction
-	// would read the old rows again.
-	librariesChanged bool
+	// changed names the libraries that a request has changed. Only the next request forgets them,
+	// because the rest of a transaction would read the old rows again.
+	changed []string
 }
 
 func newMemo() memo { return memo{scripts: make(map[string]*script.Script)} }

@@ -44,8 +44,8 @@ var (
 func (s *scripts) begin(l *lane, req *command.Request) {
 	s.req, s.sent, req.Published = req, 0, nil
 	s.tracer, req.Scripting.Trace = tracer{of: &req.Scripting, used: &l.traced}, nil
-	if memo := &s.eval.memo; memo.librariesChanged {
-		memo.libraries, memo.sharing, memo.librariesChanged = nil, sharing{}, false
+	if memo := &s.eval.memo; memo.changed != nil {
+		memo.forgetLibraries()
 	}
 }
 

@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"fmt"
-
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
@@ -18,18 +16,14 @@ func (s *scripts) libraries() (script.Libraries, error) {
 		return s.eval.memo.libraries, nil
 	}
 	all := script.Libraries{}
-	var problem string
 	err := s.eval.applier.store.Own(event.OwnLibrary, func(id, code []byte) bool {
-		all[string(id)], problem = script.NewLibrary(string(code))
-		return problem == ""
+		all[string(id)] = s.eval.memo.former.Stored(string(code))
+		return true
 	})
-	if err == nil && problem != "" {
-		err = fmt.Errorf("a stored library of functions can't be loaded: %s", problem)
-	}
 	if err != nil {
 		return nil, err
 	}
-	s.eval.memo.libraries = all
+	s.eval.memo.libraries, s.eval.memo.former = all, nil
 	return all, nil
 }
 
@@ -68,7 +62,17 @@ func (s *scripts) Function(c *command.Context) error {
 			code = ""
 		}
 		s.change(event.OwnLibrary, name, code)
-		s.eval.memo.librariesChanged = true
+		s.eval.memo.changed = append(s.eval.memo.changed, name)
 	})
 	return nil
+}
+
+// forgetLibraries has the next command read the libraries again. Those that haven't changed keep their
+// variables, and aren't compiled again.
+func (m *memo) forgetLibraries() {
+	m.former = m.libraries
+	for _, name := range m.changed {
+		delete(m.former, name)
+	}
+	m.libraries, m.sharing, m.changed = nil, sharing{}, nil
 }

@@ -78,10 +78,7 @@ func (s *scripts) visible(spec *command.Spec, own script.Libraries) (all script.
 	isTaken := func(f script.Function) bool { return taken[strings.ToLower(f.Name)] }
 	all = maps.Clone(own)
 	for _, code := range codes {
-		l, problem := script.NewLibrary(code)
-		if problem != "" {
-			return nil, unusable + strings.Join(strings.Fields(problem), " ")
-		}
+		l := memo.visible.Stored(code)
 		if own[l.Name] == nil && !slices.ContainsFunc(l.Functions, isTaken) {
 			all[l.Name] = l
 		}

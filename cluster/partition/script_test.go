@@ -220,6 +220,21 @@ func TestFunctionsAreStored(t *testing.T) {
 	})
 }
 
+// A library keeps its variables while others come and go, until it is loaded again.
+func TestLibraryKeepsItsVariables(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newCluster(t, 1, nil).leader()
+		load := func(name string) *command.Request {
+			return request("function", "load", "replace",
+				"#!lua name="+name+"\nlocal n = 0 redis.register_function('"+name+"', function() n = n + 1 return n end)")
+		}
+		for i, change := range []*command.Request{load("a"), load("b"), request("function", "delete", "b"), load("a")} {
+			m.run(change)
+			expect(t, "count", m.run(request("fcall", "a", "0")), fmt.Sprintf(":%d\r\n", i%3+1))
+		}
+	})
+}
+
 // A script may run for longer than a client waits for raft. That time doesn't count, neither for the
 // script nor for a write before it.
 func TestSlowScriptIsAnswered(t *testing.T) {

@@ -40,7 +40,7 @@ func (all Libraries) find(name string) (*Library, *Function) {
 func (all Libraries) Call(c *command.Context, host Host) error {
 	l, f := all.find(string(c.Args[1]))
 	if f == nil {
-		c.Reply.Error(noFunction)
+		c.Reply.Error(all.notFound())
 		return nil
 	}
 	keys, args, ok := c.ScriptArguments()
@@ -53,6 +53,16 @@ func (all Libraries) Call(c *command.Context, host Host) error {
 		return nil
 	}
 	return l.call(f.Name, newCall(c, keys, args, noWrites, host))
+}
+
+// notFound returns the error for an unknown function. It may be in a library that can't be loaded.
+func (all Libraries) notFound() string {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if problem := all[name].problem; problem != "" {
+			return oneLine(noFunction + ", and the library '" + name + "' can't be loaded: " + problem)
+		}
+	}
+	return noFunction
 }
 
 // Answer answers FUNCTION. It calls change for each library that changes, with "" for one that is

@@ -13,7 +13,8 @@ import (
 type Library struct {
 	Name, Code string
 	functions
-	home *home
+	home    *home
+	problem string // why it has no functions
 }
 
 // home is the machine of a library. It is closed when the library becomes garbage.
@@ -57,19 +58,37 @@ const (
 
 // NewLibrary compiles a library and finds its functions. problem is the error reply, or "".
 func NewLibrary(code string) (l *Library, problem string) {
-	l = &Library{Code: code, home: &home{}}
-	if problem = l.readName(); problem != "" {
-		return nil, problem
+	if l = examine(code, loadTime); l.problem != "" {
+		return nil, l.problem
+	}
+	return l, ""
+}
+
+// Stored returns the library for code that FUNCTION LOAD has accepted once. That is the one in the map
+// if its code is the same, so it keeps its variables. If this release can't load the code, the library
+// has no functions, but it can still be listed, dumped, replaced and deleted.
+func (all Libraries) Stored(code string) *Library {
+	named := Library{Code: code}
+	named.readName()
+	if l := all[named.Name]; l != nil && l.Code == code && l.problem == "" {
+		return l
+	}
+	return examine(code, DefaultTime) // a busy node could miss loadTime
+}
+
+func examine(code string, limit time.Duration) *Library {
+	l := &Library{Code: code, home: &home{}}
+	if l.problem = l.readName(); l.problem != "" {
+		return l
 	}
 	// Most partitions never call a given library, so it gets no lasting machine yet.
 	var m machine
 	defer m.close()
-	if problem = m.load(code, loadTime); problem != "" {
-		return nil, problem
+	if l.problem = m.load(code, limit); l.problem == "" {
+		l.functions = m.functions
+		runtime.AddCleanup(l, (*home).leave, l.home)
 	}
-	l.functions = m.functions
-	runtime.AddCleanup(l, (*home).leave, l.home)
-	return l, ""
+	return l
 }
 
 func (h *home) leave() {
@@ -169,7 +188,6 @@ func (l *Library) call(name string, c *Call) error {
 	defer l.home.Unlock()
 	m := &l.home.machine
 	if !m.isOpen() {
-		// The code has met loadTime once. A busy node must not fail calls because of it.
 		if problem := m.load(l.Code, DefaultTime); problem != "" {
 			m.close()
 			c.Reply.Error(oneLine(problem))

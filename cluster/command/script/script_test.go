@@ -339,6 +339,22 @@ func TestLibraryRunsOnce(t *testing.T) {
 	}
 }
 
+// Former releases stored names that differ only in case, and may have stored code that Lua refuses.
+func TestStoredLibraries(t *testing.T) {
+	all := Libraries{}
+	for name, function := range map[string]string{"a": "'f'", "b": "'F'", "broken": "'g' +"} {
+		all[name] = all.Stored("#!lua name=" + name + "\nredis.register_function(" + function + ", function() end)")
+	}
+	for function, library := range map[string]string{"f": "a", "F": "b"} {
+		if l, _ := all.find(function); l != all[library] {
+			t.Errorf("%s is in %s", function, l.Name)
+		}
+	}
+	if got := all.notFound(); !strings.Contains(got, "'broken' can't be loaded: ERR Error compiling function") {
+		t.Error(got)
+	}
+}
+
 // A library that nobody knows any more frees its Lua state.
 func TestLibraryIsFreed(t *testing.T) {
 	l := newLibrary(t, "#!lua name=l\nredis.register_function('f', function() return 1 end)")
