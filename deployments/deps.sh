@@ -10,7 +10,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 packages=()
 for purpose in "$@"; do
   case $purpose in
-    build) packages+=(gcc libc6-dev)
+    build) packages+=(gcc libc6-dev liblua5.1-0-dev)
       # What fetches the toolchain and RocksDB's library, if that is still to be done.
       if "$here/go/install.sh" --needed; then packages+=(python3-pip); fi
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds what other machines install, for the kind of processor that this one has, into dist/:
 #
-#   zankv-VERSION-linux-ARCH.tar.gz  bin/ and lib/, to be unpacked anywhere
+#   zankv-VERSION-linux-ARCH.tar.gz  bin/, lib/ and share/, to be unpacked anywhere
 #   zankv_VERSION_ARCH.deb           the same under /usr, with systemd units that start nothing by themselves
 #
 # `make dist` runs it with VERSION and LDFLAGS. Both hold the same programs, which look for RocksDB in ../lib/zankv beside their own folder.
@@ -13,12 +13,20 @@ glibc=2.35 # Ubuntu 22.04's, the oldest that we promise
 arch=$(go env GOARCH)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || date +%s)}
 
+# Lua is linked into the programs, and its license demands that its notice goes with them.
+notice=${LUA_NOTICE:-/usr/share/doc/liblua5.1-0-dev/copyright}
+if ! grep -qs 'Copyright.*PUC-Rio' "$notice"; then
+  echo "dist: $notice doesn't hold Lua's copyright notice: install liblua5.1-0-dev, or set LUA_NOTICE to a file that does" >&2
+  exit 1
+fi
+
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # shellcheck disable=SC2153 # make sets VERSION
 name=zankv-$VERSION-linux-$arch
 root=$work/$name
 mkdir -p "$root/bin" "$root/lib/zankv" dist
+install -D -m 644 "$notice" "$root/share/doc/zankv/copyright.lua5.1"
 
 rocksdb=$(deployments/rocksdb/install.sh --home)
 # shellcheck disable=SC2016 # $ORIGIN is the loader's
@@ -44,7 +52,7 @@ version=${VERSION#v}
 version=${version//-/+}
 package=$work/deb
 mkdir -p "$package/DEBIAN" "$package/usr/lib/systemd/system"
-cp -r "$root/bin" "$root/lib" "$package/usr/"
+cp -r "$root/bin" "$root/lib" "$root/share" "$package/usr/"
 cp deployments/packages/zankv.service deployments/packages/placedriver.service "$package/usr/lib/systemd/system/"
 cat > "$package/DEBIAN/control" <<END
 Package: zankv

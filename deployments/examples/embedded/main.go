@@ -1,5 +1,6 @@
 // Command embedded runs a ZanKV cluster within another program, writes to it, and reads and checks
-// the changes. It uses only packages that other programs may import.
+// the changes. It uses only packages that other programs may import. Building it needs cgo,
+// RocksDB and Lua: `eval "$(make rocksdb)"` provides both libraries.
 package main
 
 import (
