@@ -23,7 +23,9 @@ const (
 	turnMulti    = 113
 	turnSnapshot = 114
 	turnDelivery = 115
-	turnTypes    = 116 // and one more for each further command
+	turnLoop     = 116
+	turnFcall    = 117
+	turnTypes    = 118 // and one more for each further command
 )
 
 // diskName is the section that always runs, because figures of writes mean nothing without the
