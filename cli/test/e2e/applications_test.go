@@ -37,6 +37,7 @@ func TestApplications(t *testing.T) {
 		{"node/socketio.js", node, []string{"node"}},
 		{"node/ratelimit.js", node, []string{"node"}},
 		{"java/RedissonObjects.java", "CLASSPATH=", java},
+		{"java/RedissonQueues.java", "CLASSPATH=", java},
 		{"java/SpringSessions.java", "CLASSPATH=", java},
 	}
 	if system, err := os.ReadFile("/etc/os-release"); err == nil && strings.Contains(string(system), "VERSION_CODENAME=bookworm") {
