@@ -10,14 +10,19 @@ local function show(v, depth)
   if type(v) == 'boolean' then return tostring(v) end
   if type(v) ~= 'table' or depth > 3 then return type(v) end
   local text = '{'
-  for k, x in next, v do text = text .. show(k, depth + 1) .. '=' .. show(x, depth + 1) .. ',' end
+  for k, x in next, v do
+    if k ~= 'ignore_error_stats_update' then -- Redis's own bookkeeping in an error
+      text = text .. show(k, depth + 1) .. '=' .. show(x, depth + 1) .. ','
+    end
+  end
   return text .. '}'
 end
 -- note records one result of the program.
 local function note(...)
   local text = ''
   for k = 1, select('#', ...) do text = text .. show((select(k, ...)), 1) .. ' ' end
-  notes[#notes + 1] = text
+  -- Redis's pcall returns a stray nil after an error that is a table.
+  notes[#notes + 1] = string.gsub(text, '(false {.*} )nil $', '%1')
 end
 local function try(...) note(pcall(...)) end
 local function finish()
