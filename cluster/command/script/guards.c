@@ -40,6 +40,9 @@ int zk_compile(lua_State *L, const char *code, size_t size, const char *name) {
 		code = lua_tolstring(L, -1, &size);
 	}
 	int status = luaL_loadbuffer(L, code, size, name);
+	if (status != 0 && strstr(lua_tostring(L, -1), "nesting of [[...]] is deprecated")) {
+		status = zk_load_nested_brackets(L, code, size, name);
+	}
 	lua_replace(L, top + 1);
 	lua_settop(L, top + 1);
 	return status;

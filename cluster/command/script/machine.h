@@ -103,6 +103,9 @@ int zk_wrapped(lua_State *L);
 void zk_guard_libraries(lua_State *L);
 int zk_compile(lua_State *L, const char *code, size_t size, const char *name);
 
+// brackets.c
+int zk_load_nested_brackets(lua_State *L, const char *code, size_t size, const char *name);
+
 // random.c
 void zk_replace_random(lua_State *L);
 void zk_seed(struct machine *m, uint32_t seed);
