@@ -55,13 +55,14 @@
 //  12. No value that a client may keep (CLIENT TRACKING) is older than a reply that it has received.
 //     See tracking.go. In BCAST mode that holds as soon as the client has the messages under way.
 //  13. A message never comes between the parts of a reply, nor before the reply that confirms its
-//     subscription. Nobody waits for a client to take its messages.
+//     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds for
+//     invalidations and MONITOR's lines. Nobody waits for a client to take its messages.
 //
 // # Concurrency
 //
 // Server's methods may be called concurrently. Run owns the timers; Serve owns its listener and
 // the connections' goroutines; Close waits for all of them. Lock order: monitors.mu, tracked.mu or
-// the lock of pubsub.Broker before session.mu and pushes.mu, forwarder.mu before nodeStream.mu.
+// the lock of pubsub.Broker before pushes.mu before session.mu, forwarder.mu before nodeStream.mu.
 //
 // # Crash safety
 //

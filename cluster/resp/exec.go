@@ -146,8 +146,8 @@ func resume(who *session, it *queuedCommand) bool {
 
 // answerItems writes the reply of EXEC.
 func answerItems(c *conn, items []queuedCommand) {
-	c.tx.answering = true
-	defer func() { c.tx.answering = false }()
+	end := c.beginExecReply(items)
+	defer end()
 	r := c.replies.begin()
 	r.Array(len(items))
 	c.replies.end(r)

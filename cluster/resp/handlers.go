@@ -98,6 +98,9 @@ func handlerOf(family, spec *command.Spec) func(c *conn, args [][]byte) (problem
 	} else if h := transactionAnswers[spec.Name]; h != nil {
 		answer = func(c *conn, r *command.Reply, _ [][]byte) { h(&c.tx, r) }
 	}
+	if switchesPushes(spec) {
+		return switching(answer)
+	}
 	if answer != nil {
 		return func(c *conn, args [][]byte) string {
 			r := c.replies.begin()
@@ -170,8 +173,8 @@ func reset(c *conn, _ [][]byte) (problem string) {
 	c.subs.clear()
 	c.endTracking()
 	endMonitor(c)
-	c.deliverPushes()
 	c.session.reset()
+	c.drainPushes()
 	c.replies.mode = replyOn
 	r := c.replies.begin()
 	r.Status("RESET")

@@ -24,6 +24,7 @@ func startMonitor(c *conn, _ [][]byte) (problem string) {
 	if c.tx.answering { // its lines would come between EXEC's replies
 		return "ERR MONITOR isn't allowed for DENY BLOCKING client"
 	}
+	c.round.finish()
 	c.replies.ok()
 	c.openPushes()
 	all := &c.srv.monitors

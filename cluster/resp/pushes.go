@@ -133,6 +133,18 @@ func (p *pushes) write(b []byte) {
 func (p *pushes) add(b []byte, most int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.addLocked(b, most)
+}
+
+// addEncoded is add for a push that depends on the client's state. encode runs under the lock. So
+// if the client changes its state and then takes the queue, no push for the former state follows.
+func (p *pushes) addEncoded(encode func() []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addLocked(encode(), mostPushed)
+}
+
+func (p *pushes) addLocked(b []byte, most int) {
 	if !p.admits(len(b), most) || !p.makeRoom(len(b)) {
 		p.cutOff()
 		return

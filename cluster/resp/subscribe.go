@@ -162,7 +162,7 @@ func subscribe(word string, kind pubsub.Kind) func(c *conn, args [][]byte) (prob
 		if kind == pubsub.Shard && !c.session.shareSlot(args[1:]) {
 			return crossSlot
 		}
-		c.publishEarlier()
+		c.finishEarlier()
 		for _, name := range args[1:] {
 			if !c.subs.add(pubsub.Topic{Namespace: c.session.mu.home, Kind: kind, Name: string(name)}) {
 				return "ERR " + errBuffersAreFull.Error()
@@ -177,7 +177,7 @@ func subscribe(word string, kind pubsub.Kind) func(c *conn, args [][]byte) (prob
 // subscriptions of the kind.
 func unsubscribe(word string, kind pubsub.Kind) func(c *conn, args [][]byte) (problem string) {
 	return func(c *conn, args [][]byte) string {
-		c.publishEarlier()
+		c.finishEarlier()
 		names := args[1:]
 		if len(names) == 0 {
 			names = c.subs.names(kind)
@@ -187,17 +187,10 @@ func unsubscribe(word string, kind pubsub.Kind) func(c *conn, args [][]byte) (pr
 		}
 		for _, name := range names {
 			c.subs.remove(pubsub.Topic{Namespace: c.session.mu.home, Kind: kind, Name: string(name)})
+			c.drainPushes()
 			c.subs.confirm(word, kind, name)
 		}
 		return ""
-	}
-}
-
-// publishEarlier sends the messages of the connection's earlier commands, before its subscriptions
-// change.
-func (c *conn) publishEarlier() {
-	if !c.tx.answering {
-		c.round.finish()
 	}
 }
 

@@ -147,6 +147,8 @@ type tracking struct {
 	mode    atomic.Pointer[trackingMode] // nil if it is off; any goroutine may read it
 	caching bool                         // CLIENT CACHING, for the next command or transaction
 	reads   []trackedKey                 // keys whose replies may not be written yet
+	// redirectedTo says that another client has named this one in REDIRECT.
+	redirectedTo atomic.Bool
 }
 
 // broadcasts reports whether the client hears of all changes. Any goroutine may call it.

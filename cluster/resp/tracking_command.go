@@ -123,6 +123,9 @@ func (c *conn) startTracking(m *trackingMode) (problem string) {
 	}
 	was := c.tracking.mode.Load()
 	c.openPushes()
+	if m.redirect != nil && m.redirect != c {
+		m.redirect.tracking.redirectedTo.Store(true)
+	}
 	if m.bcast {
 		if len(m.prefixes) == 0 {
 			m.prefixes = []string{""}

@@ -30,7 +30,7 @@ func (c *conn) invalidate(keys []string, first bool) {
 	case first && to == c:
 		p.addFirst(mode.invalidation(to, keys))
 	default:
-		p.add(mode.invalidation(to, keys), mostPushed)
+		p.addEncoded(func() []byte { return mode.invalidation(to, keys) })
 	}
 }
 
