@@ -287,7 +287,10 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed, Clock: n.opts.clock(),
 		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
 		DiskFull: n.space.refusal,
-		OnChange: func(keys [][]byte, writers []command.Writer) { n.front.KeysChanged(id.Namespace, keys, writers) },
+		OnChange: func(keys [][]byte, writers []command.Writer) {
+			n.front.KeysChanged(id.Namespace, number, keys, writers)
+		},
+		Tracked: func() bool { return n.front.Tracks(id.Namespace, number) },
 		OnApplied: func(ev *event.Event, writers []command.Writer, told int64) {
 			n.front.Notify(id.Namespace, ev, writers, told)
 		},

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/meta"
 )
 
 // cachingClient keeps the value of the key n in a cache, as client libraries do with CLIENT TRACKING.
@@ -130,11 +132,11 @@ func TestClientCache(t *testing.T) {
 		if err := group.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		leader, _ := c.leads(0)
 		for i, client := range clients {
+			c.settle()
 			client.fill()
-			if client.read(); client.cached < 0 && c.nodes[i] == leader {
-				t.Error("the leader's client can't keep a value that doesn't change")
+			if client.read(); client.cached < 0 {
+				t.Errorf("the client of node %d can't keep a value that doesn't change", i)
 			}
 			if err := writer.Incr(t.Context(), "n").Err(); err != nil {
 				t.Fatal(err)
@@ -142,6 +144,62 @@ func TestClientCache(t *testing.T) {
 			if client.read(); client.cached >= 0 {
 				t.Error("a client keeps a value that has changed")
 			}
+		}
+	})
+}
+
+// keeps fills the cache, and checks that the value is still there after a quiet second.
+func (c *cachingClient) keeps() {
+	c.t.Helper()
+	c.fill()
+	time.Sleep(time.Second)
+	if c.ping(); c.cached < 0 {
+		c.t.Fatal("the client can't keep a value that doesn't change")
+	}
+}
+
+// ping takes the invalidations that have come.
+func (c *cachingClient) ping() {
+	fmt.Fprint(c.conn, "PING\r\n")
+	c.reply()
+}
+
+// TestClientCacheAtFollower checks that a follower's client loses its value whenever that changes,
+// and when the node can't know whether it does.
+func TestClientCacheAtFollower(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1, 3, 0)
+		leader, follower := c.leads(0)
+		ctx, writer, client := t.Context(), c.connect(redis.Options{Addr: leader.bound}), newCachingClient(t, follower)
+		loses := func(what string, within time.Duration, change func()) {
+			t.Helper()
+			must(t, writer.Set(ctx, "n", 1, 5*time.Second).Err())
+			c.settle()
+			client.keeps()
+			change()
+			time.Sleep(within)
+			if client.ping(); client.cached >= 0 {
+				t.Errorf("the client keeps its value after %s", what)
+			}
+		}
+		for _, own := range []string{"INCR n", `EVAL "return redis.call('INCR','n')" 0`, "FLUSHDB"} {
+			loses(own, 0, func() {
+				fmt.Fprint(client.conn, own+"\r\n")
+				if got := client.reply(); got[0] == '-' || client.cached >= 0 {
+					t.Errorf("%s: the reply %s comes before the invalidation", own, got)
+				}
+			})
+		}
+		loses("another client's write", tick, func() { must(t, writer.Incr(ctx, "n").Err()) })
+		loses("its expiry", 5*time.Second, func() {})
+		loses("the removal of the replica", tick, func() {
+			c.dismiss(meta.PartitionID{Namespace: "default"}, follower, leader)
+			testkit.Eventually(t, "the replica is closed", func() bool { return follower.replica("default", 0) == nil })
+		})
+		client.fill()
+		if client.ping(); client.cached >= 0 {
+			t.Error("the client of a node without a replica keeps a value")
 		}
 	})
 }

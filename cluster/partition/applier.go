@@ -33,6 +33,7 @@ type applier struct {
 	changed   [][]byte         // keys that the pending write changes
 	writers   []command.Writer // of some of them
 	emptied   bool             // it removes ranges of keys
+	overdue   int64            // time in ms up to which tellOverdue has looked for expired keys
 	unmarked  int64            // bytes of entries applied since the last chain mark that markBytes required
 	unflushed int64            // bytes of entries applied since the last flush began
 	watches   watches          // callers that wait for the state at an exact index

@@ -83,3 +83,13 @@ func (a *applier) AverageTTL() (average float64, err error) {
 	})
 	return average, err
 }
+
+// Size returns the number of keys in applied state, and of those with an expiry. It returns false
+// if the store isn't open or keeps no keys. Any goroutine may call it.
+func (a *applier) Size() (keys, expires int64, ok bool) {
+	if a.logOnly || a.Late() {
+		return 0, 0, false
+	}
+	s, ok := a.State()
+	return s.Keys, s.Expiring, ok
+}

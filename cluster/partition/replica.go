@@ -75,6 +75,9 @@ type Options struct {
 	// after that. Nil stands for all keys. A key is there once for each change, and writers has the changes whose
 	// client wants no word of them. All is borrowed, and OnChange must not block.
 	OnChange func(keys [][]byte, writers []command.Writer)
+	// Tracked reports whether OnChange also wants the keys that have expired and aren't removed yet
+	// (default: no).
+	Tracked func() bool
 	// Subscribers returns the number of clients that get a message for a channel (default: 0). Scripts
 	// that publish return it.
 	Subscribers func(sharded bool, channel []byte) int64
@@ -328,6 +331,7 @@ func (r *Replica) Close() error {
 	}
 	close(r.stop)
 	<-r.done
+	r.tellAllChanged()
 	r.tasks.Wait()
 	if cerr := r.applier.close(); err == nil {
 		err = cerr
@@ -442,6 +446,9 @@ func (r *Replica) tick() error {
 		return err
 	}
 	if err := r.expirer.tellExpired(now); err != nil {
+		return err
+	}
+	if err := r.tellOverdue(now); err != nil {
 		return err
 	}
 	if err := r.lead.tickPeers(now); err != nil {

@@ -279,9 +279,11 @@ func (r *Replica) Install(meta raftpb.SnapshotMetadata, dir string) error {
 
 // replaceStore switches to the installed state. It runs on the replica's goroutine.
 func (r *Replica) replaceStore() error {
+	r.tellAllChanged()
 	if err := r.replace(r.openEngine); err != nil {
 		return err
 	}
+	r.tellAllChanged()
 	r.flushed.Store(r.store.State().Applied.Index)
 	r.returning.settled = max(r.returning.settled, r.store.State().Applied.Term) // the snapshot hides the entry
 	r.flights.pass(r.store.State().Applied.Index, r.settle)

@@ -52,8 +52,9 @@
 //  10. Nothing is popped for a client that is known to have disconnected before. A wait ends with
 //     an item, an error, or the leader's word that its timeout has passed.
 //  11. If a reply can't be finished after its first bytes were sent, the connection is closed.
-//  12. No value that a client may keep (CLIENT TRACKING) is older than a reply that it has received.
-//     See tracking.go. In BCAST mode that holds as soon as the client has the messages under way.
+//  12. No value that a client may keep (CLIENT TRACKING) is older than a reply that it has received
+//     from the same partition. In BCAST mode, and for a large reply from another node, that holds
+//     as soon as the client has the messages under way. See tracking_follow.go.
 //  13. A message never comes between the parts of a reply, nor before the reply that confirms its
 //     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds for
 //     invalidations and MONITOR's lines. Nobody waits for a client to take its messages.

@@ -126,7 +126,8 @@ func (p *fakePartition) run(req *command.Request, tx command.Tx) {
 
 // fakeReplica is one node's replica. One goroutine runs its submitted batches in order.
 type fakeReplica struct {
-	expected atomic.Bool // ExpectReads was called
+	expected atomic.Bool   // ExpectReads was called
+	applied  atomic.Uint64 // the index of Progress
 	p        *fakePartition
 	node     uint64
 	queue    chan fakeBatch
@@ -144,6 +145,18 @@ func (r *fakeReplica) Leading() bool { return r.p.leader.Load() == r.node }
 func (r *fakeReplica) ReadPoint() (command.ReadPoint, bool) {
 	return command.ReadPoint{Term: 1, Now: time.Now().UnixMilli()}, r.Leading() && r.p.points.Load()
 }
+
+func (r *fakeReplica) Progress() command.ReadPoint {
+	return command.ReadPoint{Term: min(r.p.leader.Load(), 1), Index: r.applied.Load()}
+}
+
+func (r *fakeReplica) Size() (keys, expires int64, ok bool) {
+	r.p.mu.Lock()
+	defer r.p.mu.Unlock()
+	return r.p.Len(), 0, true
+}
+
+func (r *fakeReplica) AverageTTL() (float64, error) { return 0, nil }
 
 func (r *fakeReplica) Reach(command.ReadPoint) bool { return !r.p.late.Load() }
 

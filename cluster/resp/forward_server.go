@@ -306,12 +306,12 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 	large := make([]bool, len(reqs))
 	left := readAtOnce(exec, l, reqs, large)
 	if len(left) == 0 {
-		v.answer(answerOf(l.Id, reqs, large))
+		v.answer(answerOf(l.Id, exec, reqs, large))
 		return
 	}
 	v.held.Add(1)
 	exec.Submit(left, func() {
-		v.answer(answerOf(l.Id, reqs, large))
+		v.answer(answerOf(l.Id, exec, reqs, large))
 		v.held.Done()
 	})
 }
@@ -355,18 +355,18 @@ func (v *servedStream) runBlocking(id uint64, exec Executor, reqs []*command.Req
 		reqs[0].Outcome = command.Answered
 	}
 	if reqs[0].Outcome == command.Answered {
-		v.endWait(id, reqs)
+		v.endWait(id, exec, reqs)
 		return
 	}
 	v.held.Add(1)
 	exec.Submit(reqs, func() {
-		v.endWait(id, reqs)
+		v.endWait(id, exec, reqs)
 		v.held.Done()
 	})
 }
 
 // endWait removes a blocking command from waits and sends its answer.
-func (v *servedStream) endWait(id uint64, reqs []*command.Request) {
+func (v *servedStream) endWait(id uint64, exec Executor, reqs []*command.Request) {
 	v.mu.Lock()
 	delete(v.mu.waits, id)
 	closing := v.mu.closing
@@ -374,7 +374,7 @@ func (v *servedStream) endWait(id uint64, reqs []*command.Request) {
 	if closing && string(reqs[0].Reply.Buf) == unblocked { // the client can go on waiting elsewhere
 		reqs[0].Reply.Buf, reqs[0].Outcome = reqs[0].Reply.Buf[:0], command.Elsewhere
 	}
-	v.queueAnswer(answerOf(id, reqs, make([]bool, len(reqs))), false)
+	v.queueAnswer(answerOf(id, exec, reqs, make([]bool, len(reqs))), false)
 }
 
 // cancel ends a blocking command's wait, if it hasn't ended already.
@@ -401,12 +401,14 @@ func (v *servedStream) cancelAll() {
 	}
 }
 
-func answerOf(id uint64, reqs []*command.Request, large []bool) *forwardpb.Answer {
+func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *forwardpb.Answer {
 	size := 0
 	for _, r := range reqs {
 		size += len(r.Reply.Buf)
 	}
 	a := &forwardpb.Answer{Id: id, Outcomes: make([]byte, len(reqs)), Lengths: make([]uint32, len(reqs)), Replies: make([]byte, 0, size)}
+	progress := exec.Progress()
+	a.Term, a.Index = progress.Term, progress.Index
 	for i, r := range reqs {
 		a.Outcomes[i] = byte(r.Outcome)
 		if large[i] {

@@ -103,6 +103,9 @@ func handlerOf(family, spec *command.Spec) func(c *conn, args [][]byte) (problem
 	}
 	if answer != nil {
 		return func(c *conn, args [][]byte) string {
+			if spec.Name == "info" { // it counts the keys of earlier commands
+				c.finishEarlier()
+			}
 			r := c.replies.begin()
 			answer(c, r, args)
 			c.replies.end(r)

@@ -126,8 +126,9 @@ func TestInfoAndClientList(t *testing.T) {
 		cl := newCluster(t, 1, nil, oneNamespace(4))
 		c := cl.nodes[0].dial(NamespacePort)
 		c.do("CLIENT", "SETINFO", "LIB-NAME", "tester")
+		c.do("SET", "k", "v")
 		info := c.do("INFO")
-		for _, want := range []string{"# Server\r\n", "redis_version:7.2", "# Clients\r\nconnected_clients:1", "# Memory", "# Persistence", "# Stats", "# Replication", "# Raft", "# Cluster\r\ncluster_enabled:0", "# Keyspace\r\ndb0:keys="} {
+		for _, want := range []string{"# Server\r\n", "redis_version:7.4", "# Clients\r\nconnected_clients:1", "# Memory", "# Persistence", "# Stats", "# Replication", "# Raft", "# Cluster\r\ncluster_enabled:0", "# Keyspace\r\ndb0:keys=1,"} {
 			if !strings.Contains(info, want) {
 				t.Errorf("INFO lacks %q:\n%s", want, info)
 			}

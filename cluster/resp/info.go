@@ -13,8 +13,8 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// redisVersion is the version of Redis whose replies the front end imitates.
-const redisVersion = "7.2.0"
+// redisVersion is the version of Redis that INFO and HELLO report. Clients choose features by it.
+const redisVersion = "7.4.0"
 
 // infoSections lists INFO's sections in order. Those in infoOnDemand are left out by default.
 var infoSections = []string{
@@ -84,6 +84,8 @@ func infoFields(who *session, section string) []InfoField {
 		f = who.srv.infoStats()
 	case "cluster":
 		f = []InfoField{{"cluster_enabled", flag(who.kind == ClusterPort)}}
+	case "keyspace":
+		return infoKeyspace(who)
 	case "cpu":
 		f = infoCPU()
 	case "commandstats":

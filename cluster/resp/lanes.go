@@ -20,6 +20,8 @@ type lane struct {
 	settled   bool
 	point     command.ReadPoint // the leader's confirmation that exec may answer, or zero
 	atLeader  bool              // only the leader may answer
+	remote    bool              // another node has answered the last attempt
+	shown     command.ReadPoint // that node's progress after its answer
 }
 
 type laneKey struct {
@@ -33,6 +35,7 @@ type lanes struct {
 	srv     *Server
 	cluster bool    // on a cluster port other nodes' partitions get MOVED
 	relay   bool    // this round is forwarded, whatever the port and the namespace say
+	caches  bool    // the client tracks the keys that it reads
 	all     []*lane // pool of lanes; the first open ones belong to this round
 	open    int
 	index   map[laneKey]*lane // used only for more than 8 lanes
@@ -122,6 +125,10 @@ func (ls *lanes) run() {
 			if l.point.Term != 0 {
 				ls.readHere(l)
 			}
+			if l.remote && ls.caches {
+				ls.srv.catchUp(l)
+			}
+			l.remote = false
 			l.settled = l.settled || ls.settle(l)
 		}
 		l := ls.unsettled()

@@ -39,10 +39,10 @@ func (n *news) tell(at partitionName) {
 
 // LeaderChanged tells the server that Backend.Leader names another leader of a partition than
 // before. Commands that wait for a leader then continue at once, and so do those that were forwarded
-// to the former leader and are known to have changed nothing. Clients forget the keys of the namespace
+// to the former leader and are known to have changed nothing. Clients forget the keys of the partition
 // that they have cached. LeaderChanged doesn't block.
 func (s *Server) LeaderChanged(namespace string, partition int) {
-	s.tracked.dropAll(namespace)
+	s.tracked.dropAll(partitionName{namespace, partition})
 	s.channels.Lost(namespace) // what the former leader hasn't told
 	s.news.tell(partitionName{namespace, partition})
 	s.forwarder.expire(s.now())

@@ -29,6 +29,10 @@ func (*nullExecutor) Leading() bool { return true }
 
 func (*nullExecutor) ReadPoint() (p command.ReadPoint, ok bool) { return p, false }
 
+func (*nullExecutor) Progress() command.ReadPoint          { return command.ReadPoint{Term: 1} }
+func (*nullExecutor) Size() (keys, expires int64, ok bool) { return 0, 0, false }
+func (*nullExecutor) AverageTTL() (float64, error)         { return 0, nil }
+
 func (*nullExecutor) Reach(command.ReadPoint) bool { return false }
 
 func (*nullExecutor) Read(r *command.Request) bool {

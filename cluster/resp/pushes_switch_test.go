@@ -62,7 +62,7 @@ func TestNoPushAfterItsEnd(t *testing.T) {
 					other.do("PUBLISH", "c", "m")
 					other.do("SPUBLISH", "c", "m")
 					n.srv.Notify("default", &event.Event{Mutations: []event.Mutation{{Key: []byte("k")}}}, nil, 0)
-					n.srv.KeysChanged("default", [][]byte{[]byte("k")}, nil)
+					n.srv.KeysChanged("default", 0, [][]byte{[]byte("k")}, nil)
 				})
 				got := c.pipeline("SET x 1|" + tc.end)
 				if !strings.Contains(got[len(got)-1], tc.last) || !strings.Contains(strings.Join(got, ""), tc.push) {
@@ -102,7 +102,7 @@ func TestPushesAroundReplies(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		cl := newCluster(t, 1, nil, oneNamespace(1))
 		n, p := cl.nodes[0], cl.parts["default"][0]
-		p.during(func() { n.srv.KeysChanged("default", [][]byte{[]byte("k")}, nil) })
+		p.during(func() { n.srv.KeysChanged("default", 0, [][]byte{[]byte("k")}, nil) })
 		got := n.dial(NamespacePort).pipeline("HELLO 3|CLIENT TRACKING ON|GET k|SET k 1")
 		if got[1] != ok || got[2] != invalid("k") {
 			t.Errorf("got %q, want the invalidation after the reply to CLIENT TRACKING", got)

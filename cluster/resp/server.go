@@ -198,6 +198,9 @@ func (s *Server) forget(c *conn) {
 // Run closes connections that are idle or don't take their replies, and gives up forwarded requests
 // whose answer is overdue. When ctx ends, it closes the server and returns.
 func (s *Server) Run(ctx context.Context) error {
+	var audit sync.WaitGroup
+	defer audit.Wait()
+	audit.Go(s.auditTracked)
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	for {

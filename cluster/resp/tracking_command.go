@@ -137,7 +137,7 @@ func (c *conn) startTracking(m *trackingMode) (problem string) {
 		m.prefixes = slices.Compact(m.prefixes)
 		m.namespace = c.session.mu.bound
 	} else {
-		c.out.putFirst = c.putInvalidations
+		c.out.putFirst, c.lanes.caches = c.putInvalidations, true
 	}
 	c.session.noLoop = 0
 	if m.noLoop {
@@ -183,7 +183,7 @@ func (c *conn) endTracking() {
 	}
 	c.session.noLoop = 0
 	c.srv.tracked.leave(c)
-	c.tracking.caching, c.tracking.reads = false, nil
+	c.tracking.caching, c.tracking.reads, c.lanes.caches = false, nil, false
 }
 
 func clientCaching(c *conn, r *command.Reply, args [][]byte) {

@@ -83,6 +83,208 @@ func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_forward_proto_rawDescGZIP(), []int{0}
 }
 
+type StatusRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// partitions is the number of the namespace's partitions, as the sender knows it.
+	Partitions uint32   `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Numbers    []uint32 `protobuf:"varint,3,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
+	// ttl_samples is the number of replicas that may estimate their average TTL.
+	TtlSamples    uint32 `protobuf:"varint,4,opt,name=ttl_samples,json=ttlSamples,proto3" json:"ttl_samples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatusRequest) Reset() {
+	*x = StatusRequest{}
+	mi := &file_forward_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatusRequest) ProtoMessage() {}
+
+func (x *StatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
+func (*StatusRequest) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StatusRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *StatusRequest) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *StatusRequest) GetNumbers() []uint32 {
+	if x != nil {
+		return x.Numbers
+	}
+	return nil
+}
+
+func (x *StatusRequest) GetTtlSamples() uint32 {
+	if x != nil {
+		return x.TtlSamples
+	}
+	return 0
+}
+
+// Statuses has the replicas that the node holds, by partition.
+type Statuses struct {
+	state         protoimpl.MessageState    `protogen:"open.v1"`
+	Replicas      map[uint32]*ReplicaStatus `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Statuses) Reset() {
+	*x = Statuses{}
+	mi := &file_forward_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Statuses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Statuses) ProtoMessage() {}
+
+func (x *Statuses) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Statuses.ProtoReflect.Descriptor instead.
+func (*Statuses) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Statuses) GetReplicas() map[uint32]*ReplicaStatus {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+type ReplicaStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Leads bool                   `protobuf:"varint,1,opt,name=leads,proto3" json:"leads,omitempty"`
+	// term and index are as in Answer.
+	Term  uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Index uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// keys is the number of keys, expires that of the keys with an expiry.
+	Keys    int64 `protobuf:"varint,4,opt,name=keys,proto3" json:"keys,omitempty"`
+	Expires int64 `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
+	// average_ttl is in milliseconds; 0 if it wasn't estimated.
+	AverageTtl    float64 `protobuf:"fixed64,6,opt,name=average_ttl,json=averageTtl,proto3" json:"average_ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaStatus) Reset() {
+	*x = ReplicaStatus{}
+	mi := &file_forward_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaStatus) ProtoMessage() {}
+
+func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
+func (*ReplicaStatus) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplicaStatus) GetLeads() bool {
+	if x != nil {
+		return x.Leads
+	}
+	return false
+}
+
+func (x *ReplicaStatus) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetAverageTtl() float64 {
+	if x != nil {
+		return x.AverageTtl
+	}
+	return 0
+}
+
 // Question asks for a read point of each partition, for reads that have arrived already. It travels on a
 // line of the raft transport, and Points is its answer.
 type Question struct {
@@ -94,7 +296,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_forward_proto_msgTypes[0]
+	mi := &file_forward_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -106,7 +308,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[0]
+	mi := &file_forward_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -119,7 +321,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{0}
+	return file_forward_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Question) GetPlaces() []*Place {
@@ -141,7 +343,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_forward_proto_msgTypes[1]
+	mi := &file_forward_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -153,7 +355,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[1]
+	mi := &file_forward_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -166,7 +368,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{1}
+	return file_forward_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Place) GetNamespace() string {
@@ -200,7 +402,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -212,7 +414,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -225,7 +427,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{2}
+	return file_forward_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Points) GetPoints() []*Point {
@@ -250,7 +452,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +464,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +477,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{3}
+	return file_forward_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Point) GetTerm() uint64 {
@@ -310,7 +512,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +524,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +537,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{4}
+	return file_forward_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Request) GetLanes() []*Lane {
@@ -364,7 +566,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +578,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +591,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{5}
+	return file_forward_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Cancel) GetId() uint64 {
@@ -419,7 +621,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +633,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +646,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{6}
+	return file_forward_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Transaction) GetQueued() uint32 {
@@ -479,7 +681,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +693,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +706,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{7}
+	return file_forward_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Watch) GetKey() []byte {
@@ -536,7 +738,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +750,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +763,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{8}
+	return file_forward_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadRequest) GetNamespace() string {
@@ -611,7 +813,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +825,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +838,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{9}
+	return file_forward_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Part) GetRefusal() Refusal {
@@ -689,7 +891,7 @@ type Lane struct {
 
 func (x *Lane) Reset() {
 	*x = Lane{}
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +903,7 @@ func (x *Lane) String() string {
 func (*Lane) ProtoMessage() {}
 
 func (x *Lane) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +916,7 @@ func (x *Lane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lane.ProtoReflect.Descriptor instead.
 func (*Lane) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{10}
+	return file_forward_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Lane) GetId() uint64 {
@@ -796,7 +998,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +1010,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +1023,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{11}
+	return file_forward_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Response) GetAnswers() []*Answer {
@@ -842,15 +1044,19 @@ type Answer struct {
 	Lengths []uint32 `protobuf:"varint,4,rep,packed,name=lengths,proto3" json:"lengths,omitempty"`
 	Replies []byte   `protobuf:"bytes,5,opt,name=replies,proto3" json:"replies,omitempty"`
 	// published are the messages that scripts have published. The client's node sends them.
-	Published     []*Published `protobuf:"bytes,6,rep,name=published,proto3" json:"published,omitempty"`
-	Traces        []*Trace     `protobuf:"bytes,12,rep,name=traces,proto3" json:"traces,omitempty"`
+	Published []*Published `protobuf:"bytes,6,rep,name=published,proto3" json:"published,omitempty"`
+	Traces    []*Trace     `protobuf:"bytes,12,rep,name=traces,proto3" json:"traces,omitempty"`
+	// The replies show no entry after index. term is that of the replica's leader, or 0 if it knows
+	// none or the node runs an earlier release.
+	Term          uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
+	Index         uint64 `protobuf:"varint,15,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +1068,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +1081,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{12}
+	return file_forward_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -927,6 +1133,20 @@ func (x *Answer) GetTraces() []*Trace {
 	return nil
 }
 
+func (x *Answer) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Answer) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 // Trace is the command.Trace of a command whose flags ask for one.
 type Trace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -942,7 +1162,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1174,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1187,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{13}
+	return file_forward_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Trace) GetCommand() uint32 {
@@ -1014,7 +1234,7 @@ type Called struct {
 
 func (x *Called) Reset() {
 	*x = Called{}
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1246,7 @@ func (x *Called) String() string {
 func (*Called) ProtoMessage() {}
 
 func (x *Called) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1259,7 @@ func (x *Called) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Called.ProtoReflect.Descriptor instead.
 func (*Called) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{14}
+	return file_forward_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Called) GetArgs() [][]byte {
@@ -1062,7 +1282,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1294,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1307,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{15}
+	return file_forward_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Published) GetCommand() uint32 {
@@ -1122,7 +1342,28 @@ var File_forward_proto protoreflect.FileDescriptor
 
 const file_forward_proto_rawDesc = "" +
 	"\n" +
-	"\rforward.proto\x12\x10zankv.forward.v1\";\n" +
+	"\rforward.proto\x12\x10zankv.forward.v1\"\x88\x01\n" +
+	"\rStatusRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x01(\rR\n" +
+	"partitions\x12\x18\n" +
+	"\anumbers\x18\x03 \x03(\rR\anumbers\x12\x1f\n" +
+	"\vttl_samples\x18\x04 \x01(\rR\n" +
+	"ttlSamples\"\xae\x01\n" +
+	"\bStatuses\x12D\n" +
+	"\breplicas\x18\x01 \x03(\v2(.zankv.forward.v1.Statuses.ReplicasEntryR\breplicas\x1a\\\n" +
+	"\rReplicasEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x125\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\rReplicaStatus\x12\x14\n" +
+	"\x05leads\x18\x01 \x01(\bR\x05leads\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04keys\x18\x04 \x01(\x03R\x04keys\x12\x18\n" +
+	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x1f\n" +
+	"\vaverage_ttl\x18\x06 \x01(\x01R\n" +
+	"averageTtl\";\n" +
 	"\bQuestion\x12/\n" +
 	"\x06places\x18\x01 \x03(\v2\x17.zankv.forward.v1.PlaceR\x06places\"c\n" +
 	"\x05Place\x12\x1c\n" +
@@ -1176,7 +1417,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x10libraries_digest\x18\f \x01(\fR\x0flibrariesDigest\x12\x1c\n" +
 	"\tlibraries\x18\r \x01(\fR\tlibraries\">\n" +
 	"\bResponse\x122\n" +
-	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\x89\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xb3\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
@@ -1184,7 +1425,9 @@ const file_forward_proto_rawDesc = "" +
 	"\alengths\x18\x04 \x03(\rR\alengths\x12\x18\n" +
 	"\areplies\x18\x05 \x01(\fR\areplies\x129\n" +
 	"\tpublished\x18\x06 \x03(\v2\x1b.zankv.forward.v1.PublishedR\tpublished\x12/\n" +
-	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\"\xa2\x01\n" +
+	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\x12\x12\n" +
+	"\x04term\x18\x0e \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x0f \x01(\x04R\x05index\"\xa2\x01\n" +
 	"\x05Trace\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x120\n" +
 	"\x06called\x18\x02 \x03(\v2\x18.zankv.forward.v1.CalledR\x06called\x12\x18\n" +
@@ -1204,10 +1447,11 @@ const file_forward_proto_rawDesc = "" +
 	"\x10REFUSAL_NOT_HERE\x10\x01\x12\x15\n" +
 	"\x11REFUSAL_NAMESPACE\x10\x02\x12\x15\n" +
 	"\x11REFUSAL_MALFORMED\x10\x03\x12\x13\n" +
-	"\x0fREFUSAL_CLOSING\x10\x042\x91\x01\n" +
+	"\x0fREFUSAL_CLOSING\x10\x042\xd8\x01\n" +
 	"\aForward\x12E\n" +
 	"\bExchange\x12\x19.zankv.forward.v1.Request\x1a\x1a.zankv.forward.v1.Response(\x010\x01\x12?\n" +
-	"\x04Read\x12\x1d.zankv.forward.v1.ReadRequest\x1a\x16.zankv.forward.v1.Part0\x01B/Z-github.com/zankv/zankv/cluster/resp/forwardpbb\x06proto3"
+	"\x04Read\x12\x1d.zankv.forward.v1.ReadRequest\x1a\x16.zankv.forward.v1.Part0\x01\x12E\n" +
+	"\x06Status\x12\x1f.zankv.forward.v1.StatusRequest\x1a\x1a.zankv.forward.v1.StatusesB/Z-github.com/zankv/zankv/cluster/resp/forwardpbb\x06proto3"
 
 var (
 	file_forward_proto_rawDescOnce sync.Once
@@ -1222,48 +1466,56 @@ func file_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_forward_proto_goTypes = []any{
-	(Refusal)(0),        // 0: zankv.forward.v1.Refusal
-	(*Question)(nil),    // 1: zankv.forward.v1.Question
-	(*Place)(nil),       // 2: zankv.forward.v1.Place
-	(*Points)(nil),      // 3: zankv.forward.v1.Points
-	(*Point)(nil),       // 4: zankv.forward.v1.Point
-	(*Request)(nil),     // 5: zankv.forward.v1.Request
-	(*Cancel)(nil),      // 6: zankv.forward.v1.Cancel
-	(*Transaction)(nil), // 7: zankv.forward.v1.Transaction
-	(*Watch)(nil),       // 8: zankv.forward.v1.Watch
-	(*ReadRequest)(nil), // 9: zankv.forward.v1.ReadRequest
-	(*Part)(nil),        // 10: zankv.forward.v1.Part
-	(*Lane)(nil),        // 11: zankv.forward.v1.Lane
-	(*Response)(nil),    // 12: zankv.forward.v1.Response
-	(*Answer)(nil),      // 13: zankv.forward.v1.Answer
-	(*Trace)(nil),       // 14: zankv.forward.v1.Trace
-	(*Called)(nil),      // 15: zankv.forward.v1.Called
-	(*Published)(nil),   // 16: zankv.forward.v1.Published
+	(Refusal)(0),          // 0: zankv.forward.v1.Refusal
+	(*StatusRequest)(nil), // 1: zankv.forward.v1.StatusRequest
+	(*Statuses)(nil),      // 2: zankv.forward.v1.Statuses
+	(*ReplicaStatus)(nil), // 3: zankv.forward.v1.ReplicaStatus
+	(*Question)(nil),      // 4: zankv.forward.v1.Question
+	(*Place)(nil),         // 5: zankv.forward.v1.Place
+	(*Points)(nil),        // 6: zankv.forward.v1.Points
+	(*Point)(nil),         // 7: zankv.forward.v1.Point
+	(*Request)(nil),       // 8: zankv.forward.v1.Request
+	(*Cancel)(nil),        // 9: zankv.forward.v1.Cancel
+	(*Transaction)(nil),   // 10: zankv.forward.v1.Transaction
+	(*Watch)(nil),         // 11: zankv.forward.v1.Watch
+	(*ReadRequest)(nil),   // 12: zankv.forward.v1.ReadRequest
+	(*Part)(nil),          // 13: zankv.forward.v1.Part
+	(*Lane)(nil),          // 14: zankv.forward.v1.Lane
+	(*Response)(nil),      // 15: zankv.forward.v1.Response
+	(*Answer)(nil),        // 16: zankv.forward.v1.Answer
+	(*Trace)(nil),         // 17: zankv.forward.v1.Trace
+	(*Called)(nil),        // 18: zankv.forward.v1.Called
+	(*Published)(nil),     // 19: zankv.forward.v1.Published
+	nil,                   // 20: zankv.forward.v1.Statuses.ReplicasEntry
 }
 var file_forward_proto_depIdxs = []int32{
-	2,  // 0: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
-	4,  // 1: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
-	11, // 2: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
-	6,  // 3: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
-	8,  // 4: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
-	0,  // 5: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
-	7,  // 6: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
-	13, // 7: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
-	0,  // 8: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	16, // 9: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
-	14, // 10: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
-	15, // 11: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
-	5,  // 12: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	9,  // 13: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	12, // 14: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	10, // 15: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	14, // [14:16] is the sub-list for method output_type
-	12, // [12:14] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	20, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
+	5,  // 1: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
+	7,  // 2: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
+	14, // 3: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
+	9,  // 4: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
+	11, // 5: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
+	0,  // 6: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
+	10, // 7: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
+	16, // 8: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
+	0,  // 9: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
+	19, // 10: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	17, // 11: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
+	18, // 12: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	3,  // 13: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
+	8,  // 14: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	12, // 15: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	1,  // 16: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
+	15, // 17: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	13, // 18: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	2,  // 19: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
+	17, // [17:20] is the sub-list for method output_type
+	14, // [14:17] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }
@@ -1277,7 +1529,7 @@ func file_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_forward_proto_rawDesc), len(file_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

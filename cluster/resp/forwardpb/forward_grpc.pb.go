@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Forward_Exchange_FullMethodName = "/zankv.forward.v1.Forward/Exchange"
 	Forward_Read_FullMethodName     = "/zankv.forward.v1.Forward/Read"
+	Forward_Status_FullMethodName   = "/zankv.forward.v1.Forward/Status"
 )
 
 // ForwardClient is the client API for Forward service.
@@ -37,6 +38,8 @@ type ForwardClient interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Part], error)
+	// Status describes the node's replicas of some partitions. Earlier releases lack it.
+	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Statuses, error)
 }
 
 type forwardClient struct {
@@ -79,6 +82,16 @@ func (c *forwardClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ReadClient = grpc.ServerStreamingClient[Part]
 
+func (c *forwardClient) Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Statuses, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Statuses)
+	err := c.cc.Invoke(ctx, Forward_Status_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ForwardServer is the server API for Forward service.
 // All implementations must embed UnimplementedForwardServer
 // for forward compatibility.
@@ -91,6 +104,8 @@ type ForwardServer interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error
+	// Status describes the node's replicas of some partitions. Earlier releases lack it.
+	Status(context.Context, *StatusRequest) (*Statuses, error)
 	mustEmbedUnimplementedForwardServer()
 }
 
@@ -106,6 +121,9 @@ func (UnimplementedForwardServer) Exchange(grpc.BidiStreamingServer[Request, Res
 }
 func (UnimplementedForwardServer) Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error {
 	return status.Error(codes.Unimplemented, "method Read not implemented")
+}
+func (UnimplementedForwardServer) Status(context.Context, *StatusRequest) (*Statuses, error) {
+	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
 }
 func (UnimplementedForwardServer) mustEmbedUnimplementedForwardServer() {}
 func (UnimplementedForwardServer) testEmbeddedByValue()                 {}
@@ -146,13 +164,36 @@ func _Forward_Read_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ReadServer = grpc.ServerStreamingServer[Part]
 
+func _Forward_Status_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ForwardServer).Status(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Forward_Status_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ForwardServer).Status(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Forward_ServiceDesc is the grpc.ServiceDesc for Forward service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Forward_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "zankv.forward.v1.Forward",
 	HandlerType: (*ForwardServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Status",
+			Handler:    _Forward_Status_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Exchange",
