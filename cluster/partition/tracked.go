@@ -34,8 +34,8 @@ func (a *applier) tellAllChanged() {
 	}
 }
 
-// tellOverdue reports the keys that have expired since the last call and aren't removed. A partition
-// that replicates keeps them for minutes, and a full disk delays their removal, too.
+// tellOverdue reports the keys that have expired since the last call and aren't removed. A
+// partition that replicates keeps them for minutes, and a full disk delays their removal, too.
 func (a *applier) tellOverdue(now time.Time) error {
 	after, until := a.overdue, now.Add(-overdueAfter).UnixMilli()
 	a.overdue = until

@@ -35,7 +35,8 @@ func (c *changes) told(m *member, key string) bool {
 	return ok
 }
 
-// TestReplacedStateChangesAllKeys checks that a snapshot and Close are reported as changes of all keys.
+// TestReplacedStateChangesAllKeys checks that a snapshot and Close are reported as changes of all
+// keys.
 func TestReplacedStateChangesAllKeys(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var heard changes

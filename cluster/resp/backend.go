@@ -22,11 +22,12 @@ type Executor interface {
 	// Reach waits a moment until this replica is as far as the leader's read point. Read then answers
 	// requests with AsOf. False means that the leader has to answer.
 	Reach(command.ReadPoint) bool
-	// Progress returns the term of this replica's leader and an index that covers all that reads have
-	// found here. The term is 0 if the replica knows no leader or keeps no keys. Now isn't set.
+	// Progress returns the term of this replica's leader and an index that covers all that reads
+	// have found here. The term is 0 if the replica knows no leader or keeps no keys. Now isn't
+	// set.
 	Progress() command.ReadPoint
-	// Size returns the number of keys in applied state, and of those with an expiry. It returns false
-	// if the state isn't open.
+	// Size returns the number of keys in applied state, and of those with an expiry. It returns
+	// false if the state isn't open.
 	Size() (keys, expires int64, ok bool)
 	// AverageTTL estimates how many ms the keys with an expiry have left.
 	AverageTTL() (float64, error)
@@ -107,7 +108,7 @@ type Backend interface {
 	Replicas(ns *Namespace, partition int) []Node
 	// Info returns the lines of INFO that the front end can't produce itself: the sections
 	// "persistence", "replication", "keyspace", "raft" and "cdc", and additions to "server",
-	// "memory" and "stats". ns is nil on an unbound connection. "keyspace" counts the partitions that
-	// this node leads.
+	// "memory" and "stats". ns is nil on an unbound connection. "keyspace" counts the partitions
+	// that this node leads.
 	Info(ns *Namespace, section string) []InfoField
 }

@@ -107,6 +107,9 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 		c.round.spreadScript(t.ns, spec, args)
 		stale = false // only a leader runs scripts
 	}
+	if stale {
+		c.noteStaleRead(t.ns, spec, args)
+	}
 	if key := feedKey(args, &keys); key != nil {
 		if problem := refuseFeed(spec, key); problem != "" {
 			return problem

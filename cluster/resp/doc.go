@@ -56,8 +56,8 @@
 //     from the same partition. In BCAST mode, and for a large reply from another node, that holds
 //     as soon as the client has the messages under way. See tracking_follow.go.
 //  13. A message never comes between the parts of a reply, nor before the reply that confirms its
-//     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds for
-//     invalidations and MONITOR's lines. Nobody waits for a client to take its messages.
+//     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds
+//     for invalidations and MONITOR's lines. Nobody waits for a client to take its messages.
 //
 // # Concurrency
 //

@@ -48,7 +48,8 @@ func (s *Server) sizes(ns *Namespace) map[int]*forwardpb.ReplicaStatus {
 	return found
 }
 
-// otherFollower returns a node with a replica of a partition that is neither this one nor the leader.
+// otherFollower returns a node with a replica of a partition that is neither this one nor the
+// leader.
 func (s *Server) otherFollower(ns *Namespace, partition int) (Node, bool) {
 	leader, _ := s.backend.Leader(ns, partition)
 	for _, node := range s.backend.Replicas(ns, partition) {

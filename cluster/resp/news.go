@@ -39,8 +39,8 @@ func (n *news) tell(at partitionName) {
 
 // LeaderChanged tells the server that Backend.Leader names another leader of a partition than
 // before. Commands that wait for a leader then continue at once, and so do those that were forwarded
-// to the former leader and are known to have changed nothing. Clients forget the keys of the partition
-// that they have cached. LeaderChanged doesn't block.
+// to the former leader and are known to have changed nothing. Clients forget the keys of the
+// partition that they have cached. LeaderChanged doesn't block.
 func (s *Server) LeaderChanged(namespace string, partition int) {
 	s.tracked.dropAll(partitionName{namespace, partition})
 	s.channels.Lost(namespace) // what the former leader hasn't told

@@ -54,7 +54,8 @@ func TestNoPushAfterItsEnd(t *testing.T) {
 	} {
 		t.Run(tc.begin+", "+tc.end, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
-				cl := newCluster(t, 1, nil, oneNamespace(1), &Namespace{Name: "other", Partitions: 1, Hash: store.HashCRC16})
+				second := &Namespace{Name: "other", Partitions: 1, Hash: store.HashCRC16}
+				cl := newCluster(t, 1, nil, oneNamespace(1), second)
 				n := cl.nodes[0]
 				c, other := n.dial(SharedPort), n.dial(NamespacePort)
 				c.pipeline("HELLO 3 AUTH default x|" + tc.begin)

@@ -136,9 +136,8 @@ func (c *conn) startTracking(m *trackingMode) (problem string) {
 		slices.Sort(m.prefixes)
 		m.prefixes = slices.Compact(m.prefixes)
 		m.namespace = c.session.mu.bound
-	} else {
-		c.out.putFirst, c.lanes.caches = c.putInvalidations, true
 	}
+	c.out.putFirst, c.lanes.caches = c.putInvalidations, !m.bcast
 	c.session.noLoop = 0
 	if m.noLoop {
 		c.session.noLoop = c.session.id

@@ -12,8 +12,8 @@ import (
 // state that this replica has then. So the replica applies every change that the read has missed
 // while the key is in the table. Two things remain:
 //
-//   - A reply from the leader's node may show changes that this replica hasn't applied. Such a reply
-//     waits for the replica (catchUp), so that its invalidations come first.
+//   - A reply from the leader's node may show changes that this replica hasn't applied. Such a
+//     reply waits for the replica (catchUp), so that its invalidations come first.
 //   - A replica may stop applying without knowing it: it is cut off, removed from its group, or
 //     short of disk space. So the leaders are asked how far they are (auditTracked).
 //
@@ -30,6 +30,22 @@ func (s *Server) catchUp(l *lane) {
 	}
 	if exec := s.backend.Executor(l.ns, l.partition); exec == nil || l.shown.Term == 0 || !exec.Reach(l.shown) {
 		s.tracked.dropAll(partitionName{l.ns.Name, l.partition})
+	}
+}
+
+// noteStaleRead tracks the keys that a client in BCAST mode reads from a follower without asking
+// the leader (READONLY). The leader's message about a change may come before the follower applies
+// it, so the client could cache the old value after that message.
+func (c *conn) noteStaleRead(ns *Namespace, spec *command.Spec, args [][]byte) {
+	mode := c.tracking.mode.Load()
+	if mode == nil || !mode.bcast {
+		return
+	}
+	for _, i := range spec.KeyPositions(nil, args) {
+		exec := c.srv.backend.Executor(ns, ns.partition(args[i]))
+		if exec != nil && !exec.Leading() && mode.covers(string(args[i])) {
+			c.track(ns, args[i])
+		}
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
-// TestTrackingAtFollower checks that a follower's client keeps its value as long as the replica keeps
-// up, and loses it in each case in which the node can't know of changes.
+// TestTrackingAtFollower checks that a follower's client keeps its value as long as the replica
+// keeps up, and loses it in each case in which the node can't know of changes.
 func TestTrackingAtFollower(t *testing.T) {
 	for name, harm := range map[string]func(*fakeCluster){
 		"the replica lags": func(cl *fakeCluster) {
@@ -63,6 +63,20 @@ func TestTrackedAgainInOneRound(t *testing.T) {
 		got := c.pipeline("STRLEN k|SET k 1|UNSUBSCRIBE|GET k")
 		if !slices.Contains(got[slices.Index(got, ":0\r\n"):], invalid("k")) {
 			t.Errorf("got %q, want an invalidation after STRLEN's reply", got)
+		}
+	})
+}
+
+// TestStaleReadInBroadcastMode checks that a value which a follower gives without asking its leader
+// is invalidated when that follower applies a change.
+func TestStaleReadInBroadcastMode(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 2, nil, oneNamespace(1)).nodes[1]
+		c := n.dial(ClusterPort)
+		c.pipeline("HELLO 3|READONLY|CLIENT TRACKING ON BCAST PREFIX k|GET k|GET other")
+		n.srv.KeysChanged("default", 0, [][]byte{[]byte("other"), []byte("k")}, nil)
+		if got := c.pipeline("ECHO x"); len(got) != 2 || got[0] != invalid("k") {
+			t.Errorf("got %q, want the invalidation of k and a reply", got)
 		}
 	})
 }

@@ -151,7 +151,8 @@ func (s *Server) Tracks(namespace string, partition int) bool {
 // before clients can read the new values, so that nobody reads one before it is told, and again
 // after that, for clients that read the old value in between. Nil stands for all keys.
 //
-// Each key is there once for each change. writers has the changes whose clients want no word of them.
+// Each key is there once for each change. writers has the changes whose clients want no word of
+// them.
 func (s *Server) KeysChanged(namespace string, partition int, keys [][]byte, writers []command.Writer) {
 	if s.tracked.active.Load() == 0 {
 		return
