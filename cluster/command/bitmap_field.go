@@ -1,5 +1,11 @@
 package command
 
+import (
+	"slices"
+
+	"github.com/zankv/zankv/cdc/event"
+)
+
 // fieldOp is one operation of BITFIELD on an integer of width bits at offset.
 type fieldOp struct {
 	verb   fieldVerb
@@ -93,7 +99,7 @@ func (c *Context) parseField(op *fieldOp, i int) (ok bool) {
 	}
 	most := int64(maxReadOffset)
 	if op.verb != fieldGet {
-		most = c.limits().BitOffset
+		most = min(c.limits().BitOffset, 8*int64(c.limits().Value)-int64(op.width))
 	}
 	if op.offset, ok = c.bitOffset(c.Args[i+2], int64(op.width), most); !ok {
 		return false
@@ -137,6 +143,9 @@ func runBitField(c *Context) error {
 	}
 	b, ok, err := c.openBits(c.Args[1], size)
 	if !ok {
+		return err
+	}
+	if err := b.loadInOrder(ops); err != nil {
 		return err
 	}
 	c.Reply.Array(len(ops))
@@ -231,4 +240,27 @@ func (op *fieldOp) overflows(base, add int64) int {
 		return -1
 	}
 	return 0
+}
+
+// loadInOrder loads the segments of many operations in ascending order. In any other order each
+// would move the ones behind it, which takes quadratic time.
+func (b *bitString) loadInOrder(ops []fieldOp) error {
+	if len(ops) <= fewWords {
+		return nil
+	}
+	var numbers []int64
+	for i := range ops {
+		for _, bit := range [...]int64{ops[i].offset, ops[i].offset + int64(ops[i].width) - 1} {
+			if bit/8 < b.size {
+				numbers = append(numbers, bit/8/event.SegmentBytes)
+			}
+		}
+	}
+	slices.Sort(numbers)
+	for _, n := range slices.Compact(numbers) {
+		if _, err := b.load(n); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -78,7 +78,8 @@ func TestSpecs(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	key, value := strings.Repeat("k", command.DefaultLimits.Key), strings.Repeat("v", command.DefaultLimits.Value)
+	limits := configured()
+	key, value := strings.Repeat("k", limits.Key), strings.Repeat("v", limits.Value)
 	for _, c := range []struct {
 		name    string
 		args    []string
@@ -95,9 +96,9 @@ func TestLimits(t *testing.T) {
 		{"value too long after arity", []string{"getset", "k"}, "ERR wrong number of arguments for 'getset' command"},
 		{"second value too long", []string{"mset", "a", "1", "b", value + "v"}, command.ErrValueSize},
 		{"payload of more than a value", []string{"restore", "k", "0", value + "v"}, ""},
-		{"payload of more than an event", []string{"restore", "k", "0", strings.Repeat("v", command.DefaultLimits.Event+1)}, command.ErrTooLarge},
+		{"payload of more than an event", []string{"restore", "k", "0", strings.Repeat("v", limits.Event+1)}, command.ErrTooLarge},
 		{"largest batch", append([]string{"del"}, make([]string, 5000)...), ""},
-		{"batch too large", append([]string{"del"}, make([]string, 5001)...), command.DefaultLimits.BatchError(5001)},
+		{"batch too large", append([]string{"del"}, make([]string, 5001)...), limits.BatchError(5001)},
 		{"largest batch of pairs", append([]string{"mset"}, make([]string, 10000)...), ""},
 		{"batch of pairs too large", append([]string{"mset"}, make([]string, 10002)...), "ERR the batch size exceed the limit: 5001, and max_batch allows 5000"},
 	} {
@@ -105,7 +106,7 @@ func TestLimits(t *testing.T) {
 		for _, a := range c.args {
 			args = append(args, []byte(a))
 		}
-		if _, _, problem := command.Resolve(args, &command.DefaultLimits); problem != c.problem {
+		if _, _, problem := command.Resolve(args, &limits); problem != c.problem {
 			t.Errorf("%s: %q, want %q", c.name, problem, c.problem)
 		}
 	}
@@ -113,7 +114,8 @@ func TestLimits(t *testing.T) {
 
 func TestResultsAreLimited(t *testing.T) {
 	e := newExecutor(t)
-	value := bytes.Repeat([]byte("v"), command.DefaultLimits.Value-1)
+	e.Limits = configured()
+	value := bytes.Repeat([]byte("v"), e.Limits.Value-1)
 	e.Do([]byte("set"), []byte("k"), value)
 	for _, c := range []struct{ line, reply string }{
 		{"append k xy", "-" + command.ErrTooLong + "\r\n"},
@@ -132,12 +134,13 @@ func TestResultsAreLimited(t *testing.T) {
 // may be.
 func TestRestoreTakesWhatDumpGives(t *testing.T) {
 	e := newExecutor(t)
+	e.Limits = configured()
 	for i := range 9 {
 		e.Do([]byte("hset"), []byte("k"), []byte{'a' + byte(i)}, make([]byte, 1<<20))
 	}
 	dump := e.Do(words("dump k")...)
 	payload := dump[bytes.IndexByte(dump, '\n')+1 : len(dump)-2]
-	if len(payload) <= command.DefaultLimits.Value {
+	if len(payload) <= e.Limits.Value {
 		t.Fatalf("a payload of %d bytes shows nothing", len(payload))
 	}
 	if got := e.Do([]byte("restore"), []byte("k2"), []byte("0"), payload); string(got) != "+OK\r\n" {
@@ -171,7 +174,7 @@ func TestReadErrors(t *testing.T) {
 // after the page before.
 func TestFlushPages(t *testing.T) {
 	e := newExecutor(t)
-	for i := range 2*command.DefaultLimits.Batch + 7 {
+	for i := range 2*5000 + 7 {
 		e.Store.Put(fmt.Sprintf("key:%06d", i), event.Meta{Type: event.TypeString, Version: event.Version{Time: 1, Cluster: 1}})
 	}
 	c := command.Context{Spec: command.Lookup([]byte("flushdb")), Args: words("flushdb"), Now: 1000, View: e.Store, Tx: e.Store, Replicates: true, Reply: &command.Reply{}}
@@ -194,7 +197,7 @@ func TestFlushPages(t *testing.T) {
 func TestFlushPagesAreBoundedInBytes(t *testing.T) {
 	e := newExecutor(t)
 	for i := range 300 {
-		e.Store.Put(fmt.Sprintf("%0*d", command.DefaultLimits.Key, i), event.Meta{Type: event.TypeString, Version: event.Version{Time: 1, Cluster: 1}})
+		e.Store.Put(fmt.Sprintf("%0*d", 10240, i), event.Meta{Type: event.TypeString, Version: event.Version{Time: 1, Cluster: 1}})
 	}
 	e.Replicates = true
 	c := command.Context{Spec: command.Lookup([]byte("flushdb")), Args: words("flushdb"), View: e.Store, Tx: e.Store, Replicates: true, Reply: &command.Reply{}}

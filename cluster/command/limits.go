@@ -1,6 +1,10 @@
 package command
 
-import "github.com/zankv/zankv/cdc/event/limits"
+import (
+	"cmp"
+
+	"github.com/zankv/zankv/cdc/event/limits"
+)
 
 // Limits bound the arguments of one command, in bytes and counts. They are part of a node's
 // configuration.
@@ -22,26 +26,29 @@ type Limits struct {
 	Event int
 }
 
-// DefaultLimits are the default limits.
-var DefaultLimits = Limits{
-	Key: 10240, SubKey: 10240, Value: 8 << 20, Batch: 5000, PFAdd: 50000, ScanCount: 5000, BitOffset: 2 << 23, Keys: 100_000, Event: limits.DefaultEvent,
+// DefaultLimits are the limits of a node that sets none.
+var DefaultLimits = func() (l Limits) {
+	l.SetDefaults()
+	return l
+}()
+
+// MostKeys is the default and the highest value of Limits.Keys.
+const MostKeys = 1_000_000_000
+
+// SetDefaults replaces limits of 0 by the most that the size of an event allows. ScanCount refuses
+// nothing, so its default is a page of moderate size.
+func (l *Limits) SetDefaults() {
+	l.Event = cmp.Or(l.Event, limits.DefaultEvent)
+	l.Key, l.SubKey = cmp.Or(l.Key, limits.Key), cmp.Or(l.SubKey, limits.SubKey)
+	l.Value = cmp.Or(l.Value, min(l.Event/2, limits.Value))
+	l.BitOffset = cmp.Or(l.BitOffset, 8*int64(l.Value)-1)
+	l.Batch, l.PFAdd = cmp.Or(l.Batch, limits.Elements(l.Event)), cmp.Or(l.PFAdd, limits.Elements(l.Event))
+	l.ScanCount, l.Keys = cmp.Or(l.ScanCount, scanPageKeys), cmp.Or(l.Keys, MostKeys)
 }
 
-// SetDefaults replaces limits of 0 by the default ones.
-func (l *Limits) SetDefaults() {
-	d := &DefaultLimits
-	for _, pair := range [][2]*int{
-		{&l.Key, &d.Key}, {&l.SubKey, &d.SubKey}, {&l.Value, &d.Value}, {&l.Batch, &d.Batch}, {&l.PFAdd, &d.PFAdd}, {&l.ScanCount, &d.ScanCount},
-		{&l.Keys, &d.Keys}, {&l.Event, &d.Event},
-	} {
-		if *pair[0] == 0 {
-			*pair[0] = *pair[1]
-		}
-	}
-	if l.BitOffset == 0 {
-		l.BitOffset = d.BitOffset
-	}
-}
+// manyElements returns the number of elements above which a removal looks for a cheaper way than to
+// name each of them in one mutation.
+func (c *Context) manyElements() int { return min(c.limits().Batch, 5000) }
 
 // limits returns the limits for this evaluation.
 func (c *Context) limits() *Limits {

@@ -119,7 +119,7 @@ func (c *Context) popMany(l *list, left bool, n int64) error {
 	if n == 0 {
 		return nil
 	}
-	if n > int64(c.limits().Batch) {
+	if n > int64(c.manyElements()) {
 		return c.popLarge(l, left, n)
 	}
 	m := c.change(popOp(left), l.key, l.row)
@@ -133,7 +133,7 @@ func (c *Context) popMany(l *list, left bool, n int64) error {
 	return err
 }
 
-// popLarge is popMany for more items than a batch. It chooses the smaller event, as LTRIM does.
+// popLarge is popMany for more than manyElements. It chooses the smaller event, as LTRIM does.
 func (c *Context) popLarge(l *list, left bool, n int64) error {
 	err := c.walk(l, left, n, func(_ []byte, e *Element) { c.Reply.Bulk(e.Value) })
 	switch {

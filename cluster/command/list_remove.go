@@ -26,7 +26,7 @@ func runLRem(c *Context) error {
 		return err
 	}
 	c.Reply.Int(int64(len(m.Elements)))
-	if len(m.Elements) > c.limits().Batch && len(m.Elements) == int(l.Count) {
+	if len(m.Elements) > c.manyElements() && len(m.Elements) == int(l.Count) {
 		c.emitDel(l.key, l.row)
 		return nil
 	}

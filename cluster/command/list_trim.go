@@ -33,7 +33,7 @@ func (c *Context) cut(l *list, left, right int64) error {
 	case kept == 0:
 		c.emitDel(l.key, l.row)
 		return nil
-	case gone > int64(c.limits().Batch) && kept < gone:
+	case gone > int64(c.manyElements()) && kept < gone:
 		items, ok, err := c.fewItems(l, left, kept, gone*itemCost)
 		if err != nil {
 			return err

@@ -168,9 +168,7 @@ func runXAutoClaim(c *Context) error {
 	if !ok {
 		return err
 	}
-	if m.g = g; count > int64(c.limits().Batch) {
-		count = int64(c.limits().Batch)
-	}
+	m.g, count = g, min(count, c.mostPending(g.name, c.Args[3], 1))
 	if m.to, err = c.consumer(g, c.Args[3], true); err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func runXReadGroup(c *Context) error {
 		}
 	}
 	var next unread
-	most := c.mostDelivered(q.count)
+	most := c.mostDelivered(&q)
 	found := func(i int, s *stream) (bool, error) {
 		if !fresh[i] {
 			return true, nil
@@ -130,12 +130,12 @@ func (c *Context) deliverNothing(q *reading, i int) error {
 
 // mostDelivered returns the number of entries that one XREADGROUP delivers at most. They must fit into
 // an event, so it is bounded even without COUNT. The client gets the rest with its next call.
-func (c *Context) mostDelivered(count int64) int64 {
-	most := int64(c.limits().Batch)
-	if count == 0 {
+func (c *Context) mostDelivered(q *reading) int64 {
+	most := c.mostPending(q.group, q.consumer, len(q.keys))
+	if q.count == 0 {
 		return most
 	}
-	return min(count, most)
+	return min(q.count, most)
 }
 
 // unread holds the next entries of a stream that a group hasn't read.
@@ -250,7 +250,7 @@ func (s *stream) distance(id event.StreamID) int64 {
 // deliverAgain delivers the consumer's pending entries after an id once more.
 func (c *Context) deliverAgain(q *reading, g *group, to *consumer, from event.StreamID) error {
 	var ids []event.StreamID
-	most := c.mostDelivered(q.count)
+	most := c.mostDelivered(q)
 	if next, ok := nextID(from); ok {
 		err := c.visitPending(g, to, next, maxID, func(id event.StreamID, _ []byte) bool {
 			ids = append(ids, id)

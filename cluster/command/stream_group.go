@@ -235,7 +235,6 @@ const (
 	errGroupBusy    = "BUSYGROUP Consumer Group name already exists"
 	errGroupRead    = "ERR value for ENTRIESREAD must be positive or -1"
 	errGroupSyntax  = "ERR unknown subcommand or wrong number of arguments for '"
-	errGroupLarge   = "ERR so many pending entries can't be removed in one event (max_event_bytes); nothing was changed: acknowledge some first"
 	errClaimMinIdle = "ERR Invalid min-idle-time argument for "
 )
 
@@ -360,55 +359,6 @@ func runXGroupSetID(c *Context) error {
 	return c.saveGroup(g)
 }
 
-func runXGroupDestroy(c *Context) error {
-	s, ok, err := c.lookStream(c.Args[2])
-	if !ok {
-		return err
-	}
-	if !s.live {
-		c.Reply.Error(errGroupNoKey)
-		return nil
-	}
-	g, ok, err := c.lookGroup(s, c.Args[3])
-	if err != nil {
-		return err
-	}
-	if ok && !c.canRelease(g.pending) {
-		return nil
-	}
-	if c.Reply.Int(oneIf(ok)); !ok {
-		return nil
-	}
-	g.row.set(nil)
-	for _, prefix := range [][]byte{g.consumersSub(), g.pendingSub(), rdb.OwnedRows(g.name)} {
-		if err := c.removeRows(s, prefix); err != nil {
-			return err
-		}
-	}
-	c.emitStream(s)
-	return nil
-}
-
-// pendingBytes is about the size of a removed pending entry in an event: it has two rows.
-const pendingBytes = 120
-
-// canRelease reports whether an event can remove n pending entries. If not, it replies an error.
-func (c *Context) canRelease(n int64) bool {
-	if n*pendingBytes <= int64(c.limits().Event) {
-		return true
-	}
-	c.Reply.Error(errGroupLarge)
-	return false
-}
-
-// removeRows removes the rows with a prefix.
-func (c *Context) removeRows(s *stream, prefix []byte) error {
-	return c.View.Elements(s.key, &s.Meta, prefixed(prefix), func(sub []byte, _ *Element) bool {
-		s.add(c.hold(sub), nil).exists = true
-		return true
-	})
-}
-
 // prefixed returns the range of the rows with a prefix. Its last byte isn't 255.
 func prefixed(prefix []byte) Range {
 	end := bytes.Clone(prefix)
@@ -433,37 +383,4 @@ func runXGroupCreateConsumer(c *Context) error {
 		return c.saveGroup(g)
 	}
 	return nil
-}
-
-func runXGroupDelConsumer(c *Context) error {
-	g, ok, err := c.existingGroup()
-	if !ok {
-		return err
-	}
-	one, err := c.consumer(g, c.Args[4], false)
-	if err != nil {
-		return err
-	}
-	if one == nil {
-		c.Reply.Int(0)
-		return nil
-	}
-	if !c.canRelease(one.pending) {
-		return nil
-	}
-	c.Reply.Int(one.pending)
-	var ids []event.StreamID
-	err = c.View.Elements(g.s.key, &g.s.Meta, prefixed(g.ownedSub(one.name)), func(sub []byte, _ *Element) bool {
-		ids = append(ids, rdb.RowID(sub))
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	if err := c.releaseAll(g, ids); err != nil {
-		return err
-	}
-	delete(g.consumers, string(one.name))
-	one.row.set(nil)
-	return c.saveGroup(g)
 }

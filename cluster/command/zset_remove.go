@@ -33,13 +33,13 @@ func (c *Context) zremRange(q *zquery) error {
 }
 
 // zsetRemove removes the members of an exact run, and calls show for each before its removal. Each
-// mutation has at most as many members as a command may have, which bounds the memory needed.
+// mutation has at most manyElements members, which bounds the memory needed.
 //
 // If a run of more members than that covers the whole set, the key is deleted instead, which has no
 // cost per member. A smaller set's members are always removed one by one, even all of them. That
 // way, members that another cluster adds at the same time survive.
 func (c *Context) zsetRemove(key []byte, r *row, run *zrun, show func(score float64, member []byte)) error {
-	page := int64(c.limits().Batch)
+	page := int64(c.manyElements())
 	if run.limit > page && run.limit == int64(r.Count) {
 		err := c.visitRun(key, r, run, func(score float64, member []byte) bool {
 			show(score, member)

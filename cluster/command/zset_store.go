@@ -48,7 +48,7 @@ func (c *Context) zsetStore(key []byte, members []scored) error {
 	}
 	m.Count = uint64(len(members))
 	c.emitChange(m)
-	if len(members) > c.limits().Batch {
+	if len(members) > c.manyElements() {
 		c.elements = nil // don't keep so much memory for later commands, which need less
 	}
 	return nil

@@ -261,16 +261,17 @@ func (f *failing) CountScores(key []byte, m *event.Meta, in command.ScoreRange) 
 // TestZSetLimits: a command that exceeds a limit is refused as a whole.
 func TestZSetLimits(t *testing.T) {
 	e := newExecutor(t)
-	long := strings.Repeat("m", command.DefaultLimits.SubKey+1)
+	e.Limits = configured()
+	long := strings.Repeat("m", e.Limits.SubKey+1)
 	for _, c := range []struct{ line, reply string }{
 		{"zadd k" + strings.Repeat(" 1 m", 5000), ":1\r\n"},
-		{"zadd k" + strings.Repeat(" 1 m", 5001), "-" + command.DefaultLimits.BatchError(5001) + "\r\n"},
-		{"zrem k" + strings.Repeat(" m", 5001), "-" + command.DefaultLimits.BatchError(5001) + "\r\n"},
-		{"zmscore k" + strings.Repeat(" m", 5001), "-" + command.DefaultLimits.BatchError(5001) + "\r\n"},
+		{"zadd k" + strings.Repeat(" 1 m", 5001), "-" + e.Limits.BatchError(5001) + "\r\n"},
+		{"zrem k" + strings.Repeat(" m", 5001), "-" + e.Limits.BatchError(5001) + "\r\n"},
+		{"zmscore k" + strings.Repeat(" m", 5001), "-" + e.Limits.BatchError(5001) + "\r\n"},
 		{"zadd k 1 " + long, "-" + command.ErrSubKeySize + "\r\n"},
 		{"zincrby k 1 " + long, "-" + command.ErrSubKeySize + "\r\n"},
 		{"zadd k 1 " + long[1:], ":1\r\n"},
-		{"zunion 5001" + strings.Repeat(" k", 5001), "-" + command.DefaultLimits.BatchError(5001) + "\r\n"},
+		{"zunion 5001" + strings.Repeat(" k", 5001), "-" + e.Limits.BatchError(5001) + "\r\n"},
 	} {
 		if got := string(e.Do(words(c.line)...)); got != c.reply {
 			t.Errorf("%.40s: %q", c.line, got)

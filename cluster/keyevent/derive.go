@@ -149,7 +149,7 @@ func (d *deriver) removed(m *event.Mutation, by *naming) {
 // stream notifies of a change of a stream's rows. Delivering entries to consumers and acknowledging them
 // notifies nobody.
 func (d *deriver) stream(m *event.Mutation, by *naming) {
-	added, removed := 0, 0
+	added, removed, gone := 0, 0, false
 	for i := range m.Elements {
 		e := &m.Elements[i]
 		id, entry := event.ParseSub(e.Sub)
@@ -160,9 +160,12 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 			added++
 		case e.Sub[0] == consumerRow && !e.Exists && len(e.Value) > 0:
 			d.visit(Stream, "xgroup-createconsumer", m.Key)
+		case e.Sub[0] == by.removes && len(e.Value) == 0:
+			gone = true
 		}
 	}
 	switch {
+	case by.removes != 0 && !gone: // not the command's last page
 	case by.change != "":
 		d.visit(Stream, by.change, m.Key)
 	case (m.Command == "xdelex" || m.Command == "xackdel") && removed > 0:
@@ -175,5 +178,5 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 	}
 }
 
-// consumerRow begins the names of the rows of consumers (cluster/command, stream.go).
-const consumerRow = 'c'
+// These letters begin the names of the rows of groups and consumers (cluster/command, stream.go).
+const groupRow, consumerRow = 'g', 'c'

@@ -31,6 +31,8 @@ type naming struct {
 	expires bool
 	// expiryFirst: Redis notifies of the key's new expiry before the write.
 	expiryFirst bool
+	// removes begins the name of the stream's row that the command removes in its last page.
+	removes byte
 }
 
 // commands has the commands whose notifications aren't named by the operation.
@@ -57,7 +59,8 @@ var commands = map[string]naming{
 	"georadius": {change: "georadiusstore"}, "georadiusbymember": {change: "georadiusstore"},
 
 	"xdel": {change: "xdel"}, "xtrim": {change: "xtrim"}, "xsetid": {change: "xsetid"}, "xgroup|create": {change: "xgroup-create"},
-	"xgroup|destroy": {change: "xgroup-destroy"}, "xgroup|setid": {change: "xgroup-setid"}, "xgroup|delconsumer": {change: "xgroup-delconsumer"},
+	"xgroup|destroy": {change: "xgroup-destroy", removes: groupRow}, "xgroup|setid": {change: "xgroup-setid"},
+	"xgroup|delconsumer": {change: "xgroup-delconsumer", removes: consumerRow},
 
 	"copy": {change: "copy_to", class: Generic, replaces: true}, "restore": {change: "restore", class: Generic, replaces: true},
 	"rename":   {change: "rename_to", class: Generic, moves: true, replaces: true},

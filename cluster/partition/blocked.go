@@ -214,13 +214,12 @@ func (h *waitHeap) Pop() any {
 // waitedKeys returns the keys that can serve a blocking command. Those are all its keys, or only
 // the first one if LastKey is fixed (BLMOVE's second key is its destination).
 func waitedKeys(req *command.Request) (keys []string) {
+	seen := map[string]bool{}
 	add := func(key []byte) bool {
-		for _, k := range keys {
-			if k == string(key) {
-				return true
-			}
+		if !seen[string(key)] {
+			keys = append(keys, string(key))
+			seen[keys[len(keys)-1]] = true
 		}
-		keys = append(keys, string(key))
 		return req.Spec.LastKey <= 0
 	}
 	eachKey(req, add)

@@ -82,7 +82,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 		c.replicating()
 		m := c.leader()
 		var reqs []*command.Request
-		for i := range command.DefaultLimits.Batch + 10 {
+		for i := range 5010 { // more than a page of FLUSHDB
 			reqs = append(reqs, request("set", fmt.Sprint("k", i), "x"))
 		}
 		m.submit(reqs...)

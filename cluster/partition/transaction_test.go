@@ -222,7 +222,7 @@ func TestFlushInPagesWithinATransaction(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		m := c.leader()
 		var reqs []*command.Request
-		for i := range command.DefaultLimits.Batch + 10 {
+		for i := range 5010 { // more than a page of FLUSHDB
 			reqs = append(reqs, request("set", fmt.Sprint("k", i), "x"))
 		}
 		m.submit(reqs...)

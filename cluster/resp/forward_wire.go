@@ -185,7 +185,7 @@ func (s *Server) decode(l *forwardpb.Lane) (reqs []*command.Request) {
 
 // decodeTransaction adds an EXEC's queued commands and watched keys to its request.
 func (s *Server) decodeTransaction(req *command.Request, t *forwardpb.Transaction) (problem string, ok bool) {
-	if t.Queued > maxQueued {
+	if t.Queued > maxFrame/queuedOverhead { // more than any node queues
 		return "", false
 	}
 	d := s.newDecoder(t.Commands)

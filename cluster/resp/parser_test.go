@@ -186,11 +186,11 @@ func BenchmarkParse(b *testing.B) {
 	}
 }
 
-// TestMoreArgumentsThanFormerRedis sends more arguments than Redis accepted before release 7. The command refuses them, and the
+// TestMoreArgumentsThanFormerRedis sends more arguments than Redis accepted before release 7. max_batch refuses them, and the
 // connection stays usable.
 func TestMoreArgumentsThanFormerRedis(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newCluster(t, 1, nil, oneNamespace(1)).nodes[0]
+		n := newCluster(t, 1, func(o *Options) { o.Limits.Batch = 5000 }, oneNamespace(1)).nodes[0]
 		c := n.dial(NamespacePort)
 		const args = 1<<20 + 1
 		go c.send(fmt.Sprintf("*%d\r\n$3\r\nDEL\r\n", args) + strings.Repeat("$1\r\nk\r\n", args-1) + encode("PING"))

@@ -22,8 +22,6 @@ const (
 )
 
 const (
-	// maxQueued bounds a transaction's commands. Their bytes are bounded by Options.MaxQuery.
-	maxQueued = 1 << 16
 	// queuedOverhead and argumentOverhead are the bytes that a queued command and each of its
 	// arguments cost beyond their content.
 	queuedOverhead, argumentOverhead = 128, 24
@@ -246,8 +244,6 @@ func (tx *transaction) copy(it *queuedCommand, args [][]byte) (problem string) {
 		cost += int64(parts * partOverhead)
 	}
 	switch {
-	case len(tx.items) >= maxQueued:
-		return fmt.Sprintf(transactionTooLarge+": it has %d commands already", maxQueued)
 	case tx.size+cost > int64(tx.session.srv.opt.MaxQuery):
 		return fmt.Sprintf(transactionTooLarge+": its commands have over %d bytes", tx.session.srv.opt.MaxQuery)
 	case !tx.session.srv.budget.reserve(cost):

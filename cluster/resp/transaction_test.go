@@ -275,16 +275,24 @@ func TestTransactionBounds(t *testing.T) {
 			c.nc.Close()
 		}
 		testkit.Eventually(t, "all is given back", func() bool { return n.srv.Stats().BufferBytes == 0 })
+	})
+}
 
-		c = n.dial(NamespacePort)
-		c.want("+OK\r\n", "MULTI")
-		go c.send(strings.Repeat(encode("PING"), maxQueued+1)) // more than the network holds
-		for i := range maxQueued + 1 {
-			if got := c.reply(); got != "+QUEUED\r\n" && i < 1000 {
-				t.Fatalf("%d: %q", i, got)
+// TestLongTransaction: only its bytes bound a transaction, also if it is forwarded.
+func TestLongTransaction(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const commands = 70_000
+		for _, n := range newCluster(t, 2, nil, oneNamespace(1)).nodes {
+			c := n.dial(NamespacePort)
+			c.want("+OK\r\n", "MULTI")
+			go c.send(strings.Repeat(encode("EXISTS", "k"), commands) + encode("EXEC")) // more than the network holds
+			want := strings.Repeat("+QUEUED\r\n", commands) + "*70000\r\n" + strings.Repeat(":0\r\n", commands)
+			for line := range strings.Lines(want) {
+				if got, err := c.rd.ReadString('\n'); got != line {
+					t.Fatalf("got %q, %v, want %q", got, err, line)
+				}
 			}
 		}
-		c.want("-"+execAbort+"\r\n", "EXEC")
 	})
 }
 

@@ -24,7 +24,16 @@ const (
 	// Value is the highest permitted max_value_bytes. An event has room for two values, so that a
 	// change can include its key.
 	Value = 32 << 20
+	// Key is the highest permitted max_key_bytes. Other clusters refuse much longer keys.
+	Key = 64 << 10
+	// SubKey is the highest permitted max_subkey_bytes. Fields and members are parts of RocksDB's
+	// keys, which its indexes and the cursors of scans hold in memory.
+	SubKey = 1 << 20
 )
+
+// Elements is a number of keys or elements that no event has room for. Each counts with more than
+// 32 bytes.
+func Elements(event int) int { return event / 32 }
 
 // Argument is the largest command argument that the front end reads. RESTORE may need as much as an
 // event can hold.

@@ -1,7 +1,5 @@
 package conformance
 
-import "strings"
-
 // Difference is a command line whose reply intentionally differs from Redis's.
 type Difference struct {
 	Setup  []string // sent first; replies are ignored
@@ -13,18 +11,14 @@ type Difference struct {
 
 // stringDifferences are those of string commands and of the limits that all commands share.
 var stringDifferences = []Difference{
-	{Line: `exists "k"*10241`, Ours: "-ERR invalid key size", Redis: ":0",
-		Reason: "keys are limited to 10240 bytes"},
-	{Line: `set k "v"*8388609`, Ours: "-ERR invalid value size", Redis: "+OK",
-		Reason: "values are limited to 8 MiB"},
-	{Line: `setrange k 8388608 x`, Ours: "-ERR string exceeds maximum allowed size (proto-max-bulk-len)", Redis: ":8388609",
+	{Line: `exists "k"*65537`, Ours: "-ERR invalid key size", Redis: ":0",
+		Reason: "keys are limited to 64 KiB"},
+	{Line: `set k "v"*33554433`, Ours: "-ERR invalid value size", Redis: "+OK",
+		Reason: "values are limited to 32 MiB"},
+	{Line: `setrange k 33554432 x`, Ours: "-ERR string exceeds maximum allowed size (proto-max-bulk-len)", Redis: ":33554433",
 		Reason: "Redis's own limit is 512 MB; the words are the same"},
-	{Setup: []string{`set k "v"*8388608`}, Line: `append k x`, Ours: "-ERR string exceeds maximum allowed size (proto-max-bulk-len)", Redis: ":8388609",
+	{Setup: []string{`set k "v"*33554432`}, Line: `append k x`, Ours: "-ERR string exceeds maximum allowed size (proto-max-bulk-len)", Redis: ":33554433",
 		Reason: "Redis's own limit is 512 MB; the words are the same"},
-	{Line: `exists` + strings.Repeat(" k", 5001), Ours: "-ERR the batch size exceed the limit", Redis: ":0",
-		Reason: "a command takes at most 5000 keys"},
-	{Line: `mset` + strings.Repeat(" k v", 5001), Ours: "-ERR the batch size exceed the limit", Redis: "+OK",
-		Reason: "a command takes at most 5000 keys"},
 	{Line: `setifeq k "" v`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Line: `plset a v b w a x`, Ours: "*3\r\n+OK\r\n+OK\r\n+OK\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Setup: []string{`set k v`}, Line: `delifeq k v`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},

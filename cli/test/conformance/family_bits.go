@@ -18,7 +18,7 @@ var bits = family{
 	},
 	options: "uf",
 	differences: []Difference{
-		{Line: `setbit k 16777217 1`, Ours: "-ERR bit offset is not an integer or out of range", Redis: ":0", Reason: "bits are limited to the offset 16777216, as ZanKV's always were; the words are Redis's"},
+		{Line: `setbit k 268435456 1`, Ours: "-ERR bit offset is not an integer or out of range", Redis: ":0", Reason: "a bitmap is limited to 32 MiB; the words are Redis's"},
 		{Setup: []string{`set k 0`}, Line: `setbitv2 k 7 1`, Ours: ":0", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 		{Setup: []string{`setbit k 7 1`}, Line: `bitclear k`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 		{Line: `bitcount none 0`, Ours: "-ERR syntax error", Redis: ":0", Reason: "Redis 7.2 checks the arguments of BITCOUNT and BITPOS also when the key doesn't exist"},

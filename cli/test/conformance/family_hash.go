@@ -51,8 +51,8 @@ var hashCases = map[string][]string{
 
 // hashDifferences are commands and limits that Redis doesn't have.
 var hashDifferences = []Difference{
-	{Line: `hset k "f"*10241 v`, Ours: "-ERR invalid sub key size", Redis: ":1", Reason: "fields are limited to 10240 bytes"},
-	{Line: `hset k f "v"*8388609`, Ours: "-ERR invalid value size", Redis: ":1", Reason: "values are limited to 8 MiB"},
+	{Line: `hset k "f"*1048577 v`, Ours: "-ERR invalid sub key size", Redis: ":1", Reason: "fields are limited to 1 MiB"},
+	{Line: `hset k f "v"*33554433`, Ours: "-ERR invalid value size", Redis: ":1", Reason: "values are limited to 32 MiB"},
 	{Setup: []string{`hset k f v`}, Line: `stale.hmget k f g`, Ours: "*2\r\n$1\r\nv\r\n", Redis: "-ERR unknown command", Reason: "a prefix of ZanKV's own"},
 	{Setup: []string{`set k v`}, Line: `stale.hgetall.expired k`, Ours: "-WRONGTYPE", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Setup: []string{`hset k f v`}, Line: `stale.hmget.expired k f g`, Ours: "*2\r\n$1\r\nv\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},

@@ -1,7 +1,5 @@
 package conformance
 
-import "strings"
-
 var lists = family{name: "lists", cases: listCases, differences: listDifferences, templates: listTemplates, domains: listDomains, options: "mnb"}
 
 // listCases never block for long: either there is an element to pop, or the timeout is short.
@@ -74,8 +72,7 @@ var listDifferences = []Difference{
 	{Line: `blpop k 1e30`, Ours: "-ERR timeout is out of range", Redis: "-ERR timeout is negative", Reason: "Redis 7.2's text; 7.0 lets the number overflow"},
 	{Line: `blpop k inf`, Ours: "-ERR timeout is out of range", Redis: "-ERR timeout is negative", Reason: "Redis 7.2's text; 7.0 lets the number overflow"},
 	{Setup: []string{`rpush k a`}, Line: `lpos k a rank -9223372036854775808`, Ours: "-ERR value is out of range", Redis: ":0", Reason: "Redis 7.2's text; 7.0 lets the number overflow"},
-	{Line: `lpush k` + strings.Repeat(" v", 5001), Ours: "-ERR the batch size exceed the limit", Redis: ":5001", Reason: "a command brings at most 5000 items"},
-	{Line: `rpush k "v"*8388609`, Ours: "-ERR invalid value size", Redis: ":1", Reason: "items are limited to 8 MiB"},
+	{Line: `rpush k "v"*33554433`, Ours: "-ERR invalid value size", Redis: ":1", Reason: "items are limited to 32 MiB"},
 }
 
 // listTemplates have these placeholders besides the shared ones: %b before or after, %d left or

@@ -24,7 +24,6 @@ var logs = family{
 	differences: []Difference{
 		{Setup: []string{`pfadd k a b c`, `pfcount k`}, Line: `getrange k 8 15`, Ours: "$8\r\n\x00\x00\x00\x00\x00\x00\x00\x80", Redis: "$8\r\n\x03\x00\x00\x00\x00\x00\x00\x00",
 			Reason: "PFCOUNT only reads: Redis keeps what it counted in bytes 8 to 15 of the string, for the next PFCOUNT. So it also answers that of a string damaged since"},
-		{Line: `pfadd k` + strings.Repeat(" e", 50001), Ours: "-ERR the batch size exceed the limit", Redis: ":1", Reason: "PFADD takes at most 50000 elements"},
 	},
 }
 

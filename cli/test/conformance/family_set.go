@@ -57,7 +57,7 @@ var setCases = map[string][]string{
 
 // setDifferences are commands and limits that Redis doesn't have.
 var setDifferences = []Difference{
-	{Line: `sadd k "m"*10241`, Ours: "-ERR invalid sub key size", Redis: ":1", Reason: "members are limited to 10240 bytes"},
+	{Line: `sadd k "m"*1048577`, Ours: "-ERR invalid sub key size", Redis: ":1", Reason: "members are limited to 1 MiB"},
 	{Setup: []string{`sadd k m`}, Line: `stale.scard k`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a prefix of ZanKV's own"},
 }
 

@@ -34,6 +34,7 @@ func TestApplications(t *testing.T) {
 		{"python/redis_lock.py", python, []string{"python3"}},
 		{"python/limits_rate.py", python, []string{"python3"}},
 		{"node/bullmq.js", node, []string{"node"}},
+		{"node/bullmq_drain.js", node, []string{"node"}},
 		{"node/socketio.js", node, []string{"node"}},
 		{"node/ratelimit.js", node, []string{"node"}},
 		{"java/RedissonObjects.java", "CLASSPATH=", java},

@@ -68,9 +68,31 @@ func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port str
 			t.Fatalf("%s: %v", line, err)
 		}
 	}
+	removeLargeGroup(t, ours)
 	want := restoretest.Describe(t, ours)
 	defer func() { restoretest.Same(t, "the replica", restoretest.Describe(t, replica), want) }() // names differences
 	testkit.Eventually(t, "the changes", func() bool { return maps.Equal(restoretest.Describe(t, replica), want) })
+}
+
+// removeLargeGroup removes a consumer and a group in several pages. Long names make the pages short.
+func removeLargeGroup(t *testing.T, ours *redis.Client) {
+	ctx, consumer := t.Context(), strings.Repeat("c", 20_000)
+	_, err := ours.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for range 100 {
+			p.Do(ctx, "XADD", "pages", "*", "f", "v")
+		}
+		for _, group := range []string{"stays", "goes"} {
+			p.Do(ctx, "XGROUP", "CREATE", "pages", group, "0")
+			p.Do(ctx, "XREADGROUP", "GROUP", group, "ann", "COUNT", 3, "STREAMS", "pages", ">")
+			p.Do(ctx, "XREADGROUP", "GROUP", group, consumer, "STREAMS", "pages", ">")
+		}
+		p.Do(ctx, "XGROUP", "DELCONSUMER", "pages", "stays", consumer)
+		p.Do(ctx, "XGROUP", "DESTROY", "pages", "goes")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // checkFile checks that redis-cli gets a file that Redis finds intact and loads.

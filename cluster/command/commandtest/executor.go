@@ -21,6 +21,8 @@ type Executor struct {
 	// Watermark and Scripts are passed on in the Context.
 	Watermark int64
 	Scripts   command.Scripts
+	// Limits are the node's limits. They begin as the default ones.
+	Limits command.Limits
 
 	random  uint64
 	cursors map[uint64][]byte
@@ -29,13 +31,13 @@ type Executor struct {
 
 // NewExecutor returns an Executor over an empty store. It calls fail for each broken invariant.
 func NewExecutor(now func() int64, fail func(string)) *Executor {
-	return &Executor{Store: NewStore(fail), Now: now, cursors: map[uint64][]byte{}}
+	return &Executor{Store: NewStore(fail), Now: now, Limits: command.DefaultLimits, cursors: map[uint64][]byte{}}
 }
 
 // Do evaluates one command line and returns the encoded reply.
 func (e *Executor) Do(args ...[]byte) []byte {
 	r := command.Reply{RESP3: e.RESP3}
-	spec, _, problem := command.Resolve(args, &command.DefaultLimits)
+	spec, _, problem := command.Resolve(args, &e.Limits)
 	switch {
 	case problem != "":
 		r.Error(problem)
@@ -64,6 +66,7 @@ func (e *Executor) run(r *command.Reply, spec *command.Spec, args [][]byte) {
 	}
 	c.Random, c.Reply, c.Replicates, c.Resume = e.random*0x9E3779B97F4A7C15, r, e.Replicates, nil
 	c.SinglePartition, c.Streams, c.JSON, c.FieldExpiry, c.Watermark, c.Scripts = true, true, true, true, e.Watermark, e.Scripts
+	c.Limits = &e.Limits
 	if spec.Flags&command.Write != 0 {
 		c.Tx = e.Store
 	}

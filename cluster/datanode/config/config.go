@@ -155,42 +155,41 @@ func (r *ReplicationConfig) Replication() partition.Replication {
 // that its client is connected to and those of its partition's leader. Limits on reading the state,
 // as of KEYS or a scan, are the leader's. So nodes may differ, but raise a limit on all of them
 // before clients rely on it. After a limit is lowered, stored data stays readable.
+//
+// A limit of 0 isn't set. It follows from MaxEventBytes then: see command.Limits.SetDefaults.
 type CommandLimits struct {
-	// MaxKeyBytes is the longest key without its namespace (default 10240), MaxSubKeyBytes the
-	// longest field or member (10240), MaxValueBytes the longest string, field's value or list item
-	// (8 MiB).
-	MaxKeyBytes    int `json:"max_key_bytes"`
-	MaxSubKeyBytes int `json:"max_subkey_bytes"`
-	MaxValueBytes  int `json:"max_value_bytes"`
-	// MaxBatch is the largest number of keys, fields, members or items in a command (default 5000),
-	// MaxPFAdd the same for PFADD (50000).
-	MaxBatch int `json:"max_batch"`
-	MaxPFAdd int `json:"max_pfadd"`
+	// MaxKeyBytes is the longest key without its namespace, MaxSubKeyBytes the longest field or
+	// member, MaxValueBytes the longest string, field's value or list item.
+	MaxKeyBytes    int `json:"max_key_bytes,omitempty"`
+	MaxSubKeyBytes int `json:"max_subkey_bytes,omitempty"`
+	MaxValueBytes  int `json:"max_value_bytes,omitempty"`
+	// MaxBatch is the largest number of keys, fields, members or items in a command, MaxPFAdd the
+	// same for PFADD.
+	MaxBatch int `json:"max_batch,omitempty"`
+	MaxPFAdd int `json:"max_pfadd,omitempty"`
 	// MaxScanCount is the largest COUNT of a scan (default 5000). A larger COUNT is reduced to it.
 	MaxScanCount int `json:"max_scan_count"`
-	// MaxBitOffset is the highest offset of a bit (default 16777216).
-	MaxBitOffset int64 `json:"max_bit_offset"`
-	// MaxKeys is how many keys KEYS examines (default 100000).
-	MaxKeys int `json:"max_keys"`
+	// MaxBitOffset is the highest offset of a bit.
+	MaxBitOffset int64 `json:"max_bit_offset,omitempty"`
+	// MaxKeys is how many keys KEYS examines.
+	MaxKeys int `json:"max_keys,omitempty"`
 	// MaxEventBytes is the size of the largest change event, and so bounds the changes of one
 	// command (default 64 MiB).
 	MaxEventBytes int `json:"max_event_bytes"`
 }
 
 func defaultLimits() CommandLimits {
-	l := command.DefaultLimits
-	return CommandLimits{
-		MaxKeyBytes: l.Key, MaxSubKeyBytes: l.SubKey, MaxValueBytes: l.Value, MaxBatch: l.Batch, MaxPFAdd: l.PFAdd,
-		MaxScanCount: l.ScanCount, MaxBitOffset: l.BitOffset, MaxKeys: l.Keys, MaxEventBytes: l.Event,
-	}
+	return CommandLimits{MaxScanCount: command.DefaultLimits.ScanCount, MaxEventBytes: command.DefaultLimits.Event}
 }
 
-// Limits returns the limits in the form that the front end and the partitions need.
+// Limits returns the limits that are in force, including those that aren't set.
 func (l *CommandLimits) Limits() command.Limits {
-	return command.Limits{
+	all := command.Limits{
 		Key: l.MaxKeyBytes, SubKey: l.MaxSubKeyBytes, Value: l.MaxValueBytes, Batch: l.MaxBatch, PFAdd: l.MaxPFAdd,
 		ScanCount: l.MaxScanCount, BitOffset: l.MaxBitOffset, Keys: l.MaxKeys, Event: l.MaxEventBytes,
 	}
+	all.SetDefaults()
+	return all
 }
 
 // RocksConfig configures RocksDB. 0 stands for the engine's default.

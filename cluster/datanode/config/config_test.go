@@ -107,6 +107,32 @@ func TestEverything(t *testing.T) {
 	}
 }
 
+// TestLimitsThatAreNotSet checks that they follow the others, also after the file was written again.
+func TestLimitsThatAreNotSet(t *testing.T) {
+	type follow struct{ value, batch, bit int }
+	for keys, want := range map[string]follow{
+		``:                             {32 << 20, 2 << 20, 256<<20 - 1},
+		`,"max_event_bytes":16777216`:  {8 << 20, 512 << 10, 64<<20 - 1},
+		`,"max_event_bytes":268435456`: {32 << 20, 8 << 20, 256<<20 - 1},
+		`,"max_value_bytes":10`:        {10, 2 << 20, 79},
+		`,"max_value_bytes":8388608,"max_batch":5000,"max_bit_offset":16777216`: {8 << 20, 5000, 16 << 20},
+	} {
+		text := []byte(`{` + least + keys + `}`)
+		for range 2 {
+			c, err := Parse(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if l := c.Limits(); (follow{l.Value, l.Batch, int(l.BitOffset)}) != want {
+				t.Errorf("%s: %+v, want %+v", keys, l, want)
+			}
+			if text, err = json.Marshal(c); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
 // TestErrors checks that each error names its key, so that an operator finds it.
 func TestErrors(t *testing.T) {
 	for text, want := range map[string]string{
@@ -129,13 +155,13 @@ func TestErrors(t *testing.T) {
 		`{` + least + `,"wal_retain_bytes":-1}`:                            "wal_retain_bytes is -1",
 		`{` + least + `,"wal_consumer_seconds":0}`:                         "wal_consumer_seconds is 0: want 60 to",
 		`{` + least + `,"wal_consumer_bytes":1}`:                           "wal_consumer_bytes is 1: want 1048576 to",
-		`{` + least + `,"max_key_bytes":0}`:                                "max_key_bytes is 0: want 1 to 65536",
+		`{` + least + `,"max_key_bytes":-1}`:                               "max_key_bytes is -1: want 0 to 65536",
 		`{` + least + `,"max_subkey_bytes":-1}`:                            "max_subkey_bytes is -1",
-		`{` + least + `,"max_value_bytes":99999999}`:                       "max_value_bytes is 99999999: want 1 to 33554432",
-		`{` + least + `,"max_batch":0}`:                                    "max_batch is 0",
-		`{` + least + `,"max_pfadd":0}`:                                    "max_pfadd is 0",
+		`{` + least + `,"max_value_bytes":99999999}`:                       "max_value_bytes is 99999999: want 0 to 33554432",
+		`{` + least + `,"max_batch":-1}`:                                   "max_batch is -1",
+		`{` + least + `,"max_pfadd":-1}`:                                   "max_pfadd is -1",
 		`{` + least + `,"max_scan_count":0}`:                               "max_scan_count is 0",
-		`{` + least + `,"max_value_bytes":10}`:                             "max_bit_offset is 16777216: want 7 to 79",
+		`{` + least + `,"max_value_bytes":10,"max_bit_offset":80}`:         "max_bit_offset is 80: want 0 to 79",
 		`{` + least + `,"changefeed_memory_bytes":1000}`:                   "changefeed_memory_bytes is 1000: want 1048576 to",
 		`{` + least + `,"max_clock_offset":0}`:                             "max_clock_offset is 0: want 1 to",
 		`{` + least + `,"snapshot_transfer":"cp"}`:                         `snapshot_transfer is "cp": want "builtin" or "rsync"`,
@@ -146,7 +172,7 @@ func TestErrors(t *testing.T) {
 		`{` + least + `,"conflict_log_bytes":1}`:                           "conflict_log_bytes is 1: want 1048576 to",
 		`{` + least + `,"conflict_content_bytes":2000000}`:                 "conflict_content_bytes is 2000000: want 64 to 1048576",
 		`{` + least + `,"replay_memory_bytes":1000}`:                       "replay_memory_bytes is 1000: want 1048576 to",
-		`{` + least + `,"max_keys":0}`:                                     "max_keys is 0",
+		`{` + least + `,"max_keys":-1}`:                                    "max_keys is -1",
 		`{` + least + `,"etcd_password_file":"f"}`:                         "no effect without etcd_user",
 		`{` + least + `,"etcd_ca_file":"f"}`:                               "begin etcd's addresses with https://",
 		`{` + least + `,"etcd_key_file":"f"}`:                              "belong together",

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -67,14 +69,15 @@ func (c *Config) Validate() error {
 	between("rocksdb_opts.block_cache", c.RocksDB.BlockCache, 0, most)
 	between("rocksdb_opts.write_buffer_size", c.RocksDB.WriteBufferSize, 0, most)
 	between("rocksdb_opts.rate_bytes_per_sec", c.RocksDB.RateBytesPerSec, 0, most)
-	between("max_key_bytes", int64(c.MaxKeyBytes), 1, 64<<10)
-	between("max_subkey_bytes", int64(c.MaxSubKeyBytes), 1, 64<<10)
-	between("max_value_bytes", int64(c.MaxValueBytes), 1, limits.Value)
-	between("max_batch", int64(c.MaxBatch), 1, 1_000_000)
-	between("max_pfadd", int64(c.MaxPFAdd), 1, 1_000_000)
+	between("max_key_bytes", int64(c.MaxKeyBytes), 0, limits.Key)
+	between("max_subkey_bytes", int64(c.MaxSubKeyBytes), 0, limits.SubKey)
+	between("max_value_bytes", int64(c.MaxValueBytes), 0, limits.Value)
+	between("max_batch", int64(c.MaxBatch), 0, int64(limits.Elements(limits.MaxEvent)))
+	between("max_pfadd", int64(c.MaxPFAdd), 0, int64(limits.Elements(limits.MaxEvent)))
 	between("max_scan_count", int64(c.MaxScanCount), 1, 1_000_000)
-	between("max_event_bytes", int64(c.MaxEventBytes), 2*int64(c.MaxValueBytes), limits.MaxEvent)
-	between("max_bit_offset", c.MaxBitOffset, 7, 8*int64(c.MaxValueBytes)-1)
+	const leastValue = 8 << 20 // unless max_value_bytes asks for less
+	between("max_event_bytes", int64(c.MaxEventBytes), 2*int64(cmp.Or(c.MaxValueBytes, leastValue)), limits.MaxEvent)
+	between("max_bit_offset", c.MaxBitOffset, 0, 8*int64(c.Limits().Value)-1)
 	between("max_scan_job", int64(c.MaxScanJob), 1, 100_000)
 	between("changefeed_memory_bytes", c.ChangefeedMemoryBytes, 1<<20, most)
 	const year = 365 * 24 * 3600
@@ -84,7 +87,7 @@ func (c *Config) Validate() error {
 	between("conflict_log_bytes", c.ConflictLogBytes, 1<<20, most)
 	between("conflict_content_bytes", c.ConflictContentBytes, 64, 1<<20)
 	between("replay_memory_bytes", c.ReplayMemoryBytes, 1<<20, most)
-	between("max_keys", int64(c.MaxKeys), 1, 1_000_000_000)
+	between("max_keys", int64(c.MaxKeys), 0, command.MostKeys)
 	errs = append(errs, c.SyncRoleConfig.validate())
 	return errors.Join(append(errs, c.validatePorts()...)...)
 }
