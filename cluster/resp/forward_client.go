@@ -140,7 +140,7 @@ func newFlight(s *Server, l *lane, done func()) *flight {
 			fl.size += len(w.Key) + len(w.Token) + laneOverhead
 		}
 	}
-	fl.until = fl.since.Add(s.opt.ForwardTimeout)
+	fl.until = fl.since.Add(l.patience(s.opt.ForwardTimeout))
 	if k := l.calls[0]; k.blocks() {
 		fl.until = time.Time{}
 		if d := blockTime(k.Spec, k.Args); d > 0 {

@@ -81,6 +81,7 @@ type Options struct {
 	// seconds).
 	RetryFor time.Duration
 	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds).
+	// Commands with much work get a multiple of it.
 	ForwardTimeout time.Duration
 	// DialOptions are used for connections to other nodes' gRPC ports. Without any, the connections
 	// are plain text.
