@@ -27,9 +27,9 @@ func (all Libraries) find(name string) (*Library, *Function) {
 			return l, &l.Functions[i]
 		}
 	}
-	folded := string(lowerCase([]byte(name)))
+	folded := lowerCase([]byte(name))
 	for _, l := range all {
-		if i, ok := l.folded[folded]; ok {
+		if i, ok := l.folded[string(folded)]; ok {
 			return l, &l.Functions[i]
 		}
 	}
