@@ -88,3 +88,20 @@ func TestDeliveriesFollowTheLimits(t *testing.T) {
 		}
 	}
 }
+
+// TestWithKeysCostsWhatItReturns: a pop over several partitions asks for its keys one by one, which
+// must not take quadratic time.
+func TestWithKeysCostsWhatItReturns(t *testing.T) {
+	for line, want := range map[string]string{
+		"blpop" + each(" k%d", 1000) + " 0":                 "[blpop k5 0]",
+		"lmpop 1000" + each(" k%d", 1000) + " left count 2": "[lmpop 1 k4 left count 2]",
+	} {
+		args := words(line)
+		spec, _, _ := command.Resolve(args, &command.DefaultLimits)
+		var got [][]byte
+		allocs := testing.AllocsPerRun(10, func() { got = spec.WithKeys(args, 5) })
+		if fmt.Sprintf("%s", got) != want || allocs > 2 || cap(got) > 10 {
+			t.Errorf("%s with room for %d after %v allocations, want %s", got, cap(got), allocs, want)
+		}
+	}
+}

@@ -219,9 +219,9 @@ func (s *Spec) KeyPositions(dst []int, args [][]byte) []int {
 // WithKeys returns a command line with only some of its keys, which at names by their indexes, in
 // ascending order. The command's keys must follow each other, as those of BLPOP, BZMPOP and XREAD do.
 func (s *Spec) WithKeys(args [][]byte, at ...int) [][]byte {
-	all := s.KeyPositions(nil, args)
-	first, behind := all[0], all[0]+len(all)
-	line := append(make([][]byte, 0, len(args)), args[:first]...)
+	first, n := s.keyRun(args)
+	behind := first + n
+	line := append(make([][]byte, 0, first+2*len(at)+3), args[:first]...) // with ids, or with a pop's options
 	if s.NumKeys != 0 {
 		line[s.NumKeys] = strconv.AppendInt(nil, int64(len(at)), 10)
 	}
@@ -232,9 +232,24 @@ func (s *Spec) WithKeys(args [][]byte, at ...int) [][]byte {
 		return append(line, args[behind:]...)
 	}
 	for _, i := range at { // each key has its id
-		line = append(line, args[i+len(all)])
+		line = append(line, args[i+n])
 	}
-	return append(line, args[behind+len(all):]...) // a mistake, for the command to find
+	return append(line, args[behind+n:]...) // a mistake, for the command to find
+}
+
+// keyRun returns the first key and the number of keys for WithKeys. A pop over several partitions calls
+// it for nearly each key, so it must not list them.
+func (s *Spec) keyRun(args [][]byte) (first, n int) {
+	switch {
+	case s.MoreKeys != nil:
+		all := s.KeyPositions(nil, args)
+		return all[0], len(all)
+	case s.NumKeys != 0:
+		count, _ := parseInt(args[s.NumKeys])
+		return s.NumKeys + 1, int(count)
+	}
+	first, last, _ := s.Keys(args)
+	return first, last - first + 1
 }
 
 func lower(b byte) byte {
