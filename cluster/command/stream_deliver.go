@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 
@@ -53,15 +52,14 @@ func runXReadGroup(c *Context) error {
 	}
 	var next unread
 	most := c.mostDelivered(&q)
+	takenBy := map[string]int64{} // entries for the same key further left
 	found := func(i int, s *stream) (bool, error) {
 		if !fresh[i] {
 			return true, nil
 		}
-		taken := int64(0) // by the same key further left
-		for left := range i {
-			if fresh[left] && bytes.Equal(q.keys[left], q.keys[i]) {
-				taken += most
-			}
+		taken := takenBy[string(q.keys[i])]
+		if i < len(q.keys)-1 {
+			takenBy[string(q.keys[i])] += most
 		}
 		g, _, err := c.groupOf(&q, s)
 		if err == nil {
