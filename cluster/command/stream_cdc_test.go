@@ -53,11 +53,11 @@ func TestParseXRead(t *testing.T) {
 
 func TestParseXRange(t *testing.T) {
 	for line, want := range map[string]string{
-		"xrange a - +":                      "{true false 0-0 false} 18446744073709551615-18446744073709551615 0",
-		"xrange a 2-5 2-9 count 3":          "{false false 2-5 true} 2-9 3",
-		"xrange a (2-5 (2-9":                "{false false 2-5 false} 2-8 0",
-		"xrange a 0 7":                      "{true false 0-0 true} 7-18446744073709551615 0",
-		"xrange a 2-5 (3-0 count 1 COUNT 2": "{false false 2-5 true} 2-18446744073709551615 2",
+		"xrange a - +":                      "{true false 0-0 false false} 18446744073709551615-18446744073709551615 0",
+		"xrange a 2-5 2-9 count 3":          "{false false 2-5 true false} 2-9 3",
+		"xrange a (2-5 (2-9":                "{false false 2-5 false false} 2-8 0",
+		"xrange a 0 7":                      "{true false 0-0 true false} 7-18446744073709551615 0",
+		"xrange a 2-5 (3-0 count 1 COUNT 2": "{false false 2-5 true false} 2-18446744073709551615 2",
 	} {
 		q, problem := command.ParseXRange(commandtest.Words(line))
 		if got := fmt.Sprint(q.From, " ", q.To, " ", q.Count); problem != "" || got != want {

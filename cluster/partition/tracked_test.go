@@ -76,9 +76,9 @@ func TestOverdueKeysChange(t *testing.T) {
 			return err
 		})
 		c.do("set", "k", "1", "px", "2000")
-		time.Sleep(time.Second)
+		pause(1000)
 		heard.keys.Clear()
-		time.Sleep(time.Second + overdueAfter + 2*housekeeping)
+		pause(int((time.Second + overdueAfter + 2*housekeeping).Milliseconds()))
 		for _, m := range c.members {
 			if keys, _, _ := m.replica.Size(); keys != 1 || !heard.told(m, "k") {
 				t.Errorf("replica %d has %d keys, want 1; has reported it: %t", m.raft, keys, heard.told(m, "k"))
