@@ -156,7 +156,7 @@ func TestLongStrings(t *testing.T) {
 	}
 }
 
-// The system gets back what a script has used, whether it was ended or not.
+// The process returns a script's memory to the operating system, also after the memory limit.
 func TestMemoryIsReturned(t *testing.T) {
 	resident := func() (bytes int) {
 		debug.FreeOSMemory()
