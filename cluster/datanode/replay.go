@@ -68,7 +68,13 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	if view.Revision == 0 {
 		return nil, status.Errorf(codes.Unavailable, "replay: this node of cluster %s hasn't reached its metadata yet", d.cluster)
 	}
-	resp := &replaypb.TopologyResponse{Cluster: d.cluster, Namespaces: existing(view)}
+	resp := &replaypb.TopologyResponse{Cluster: d.cluster, Namespaces: existing(view), NamesDatabases: true}
+	resp.Databases = map[string]uint32{}
+	for _, name := range resp.Namespaces {
+		if number := view.Namespaces[name].Database; number != 0 {
+			resp.Databases[name] = uint32(number)
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if node := view.Nodes[id]; node.Role == "" {
 			resp.Nodes = append(resp.Nodes, nodePB(node))

@@ -409,6 +409,10 @@ type TopologyResponse struct {
 	Hash           string       `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
 	Partitions     []*Partition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	ConflictPolicy string       `protobuf:"bytes,6,opt,name=conflict_policy,json=conflictPolicy,proto3" json:"conflict_policy,omitempty"`
+	// databases has the number of each namespace that is a database of another one. Earlier releases
+	// set neither it nor names_databases.
+	Databases      map[string]uint32 `protobuf:"bytes,7,rep,name=databases,proto3" json:"databases,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	NamesDatabases bool              `protobuf:"varint,8,opt,name=names_databases,json=namesDatabases,proto3" json:"names_databases,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -483,6 +487,20 @@ func (x *TopologyResponse) GetConflictPolicy() string {
 		return x.ConflictPolicy
 	}
 	return ""
+}
+
+func (x *TopologyResponse) GetDatabases() map[string]uint32 {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
+}
+
+func (x *TopologyResponse) GetNamesDatabases() bool {
+	if x != nil {
+		return x.NamesDatabases
+	}
+	return false
 }
 
 type Node struct {
@@ -2684,7 +2702,7 @@ const file_replay_proto_rawDesc = "" +
 	"\ahistory\x18\x06 \x01(\x06R\ahistory\x12\x12\n" +
 	"\x04born\x18\a \x01(\x10R\x04born\"/\n" +
 	"\x0fTopologyRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xf2\x01\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xa9\x03\n" +
 	"\x10TopologyResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12+\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x15.zankv.replay.v1.NodeR\x05nodes\x12\x1e\n" +
@@ -2695,7 +2713,12 @@ const file_replay_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2\x1a.zankv.replay.v1.PartitionR\n" +
 	"partitions\x12'\n" +
-	"\x0fconflict_policy\x18\x06 \x01(\tR\x0econflictPolicy\"\x81\x02\n" +
+	"\x0fconflict_policy\x18\x06 \x01(\tR\x0econflictPolicy\x12N\n" +
+	"\tdatabases\x18\a \x03(\v20.zankv.replay.v1.TopologyResponse.DatabasesEntryR\tdatabases\x12'\n" +
+	"\x0fnames_databases\x18\b \x01(\bR\x0enamesDatabases\x1a<\n" +
+	"\x0eDatabasesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x81\x02\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04grpc\x18\x02 \x01(\tR\x04grpc\x12\x12\n" +
@@ -2921,7 +2944,7 @@ func file_replay_proto_rawDescGZIP() []byte {
 }
 
 var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_replay_proto_goTypes = []any{
 	(Header_Encoding)(0),     // 0: zankv.replay.v1.Header.Encoding
 	(Problem_Kind)(0),        // 1: zankv.replay.v1.Problem.Kind
@@ -2960,77 +2983,79 @@ var file_replay_proto_goTypes = []any{
 	(*PurgeRequest)(nil),     // 34: zankv.replay.v1.PurgeRequest
 	(*PurgeResponse)(nil),    // 35: zankv.replay.v1.PurgeResponse
 	(*Problem)(nil),          // 36: zankv.replay.v1.Problem
-	nil,                      // 37: zankv.replay.v1.Node.NamespacePortsEntry
-	nil,                      // 38: zankv.replay.v1.BeginRequest.HorizonsEntry
-	nil,                      // 39: zankv.replay.v1.BeginRequest.GapsEntry
-	nil,                      // 40: zankv.replay.v1.PlacesResponse.OutcomesEntry
+	nil,                      // 37: zankv.replay.v1.TopologyResponse.DatabasesEntry
+	nil,                      // 38: zankv.replay.v1.Node.NamespacePortsEntry
+	nil,                      // 39: zankv.replay.v1.BeginRequest.HorizonsEntry
+	nil,                      // 40: zankv.replay.v1.BeginRequest.GapsEntry
+	nil,                      // 41: zankv.replay.v1.PlacesResponse.OutcomesEntry
 }
 var file_replay_proto_depIdxs = []int32{
 	2,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
 	7,  // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
 	8,  // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
-	37, // 3: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
-	4,  // 4: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 5: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 6: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
-	12, // 7: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
-	4,  // 8: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
-	13, // 9: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
-	14, // 10: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
-	0,  // 11: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
-	3,  // 12: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
-	3,  // 13: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
-	2,  // 14: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
-	16, // 15: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
-	3,  // 16: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
-	4,  // 17: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 18: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
-	38, // 19: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
-	39, // 20: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
-	4,  // 21: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 22: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
-	4,  // 23: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 24: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
-	2,  // 25: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
-	28, // 26: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
-	29, // 27: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
-	40, // 28: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
-	2,  // 29: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
-	2,  // 30: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
-	4,  // 31: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 32: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 33: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	30, // 34: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	33, // 35: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	30, // 36: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
-	1,  // 37: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	10, // 38: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	20, // 39: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
-	5,  // 40: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	9,  // 41: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	11, // 42: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	19, // 43: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	21, // 44: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	22, // 45: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	24, // 46: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	26, // 47: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	31, // 48: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	34, // 49: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 50: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	10, // 51: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	18, // 52: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	10, // 53: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	10, // 54: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	23, // 55: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	25, // 56: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	27, // 57: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	32, // 58: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	35, // 59: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	50, // [50:60] is the sub-list for method output_type
-	40, // [40:50] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	37, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
+	38, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
+	4,  // 5: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 6: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 7: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
+	12, // 8: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
+	4,  // 9: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
+	13, // 10: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
+	14, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
+	0,  // 12: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
+	3,  // 13: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
+	3,  // 14: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
+	2,  // 15: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
+	16, // 16: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
+	3,  // 17: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
+	4,  // 18: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 19: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
+	39, // 20: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
+	40, // 21: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
+	4,  // 22: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 23: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
+	4,  // 24: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 25: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
+	2,  // 26: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
+	28, // 27: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
+	29, // 28: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
+	41, // 29: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
+	2,  // 30: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
+	2,  // 31: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
+	4,  // 32: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 33: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 34: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
+	30, // 35: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	33, // 36: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	30, // 37: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	1,  // 38: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
+	10, // 39: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	20, // 40: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	5,  // 41: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
+	9,  // 42: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	11, // 43: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	19, // 44: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	21, // 45: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	22, // 46: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	24, // 47: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	26, // 48: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	31, // 49: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	34, // 50: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 51: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	10, // 52: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	18, // 53: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	10, // 54: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	10, // 55: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	23, // 56: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	25, // 57: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	27, // 58: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	32, // 59: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	35, // 60: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	51, // [51:61] is the sub-list for method output_type
+	41, // [41:51] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_replay_proto_init() }
@@ -3048,7 +3073,7 @@ func file_replay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_proto_rawDesc), len(file_replay_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
