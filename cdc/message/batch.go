@@ -82,6 +82,9 @@ func (b *batch) addOutside(m *Message, l *largeLine) {
 
 // finish sets the Key and Value of the messages that are in the arena.
 func (b *batch) finish() *Batch {
+	if b.arena == nil { // a tombstone of the empty key adds no bytes, but its key must not be nil
+		b.arena = []byte{}
+	}
 	for i := range b.spans {
 		s, m := &b.spans[i], &b.Messages[i]
 		if s.outside {

@@ -178,13 +178,13 @@ func (w *Writer) writeStates(ctx context.Context) error {
 // copyStates appends a record for each of keys. Those without a row are gone.
 func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]byte) error {
 	at := rows.Base().Stamp
-	gone := func(before []byte) error {
-		for len(keys) > 0 && (before == nil || bytes.Compare(keys[0], before) < 0) {
-			if err := w.state(ctx, &event.StateRow{Key: keys[0], At: &at, Time: w.states.given.Time}); err != nil {
+	gone := func(n int) error {
+		for _, key := range keys[:n] {
+			if err := w.state(ctx, &event.StateRow{Key: key, At: &at, Time: w.states.given.Time}); err != nil {
 				return err
 			}
-			keys = keys[1:]
 		}
+		keys = keys[n:]
 		return nil
 	}
 	for {
@@ -200,10 +200,11 @@ func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]
 			if err := w.beginState(ctx, m, &at, w.states.given.Time, false); err != nil {
 				return err
 			}
-			if err := gone(m.Key); err != nil {
+			below, found := slices.BinarySearchFunc(keys, m.Key, bytes.Compare)
+			if err := gone(below); err != nil {
 				return err
 			}
-			if len(keys) > 0 && bytes.Equal(keys[0], m.Key) {
+			if found {
 				keys = keys[1:]
 			}
 		}
@@ -211,7 +212,7 @@ func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]
 	if err := w.endState(ctx); err != nil {
 		return err
 	}
-	return gone(nil)
+	return gone(len(keys))
 }
 
 // beginState takes a row of a state. A row of another key than the last one ends that key.
