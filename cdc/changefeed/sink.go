@@ -84,6 +84,9 @@ type Resume struct {
 	// Store identifies the store that holds the stream, such as a topic by its id. If it changes
 	// under the same URI, the store was deleted and created again. It is "" if the sink can't tell.
 	Store string
+	// MostBytes is the size above which the writer has no use for a key's content; 0 if there is none.
+	// It becomes Want.MostBytes of all reads of the state.
+	MostBytes uint64
 }
 
 // Reached describes how far a writer is.

@@ -58,6 +58,8 @@ type Want struct {
 	Tombstones bool
 	// Keys asks for these keys only, in ascending order, and goes with AtLeast alone.
 	Keys [][]byte
+	// MostBytes is feed.SnapshotConfig.MostBytes: the rows of a larger collection may end early.
+	MostBytes uint64
 }
 
 // Rows reads a snapshot of a partition's state. It is for one goroutine.

@@ -58,6 +58,9 @@ func openState(src Source, req *feedpb.SnapshotRequest) (StateReader, error) {
 	if r, ok := reader.(picker); ok && len(req.Keys) > 0 && !req.Tombstones {
 		r.Only(req.Keys)
 	}
+	if r, ok := reader.(interface{ Truncate(most uint64) }); ok && !req.Tombstones {
+		r.Truncate(req.MostBytes)
+	}
 	return reader, nil
 }
 

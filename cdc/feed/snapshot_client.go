@@ -34,6 +34,10 @@ type SnapshotConfig struct {
 	// Keys asks for these keys only, in ascending order. Those that don't exist have no rows. Servers
 	// that don't support it are skipped. It goes neither with Tombstones nor with the bounds above.
 	Keys [][]byte
+	// MostBytes, if it isn't 0, lets the server end a collection's rows as soon as its JSON is known
+	// to take more bytes. Count in its last row is then that of the whole collection. It has no
+	// effect together with Tombstones.
+	MostBytes uint64
 	// Tombstones adds the rows of deleted elements and keys, and expired keys, as in
 	// store.Snapshot's FullRows. A cluster needs them to continue from the state as its source
 	// does. Servers that don't support them are skipped.
@@ -167,6 +171,7 @@ func (r *SnapshotReader) connect() error {
 		return err
 	}
 	req := &feedpb.SnapshotRequest{Namespace: r.cfg.Namespace, Partition: r.cfg.Partition, AfterKey: r.cfg.AfterKey, BeforeKey: r.cfg.BeforeKey, AtLeast: feedpb.PositionOf(r.cfg.AtLeast), Tombstones: r.cfg.Tombstones, Keys: r.cfg.Keys, Libraries: r.cfg.Libraries}
+	req.MostBytes = r.cfg.MostBytes
 	r.conn, err = connect(&r.search, address, r.cfg.Silence, func(ctx context.Context, c feedpb.FeedClient) (grpc.ServerStreamingClient[feedpb.SnapshotResponse], error) {
 		return c.Snapshot(ctx, req)
 	})

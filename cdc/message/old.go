@@ -30,7 +30,8 @@ func (w *Writer) fold(m *event.Mutation) bool {
 	o := &w.states.old
 	listed, known := o.known[string(m.Key)]
 	// A damaged old value is as good as none. A large value isn't copied, since no record could hold it.
-	if contentBytes(m) > w.maxBytes || !known && (len(m.Before.Content) == 0 || o.keys.Rewind(m) != nil) {
+	large := contentBytes(m) > w.maxBytes || m.Type == event.TypeBitmap && m.Count > uint64(w.maxBytes)
+	if large || !known && (len(m.Before.Content) == 0 || o.keys.Rewind(m) != nil) {
 		return false
 	}
 	if !listed {

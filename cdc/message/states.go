@@ -41,6 +41,7 @@ type stateRow struct {
 	open    bool
 	content event.Fold
 	bytes   int
+	seen    uint64 // number of elements
 	kind    event.Type
 }
 
@@ -223,9 +224,17 @@ func (w *Writer) beginState(ctx context.Context, m *event.Mutation, at *event.St
 			return err
 		}
 		r.StateRow = event.StateRow{Key: bytes.Clone(m.Key), At: at, Time: time, Snapshot: snapshot, Existed: w.states.changed[string(m.Key)]}
-		r.open, r.bytes, r.kind = true, 0, m.Type
+		r.open, r.bytes, r.seen, r.kind = true, 0, 0, m.Type
 	}
-	if r.bytes += contentBytes(m); r.bytes <= w.maxBytes {
+	r.bytes += contentBytes(m)
+	r.seen += uint64(len(m.Elements))
+	switch {
+	case m.Type == event.TypeBitmap: // its rows leave zeros out
+		r.bytes = int(m.Count)
+	case !m.Type.OneValue() && m.Count > r.seen: // the source stopped at the limit
+		r.bytes = max(r.bytes, w.maxBytes+1)
+	}
+	if r.bytes <= w.maxBytes {
 		r.content.Apply(w.masks.hide(m))
 	}
 	return nil

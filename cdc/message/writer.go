@@ -167,7 +167,7 @@ func newWriter(o Options) (*Writer, error) {
 	w.fixed = 900 + 6*(4*len(o.Target.Cluster)+len(spec.Namespace))
 	if spec.Records == changefeed.States {
 		w.states = newStates(spec, w.reached)
-		w.states.beats = o.StateHeartbeats
+		w.states.beats, w.resume.MostBytes = o.StateHeartbeats, uint64(w.maxBytes)
 		if spec.Schemas {
 			w.fixed += 2 << 10
 		}

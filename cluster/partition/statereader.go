@@ -141,6 +141,15 @@ func (s *StateReader) Only(keys [][]byte) {
 	}
 }
 
+// Truncate is store.RowReader.Truncate.
+func (s *StateReader) Truncate(most uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rows != nil {
+		s.rows.Truncate(most)
+	}
+}
+
 // Next is store.RowReader.Next. It fails after the reader was closed, by the caller or by the
 // replica.
 func (s *StateReader) Next() ([]event.Mutation, error) {

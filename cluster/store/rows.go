@@ -59,6 +59,7 @@ type RowReader struct {
 	keyRead bool // the key that meta stands on was read
 	m       event.Meta
 	count   uint64
+	content uint64 // bytes of the elements that were read
 	prefix  []byte // common prefix of its element rows
 
 	tombstones *tombstoneReader // only for FullRows
@@ -74,6 +75,7 @@ type RowReader struct {
 	// only lists the keys that are still to be read, in order, if picked.
 	only   [][]byte
 	picked bool
+	most   uint64 // see Truncate
 
 	rows  []event.Mutation
 	parts []event.Element
@@ -269,7 +271,7 @@ func (r *RowReader) nextKey() (more bool, err error) {
 	case r.m.Type.OneValue():
 		r.add(event.Mutation{Op: event.OpSet})
 	default:
-		r.inside, r.begun, r.count = true, false, 0
+		r.inside, r.begun, r.count, r.content = true, false, 0, 0
 		r.prefix = appendElementsKey(r.prefix[:0], famElement, r.key(), r.m.Generation)
 	}
 	return true, nil
@@ -350,6 +352,8 @@ func (r *RowReader) collection() error {
 		m.Prev = r.m.Version
 	}
 	switch {
+	case r.inside && r.tooLarge():
+		m.Count, r.inside = r.m.Count, false
 	case r.m.Type == event.TypeBitmap:
 		m.Count = r.m.Count
 		r.emptyBitmap(first)
@@ -383,6 +387,9 @@ func (r *RowReader) readElements() error {
 	var e element
 	it := r.elements
 	for size := 0; size < r.limit && it.Valid() && hasPrefix(it.Key(), r.prefix); it.Next() {
+		if size > 0 && r.tooLarge() {
+			break
+		}
 		if err := decodeElement(&e, it.Value()); err != nil {
 			return fmt.Errorf("element % x: %w", clip(it.Key()[len(r.prefix):]), err)
 		}
@@ -405,6 +412,7 @@ func (r *RowReader) readElements() error {
 		r.parts = append(r.parts, part)
 		size += partBytes + len(part.Sub) + len(part.Value)
 		r.size += partBytes + len(part.Sub) + len(part.Value)
+		r.content += uint64(len(part.Sub) + len(part.Value))
 	}
 	return nil
 }

@@ -70,14 +70,15 @@ func (w *worker) attempt() error {
 		return err
 	}
 	before := w.checkpoint()
+	a := &attempt{w: w, read: read, write: write, to: to}
 	writer, err := sink.Open(read, changefeed.Target{
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
-		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: w.states, Owned: w.owns,
+		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
 	})
 	if err != nil {
 		return ended(read, asError(err))
 	}
-	a := &attempt{w: w, writer: writer, read: read, write: write, to: to}
+	a.writer = writer
 	defer a.close()
 	select {
 	case w.watched <- watched{writer, func(err error) { cancel(err); refuse(err) }}:
@@ -88,8 +89,9 @@ func (w *worker) attempt() error {
 }
 
 // states reads keys for the sink.
-func (w *worker) states(ctx context.Context, keys [][]byte, atLeast event.Position) (changefeed.Rows, error) {
-	rows, err := w.o.Source.Snapshot(ctx, w.spec.Namespace, w.partition, changefeed.Want{AtLeast: atLeast, Keys: keys})
+func (a *attempt) states(ctx context.Context, keys [][]byte, atLeast event.Position) (changefeed.Rows, error) {
+	w, want := a.w, changefeed.Want{AtLeast: atLeast, Keys: keys, MostBytes: a.writer.Resume().MostBytes}
+	rows, err := w.o.Source.Snapshot(ctx, w.spec.Namespace, w.partition, want)
 	if err != nil {
 		return nil, ended(ctx, w.sourceError(err))
 	}

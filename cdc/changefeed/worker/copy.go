@@ -302,7 +302,7 @@ func (a *attempt) wants() (changefeed.Want, func(event.Position) event.Position)
 	if s, ok := a.writer.(changefeed.StateWriter); ok {
 		want, goOn = s.Wants(), s.GoOn
 	}
-	want.AtLeast = a.at.After
+	want.AtLeast, want.MostBytes = a.at.After, a.writer.Resume().MostBytes
 	return want, goOn
 }
 

@@ -173,7 +173,7 @@ func (s *FeedSource) Snapshot(ctx context.Context, namespace string, partition u
 	defer stop()
 	r, err := feed.OpenSnapshot(life, feed.SnapshotConfig{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, AtLeast: want.AtLeast, AfterKey: want.AfterKey, Tombstones: want.Tombstones,
-		Keys: want.Keys, GiveUp: s.o.GiveUp, Dial: s.o.Dial, Logger: s.o.Logger,
+		Keys: want.Keys, MostBytes: want.MostBytes, GiveUp: s.o.GiveUp, Dial: s.o.Dial, Logger: s.o.Logger,
 	})
 	if err != nil {
 		cancel()

@@ -1169,7 +1169,11 @@ type SnapshotRequest struct {
 	// bounds above.
 	Keys [][]byte `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Add the libraries of functions to the base.
-	Libraries     bool `protobuf:"varint,8,opt,name=libraries,proto3" json:"libraries,omitempty"`
+	Libraries bool `protobuf:"varint,8,opt,name=libraries,proto3" json:"libraries,omitempty"`
+	// If it isn't 0, a collection's rows may end as soon as its JSON is known to take more bytes. The count in
+	// its last row is then that of the whole collection. An older server sends all rows. It doesn't go with
+	// tombstones.
+	MostBytes     uint64 `protobuf:"varint,55,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1258,6 +1262,13 @@ func (x *SnapshotRequest) GetLibraries() bool {
 		return x.Libraries
 	}
 	return false
+}
+
+func (x *SnapshotRequest) GetMostBytes() uint64 {
+	if x != nil {
+		return x.MostBytes
+	}
+	return 0
 }
 
 type SnapshotResponse struct {
@@ -2252,7 +2263,7 @@ const file_feed_proto_rawDesc = "" +
 	"\blimit_ms\x18\b \x01(\x03R\alimitMs\x125\n" +
 	"\tconsumers\x18\t \x03(\v2\x17.zankv.feed.v1.ConsumerR\tconsumers\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\x8f\x02\n" +
+	" \x01(\x06R\ahistory\"\xae\x02\n" +
 	"\x0fSnapshotRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2264,7 +2275,9 @@ const file_feed_proto_rawDesc = "" +
 	"\n" +
 	"before_key\x18\x06 \x01(\fR\tbeforeKey\x12\x12\n" +
 	"\x04keys\x18\a \x03(\fR\x04keys\x12\x1c\n" +
-	"\tlibraries\x18\b \x01(\bR\tlibraries\"\xb0\x01\n" +
+	"\tlibraries\x18\b \x01(\bR\tlibraries\x12\x1d\n" +
+	"\n" +
+	"most_bytes\x187 \x01(\x04R\tmostBytes\"\xb0\x01\n" +
 	"\x10SnapshotResponse\x121\n" +
 	"\x04base\x18\x01 \x01(\v2\x1b.zankv.feed.v1.SnapshotBaseH\x00R\x04base\x121\n" +
 	"\x04rows\x18\x02 \x01(\v2\x1b.zankv.feed.v1.SnapshotRowsH\x00R\x04rows\x12.\n" +
