@@ -62,6 +62,12 @@ type Progress struct {
 	// definition's From. It is kept until the sink has something. Otherwise the next owner would
 	// start at another "latest" if this one died before that.
 	Began string `json:"began,omitempty"`
+	// InSnapshot says that a snapshot in records of States was begun and isn't known to be durable.
+	// The next owner writes it again.
+	InSnapshot bool `json:"in_snapshot,omitempty"`
+	// Leftovers says why readers of records of States may keep keys that are gone; "" if they don't.
+	// It stays until the sink is another one, or the checkpoint is set by hand.
+	Leftovers string `json:"leftovers,omitempty"`
 
 	State   State    `json:"state"`
 	Trouble *Trouble `json:"trouble,omitempty"`

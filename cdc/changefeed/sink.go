@@ -27,6 +27,8 @@ type Target struct {
 	// States reads the present content of keys, in ascending order, from a state that has at least
 	// the changes up to a position. Keys that don't exist have no rows. It is for records of States.
 	States func(ctx context.Context, keys [][]byte, atLeast event.Position) (Rows, error)
+	// Leftovers sets Progress.Leftovers, and returns nil when that is saved. nil: nobody is told.
+	Leftovers func(ctx context.Context, why string) error
 }
 
 // Sink is the destination of a changefeed. One Sink serves all partitions of one changefeed in one
@@ -78,6 +80,9 @@ type Resume struct {
 	// Sparse says that the sink stores no heartbeats. What it acknowledged may then reach further than
 	// After, and the checkpoint tells how far.
 	Sparse bool
+	// Lags says that After may lie before the checkpoint although the sink lost nothing. Reading
+	// continues at After all the same, because that also repairs a loss.
+	Lags bool
 	// Expired says that nothing is Known because the sink's retention removed everything. Otherwise
 	// a sink that had acknowledged events and holds none has lost them.
 	Expired bool

@@ -74,6 +74,7 @@ func (w *worker) attempt() error {
 	writer, err := sink.Open(read, changefeed.Target{
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
+		Leftovers: a.leftovers,
 	})
 	if err != nil {
 		return ended(read, asError(err))
@@ -86,16 +87,6 @@ func (w *worker) attempt() error {
 		return context.Cause(read)
 	}
 	return a.retryHistory(a.run(&before))
-}
-
-// states reads keys for the sink.
-func (a *attempt) states(ctx context.Context, keys [][]byte, atLeast event.Position) (changefeed.Rows, error) {
-	w, want := a.w, changefeed.Want{AtLeast: atLeast, Keys: keys, MostBytes: a.writer.Resume().MostBytes}
-	rows, err := w.o.Source.Snapshot(ctx, w.spec.Namespace, w.partition, want)
-	if err != nil {
-		return nil, ended(ctx, w.sourceError(err))
-	}
-	return rows, nil
 }
 
 // retryHistory makes a history mismatch worth a retry if the sink decides where its stream continues. When
@@ -129,7 +120,7 @@ func (a *attempt) run(before *changefeed.Progress) error {
 			return err
 		}
 	}
-	a.at = s.at
+	a.at, s.snapshot = s.at, s.snapshot || before.InSnapshot
 	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) {
 		a.sinkHistory = cmp.Or(r.History, s.at.History)
 	}
@@ -168,6 +159,9 @@ func (w *worker) begin(s *startPoint, writer changefeed.Writer, before event.Pos
 		w.mu.held, w.mu.saved, w.mu.back = event.Position{}, event.Position{}, true
 	}
 	p.Position, p.Chain, p.History, p.Time, p.Began = s.durable.Position, s.durable.Chain, s.durable.History, s.durable.Time, s.began
+	if w.mu.snapshotAfter = nil; s.emptied {
+		p.Leftovers = ""
+	}
 	if s.behind != "" {
 		h.behind, h.behindTo, h.behindAt = s.behind, before, time.Now()
 		if s.emptied { // the snapshot restores everything at once

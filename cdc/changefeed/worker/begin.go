@@ -45,11 +45,7 @@ func (w *worker) settleBegin(ctx context.Context) error {
 		w.wake()
 	}
 	// The keeper saves it. While the registry can't be reached, nothing is written.
-	return poll(ctx, nil, func() bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return w.mu.savedBegan == began
-	})
+	return w.awaitSaved(ctx, func(p *changefeed.Progress) bool { return p.Began == began })
 }
 
 // sameHistory checks that the source's log is the one that the checkpoint belongs to. A sink that

@@ -273,6 +273,9 @@ func (a *attempt) snapshot() error {
 		// place before it is lost anyway.
 		w.hold(a.read, next.After, next.Chain)
 	}
+	if err := a.saveInSnapshot(); err != nil {
+		return err
+	}
 	if err := a.writer.BeginSnapshot(a.write, &base); err != nil {
 		return ended(a.write, asError(err))
 	}

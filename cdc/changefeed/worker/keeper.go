@@ -54,6 +54,8 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
+	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers:
+		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
 	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0:
@@ -75,7 +77,7 @@ func (w *worker) save(ctx context.Context, p *changefeed.Progress) error {
 	w.mu.health.registry = err
 	if err == nil {
 		w.confirmed.Store(asked)
-		w.mu.saved, w.mu.savedChain, w.mu.savedBegan = p.Position, p.Chain, p.Began
+		w.mu.saved, w.mu.savedChain, w.mu.stored = p.Position, p.Chain, *p
 	}
 	w.mu.Unlock()
 	switch {
@@ -105,6 +107,15 @@ func (w *worker) owns(ctx context.Context) error {
 	return err
 }
 
+// awaitSaved waits until the keeper has saved a progress that ok accepts.
+func (w *worker) awaitSaved(ctx context.Context, ok func(*changefeed.Progress) bool) error {
+	return poll(ctx, nil, func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return ok(&w.mu.stored)
+	})
+}
+
 // durableLocked returns the writer's durable position, or zero if it is still the one from before a
 // rewind.
 func (w *worker) durableLocked(writer changefeed.Writer) changefeed.Reached {
@@ -130,6 +141,9 @@ func (w *worker) takeDurableLocked() {
 	}
 	p := &w.mu.progress
 	d, mine := w.track.bounded(w.durableLocked(w.mu.writer))
+	if after := w.mu.snapshotAfter; mine && after != nil && d.Position.Compare(*after) > 0 {
+		p.InSnapshot, w.mu.snapshotAfter = false, nil
+	}
 	// positions of another store or history can't be compared
 	anew := p.Store != w.mu.resume.Store || d.History.Differs(p.History)
 	if !mine || d.Position.Compare(p.Position) <= 0 && !anew {
@@ -156,7 +170,7 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 
 	signs := Signs{Changefeed: w.spec.ID, Broker: w.broker.Load(), Bandwidth: w.spec.BandwidthBytes, BudgetUsed: w.o.Budget.Used(), BudgetTotal: w.o.Budget.Total(),
 		Failure: health.warned(now), Tries: health.tries, Lost: health.lost, FullSync: health.full, Behind: health.behind, Registry: health.registry,
-		Doubt: w.meter.Doubt.Load()}
+		Doubt: cmp.Or(w.meter.Doubt.Load(), leftoversError(w.spec.ID, p.Leftovers))}
 	signs.Trying, signs.TryingFor = w.trying(now)
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures

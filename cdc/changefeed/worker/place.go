@@ -148,7 +148,7 @@ func startAtSink(spec *changefeed.Spec, partition uint32, p *changefeed.Progress
 	if r.After.IsZero() { // at most a part of the partition's first event is there
 		s.at = changefeed.Place{From: "earliest", ChainKnown: true}
 	}
-	if r.After.Compare(saved.Position) < 0 && !r.InSnapshot && !leftOut(spec, &saved, &r) {
+	if r.After.Compare(saved.Position) < 0 && !r.InSnapshot && !r.Lags && !leftOut(spec, &saved, &r) {
 		s.behind = fmt.Sprintf("the sink ends at %s, but had acknowledged everything up to %s: it lost what came between, which is written again from the log", r.After, saved.Position)
 	}
 	return s, nil

@@ -69,7 +69,11 @@ type worker struct {
 		// asked to keep everything. Each has its chain.
 		saved, held           event.Position
 		savedChain, heldChain event.Chain
-		savedBegan            string // Progress.Began as it was saved last
+		// stored is the whole progress that was saved last.
+		stored changefeed.Progress
+		// snapshotAfter is where the writer was when it began the snapshot of Progress.InSnapshot; nil
+		// if it began none.
+		snapshotAfter *event.Position
 		// back says that the log's hold may lie after the checkpoint, because that moved back. The
 		// hold must then be removed and set again.
 		back   bool
@@ -102,7 +106,8 @@ func newWorker(ctx context.Context, o *Options, s *sinks, spec *changefeed.Spec,
 	w.reading, w.stopReading = context.WithCancelCause(w.work)
 	p := claim.Progress()
 	w.mu.progress = changefeed.Progress{Position: p.Position, Chain: p.Chain, History: p.History, Time: p.Time, Store: p.Store, Forced: p.Forced, Snapshot: p.Snapshot, Began: p.Began}
-	w.mu.savedBegan = p.Began
+	w.mu.progress.InSnapshot, w.mu.progress.Leftovers = p.InSnapshot, p.Leftovers
+	w.mu.stored = p
 	// until the sink is reached, the lag counts from the last owner's checkpoint
 	w.track.restart(p.Position, cmp.Or(p.Time, spec.Created))
 	live := w.mu.progress
