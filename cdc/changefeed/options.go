@@ -74,6 +74,7 @@ func (s *Spec) FittingRunner() string {
 	}{
 		{"large", s.Large != ""}, {"masks", len(s.Masks) > 0}, {"old-value", s.OldValue}, {"partitioner", s.Partitioner != ""},
 		{"plain-keys", s.PlainKeys}, {"tables", s.ByTable()}, {"heartbeats", s.HeartbeatsApart()},
+		{"state-lines", s.Records == States && !s.Keyed()},
 	} {
 		if o.set {
 			options = append(options, o.name)
@@ -146,8 +147,7 @@ func (s *Spec) validateLarge() error {
 	fail := func(why string) error {
 		return fmt.Errorf("changefeed %s: large values: %s %s", s.ID, s.Large, why)
 	}
-	scheme, _, _ := strings.Cut(s.SinkURI, "://")
-	states := s.Records == States
+	scheme, states := s.scheme(), s.Records == States
 	switch s.Large {
 	case "":
 		return nil
@@ -156,7 +156,7 @@ func (s *Spec) validateLarge() error {
 		return fmt.Errorf("changefeed %s: large values: %.40q: want %s, %s, %s or %s", s.ID, s.Large, Split, SkipValue, Fail, Reference)
 	}
 	switch {
-	case scheme == "file" || scheme == "s3" || scheme == "zankv":
+	case s.carriesLog(), scheme == "s3" && !states:
 		return fail("makes no sense: a sink of " + scheme + ":// takes values of any size")
 	case states && s.Large == Split:
 		return fail("is for records of changes only: the whole value of a key is in one record or in none")

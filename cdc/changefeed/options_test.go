@@ -12,6 +12,12 @@ func TestOptions(t *testing.T) {
 	hide := func(path string) func(*changefeed.Spec) {
 		return func(s *changefeed.Spec) { s.Records, s.Masks = changefeed.States, []changefeed.Mask{{Path: path}} }
 	}
+	masked := func(uri string) func(*changefeed.Spec) {
+		return func(s *changefeed.Spec) {
+			s.SinkURI, s.Masks = uri, []changefeed.Mask{{Path: "a:b"}}
+			s.Records = s.FittingRecords()
+		}
+	}
 	for name, c := range map[string]struct {
 		change func(*changefeed.Spec)
 		want   string // a part of the error; "" for none
@@ -34,6 +40,12 @@ func TestOptions(t *testing.T) {
 		"mask without a field":     {hide("user:"), "want PATTERN:FIELD"},
 		"mask without a colon":     {hide("email"), "want PATTERN:FIELD"},
 		"masked changes":           {func(s *changefeed.Spec) { s.Masks = []changefeed.Mask{{Path: "a:b"}} }, "only records of state can have masks"},
+		"masks in Redis":           {masked("redis://a/s"), ""},
+		"masks in Parquet":         {masked("s3://b/p?format=parquet"), ""},
+		"masks in a bucket":        {masked("s3://b/p"), "can have masks, and they can't go to s3://"},
+		"masks in files":           {masked("file:///a"), "can have masks, and they can't go to file://"},
+		"states to a cluster":      {func(s *changefeed.Spec) { s.Records, s.SinkURI = changefeed.States, "zankv://a:1" }, "can't go to zankv://"},
+		"schemas in NATS":          {func(s *changefeed.Spec) { s.Records, s.Schemas, s.SinkURI = changefeed.States, true, "nats://a/s" }, "kafka:// only"},
 		"options that got lost":    {func(s *changefeed.Spec) { s.Runner = "nodes:masks" }, "options (masks) got lost"},
 		"a runner that is unknown": {func(s *changefeed.Spec) { s.Runner = "cron" }, "runner"},
 	} {
@@ -58,6 +70,8 @@ func TestFittingRunner(t *testing.T) {
 		{changefeed.Spec{SinkURI: "kafka://a:1/t", Records: changefeed.States}, changefeed.RunByStateNodes, changefeed.Changes},
 		{changefeed.Spec{SinkURI: "kafka://a:1/t", Large: changefeed.Fail}, "nodes:large", changefeed.Changes},
 		{changefeed.Spec{SinkURI: "kafka://a:1/{table}", Partitioner: changefeed.Murmur2, Masks: make([]changefeed.Mask, 1)}, "nodes:masks+partitioner+tables", changefeed.States},
+		{changefeed.Spec{SinkURI: "redis://a/s", Format: changefeed.Debezium}, changefeed.RunByNodes, changefeed.Changes},
+		{changefeed.Spec{SinkURI: "redis://a/s", Records: changefeed.States, OldValue: true}, "nodes:old-value+state-lines", changefeed.States},
 		{changefeed.Spec{SinkURI: "zankv://a:1", Runner: changefeed.RunBySyncer}, changefeed.RunBySyncer, changefeed.Changes},
 	} {
 		if got := c.spec.FittingRunner(); got != c.runner || c.spec.FittingRecords() != c.records {

@@ -22,26 +22,53 @@ const (
 const FromSnapshot = "snapshot"
 
 // FittingRecords returns the records for a new definition that names none. Readers of Debezium's
-// envelope expect whole rows. In a compacted topic the last record of a key has to tell its whole
-// value.
+// envelope in Kafka expect whole rows. In a compacted topic the last record of a key has to tell its
+// whole value.
 func (s *Spec) FittingRecords() Records {
 	_, options, _ := strings.Cut(s.SinkURI, "?")
 	query, err := url.ParseQuery(options)
-	whole := s.needStates() != "" || s.Format == Debezium || err == nil && strings.Contains(query.Get("topic-config.cleanup.policy"), "compact") && s.Filter.Collections()
+	compacted := err == nil && strings.Contains(query.Get("topic-config.cleanup.policy"), "compact")
+	whole := s.needStates() != "" || s.Keyed() && (s.Format == Debezium || compacted && s.Filter.Collections())
 	if whole && s.statesMisfit() == "" {
 		return States
 	}
 	return Changes
 }
 
+// Keyed reports whether the sink's readers keep the last record of each key, and know no other kind
+// of record. That is Kafka. In the other sinks, records of States are lines among which some are
+// about the stream itself.
+func (s *Spec) Keyed() bool { return s.scheme() == "kafka" }
+
+func (s *Spec) scheme() string {
+	scheme, _, _ := strings.Cut(s.SinkURI, "://")
+	return scheme
+}
+
+// carriesLog reports whether the sink is an archive or another cluster.
+func (s *Spec) carriesLog() bool {
+	switch s.scheme() {
+	case "s3":
+		u, err := url.Parse(s.SinkURI)
+		return err != nil || !u.Query().Has("format")
+	case "file", "zankv":
+		return true
+	}
+	return false
+}
+
 // validateRecords checks Records and what goes with it.
 func (s *Spec) validateRecords() error {
 	switch s.Records {
 	case "", Changes:
-		if option := s.needStates(); option != "" {
-			return fmt.Errorf("changefeed %s: only records of %s can have %s", s.ID, States, option)
+		option, misfit := s.needStates(), s.statesMisfit()
+		if option == "" {
+			return nil
 		}
-		return nil
+		if misfit != "" {
+			option += ", and they " + misfit
+		}
+		return fmt.Errorf("changefeed %s: only records of %s can have %s", s.ID, States, option)
 	case States:
 		if misfit := s.statesMisfit(); misfit != "" {
 			return fmt.Errorf("changefeed %s: records of %s %s", s.ID, States, misfit)
@@ -54,8 +81,13 @@ func (s *Spec) validateRecords() error {
 // statesMisfit returns why the definition can't have records of States, or "".
 func (s *Spec) statesMisfit() string {
 	switch {
-	case !strings.HasPrefix(s.SinkURI, "kafka://"):
-		return "go to kafka:// only"
+	case s.carriesLog():
+		return "can't go to " + s.scheme() + "://, which carries the log itself: " +
+			"want Kafka, Redis streams, NATS, a webhook, or s3:// with format=parquet"
+	case !s.Keyed() && s.Schemas:
+		return "have schemas in kafka:// only"
+	case !s.Keyed() && s.Partitioner != "":
+		return "have a partitioner in kafka:// only"
 	case s.To != "":
 		return "have no end: the state there may be newer than the changes"
 	case len(s.Filter.Ops) > 0:

@@ -153,7 +153,7 @@ func (t *tail) fenced(p producer) {
 // unshown waits after an empty fetch although acknowledged records follow. A new leader doesn't
 // show all of them before its followers have fetched from it. If this were taken for the end, the
 // stream would continue too early. since is when the wait began.
-func (s *stream) unshown(ctx context.Context, since *time.Time, at, to int64) error {
+func (c *batchReader) unshown(ctx context.Context, since *time.Time, to int64) error {
 	if since.IsZero() {
 		*since = time.Now()
 	}
@@ -162,7 +162,7 @@ func (s *stream) unshown(ctx context.Context, since *time.Time, at, to int64) er
 		return ctx.Err()
 	}
 	return &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown, Action: actionDown,
-		What: fmt.Sprintf("the leader of partition %d of topic %s shows nothing from offset %d on, though everything up to %d was acknowledged", s.partition, s.topic, at, to)}
+		What: fmt.Sprintf("the leader of partition %d of topic %s shows nothing from offset %d on, though everything up to %d was acknowledged", c.partition, c.topic, c.offset, to)}
 }
 
 // scan reads the offsets from from to before to into a tail, and returns the partition's first
@@ -175,18 +175,26 @@ func (s *stream) scan(ctx context.Context, t *tail, from, to int64) (first int64
 		return 0, problem(err, "partition %d of topic %s: asking where it begins", s.partition, s.topic)
 	}
 	c.offset = max(from, first)
+	if err := c.each(ctx, to, func() error { return t.read(&c, to) }); err != nil {
+		return 0, problem(err, "partition %d of topic %s: reading its end", s.partition, s.topic)
+	}
+	return first, nil
+}
+
+// each calls visit for each batch before the offset to, and stops at the first error.
+func (c *batchReader) each(ctx context.Context, to int64, visit func() error) error {
 	var hidden time.Time
 	for c.offset < to {
 		shown, err := c.batch(ctx, 0)
 		switch {
 		case err == nil && shown:
-			hidden, err = time.Time{}, t.read(&c, to)
+			hidden, err = time.Time{}, visit()
 		case err == nil:
-			err = s.unshown(ctx, &hidden, c.offset, to)
+			err = c.unshown(ctx, &hidden, to)
 		}
 		if err != nil {
-			return 0, problem(err, "partition %d of topic %s: reading its end", s.partition, s.topic)
+			return err
 		}
 	}
-	return first, nil
+	return nil
 }

@@ -36,7 +36,9 @@ type shape struct {
 	// differs from that of an earlier topic with the same name; "" before Kafka 2.8
 	id        string
 	compacted bool
-	limit     int // of a record batch, in bytes
+	// endless says that retention removes nothing: the topic keeps the last record of each key.
+	endless bool
+	limit   int // of a record batch, in bytes
 	// partitions are the numbers of the topic's partitions.
 	partitions []int
 }
@@ -114,7 +116,7 @@ func (cl *cluster) shapeOf(ctx context.Context, c *Config, topic string) (shape,
 		if err != nil {
 			return err
 		}
-		s.compacted = hasCompact(settings[configCleanup])
+		s.compacted, s.endless = hasCompact(settings[configCleanup]), settings[configCleanup] == policyCompact
 		if n, err := strconv.Atoi(settings[configMaxMessage]); err == nil {
 			s.limit = n
 		}

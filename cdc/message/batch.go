@@ -94,7 +94,7 @@ func (b *batch) finish() *Batch {
 		if !s.keyless {
 			m.Key = b.arena[s.key:s.value:s.value]
 		}
-		if m.Kind != Tombstone && m.Kind != StateGone {
+		if s.value < s.end { // else it is a tombstone
 			m.Value = b.arena[s.value:s.end:s.end]
 		}
 	}

@@ -24,10 +24,20 @@ const (
 	SnapshotRow   Kind = "snapshot-row" // a key or a part of one
 	SnapshotEnd   Kind = "snapshot-end" // all rows came
 	// State tells a key's whole value (changefeed.States). Its Prev, Chain and History name the position
-	// up to which the messages before it are complete. StateGone has no value: the key is gone.
+	// up to which the messages before it are complete. StateGone says that the key is gone. In Kafka
+	// it has no value.
 	State     Kind = "state"
 	StateGone Kind = "state-gone"
+	// StateClear says that all keys of the partition are gone, and StateHeartbeat that the records are
+	// complete up to Position. Kafka has neither (changefeed.Spec.Keyed).
+	StateClear     Kind = "state-clear"
+	StateHeartbeat Kind = "state-heartbeat"
 )
+
+// OfStates reports whether messages of this kind belong to records of changefeed.States.
+func (k Kind) OfStates() bool {
+	return k == State || k == StateGone || k == StateClear || k == StateHeartbeat
+}
 
 var kinds = [...]Kind{
 	event.LineChange: Change, event.LineFiltered: Filtered, event.LineHeartbeat: Heartbeat, event.LineSnapshotBegin: SnapshotBegin,

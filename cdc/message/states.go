@@ -2,6 +2,7 @@ package message
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -33,6 +34,13 @@ type states struct {
 	value   []byte // scratch
 	old     oldValues
 	beats   bool // Options.StateHeartbeats
+	// lines says that the sink isn't Kafka: see lines.go. told is the last heartbeat there.
+	lines bool
+	told  changefeed.Reached
+	// sweep says why keys in Kafka may be gone without a record; "" if none is. before lists the
+	// records from before the open snapshot. See sweep.go.
+	sweep  string
+	before Listing
 }
 
 // stateRow is the key whose rows are being read.
@@ -56,8 +64,20 @@ const (
 	keptState = 64 << 10
 )
 
-func newStates(spec *changefeed.Spec, at changefeed.Reached) *states {
-	return &states{format: stateFormat(spec), changed: map[string]bool{}, given: at, done: at}
+// openStates prepares the writer for records of state.
+func (w *Writer) openStates(o *Options) {
+	spec := o.Target.Spec
+	w.states = &states{format: stateFormat(spec), changed: map[string]bool{}, given: w.reached, done: w.reached,
+		beats: o.StateHeartbeats, lines: !spec.Keyed()}
+	if spec.Schemas {
+		w.fixed += 2 << 10
+	}
+	if r := &w.resume; w.states.lines {
+		w.maxBytes = min(w.maxBytes, cmp.Or(o.StateBytes, DefaultStateBytes))
+		// These sinks may lose what they acknowledged, so their end counts and not the checkpoint.
+		r.Sparse, r.Lags, r.InSnapshot = false, true, r.Known && r.After.IsZero()
+	}
+	w.resume.MostBytes = uint64(w.maxBytes)
 }
 
 func stateFormat(s *changefeed.Spec) event.StateFormat {
@@ -71,6 +91,9 @@ func StateKey(s *changefeed.Spec, key []byte) []byte { return stateFormat(s).App
 func (w *Writer) collect(ctx context.Context, st *event.Stamp, ev *event.Event, names event.Names) error {
 	s := w.states
 	defer s.old.reset()
+	if s.lines && s.given.Position.IsZero() { // the sink didn't tell where it ends
+		s.done = changefeed.Reached{Position: st.Prev, Chain: st.PrevChain, History: st.History, Time: ev.Time}
+	}
 	for i := range ev.Mutations {
 		m := &ev.Mutations[i]
 		if i > 0 && m.Group != ev.Mutations[i-1].Group {
@@ -78,12 +101,14 @@ func (w *Writer) collect(ctx context.Context, st *event.Stamp, ev *event.Event, 
 				return err
 			}
 		}
-		if !w.matcher.Match(m, names) || w.masks.drops(m.Key) {
+		if !w.matcher.Match(m, names) || m.Op != event.OpRange && w.masks.drops(m.Key) {
 			w.counts.filtered++
 			continue
 		}
 		if m.Op == event.OpRange {
-			w.staleKeys(fmt.Sprintf("the change at %s removed keys without naming them, as FLUSHDB does", st.Position))
+			if err := w.removeRange(ctx, st, ev.Time, m); err != nil {
+				return err
+			}
 			continue
 		}
 		if _, known := s.changed[string(m.Key)]; !known && !(s.format.Old && w.fold(m)) {
@@ -100,28 +125,50 @@ func (w *Writer) collect(ctx context.Context, st *event.Stamp, ev *event.Event, 
 	if len(s.changed) >= statesAtOnce || s.bytes >= stateKeyBytes {
 		return w.writeStates(ctx)
 	}
-	w.settleStates()
-	return nil
+	return w.settleStates(ctx)
 }
 
-// staleKeys tells people that the sink keeps keys that are gone.
-func (w *Writer) staleKeys(why string) {
-	w.meter.Doubt.Store(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkBehind,
-		What:   why + ": the sink may keep the last record of keys that are gone",
-		Action: "have the changefeed write into a new topic, or remove the keys from what was made of it"})
-}
-
-// settleStates moves the writer's progress on if no record is missing.
-func (w *Writer) settleStates() {
-	if s := w.states; len(s.changed) == 0 && !w.snap.open {
-		s.done, w.reached = s.given, s.given
+// removeRange handles a change that removes keys without naming them.
+func (w *Writer) removeRange(ctx context.Context, st *event.Stamp, time int64, m *event.Mutation) error {
+	s := w.states
+	if err := w.writeFolded(ctx, st, time); err != nil {
+		return err
 	}
+	s.old.reset()
+	why := fmt.Sprintf("the change at %s removed keys without naming them, as FLUSHDB does", st.Position)
+	switch {
+	case !s.lines:
+		s.sweep = why
+		return nil
+	case len(m.Key)+len(m.Value) > 0: // no command makes such a range
+		return w.leftovers(ctx, why)
+	}
+	return w.markLine(ctx, StateClear, st, time, &s.done)
+}
+
+// settleStates moves the writer's progress on if no record is missing. In lines, a heartbeat follows
+// records that name no position, because a stream that ends with those needs a snapshot.
+func (w *Writer) settleStates(ctx context.Context) error {
+	s := w.states
+	if len(s.changed) > 0 || s.sweep != "" || w.snap.open {
+		return nil
+	}
+	if s.lines && s.done.Position.IsZero() {
+		if err := w.heartbeatLine(ctx, s.given); err != nil {
+			return err
+		}
+	}
+	s.done, w.reached = s.given, s.given
+	return nil
 }
 
 // stateHeartbeat says up to which position the records are complete, if the sink wants that. It has no
 // chain, with which a reader could test guesses of what masks hide.
 func (w *Writer) stateHeartbeat(ctx context.Context) error {
 	done, t := &w.states.done, &w.target
+	if w.states.lines {
+		return w.heartbeatLine(ctx, *done)
+	}
 	if !w.states.beats || done.Position.IsZero() {
 		return nil
 	}
@@ -139,7 +186,7 @@ func (w *Writer) stateHeartbeat(ctx context.Context) error {
 // flushStates writes the records that are missing. It waits for a moment if it has just done so.
 func (w *Writer) flushStates(ctx context.Context) error {
 	s := w.states
-	if len(s.changed) == 0 {
+	if len(s.changed) == 0 && s.sweep == "" {
 		return nil
 	}
 	if pause := time.Until(s.readAt.Add(statesEvery)); pause > 0 {
@@ -150,34 +197,52 @@ func (w *Writer) flushStates(ctx context.Context) error {
 	return w.writeStates(ctx)
 }
 
-// writeStates reads the changed keys and appends a record for each.
+// writeStates appends a record for each key that changed, or is gone with a range.
 func (w *Writer) writeStates(ctx context.Context) error {
 	s := w.states
 	keys := make([][]byte, 0, len(s.changed))
 	for _, key := range slices.Sorted(maps.Keys(s.changed)) {
 		keys = append(keys, []byte(key))
 	}
-	begin := time.Now()
+	if err := w.readStates(ctx, keys, true); err != nil {
+		return w.failUnless(ctx, err)
+	}
+	clear(s.changed)
+	s.bytes = 0
+	if s.sweep != "" {
+		records, err := w.listRecords(ctx)
+		if err == nil {
+			err = w.sweep(ctx, records, s.sweep)
+		}
+		if err != nil {
+			return w.failUnless(ctx, err)
+		}
+		s.sweep = ""
+	}
+	return w.settleStates(ctx)
+}
+
+// readStates reads keys, which are in ascending order. It appends a record for each one that is gone,
+// and with content also for the others.
+func (w *Writer) readStates(ctx context.Context, keys [][]byte, content bool) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	s, begin := w.states, time.Now()
 	rows, err := w.target.States(ctx, keys, s.given.Position)
 	if err != nil {
-		return w.failUnless(ctx, err)
+		return err
 	}
 	defer rows.Close()
 	s.row.open = false // a read that broke off may have left a part of a value
 	s.row.content.Begin()
 	s.readAt = time.Now()
 	w.meter.WaitSource.Add(int64(s.readAt.Sub(begin)))
-	if err := w.copyStates(ctx, rows, keys); err != nil {
-		return w.failUnless(ctx, err)
-	}
-	clear(s.changed)
-	s.bytes = 0
-	w.settleStates()
-	return nil
+	return w.copyStates(ctx, rows, keys, content)
 }
 
-// copyStates appends a record for each of keys. Those without a row are gone.
-func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]byte) error {
+// copyStates appends the records of readStates. Keys without a row are gone.
+func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]byte, content bool) error {
 	at := rows.Base().Stamp
 	gone := func(n int) error {
 		for _, key := range keys[:n] {
@@ -198,8 +263,10 @@ func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]
 		}
 		for i := range ev.Mutations {
 			m := &ev.Mutations[i]
-			if err := w.beginState(ctx, m, &at, w.states.given.Time, false); err != nil {
-				return err
+			if content {
+				if err := w.beginState(ctx, m, &at, w.states.given.Time, false); err != nil {
+					return err
+				}
 			}
 			below, found := slices.BinarySearchFunc(keys, m.Key, bytes.Compare)
 			if err := gone(below); err != nil {
@@ -281,18 +348,30 @@ func (w *Writer) endState(ctx context.Context) error {
 	return w.state(ctx, &r.StateRow)
 }
 
-// state appends the record of a key, and a record without a value after that if the key is gone.
-func (w *Writer) state(ctx context.Context, r *event.StateRow) error {
-	format, done := w.states.format, &w.states.done
-	m := Message{Kind: State, Position: r.At.Position, Prev: done.Position, Chain: done.Chain, History: done.History, Time: r.Time}
+// stateMessage returns a message which says that those before it are complete up to done.
+func (w *Writer) stateMessage(kind Kind, at event.Position, time int64, done *changefeed.Reached) Message {
+	m := Message{Kind: kind, Position: at, Prev: done.Position, Chain: done.Chain, History: done.History, Time: time}
 	if w.masks != nil { // with the chain, a reader could test guesses of what is hidden
 		m.Chain = event.Chain{}
 	}
+	return m
+}
+
+// state appends the record of a key. In Kafka, a record without a value follows if the key is gone.
+func (w *Writer) state(ctx context.Context, r *event.StateRow) error {
+	format, lines := w.states.format, w.states.lines
+	m := w.stateMessage(State, r.At.Position, r.Time, &w.states.done)
 	if table, ok := event.Table(r.Key); ok {
 		m.Table = table
 	}
-	key := ShortKey(format.AppendKey(nil, r.Key), w.maxBytes)
-	if r.Content != nil || format.Debezium || format.Old {
+	key := r.Key
+	if !lines {
+		key = format.AppendKey(nil, key)
+	} else if r.Content == nil {
+		m.Kind = StateGone
+	}
+	key = ShortKey(key, w.maxBytes)
+	if r.Content != nil || format.Debezium || format.Old || lines {
 		size := int64(w.fixed + len(key) + len(r.Content))
 		if size+int64(len(r.Old)) > int64(w.maxBytes) {
 			r.Old = nil
@@ -303,24 +382,27 @@ func (w *Writer) state(ctx context.Context, r *event.StateRow) error {
 			return err
 		}
 	}
-	if r.Content == nil {
+	if r.Content == nil && !lines {
 		m.Kind = StateGone
 		return w.tombstone(ctx, &m, key)
 	}
 	return nil
 }
 
-// beginStateSnapshot begins with the whole state. Keys that the sink has and the state hasn't stay
-// there.
-func (w *Writer) beginStateSnapshot(base *changefeed.Base) {
+// beginStateSnapshot begins with the whole state. Readers of lines drop their keys first. In Kafka,
+// the keys that were there before are checked at the end.
+func (w *Writer) beginStateSnapshot(ctx context.Context, base *changefeed.Base) (err error) {
 	s := w.states
-	if !s.done.Position.IsZero() {
-		w.staleKeys(fmt.Sprintf("the changes between %s and %s are missing, and the state replaces them", s.done.Position, base.Stamp.Position))
-	}
 	clear(s.changed)
-	s.bytes, s.row.open = 0, false
+	s.bytes, s.row.open, s.sweep = 0, false, ""
 	s.row.content.Begin()
 	w.snap = snapshotState{open: true, base: base.Stamp, time: base.Time}
+	if s.lines {
+		s.done, s.told = changefeed.Reached{}, changefeed.Reached{}
+		return w.markLine(ctx, StateClear, &base.Stamp, base.Time, &s.done)
+	}
+	s.before, err = w.listRecords(ctx)
+	return err
 }
 
 func (w *Writer) stateRows(ctx context.Context, ev *event.Event, names event.Names) error {
@@ -339,8 +421,13 @@ func (w *Writer) endStateSnapshot(ctx context.Context) error {
 		return w.failUnless(ctx, err)
 	}
 	s, base := w.states, &w.snap.base
-	w.snap.open = false
 	s.given = changefeed.Reached{Position: base.Position, Chain: base.Chain, History: base.History, Time: w.snap.time}
-	w.settleStates()
-	return nil
+	if !s.lines {
+		why := fmt.Sprintf("the state at %s replaces the changes before it", base.Position)
+		if err := w.sweep(ctx, s.before, why); err != nil {
+			return w.failUnless(ctx, err)
+		}
+	}
+	w.snap.open, s.before = false, nil
+	return w.settleStates(ctx)
 }

@@ -3,6 +3,7 @@ package message
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -233,4 +234,26 @@ func (r *brokenRows) Next(ctx context.Context) (*event.Event, event.Names, error
 	ev, names, err := r.presentRows.Next(ctx)
 	ev.Mutations = ev.Mutations[:1]
 	return ev, names, err
+}
+
+// A collection whose rows ended early has no value, and neither has a bitmap whose zeros wouldn't fit.
+func TestTruncatedStates(t *testing.T) {
+	h := newHistory(1)
+	h.add(event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: []byte("a")})
+	a := &memory{max: 4 << 10}
+	w := open(t, Options{Target: target(changefeed.Spec{SinkURI: "kafka://b:9092/t", Records: changefeed.States}), Appender: a})
+	one := []event.Element{{Sub: []byte("0000")}}
+	err := errors.Join(w.BeginSnapshot(t.Context(), &changefeed.Base{Stamp: h.last}),
+		w.Rows(t.Context(), &event.Event{Mutations: []event.Mutation{
+			{Op: event.OpBits, Type: event.TypeBitmap, Key: []byte("b"), Whole: true, Elements: one, Count: 1 << 50},
+			{Op: event.OpZAdd, Type: event.TypeZSet, Key: []byte("z"), Whole: true, Elements: one, Count: 300000},
+		}}, h.names), w.EndSnapshot(t.Context()))
+	if err != nil || w.Resume().MostBytes != 4<<10 {
+		t.Fatal(err, w.Resume())
+	}
+	settle(t, w, h.last.Position)
+	shut(t, w)
+	if len(a.messages) != 2 || slices.ContainsFunc(a.messages, func(m Message) bool { return !bytes.Contains(m.Value, []byte("too_large")) }) {
+		t.Errorf("%+v", a.messages)
+	}
 }

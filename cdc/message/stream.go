@@ -29,7 +29,9 @@ func (w *Writer) Heartbeat(ctx context.Context, position event.Position, last *e
 	if w.states != nil {
 		if position.Compare(w.states.given.Position) >= 0 {
 			w.states.given = changefeed.Reached{Position: position, Chain: last.Chain, History: last.History, Time: time}
-			w.settleStates()
+			if err := w.settleStates(ctx); err != nil {
+				return err
+			}
 		}
 		return w.stateHeartbeat(ctx)
 	}
@@ -75,7 +77,9 @@ func (w *Writer) BeginSnapshot(ctx context.Context, of *changefeed.Base) error {
 		return err
 	}
 	if w.states != nil {
-		w.beginStateSnapshot(of)
+		if err := w.beginStateSnapshot(ctx, of); err != nil {
+			return w.failUnless(ctx, err)
+		}
 		return nil
 	}
 	e := &w.end

@@ -80,7 +80,7 @@ func (t *Tail) read(tombstones bool) (streamEnd, error) {
 	if m.Kind == "" {
 		return streamEnd{}, nil
 	}
-	if m.Kind == State || m.Kind == StateGone {
+	if m.Kind.OfStates() {
 		resume := changefeed.Resume{Known: true, Sparse: true, After: m.Prev, Chain: m.Chain, ChainKnown: !m.Chain.IsZero() || m.Prev.IsZero(), History: m.History, Time: m.Time}
 		return streamEnd{resume: resume}, nil
 	}

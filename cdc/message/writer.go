@@ -27,6 +27,9 @@ type Options struct {
 	// StateHeartbeats asks for heartbeats beside records of state. The sink keeps them apart, because
 	// readers of such records understand nothing else.
 	StateHeartbeats bool
+	// StateBytes bounds a record of state in sinks other than Kafka, whose messages may be far larger
+	// than is worth reading for each change. 0 means DefaultStateBytes.
+	StateBytes int
 	// BatchBytes is the maximum of Batch.Bytes, unless a single message is larger. 0 means
 	// DefaultBatchBytes.
 	BatchBytes int
@@ -45,6 +48,12 @@ const DefaultLinger = 3 * time.Millisecond
 const (
 	mostDigests = 1000
 	digestBytes = 67
+)
+
+// DefaultStateBytes is the default of Options.StateBytes, and MostStateBytes its maximum.
+const (
+	DefaultStateBytes = 1 << 20
+	MostStateBytes    = 256 << 20
 )
 
 // DefaultBatchBytes is the default of Options.BatchBytes.
@@ -166,11 +175,7 @@ func newWriter(o Options) (*Writer, error) {
 	w.elementBytes = 60 + 6*len(o.Target.Cluster)
 	w.fixed = 900 + 6*(4*len(o.Target.Cluster)+len(spec.Namespace))
 	if spec.Records == changefeed.States {
-		w.states = newStates(spec, w.reached)
-		w.states.beats, w.resume.MostBytes = o.StateHeartbeats, uint64(w.maxBytes)
-		if spec.Schemas {
-			w.fixed += 2 << 10
-		}
+		w.openStates(&o)
 	}
 	w.digestsPerLine = min(max((w.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
 	return w, nil

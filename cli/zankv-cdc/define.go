@@ -74,7 +74,7 @@ Examples:
 
 func createCommand() *cli.Command {
 	flags := []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed; if left out, one is generated"), namespaceFlag(),
-		&cli.StringFlag{Name: "records", DefaultText: "state for debezium and compacted topics, else changes", Usage: "what a message tells: `KIND` is changes (what a change wrote) or state (all that the key holds after it)"},
+		&cli.StringFlag{Name: "records", DefaultText: "state for masks, old values, and in Kafka for debezium and compacted topics; else changes", Usage: "what a message tells: `KIND` is changes (what a change wrote) or state (all that the key holds after it)"},
 		&cli.BoolFlag{Name: "schemas", Usage: "give each record of state its schema, for Kafka Connect's JsonConverter with schemas.enable"},
 		&cli.BoolFlag{Name: "old-value", Usage: "add what the key held before the change to each record of state; the log then has that for every write of the namespace"},
 		plainKeysFlag(),

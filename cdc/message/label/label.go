@@ -18,8 +18,9 @@ const (
 	Of       = "of"       // number of changes in the event
 
 	// These are only in messages that hold a part of a line.
-	PartOffset   = "part-offset"
-	PartTotal    = "part-total"
+	PartOffset = "part-offset"
+	PartTotal  = "part-total"
+	// These are also in records of state.
 	PrevPosition = "prev-position"
 	Chain        = "chain"
 	History      = "history"
@@ -36,11 +37,12 @@ type Label struct{ Name, Value string }
 func Append(dst []Label, m *message.Message) []Label {
 	dst = append(dst, Label{Type, string(m.Kind)}, Label{Position, m.Position.String()},
 		Label{Seq, strconv.FormatUint(uint64(m.Seq), 10)}, Label{Of, strconv.FormatUint(uint64(m.Of), 10)})
-	if m.Total == 0 {
+	if m.Total != 0 {
+		dst = append(dst, Label{PartOffset, strconv.FormatUint(m.Offset, 10)}, Label{PartTotal, strconv.FormatUint(m.Total, 10)})
+	} else if !m.Kind.OfStates() {
 		return dst
 	}
-	dst = append(dst, Label{PartOffset, strconv.FormatUint(m.Offset, 10)}, Label{PartTotal, strconv.FormatUint(m.Total, 10)},
-		Label{PrevPosition, m.Prev.String()}, Label{Chain, m.Chain.String()}, Label{Time, strconv.FormatInt(m.Time, 10)})
+	dst = append(dst, Label{PrevPosition, m.Prev.String()}, Label{Chain, m.Chain.String()}, Label{Time, strconv.FormatInt(m.Time, 10)})
 	if m.History != 0 {
 		dst = append(dst, Label{History, m.History.String()})
 	}
@@ -54,6 +56,8 @@ func Read(get func(name string) string) (message.Message, error) {
 	m := message.Message{Kind: message.Kind(get(Type)), Position: read(&r, Position, event.ParsePosition), Seq: uint32(r.number(Seq, 32)), Of: uint32(r.number(Of, 32))}
 	if get(PartTotal) != "" {
 		m.Offset, m.Total = r.number(PartOffset, 64), r.number(PartTotal, 64)
+	}
+	if get(PartTotal) != "" || m.Kind.OfStates() {
 		m.Prev, m.Chain = read(&r, PrevPosition, event.ParsePosition), read(&r, Chain, event.ParseChain)
 		m.Time = int64(r.number(Time, 63))
 		if get(History) != "" {

@@ -22,7 +22,12 @@ func Tail(t *changefeed.Target, where string, get func(name string) string, valu
 	}
 	var p event.Parser
 	var l event.Line
-	if err := p.Parse(value, &l); err != nil {
+	if last.Kind.OfStates() {
+		l.Stamp, err = message.StateSource(value)
+	} else {
+		err = p.Parse(value, &l)
+	}
+	if err != nil {
 		return message.Tail{}, foreign(where, "entries of other programs", err)
 	}
 	if s := &l.Stamp; s.Cluster != t.Cluster || s.Namespace != t.Spec.Namespace || s.Partition != t.Partition {

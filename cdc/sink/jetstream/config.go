@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
@@ -28,6 +29,8 @@ type Config struct {
 	Password, Token sinkuri.Secret
 	Credentials     string // a file that `nsc` writes
 	TLS             sinkuri.TLS
+	// StateBytes is message.Options.StateBytes.
+	StateBytes int
 }
 
 // ParseURI reads nats://host:port/SUBJECT?option=value. It doesn't connect.
@@ -42,6 +45,7 @@ func ParseURI(uri string) (*Config, error) {
 		Create: o.OneOf("create", "true", "false") == "true", Replicas: int(o.Int("replicas", 1, 1, 5)),
 		MaxAge: o.Duration("max-age", 0, time.Second, 100*365*24*time.Hour), MaxBytes: o.Int("max-bytes", 0, 1<<20, 1<<60),
 		User: o.Text("user"), Password: o.Secret("password"), Token: o.Secret("token"), Credentials: o.Text("creds"), TLS: o.TLS(o.Bool("tls")),
+		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes)),
 	}
 	if err := o.Err(); err != nil {
 		return nil, err

@@ -94,6 +94,10 @@ func lines(t *testing.T, js jetstream.JetStream, subject string) (all [][]byte) 
 			t.Fatal(err)
 		}
 		m.Value = raw.Data
+		if m.Kind.OfStates() {
+			all = append(all, m.Value)
+			continue
+		}
 		line, err := join.Add(&m)
 		if err != nil {
 			t.Fatal(err)

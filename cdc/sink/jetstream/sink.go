@@ -74,7 +74,8 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		l.Close()
 		return nil, problem(l.explain(err), "subject "+subject+" of NATS can't be taken over")
 	}
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: tail, Linger: message.DefaultLinger})
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: tail, Linger: message.DefaultLinger,
+		StateBytes: s.config.StateBytes})
 }
 
 // stream finds the stream that stores a subject, or creates one.

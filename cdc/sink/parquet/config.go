@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
@@ -14,6 +15,8 @@ type Config struct {
 	At s3.Location
 	// UploadEvery is the least time between two files that aren't full.
 	UploadEvery time.Duration
+	// StateBytes is message.Options.StateBytes.
+	StateBytes int
 }
 
 // Is reports whether an s3:// URI is meant for this sink, and not for an archive.
@@ -34,5 +37,6 @@ func ParseURI(uri string) (Config, error) {
 	}
 	o := sinkuri.NewOptions("s3", rest)
 	o.OneOf("format", "parquet")
-	return Config{At: at, UploadEvery: o.Duration("upload-every", time.Minute, time.Millisecond, 10*time.Minute)}, o.Err()
+	return Config{At: at, UploadEvery: o.Duration("upload-every", time.Minute, time.Millisecond, 10*time.Minute),
+		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes))}, o.Err()
 }

@@ -42,28 +42,34 @@ func rowOf(m *message.Message, l *event.Line) row {
 		return r
 	}
 	r.Op, r.Type = change.Op.String(), change.Type.String()
-	switch {
-	case change.Op == event.OpRange:
-	case utf8.Valid(change.Key):
-		r.Key = string(change.Key)
-		if table, ok := event.Table(change.Key); ok {
-			r.Table = string(table)
-		}
-	default:
-		r.Key, r.KeyEncoding = base64.StdEncoding.EncodeToString(change.Key), "base64"
+	if change.Op != event.OpRange {
+		r.setKey(change.Key)
 	}
 	return r
+}
+
+func (r *row) setKey(key []byte) {
+	if !utf8.Valid(key) {
+		r.Key, r.KeyEncoding = base64.StdEncoding.EncodeToString(key), "base64"
+		return
+	}
+	r.Key = string(key)
+	if table, ok := event.Table(key); ok {
+		r.Table = string(table)
+	}
 }
 
 // origin is what a file's metadata says.
 type origin struct {
 	epoch uint64 // of the owner that wrote it
 	rows  uint64 // number of the last file with rows, up to this one; 0 if there is none
+	state string // stateLabels of the last row
 }
 
 const (
 	epochKey = "zankv.epoch"
 	rowsKey  = "zankv.last-rows"
+	stateKey = "zankv.last-state"
 )
 
 // encode returns a file with a row for each message.
@@ -74,7 +80,16 @@ func encode(of origin, messages []message.Message) ([]byte, error) {
 	var p event.Parser
 	var l event.Line
 	rows := make([]row, len(messages))
+	if of.state != "" {
+		w.SetKeyValueMetadata(stateKey, of.state)
+	}
 	for i := range messages {
+		if messages[i].Kind.OfStates() {
+			if err := rows[i].setState(&messages[i], &l); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if err := p.Parse(messages[i].Value, &l); err != nil {
 			return nil, err
 		}
@@ -99,6 +114,7 @@ func decode(content []byte) (of origin, last []byte, err error) {
 			return of, nil, fmt.Errorf("no changefeed wrote it: %s is %.40q", key, text)
 		}
 	}
+	of.state, _ = f.Lookup(stateKey)
 	if f.NumRows() == 0 {
 		return of, nil, nil
 	}

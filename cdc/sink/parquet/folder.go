@@ -64,7 +64,7 @@ func (f *folder) findEnd(ctx context.Context) (tail message.Tail, err error) {
 	if err != nil || line == nil {
 		return tail, err
 	}
-	if tail, err = message.TailOfLine(line); err != nil {
+	if tail, err = f.tail(line); err != nil {
 		return tail, unreadable(f.path(f.rows), err)
 	}
 	return tail, nil
@@ -89,7 +89,7 @@ func (f *folder) path(number uint64) string {
 
 // Append implements message.Appender.
 func (f *folder) Append(ctx context.Context, b *message.Batch) error {
-	f.rows = f.last + 1
+	f.rows, f.state = f.last+1, stateLabels(&b.Messages[len(b.Messages)-1])
 	return f.write(ctx, b.Messages)
 }
 

@@ -66,5 +66,6 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: f, Tail: tail, Linger: s.config.UploadEvery, BatchBytes: fileBytes})
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: f, Tail: tail, Linger: s.config.UploadEvery, BatchBytes: fileBytes,
+		StateBytes: s.config.StateBytes})
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
@@ -26,6 +27,8 @@ type Config struct {
 	User     string
 	Password sinkuri.Secret
 	TLS      sinkuri.TLS
+	// StateBytes is message.Options.StateBytes.
+	StateBytes int
 }
 
 // ParseURI reads redis://host:port/STREAM?option=value. It doesn't connect.
@@ -38,6 +41,7 @@ func ParseURI(uri string) (*Config, error) {
 	c := &Config{
 		Hosts: u.Hosts, Stream: sinkuri.Template(u.Name), MaxLen: o.Int("maxlen", 0, 1, math.MaxInt64), Database: int(o.Int("db", 0, 0, math.MaxInt32)),
 		User: o.Text("user"), Password: o.Secret("password"), TLS: o.TLS(u.Scheme == SchemeTLS),
+		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes)),
 	}
 	if err := o.Err(); err != nil {
 		return nil, err

@@ -98,6 +98,10 @@ func lines(t *testing.T, c *redis.Client, name string) (all [][]byte) {
 			t.Fatal(err)
 		}
 		m.Value = []byte(get(label.Value))
+		if m.Kind.OfStates() {
+			all = append(all, m.Value)
+			continue
+		}
 		line, err := join.Add(&m)
 		if err != nil {
 			t.Fatal(err)

@@ -70,5 +70,6 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, problem(err, "stream "+a.name+" of Redis can't be taken over")
 	}
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: tail, Linger: message.DefaultLinger})
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: tail, Linger: message.DefaultLinger,
+		StateBytes: s.config.StateBytes})
 }

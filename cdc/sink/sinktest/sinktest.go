@@ -37,6 +37,7 @@ const within = 2 * time.Minute
 func Run(t *testing.T, k Kind) {
 	t.Run("Deaths", k.deaths)
 	t.Run("Snapshot", k.snapshot)
+	t.Run("States", k.states)
 	if k.Restart != nil {
 		t.Run("Restart", k.restart)
 	}

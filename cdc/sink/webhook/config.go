@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
@@ -24,6 +25,8 @@ type Config struct {
 	// BatchBytes is about the size of a full request.
 	BatchBytes int
 	TLS        sinkuri.TLS
+	// StateBytes is message.Options.StateBytes.
+	StateBytes int
 }
 
 // ParseURI reads http://host/path?zankv-option=value, or https. It doesn't connect. Errors don't show
@@ -58,5 +61,6 @@ func ParseURI(uri string) (*Config, error) {
 		URL: u, Secret: o.Secret("secret"), Token: o.Secret("token"), Array: o.OneOf("format", "lines", "array") == "array",
 		Timeout:    o.Duration("timeout", 30*time.Second, time.Second, 10*time.Minute),
 		BatchBytes: int(o.Int("batch-bytes", 512<<10, 1<<10, 64<<20)), TLS: o.TLS(u.Scheme == "https"),
+		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes)),
 	}, o.Err()
 }

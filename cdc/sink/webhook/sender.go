@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -38,6 +39,9 @@ func (s *sender) Close() error { return nil }
 func (s *sender) Append(ctx context.Context, b *message.Batch) error {
 	first, last := name(&b.Messages[0]), name(&b.Messages[len(b.Messages)-1])
 	r := request{id: s.partition + "_" + first + "_" + last, headers: s.headers, first: first, last: last, body: s.sink.body(b.Messages)}
+	if b.Messages[0].Kind.OfStates() { // the same body after a state-clear is no repeat
+		r.id += "_" + rand.Text()
+	}
 	backoff := wait.Backoff{First: firstPause, Longest: longestPause}
 	for {
 		wish, problem := s.sink.post(ctx, &r)

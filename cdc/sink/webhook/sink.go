@@ -63,5 +63,6 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		headerCluster: t.Cluster, headerNamespace: t.Spec.Namespace, headerPartition: strconv.FormatUint(uint64(t.Partition), 10),
 		headerChangefeed: t.Spec.ID, headerEpoch: strconv.FormatUint(t.Epoch, 10),
 	}
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true}, Linger: message.DefaultLinger, BatchBytes: s.config.BatchBytes})
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true}, Linger: message.DefaultLinger, BatchBytes: s.config.BatchBytes,
+		StateBytes: s.config.StateBytes})
 }

@@ -99,6 +99,10 @@ func (r *receiver) split(body []byte) (lines [][]byte) {
 func (r *receiver) store(lines [][]byte, h http.Header) {
 	var p event.Parser
 	var l event.Line
+	if source, _ := message.StateSource(lines[0]); source.Cluster != "" { // each counts
+		r.lines = append(r.lines, lines...)
+		return
+	}
 	for i, line := range lines {
 		if err := p.Parse(line, &l); err != nil {
 			r.t.Errorf("%v: %.200s", err, line)

@@ -1,0 +1,161 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/segmentio/kafka-go/protocol/metadata"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/message"
+)
+
+var (
+	_ message.Lister = (*stream)(nil)
+	_ message.Lister = (*spread)(nil)
+)
+
+// listing reads back the records of one partition of a namespace.
+type listing struct {
+	sink  *Sink
+	own   identity
+	ends  map[place]int64 // the offsets up to which it reads
+	lacks string          // see message.Listing
+}
+
+// List implements message.Lister.
+func (s *stream) List(ctx context.Context) (message.Listing, error) {
+	l := &listing{sink: s.sink, own: s.id, ends: map[place]int64{}}
+	return l.read, l.add(ctx, place{s.topic, s.partition})
+}
+
+// List implements message.Lister. It covers every partition of every topic that may have a record.
+func (a *spread) List(ctx context.Context) (message.Listing, error) {
+	t := &a.target
+	l := &listing{sink: a.sink, ends: map[place]int64{},
+		own: identity{cluster: t.Cluster, namespace: t.Spec.Namespace, partition: t.Partition}}
+	topics, err := l.topics(ctx)
+	if err != nil {
+		return nil, problem(err, "asking the brokers for the changefeed's topics")
+	}
+	for topic, partitions := range topics {
+		for n := range uint32(partitions) {
+			if !a.sink.byKey && n != t.Partition {
+				continue
+			}
+			if err := l.add(ctx, place{topic, n}); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return l.read, nil
+}
+
+// add has the listing cover a partition up to its present end.
+func (l *listing) add(ctx context.Context, at place) (err error) {
+	c := batchReader{cluster: l.sink.cluster, topic: at.topic, partition: at.partition}
+	if l.ends[at], err = c.end(ctx); err != nil {
+		return problem(err, "partition %d of topic %s: asking where it ends", at.partition, at.topic)
+	}
+	return nil
+}
+
+// topics returns the topics whose name fits the template, with the number of their partitions.
+func (l *listing) topics(ctx context.Context) (map[string]int, error) {
+	config, request := l.sink.config, &metadata.Request{} // without names it asks for all
+	if !config.byTable() {
+		request.TopicNames = []string{config.tableTopic(l.own.cluster, l.own.namespace, nil)}
+	}
+	name := strings.NewReplacer("{cluster}", l.own.cluster, "{namespace}", l.own.namespace).Replace(config.Template)
+	before, _, _ := strings.Cut(name, tablePlaceholder)
+	fits := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(name), regexp.QuoteMeta(tablePlaceholder), `[\w-]+`) + "$")
+	topics := map[string]int{}
+	return topics, persist(ctx, nil, func(ctx context.Context) error {
+		answer, err := l.sink.cluster.askAny(ctx, request)
+		if err != nil {
+			return err
+		}
+		for _, t := range answer.(*metadata.Response).Topics {
+			cut := len(t.Name) == maxTopic && strings.HasPrefix(t.Name, before)
+			if t.IsInternal || !cut && !fits.MatchString(t.Name) {
+				continue
+			}
+			if err := code(t.ErrorCode); err != nil {
+				return err
+			}
+			topics[t.Name] = len(t.Partitions)
+		}
+		return nil
+	})
+}
+
+// errForeign ends the reading of a topic whose name only happens to fit.
+var errForeign = errors.New("the topic is somebody else's")
+
+// read is a message.Listing.
+func (l *listing) read(ctx context.Context, visit func(*message.Message) error) (lacks string, err error) {
+	for at, end := range l.ends {
+		switch err := l.partition(ctx, at, end, visit); {
+		case err == nil, err == errForeign:
+		case l.sink.config.byTable() && judge(err).code == changefeed.CodeBrokerAuth:
+			l.lacks = fmt.Sprintf("the changefeed may not read topic %s", at.topic)
+		default:
+			return "", problem(err, "partition %d of topic %s: reading its keys", at.partition, at.topic)
+		}
+	}
+	return l.lacks, nil
+}
+
+func (l *listing) partition(ctx context.Context, at place, end int64, visit func(*message.Message) error) error {
+	c := batchReader{cluster: l.sink.cluster, topic: at.topic, partition: at.partition}
+	defer c.close()
+	first, err := c.first(ctx)
+	if err != nil {
+		return err
+	}
+	c.offset = first
+	var r record
+	known := !l.sink.config.byTable() // the topic is this changefeed's
+	err = c.each(ctx, end, func() error {
+		for !c.info.control {
+			if ok, err := c.records.next(&r); err != nil || !ok || r.offset >= end {
+				return err
+			}
+			ours := r.ours && r.cluster == l.own.cluster && r.namespace == l.own.namespace && l.belongs(&r.message, at.topic)
+			if known = known || ours; !known && !r.fence {
+				return errForeign
+			}
+			if ours && r.partition == l.own.partition {
+				if err := visit(&r.message); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil || first == 0 {
+		return err
+	}
+	shape, err := l.sink.cluster.shapeOf(ctx, l.sink.config, at.topic)
+	if !shape.endless {
+		l.lacks = fmt.Sprintf("the retention of topic %s has removed older records", at.topic)
+	}
+	return err
+}
+
+// belongs reports whether a message is a record of state that this changefeed would put into a topic.
+func (l *listing) belongs(m *message.Message, topic string) bool {
+	if m.Kind != message.State || !l.sink.config.byTable() {
+		return m.Kind.OfStates()
+	}
+	key, _, err := message.StateHead(m.Value)
+	table, ok := event.Table(key)
+	if !ok {
+		table = nil
+	}
+	return err == nil && l.sink.config.tableTopic(l.own.cluster, l.own.namespace, table) == topic
+}
