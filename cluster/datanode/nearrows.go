@@ -35,6 +35,7 @@ func (s *feedSource) openKeys(namespace string, number uint32, want changefeed.W
 		return nil
 	}
 	reader.Only(want.Keys)
+	reader.Truncate(want.MostBytes)
 	stamp := event.Stamp{Cluster: s.Cluster(), Namespace: namespace, Partition: number, Position: cut.LastEvent, Chain: cut.Chain, History: cut.History}
 	return &nearRows{
 		reader: reader, names: cut.Names, ev: event.Event{Time: cut.Time, Wall: cut.Wall, Term: cut.Applied.Term},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -43,6 +44,17 @@ func TestNearRows(t *testing.T) {
 		got := contents(t, near)
 		if over := contents(t, far); got != over || got == "" {
 			t.Errorf("got %s\nover gRPC %s", got, over)
+		}
+		want.MostBytes = 5
+		for _, source := range []changefeed.Source{n.cdc.source, n.cdc.source.far} {
+			rows, err := source.Snapshot(t.Context(), "default", 0, want)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := contents(t, rows); !strings.Contains(got, `t:hash hset "" 1`) {
+				t.Errorf("%T reads beyond the limit: %s", rows, got)
+			}
+			rows.Close()
 		}
 		want.AtLeast = event.Position{Term: 1, Index: c.applied(0).Index + 100}
 		if n.cdc.source.openKeys("default", 0, want) != nil {
