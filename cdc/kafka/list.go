@@ -72,7 +72,8 @@ func (l *listing) topics(ctx context.Context) (map[string]int, error) {
 	}
 	name := strings.NewReplacer("{cluster}", l.own.cluster, "{namespace}", l.own.namespace).Replace(config.Template)
 	before, _, _ := strings.Cut(name, tablePlaceholder)
-	fits := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(name), regexp.QuoteMeta(tablePlaceholder), `[\w-]+`) + "$")
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(name), regexp.QuoteMeta(tablePlaceholder), `[\w-]+`)
+	fits := regexp.MustCompile("^" + pattern + "$")
 	topics := map[string]int{}
 	return topics, persist(ctx, nil, func(ctx context.Context) error {
 		answer, err := l.sink.cluster.askAny(ctx, request)
@@ -125,7 +126,8 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 			if ok, err := c.records.next(&r); err != nil || !ok || r.offset >= end {
 				return err
 			}
-			ours := r.ours && r.cluster == l.own.cluster && r.namespace == l.own.namespace && l.belongs(&r.message, at.topic)
+			ours := r.ours && r.cluster == l.own.cluster && r.namespace == l.own.namespace &&
+				l.belongs(&r.message, at.topic)
 			if known = known || ours; !known && !r.fence {
 				return errForeign
 			}

@@ -69,7 +69,8 @@ func StateSource(line []byte) (event.Stamp, error) {
 	}
 	err := json.Unmarshal(line, &record)
 	s := &record.Source
-	return event.Stamp{Cluster: cmp.Or(s.Cluster, s.Name), Namespace: cmp.Or(s.Namespace, s.DB), Partition: s.Partition}, err
+	cluster, namespace := cmp.Or(s.Cluster, s.Name), cmp.Or(s.Namespace, s.DB)
+	return event.Stamp{Cluster: cluster, Namespace: namespace, Partition: s.Partition}, err
 }
 
 // StateHead returns the Redis key that the value of a record of state names, in any format. kind is

@@ -27,7 +27,9 @@ const sweptAtOnce = 20000
 func (w *Writer) listRecords(ctx context.Context) (Listing, error) {
 	lister, ok := w.appender.(Lister)
 	if !ok {
-		return func(context.Context, func(*Message) error) (string, error) { return "the sink can't be read", nil }, nil
+		return func(context.Context, func(*Message) error) (string, error) {
+			return "the sink can't be read", nil
+		}, nil
 	}
 	if w.cur != nil && len(w.cur.Messages) > 0 {
 		if err := w.enqueueFull(ctx); err != nil {

@@ -38,11 +38,13 @@ func Append(dst []Label, m *message.Message) []Label {
 	dst = append(dst, Label{Type, string(m.Kind)}, Label{Position, m.Position.String()},
 		Label{Seq, strconv.FormatUint(uint64(m.Seq), 10)}, Label{Of, strconv.FormatUint(uint64(m.Of), 10)})
 	if m.Total != 0 {
-		dst = append(dst, Label{PartOffset, strconv.FormatUint(m.Offset, 10)}, Label{PartTotal, strconv.FormatUint(m.Total, 10)})
+		dst = append(dst, Label{PartOffset, strconv.FormatUint(m.Offset, 10)},
+			Label{PartTotal, strconv.FormatUint(m.Total, 10)})
 	} else if !m.Kind.OfStates() {
 		return dst
 	}
-	dst = append(dst, Label{PrevPosition, m.Prev.String()}, Label{Chain, m.Chain.String()}, Label{Time, strconv.FormatInt(m.Time, 10)})
+	dst = append(dst, Label{PrevPosition, m.Prev.String()}, Label{Chain, m.Chain.String()},
+		Label{Time, strconv.FormatInt(m.Time, 10)})
 	if m.History != 0 {
 		dst = append(dst, Label{History, m.History.String()})
 	}
