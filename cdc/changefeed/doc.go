@@ -30,5 +30,9 @@
 // The definition says which processes run a changefeed (Spec.Runner): the cluster's data nodes, or
 // syncers. Syncers are separate processes that reach the registry through a node (package remote).
 //
+// A changefeed carries one database of a namespace. With Spec.AllDatabases it is the parent of an
+// ordinary changefeed for each further one (Spec.Child), so workers and sinks know nothing of
+// databases. Package admin keeps the children.
+//
 // This package does no I/O and reads no clock.
 package changefeed

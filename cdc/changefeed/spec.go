@@ -91,6 +91,16 @@ type Spec struct {
 	// Runner is the kind of process that runs the changefeed: RunBySyncer, or the data nodes as
 	// FittingRunner says.
 	Runner string `json:"runner,omitempty"`
+	// AllDatabases has the cluster keep a child of this changefeed for each further database of the
+	// namespace: see Child. FromDatabases are the numbers of the databases that existed when the
+	// changefeed was created. From applies to these; the others begin with their first write.
+	AllDatabases  bool  `json:"all_databases,omitempty"`
+	FromDatabases []int `json:"from_databases,omitempty"`
+	// Parent is the id of the changefeed that this one is a child of; "" if it is none's.
+	// ParentCreated and ParentGeneration identify the definition that it was derived from.
+	Parent           string `json:"parent,omitempty"`
+	ParentCreated    int64  `json:"parent_created,omitempty"`
+	ParentGeneration uint64 `json:"parent_generation,omitempty"`
 	// Paused says that the user paused the changefeed.
 	Paused bool `json:"paused,omitempty"`
 	// Created is when the changefeed was defined, in ns since 1970. Generation grows with each
@@ -206,7 +216,7 @@ func (s *Spec) Validate() error {
 	if s.BandwidthBytes < 0 {
 		return fmt.Errorf("changefeed %s: bandwidth of %d bytes a second: want none below 0", s.ID, s.BandwidthBytes)
 	}
-	for _, check := range []func() error{s.validateRecords, s.validateOptions, s.Filter.validate} {
+	for _, check := range []func() error{s.validateRecords, s.validateOptions, s.validateDatabases, s.Filter.validate} {
 		if err := check(); err != nil {
 			return err
 		}

@@ -31,6 +31,8 @@ func definitionFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "heartbeat", DefaultText: "5s", Usage: "`INTERVAL` at which a partition without changes reports its position; 0: never"},
 		&cli.StringFlag{Name: "bandwidth", Usage: "limit of what each partition sends, in `BYTES` a second, as 10MiB; 0: no limit", DefaultText: "0"},
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
+		&cli.BoolFlag{Name: "all-databases", Usage: "also carry databases 1 to 15 of the namespace, including those " +
+			"first used later; the name of a topic, stream or subject must contain {namespace}"},
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't keep digests of filtered changes; the sink can't be verified then. A new changefeed without heartbeats keeps none"},
 		&cli.BoolFlag{Name: "digests", Usage: "keep digests of filtered changes after all"})...)
 }
@@ -59,6 +61,10 @@ zankv://  The namespace of the same name in another cluster; ?namespace= names a
           the data that is sent. zankv-cdc sync does the same in separate processes.
 
 Don't put passwords into the URI.
+
+A changefeed carries database 0 of its namespace. With --all-databases the cluster keeps a changefeed ID_dbN for each
+further database N, which is paused, resumed, updated and removed with ID. A database that is first used later is
+carried from its first write on.
 
 Examples:
    Every change from now on:
@@ -143,7 +149,7 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 		Format: changefeed.Format(c.String("format")), Heartbeat: changefeed.Duration(c.Duration("heartbeat")), Digests: keep,
 		Archive: c.String("archive"), BandwidthBytes: bandwidth, Records: changefeed.Records(c.String("records")), Schemas: c.Bool("schemas"),
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
-		OldValue: c.Bool("old-value"), PlainKeys: c.Bool("plain-keys"),
+		OldValue: c.Bool("old-value"), PlainKeys: c.Bool("plain-keys"), AllDatabases: c.Bool("all-databases"),
 	}
 	if s.ID == "" && !c.IsSet("changefeed-id") {
 		s.ID = fmt.Sprintf("%s-%s", s.Namespace, strings.ToLower(rand.Text()[:8]))
@@ -263,6 +269,7 @@ func get(ctx context.Context, client *admin.Client, id string) (feeds.Status, er
 // definitions are the options that change a definition.
 var definitions = []string{
 	"sink-uri", "from", "to", "table", "key", "op", "origin", "no-filter", "format", "heartbeat", "bandwidth", "archive", "no-digests", "digests",
+	"all-databases",
 }
 
 // changed returns the definition's options that are set on the command line.
@@ -300,6 +307,9 @@ func changes(c *cli.Context) (admin.Change, error) {
 		change.Digests = &keep
 	}
 	change.SinkURI, change.From, change.To, change.Archive = text(c, "sink-uri"), place(c, "from"), place(c, "to"), text(c, "archive")
+	if c.IsSet("all-databases") {
+		change.AllDatabases = new(c.Bool("all-databases"))
+	}
 	if c.IsSet("format") {
 		change.Format = new(changefeed.Format(c.String("format")))
 	}

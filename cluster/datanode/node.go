@@ -301,6 +301,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.deleteRemoved(ctx) })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })
 	group.Go(func() error { return n.runChangefeeds(ctx) })
+	group.Go(func() error { return n.keepChildFeeds(ctx) })
 	if n.learner != nil {
 		group.Go(func() error { return n.learner.run(ctx, n.placed) })
 	}

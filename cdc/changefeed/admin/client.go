@@ -60,9 +60,14 @@ func (c *Client) Create(ctx context.Context, s changefeed.Spec) (Status, error) 
 
 // Update changes a definition.
 func (c *Client) Update(ctx context.Context, id string, change Change) (Status, error) {
-	return c.one(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) (*adminpb.Changefeed, error) {
+	s, err := c.one(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) (*adminpb.Changefeed, error) {
 		return svc.Update(ctx, change.toPB(id))
 	})
+	if err == nil && change.AllDatabases != nil && *change.AllDatabases && !s.Spec.AllDatabases {
+		return s, failure(NotSupported, "changefeed %s doesn't cover all databases: the node runs an earlier release, "+
+			"and has made only the other changes: repeat it when all nodes run the new release", id)
+	}
+	return s, err
 }
 
 // Pause pauses a changefeed and returns when no process works on it any more.

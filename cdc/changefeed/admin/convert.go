@@ -29,6 +29,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Created: s.Created, Generation: s.Generation, Runner: s.Runner,
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys,
+		AllDatabases: s.AllDatabases, Parent: s.Parent,
 	}
 }
 
@@ -40,6 +41,7 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		Runner: s.GetRunner(), Records: changefeed.Records(s.GetRecords()), Schemas: s.GetSchemas(),
 		Large: changefeed.Large(s.GetLarge()), Partitioner: changefeed.Partitioner(s.GetPartitioner()), Masks: masksFromPB(s.GetMasks()),
 		OldValue: s.GetOldValue(), PlainKeys: s.GetPlainKeys(),
+		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 	}
 }
 
@@ -158,7 +160,7 @@ type Change struct {
 	Filter                             *changefeed.Filter
 	Format                             *changefeed.Format
 	Heartbeat                          *time.Duration
-	Digests                            *bool
+	Digests, AllDatabases              *bool
 	BandwidthBytes                     *int64
 	// Generation is the generation that the definition must have; 0 accepts any.
 	Generation uint64
@@ -170,6 +172,7 @@ func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 	r := &adminpb.UpdateRequest{
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
 		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
+		AllDatabases: c.AllDatabases,
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)
@@ -204,6 +207,9 @@ func changed(s changefeed.Spec, r *adminpb.UpdateRequest) (_ changefeed.Spec, be
 	}
 	if r.Digests != nil {
 		s.Digests = *r.Digests
+	}
+	if r.AllDatabases != nil && *r.AllDatabases != s.AllDatabases {
+		s.AllDatabases, s.FromDatabases = *r.AllDatabases, nil
 	}
 	if r.BandwidthBytes != nil {
 		s.BandwidthBytes = *r.BandwidthBytes

@@ -16,6 +16,9 @@
 //     the registry itself.
 //  4. Every failure has a Code, over the wire too, because scripts depend on it.
 //  5. A client repeats a change on another node only if the first node certainly didn't make it.
+//  6. A changefeed with AllDatabases has a child for each further database, derived from its
+//     definition. A call that changes the parent returns nil only when the children have followed.
+//     If its node dies in between, or a database appears later, any node catches up (KeepChildren).
 //
 // Concurrency: any goroutine may call any method.
 package admin

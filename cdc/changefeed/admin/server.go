@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/database"
 )
 
 // Options are the options of a Server. All are required except the durations and the logger.
@@ -29,6 +30,8 @@ type Options struct {
 	// Partitions returns the number of a namespace's partitions, and false if the namespace doesn't
 	// exist.
 	Partitions func(namespace string) (uint32, bool)
+	// Databases returns the numbers of a namespace's databases that exist, without 0. nil: none.
+	Databases func(namespace string) []int
 	// Sinks maps a URI's scheme to the function that checks such a sink's definition.
 	Sinks map[string]func(ctx context.Context, s *changefeed.Spec) error
 	// Open opens the sinks by scheme, to try a new changefeed's. nil: they aren't tried.
@@ -54,6 +57,9 @@ func NewServer(o Options) *Server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Databases == nil {
+		o.Databases = func(string) []int { return nil }
+	}
 	return &Server{opts: o, now: time.Now}
 }
 
@@ -63,7 +69,14 @@ func (s *Server) Register(g grpc.ServiceRegistrar) { adminpb.RegisterChangefeeds
 // Create implements the service.
 func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb.Changefeed, error) {
 	spec := specFromPB(r.GetSpec())
-	spec.Created, spec.Generation = s.now().UnixNano(), 0
+	spec.Created, spec.Generation, spec.Parent = s.now().UnixNano(), 0, ""
+	if spec.AllDatabases {
+		if changefeed.NamesPartitions(spec.From) {
+			return nil, failure(Invalid, "changefeed %s: all databases: the start %.40q is valid in one database "+
+				"only: want earliest, latest, snapshot or a time", spec.ID, spec.From)
+		}
+		spec.FromDatabases = s.opts.Databases(spec.Namespace)
+	}
 	s.choose(ctx, &spec)
 	spec.SetDefaults()
 	if err := s.validate(ctx, &spec); err != nil {
@@ -75,10 +88,14 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	}
 	s.opts.Logger.Info("changefeed is defined", "changefeed", spec.ID, "namespace", spec.Namespace)
 	pb, err := s.shown(ctx, spec)
-	if err == nil {
-		pb.SinkProblem = s.try(ctx, &spec)
+	if err != nil {
+		return nil, err
 	}
-	return pb, err
+	pb.SinkProblem = s.try(ctx, &spec)
+	for i := 0; i < len(spec.FromDatabases) && pb.SinkProblem == ""; i++ {
+		pb.SinkProblem = s.try(ctx, new(spec.Child(spec.FromDatabases[i])))
+	}
+	return pb, nil
 }
 
 // tryWithin bounds the look at a new changefeed's sink.
@@ -133,17 +150,20 @@ func (s *Server) choose(ctx context.Context, spec *changefeed.Spec) {
 
 // shortened reports whether a partition's log no longer has the first changes.
 func (s *Server) shortened(ctx context.Context, spec *changefeed.Spec) bool {
-	partitions, _ := s.opts.Partitions(spec.Namespace)
 	var short atomic.Bool
-	eachPartition(partitions, func(n uint32) {
-		if head, err := s.opts.Source.Head(ctx, spec.Namespace, n); err == nil && !head.Oldest.IsZero() {
-			short.Store(true)
-		}
-	})
+	for _, number := range append([]int{0}, spec.FromDatabases...) {
+		namespace := database.Name(spec.Namespace, number)
+		partitions, _ := s.opts.Partitions(namespace)
+		eachPartition(partitions, func(n uint32) {
+			if head, err := s.opts.Source.Head(ctx, namespace, n); err == nil && !head.Oldest.IsZero() {
+				short.Store(true)
+			}
+		})
+	}
 	return short.Load()
 }
 
-// shown waits until the view has a definition, and returns the changefeed.
+// shown waits until the view has a definition and its children, and returns the changefeed.
 func (s *Server) shown(ctx context.Context, spec changefeed.Spec) (*adminpb.Changefeed, error) {
 	f := s.await(ctx, s.opts.ShowWithin, func(v *changefeed.View) bool {
 		f := v.Feeds[spec.ID]
@@ -151,6 +171,9 @@ func (s *Server) shown(ctx context.Context, spec changefeed.Spec) (*adminpb.Chan
 	}).Feeds[spec.ID]
 	if f == nil || f.Spec.Generation < spec.Generation {
 		f = &changefeed.Feed{Spec: spec}
+	}
+	if err := s.settle(ctx, spec.ID); err != nil {
+		return nil, err
 	}
 	return s.show(f), nil
 }
@@ -234,6 +257,9 @@ func (s *Server) Get(ctx context.Context, r *adminpb.GetRequest) (*adminpb.Chang
 // Update implements the service.
 func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb.Changefeed, error) {
 	return s.change(ctx, r.GetId(), r.GetGeneration(), func(old changefeed.Spec) (changefeed.Spec, error) {
+		if err := refuseChild(&old, "update"); err != nil {
+			return old, err
+		}
 		next, beside := changed(old, r)
 		if next.Runner == old.Runner && old.Runner == old.FittingRunner() {
 			next.Runner = next.FittingRunner() // another topic may need it
@@ -255,14 +281,18 @@ func (s *Server) Pause(ctx context.Context, r *adminpb.PauseRequest) (*adminpb.C
 	if err != nil {
 		return nil, err
 	}
-	v := s.await(ctx, s.opts.PauseWithin, func(v *changefeed.View) bool { return v.Feeds[r.GetId()] == nil || len(v.Feeds[r.GetId()].Owners) == 0 })
+	v := s.await(ctx, s.opts.PauseWithin, func(v *changefeed.View) bool {
+		return !slices.ContainsFunc(family(v, r.GetId()), func(f *changefeed.Feed) bool { return len(f.Owners) > 0 })
+	})
 	f := v.Feeds[r.GetId()]
 	if f == nil {
 		return pb, nil // somebody removed it
 	}
-	for n, o := range f.Owners {
-		return nil, failure(Taken, "changefeed %s is paused, but %s hasn't let go of partition %d after %s (%d partitions in all): it flushes what it has; look again",
-			r.GetId(), o.Process, n, s.opts.PauseWithin, len(f.Owners))
+	for _, member := range family(v, r.GetId()) {
+		for n, o := range member.Owners {
+			return nil, failure(Taken, "changefeed %s is paused, but %s hasn't let go of partition %d after %s (%d partitions in all): it flushes what it has; look again",
+				member.Spec.ID, o.Process, n, s.opts.PauseWithin, len(member.Owners))
+		}
 	}
 	return s.show(f), nil
 }
@@ -275,6 +305,11 @@ func (s *Server) Resume(ctx context.Context, r *adminpb.ResumeRequest) (*adminpb
 
 func (s *Server) setPaused(ctx context.Context, id string, paused bool) (*adminpb.Changefeed, error) {
 	return s.change(ctx, id, 0, func(old changefeed.Spec) (changefeed.Spec, error) {
+		if paused != old.Paused { // a child that failed may be resumed by itself
+			if err := refuseChild(&old, map[bool]string{true: "pause", false: "resume"}[paused]); err != nil {
+				return old, err
+			}
+		}
 		old.Paused = paused
 		return old, nil
 	})
@@ -331,13 +366,32 @@ func (s *Server) Remove(ctx context.Context, r *adminpb.RemoveRequest) (*adminpb
 	if err != nil {
 		return nil, err
 	}
-	if err := s.opts.Registry.Remove(ctx, r.GetId()); err != nil {
+	// The child of a deleted database isn't created again.
+	if _, exists := s.opts.Partitions(f.Spec.Namespace); exists {
+		if err := refuseChild(&f.Spec, "remove"); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.remove(ctx, &f.Spec); err != nil {
 		return nil, named(err)
 	}
-	s.opts.Logger.Info("changefeed is removed", "changefeed", f.Spec.ID, "namespace", f.Spec.Namespace)
-	s.await(ctx, s.opts.ShowWithin, func(v *changefeed.View) bool { return v.Feeds[r.GetId()] == nil })
-	s.endHolds(ctx, &f.Spec)
+	if err := s.settle(ctx, f.Spec.ID); err != nil {
+		return nil, err
+	}
 	return &adminpb.RemoveResponse{}, nil
+}
+
+// remove deletes one changefeed and ends its holds.
+func (s *Server) remove(ctx context.Context, spec *changefeed.Spec) error {
+	if err := s.opts.Registry.Remove(ctx, spec.ID); err != nil {
+		return err
+	}
+	s.opts.Logger.Info("changefeed is removed", "changefeed", spec.ID, "namespace", spec.Namespace)
+	s.await(ctx, s.opts.ShowWithin, func(v *changefeed.View) bool {
+		return v.Feeds[spec.ID] == nil || v.Feeds[spec.ID].Spec.Created != spec.Created
+	})
+	s.endHolds(ctx, spec)
+	return nil
 }
 
 // letGoWithin is how long Remove tries to end the holds on the logs. A hold that remains ends by

@@ -34,7 +34,10 @@ func (s *Server) validate(ctx context.Context, spec *changefeed.Spec) error {
 			return failure(Invalid, "%v", err)
 		}
 	}
-	return s.validateSink(ctx, spec)
+	if err := s.validateSink(ctx, spec); err != nil {
+		return err
+	}
+	return s.validateFamily(ctx, spec)
 }
 
 func (s *Server) validateSink(ctx context.Context, spec *changefeed.Spec) error {

@@ -104,6 +104,8 @@ type Spec struct {
 	Masks          []*Mask                `protobuf:"bytes,20,rep,name=masks,proto3" json:"masks,omitempty"`
 	OldValue       bool                   `protobuf:"varint,21,opt,name=old_value,json=oldValue,proto3" json:"old_value,omitempty"`
 	PlainKeys      bool                   `protobuf:"varint,22,opt,name=plain_keys,json=plainKeys,proto3" json:"plain_keys,omitempty"`
+	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"` // the cluster keeps a child changefeed for each further database
+	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                  // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -290,6 +292,20 @@ func (x *Spec) GetPlainKeys() bool {
 		return x.PlainKeys
 	}
 	return false
+}
+
+func (x *Spec) GetAllDatabases() bool {
+	if x != nil {
+		return x.AllDatabases
+	}
+	return false
+}
+
+func (x *Spec) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
 }
 
 // Mask is changefeed.Mask.
@@ -1002,7 +1018,9 @@ type UpdateRequest struct {
 	Runner     *string `protobuf:"bytes,12,opt,name=runner,proto3,oneof" json:"runner,omitempty"`
 	// Allows every change of a running changefeed. That is one write, so unlike Pause, Update and
 	// Resume it can't stop halfway. Nodes that don't know the field answer not-paused.
-	Restart       bool `protobuf:"varint,13,opt,name=restart,proto3" json:"restart,omitempty"`
+	Restart bool `protobuf:"varint,13,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Databases that it adds begin with their first write. Nodes that don't know the field ignore it.
+	AllDatabases  *bool `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3,oneof" json:"all_databases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1124,6 +1142,13 @@ func (x *UpdateRequest) GetRunner() string {
 func (x *UpdateRequest) GetRestart() bool {
 	if x != nil {
 		return x.Restart
+	}
+	return false
+}
+
+func (x *UpdateRequest) GetAllDatabases() bool {
+	if x != nil && x.AllDatabases != nil {
+		return *x.AllDatabases
 	}
 	return false
 }
@@ -1506,7 +1531,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xfe\x04\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xbb\x05\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1533,7 +1558,9 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x05masks\x18\x14 \x03(\v2\x19.zankv.changefeed.v1.MaskR\x05masks\x12\x1b\n" +
 	"\told_value\x18\x15 \x01(\bR\boldValue\x12\x1d\n" +
 	"\n" +
-	"plain_keys\x18\x16 \x01(\bR\tplainKeys\"B\n" +
+	"plain_keys\x18\x16 \x01(\bR\tplainKeys\x12#\n" +
+	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
+	"\x06parent\x18) \x01(\tR\x06parent\"B\n" +
 	"\x04Mask\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\x12\x12\n" +
@@ -1602,7 +1629,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0foldest_retained\x18\x0f \x01(\tR\x0eoldestRetained\x12%\n" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\x92\x04\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xce\x04\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -1619,7 +1646,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"generation\x18\v \x01(\x04R\n" +
 	"generation\x12\x1b\n" +
 	"\x06runner\x18\f \x01(\tH\bR\x06runner\x88\x01\x01\x12\x18\n" +
-	"\arestart\x18\r \x01(\bR\arestartB\v\n" +
+	"\arestart\x18\r \x01(\bR\arestart\x12(\n" +
+	"\rall_databases\x18( \x01(\bH\tR\fallDatabases\x88\x01\x01B\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
@@ -1631,7 +1659,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"\b_archiveB\x12\n" +
 	"\x10_bandwidth_bytesB\t\n" +
-	"\a_runner\"\x1e\n" +
+	"\a_runnerB\x10\n" +
+	"\x0e_all_databases\"\x1e\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1f\n" +
 	"\rResumeRequest\x12\x0e\n" +

@@ -1,0 +1,48 @@
+package datanode
+
+import (
+	"context"
+	"time"
+
+	"github.com/zankv/zankv/cluster/database"
+)
+
+// childrenRetry is the pause before the node tries again to make children agree with their parents.
+const childrenRetry = 5 * time.Second
+
+// keepChildFeeds gives each database a child of each changefeed that covers all databases of its
+// namespace. Every node does this, so it depends on none.
+func (n *Node) keepChildFeeds(ctx context.Context) error {
+	if n.cdc.admin == nil {
+		return nil
+	}
+	feeds, namespaces := n.cdc.registry.Watch(ctx), n.opts.Meta.Watch(ctx)
+	var retry <-chan time.Time
+	for {
+		open, late := true, false
+		select {
+		case _, open = <-feeds:
+		case _, open = <-namespaces:
+		case <-retry:
+			retry, late = nil, true
+		}
+		if !open {
+			return nil
+		}
+		if done := n.cdc.admin.KeepChildren(ctx, late); !done && retry == nil {
+			retry = time.After(childrenRetry)
+		}
+	}
+}
+
+// furtherDatabases returns the numbers of a namespace's databases that exist, without 0.
+func (n *Node) furtherDatabases(namespace string) (numbers []int) {
+	all := n.opts.Meta.View().Namespaces
+	for number := 1; number < database.Count; number++ {
+		ns := all[database.Name(namespace, number)]
+		if ns != nil && ns.Database == number && !ns.Deleted() {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
