@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ func ParseURI(uri string) (*Config, error) {
 	case u.Fragment != "":
 		return nil, errors.New("webhook: the URI has a fragment (#…): write %23 for the sign itself")
 	}
-	own, theirs := url.Values{}, url.Values{}
+	own := url.Values{}
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
 		return nil, errors.New("webhook: the URI's options can't be read")
@@ -49,13 +50,13 @@ func ParseURI(uri string) (*Config, error) {
 	for name, values := range query {
 		if option, ok := strings.CutPrefix(name, prefix); ok {
 			own[option] = values
-		} else {
-			theirs[name] = values
 		}
 	}
-	if len(own) > 0 { // else the order stays, in case the server cares
-		u.RawQuery = theirs.Encode()
-	}
+	// The others keep their order and spelling, in case the server cares.
+	u.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(pair string) bool {
+		plain, _ := url.QueryUnescape(pair) // ParseQuery has checked it
+		return strings.HasPrefix(plain, prefix)
+	}), "&")
 	o := sinkuri.NewOptions("webhook", own)
 	return &Config{
 		URL: u, Secret: o.Secret("secret"), Token: o.Secret("token"), Array: o.OneOf("format", "lines", "array") == "array",

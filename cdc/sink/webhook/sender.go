@@ -38,10 +38,10 @@ func (s *sender) Close() error { return nil }
 // stream anew wouldn't help, but send more again.
 func (s *sender) Append(ctx context.Context, b *message.Batch) error {
 	first, last := name(&b.Messages[0]), name(&b.Messages[len(b.Messages)-1])
-	r := request{id: s.partition + "_" + first + "_" + last, headers: s.headers, first: first, last: last, body: s.sink.body(b.Messages)}
-	if b.Messages[0].Kind.OfStates() { // the same body after a state-clear is no repeat
-		r.id += "_" + rand.Text()
-	}
+	// Receivers drop a request whose id they know. Positions don't name a body: another changefeed has the
+	// same ones, and so have all rows of a snapshot. Even an equal body is no repeat in a second snapshot.
+	id := s.partition + "_" + first + "_" + last + "_" + rand.Text()
+	r := request{id: id, headers: s.headers, first: first, last: last, body: s.sink.body(b.Messages)}
 	backoff := wait.Backoff{First: firstPause, Longest: longestPause}
 	for {
 		wish, problem := s.sink.post(ctx, &r)

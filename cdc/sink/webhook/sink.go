@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -45,7 +46,7 @@ func (s *Sink) Close() error {
 
 // Check sends a request without changes.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, _ uint32) error {
-	r := request{id: "check", headers: map[string]string{headerCluster: cluster, headerNamespace: namespace}, body: s.body(nil)}
+	r := request{id: "check_" + rand.Text(), headers: map[string]string{headerCluster: cluster, headerNamespace: namespace}, body: s.body(nil)}
 	if _, problem := s.post(ctx, &r); problem != nil {
 		return problem
 	}

@@ -36,12 +36,13 @@ type receiver struct {
 	verify *standardwebhooks.Webhook
 	array  bool
 
-	mu    sync.Mutex
-	rand  *rand.Rand
-	epoch uint64
-	last  event.Position
-	seq   int
-	lines [][]byte
+	mu     sync.Mutex
+	rand   *rand.Rand
+	epoch  uint64
+	last   event.Position
+	seq    int
+	lines  [][]byte
+	bodies map[string]string // by the request's id
 }
 
 func newReceiver(t *testing.T, array bool) *receiver {
@@ -50,7 +51,8 @@ func newReceiver(t *testing.T, array bool) *receiver {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &receiver{t: t, verify: verify, array: array, rand: rand.New(rand.NewPCG(testkit.Seed(t), 3)), seq: -1}
+	return &receiver{t: t, verify: verify, array: array, rand: rand.New(rand.NewPCG(testkit.Seed(t), 3)), seq: -1,
+		bodies: map[string]string{}}
 }
 
 func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -63,6 +65,11 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err := r.verify.Verify(body, req.Header); err != nil {
 		r.t.Errorf("the signature: %v", err)
 	}
+	id := req.Header.Get(headerID)
+	if before, ok := r.bodies[id]; ok && before != string(body) {
+		r.t.Errorf("two bodies have the id %s", id)
+	}
+	r.bodies[id] = string(body)
 	epoch, _ := strconv.ParseUint(req.Header.Get(headerEpoch), 10, 64)
 	if epoch < r.epoch {
 		w.WriteHeader(http.StatusConflict)
@@ -263,3 +270,30 @@ func TestWaitsAsAsked(t *testing.T) {
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// A receiver drops a request whose id it knows. So messages that are sent again as new ones, by another
+// changefeed or in another snapshot, need new ids.
+func TestNewRequestsHaveNewIDs(t *testing.T) {
+	ids := make(chan string, 2)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery != "z&a=%7e" {
+			t.Errorf("the server's options have become %s", r.URL.RawQuery)
+		}
+		ids <- r.Header.Get(headerID)
+	}))
+	defer server.Close()
+	sink, err := New(&changefeed.Spec{SinkURI: server.URL + "?z&zankv-format=array&a=%7e"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sink.Close()
+	s := &sender{sink: sink, meter: new(changefeed.Meter)}
+	for range 2 {
+		if err := s.Append(t.Context(), &message.Batch{Messages: []message.Message{{Value: []byte("{}")}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first := <-ids; first == <-ids {
+		t.Errorf("both have the id %s", first)
+	}
+}
