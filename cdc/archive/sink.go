@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -70,7 +71,11 @@ func (s *Sink) Check(ctx context.Context, _, _ string, _ uint32) error {
 	}
 	b, err := openBucket(s.cfg.Bucket.String(), 0)
 	if err == nil {
-		err = b.Check(ctx)
+		err = b.CheckCreate(ctx)
+	}
+	if errors.Is(err, s3.ErrOverwrites) {
+		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkUnfit, Final: true, Err: err,
+			What: "the bucket can't be used", Action: s3.OverwritesRemedy}
 	}
 	return storage(err, "the bucket can't be used")
 }

@@ -26,6 +26,7 @@ const (
 	CodeMessageTooLarge Code = "message-too-large"  // the broker accepts less than its settings say
 	CodeFenced          Code = "fenced"             // another owner took over
 	CodeSinkConfig      Code = "sink-config"        // the URI or its target is wrong
+	CodeSinkUnfit       Code = "sink-unfit"         // the server would lose or repeat changes
 	CodeSinkStorage     Code = "sink-storage"       // files can't be written
 	CodeSinkDiverged    Code = "sink-diverged"      // the sink holds data from another writer
 	CodeSinkBehind      Code = "sink-behind"        // the sink lost events that it had acknowledged

@@ -47,6 +47,12 @@ type RemoteSink interface {
 	Check(ctx context.Context, cluster, namespace string, partitions uint32) error
 }
 
+// ExclusiveSink is a Sink whose places take only one changefeed.
+type ExclusiveSink interface {
+	// Places names, for people, where the partitions of a namespace are written. It does no I/O.
+	Places(cluster, namespace string, partitions uint32) []string
+}
+
 // BrokerSink is a Sink whose slowness and losses are reported with StageBroker instead of StageSink.
 type BrokerSink interface {
 	// IsBroker only marks the type.

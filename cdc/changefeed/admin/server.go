@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -82,6 +81,10 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	if err := s.validate(ctx, &spec); err != nil {
 		return nil, err
 	}
+	sinkProblem, err := s.admitSink(ctx, &spec)
+	if err != nil {
+		return nil, err
+	}
 	spec.Generation = 1
 	if err := s.opts.Registry.Create(ctx, spec); err != nil {
 		return nil, named(err)
@@ -91,43 +94,8 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	if err != nil {
 		return nil, err
 	}
-	pb.SinkProblem = s.try(ctx, &spec)
-	for i := 0; i < len(spec.FromDatabases) && pb.SinkProblem == ""; i++ {
-		pb.SinkProblem = s.try(ctx, new(spec.Child(spec.FromDatabases[i])))
-	}
+	pb.SinkProblem = sinkProblem
 	return pb, nil
-}
-
-// tryWithin bounds the look at a new changefeed's sink.
-const tryWithin = 2 * time.Second
-
-// try returns why the sink of a new changefeed can't be used at the moment, or "". Its workers try it
-// again and again, but its user looks now.
-func (s *Server) try(ctx context.Context, spec *changefeed.Spec) string {
-	scheme, _, _ := strings.Cut(spec.SinkURI, "://")
-	if s.opts.Open[scheme] == nil {
-		return ""
-	}
-	sink, err := s.opts.Open[scheme](spec)
-	if err != nil {
-		return err.Error()
-	}
-	defer sink.Close()
-	remote, ok := sink.(changefeed.RemoteSink)
-	if !ok {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, tryWithin)
-	defer cancel()
-	partitions, _ := s.opts.Partitions(spec.Namespace)
-	err = remote.Check(ctx, s.opts.Source.Cluster(), spec.Namespace, partitions)
-	if problem, ok := errors.AsType[*changefeed.Error](err); ok && problem.Action != "" {
-		return fmt.Sprintf("%v. %s", problem, problem.Action)
-	}
-	if err != nil {
-		return err.Error()
-	}
-	return ""
 }
 
 // choose fills in what a new definition leaves open and what depends on the sink or the log.
@@ -139,6 +107,7 @@ func (s *Server) choose(ctx context.Context, spec *changefeed.Spec) {
 	if known { // otherwise a newer client named options that didn't arrive
 		spec.Runner = spec.FittingRunner()
 	}
+	spec.SinkURI = withArrayBody(spec.SinkURI)
 	if len(spec.Masks) > 0 {
 		spec.MaskKey = []byte(rand.Text())
 	}
@@ -261,6 +230,9 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 			return old, err
 		}
 		next, beside := changed(old, r)
+		if !isWebhook(old.SinkURI) || bodyFormat(old.SinkURI) == "array" {
+			next.SinkURI = withArrayBody(next.SinkURI)
+		}
 		if next.Runner == old.Runner && old.Runner == old.FittingRunner() {
 			next.Runner = next.FittingRunner() // another topic may need it
 		}
@@ -271,7 +243,11 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 		if look.Filter.Collections() && !old.Filter.Collections() || look.SinkURI != old.SinkURI {
 			look.Generation = 0 // the sink must check it like a new definition
 		}
-		return next, s.validate(ctx, &look)
+		err := s.validate(ctx, &look)
+		if err == nil && look.SinkURI != old.SinkURI {
+			_, err = s.admitSink(ctx, &look)
+		}
+		return next, err
 	})
 }
 

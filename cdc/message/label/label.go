@@ -26,6 +26,9 @@ const (
 	History      = "history"
 	Time         = "time"
 
+	// Writer names the changefeed. Earlier releases don't write it.
+	Writer = "changefeed"
+
 	Key   = "key"
 	Value = "value"
 )

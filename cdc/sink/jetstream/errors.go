@@ -94,3 +94,14 @@ func foreign(subject string) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, What: "subject " + subject + " has messages of other programs",
 		Action: "Name a subject in the sink's URI that nothing else publishes to."}
 }
+
+// checkRetention refuses a stream that removes a message when it is consumed. The subject's last message
+// tells a new owner where to continue, and JetStream which message may come next.
+func checkRetention(c *jetstream.StreamConfig) error {
+	if c.Retention == jetstream.LimitsPolicy {
+		return nil
+	}
+	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkUnfit, Final: true,
+		What:   fmt.Sprintf("stream %s of NATS has the retention %s, with which changes would repeat", c.Name, c.Retention),
+		Action: "Use a stream with the retention Limits. A work queue or an interest stream can name that one as its source."}
+}

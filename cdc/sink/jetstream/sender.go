@@ -34,6 +34,7 @@ type sender struct {
 	link    *link
 	subject string
 	epoch   uint64
+	writer  string // label.Writer
 	// alone says that the stream has no other subject and no replicas. Messages then have the ids
 	// LIFE.0, LIFE.1 and so on, and sent is the last one's number. Otherwise last is the subject's last
 	// sequence number.
@@ -54,12 +55,16 @@ func (s *sender) takeOver(ctx context.Context, sink *Sink, t *changefeed.Target)
 	info := stream.CachedInfo()
 	c := &info.Config
 	s.alone = len(c.Subjects) == 1 && c.Subjects[0] == s.subject && len(c.Sources) == 0 && c.Mirror == nil && c.Replicas <= 1
+	// A stream for the subject alone works until the owner changes, and earlier releases have accepted it.
+	if err := checkRetention(c); err != nil && !s.alone {
+		return message.Tail{}, err
+	}
 	s.most = int(s.link.conn.MaxPayload())
 	if c.MaxMsgSize > 0 {
 		s.most = min(s.most, int(c.MaxMsgSize))
 	}
 	end := message.Tail{Store: info.Created.UTC().Format(time.RFC3339Nano)}
-	after, err := s.fence(ctx, stream)
+	after, err := s.fence(ctx, stream, t)
 	if err != nil || after == 0 {
 		end.Expired = info.State.LastSeq > 0
 		return end, err
@@ -79,7 +84,7 @@ func (s *sender) takeOver(ctx context.Context, sink *Sink, t *changefeed.Target)
 
 // fence adds a fence, and returns the number of the last message with data before it; 0 if there is
 // none.
-func (s *sender) fence(ctx context.Context, stream jetstream.Stream) (after uint64, err error) {
+func (s *sender) fence(ctx context.Context, stream jetstream.Stream, t *changefeed.Target) (after uint64, err error) {
 	for range fences {
 		var before uint64
 		last, err := stream.GetLastMsgForSubject(ctx, s.subject)
@@ -90,6 +95,9 @@ func (s *sender) fence(ctx context.Context, stream jetstream.Stream) (after uint
 			return 0, err
 		default:
 			before, after = last.Sequence, last.Sequence
+			if err := label.CheckWriter(t, "subject "+s.subject, last.Header.Get(label.Writer)); err != nil {
+				return 0, err
+			}
 			epoch, _ := strconv.ParseUint(last.Header.Get(headerEpoch), 10, 64)
 			if epoch > s.epoch {
 				return 0, fenced(epoch, s.epoch)
@@ -104,7 +112,7 @@ func (s *sender) fence(ctx context.Context, stream jetstream.Stream) (after uint
 		m := nats.NewMsg(s.subject)
 		m.Header.Set(label.Type, typeFence)
 		m.Header.Set(headerAfter, strconv.FormatUint(after, 10))
-		m.Header.Set(headerEpoch, strconv.FormatUint(s.epoch, 10))
+		s.sign(m)
 		s.life = nuid.Next()
 		ack, err := s.publish(ctx, m, jetstream.WithExpectLastSequencePerSubject(before), jetstream.WithMsgID(s.id()))
 		if err == nil {
@@ -146,7 +154,7 @@ func (s *sender) send(ctx context.Context, of *message.Message, final bool) erro
 	for _, l := range s.labels {
 		m.Header[l.Name] = []string{l.Value} // Set would do the same, after checking the name
 	}
-	m.Header.Set(headerEpoch, strconv.FormatUint(s.epoch, 10))
+	s.sign(m)
 	if s.alone {
 		m.Header.Set(jetstream.ExpectedLastMsgIDHeader, s.id())
 		s.sent++
@@ -181,6 +189,12 @@ func (s *sender) publish(ctx context.Context, m *nats.Msg, options ...jetstream.
 			return nil, fmt.Errorf("an earlier message is still being stored: %w", err)
 		}
 	}
+}
+
+// sign names the owner in a message.
+func (s *sender) sign(m *nats.Msg) {
+	m.Header.Set(headerEpoch, strconv.FormatUint(s.epoch, 10))
+	m.Header.Set(label.Writer, s.writer)
 }
 
 // id returns the id of the last message.

@@ -8,18 +8,21 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
+	"github.com/zankv/zankv/cdc/message/label"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Sink is the changefeed.Sink for nats:// URIs. Its methods may be called from any goroutine.
 type Sink struct {
 	config *Config
+	id     string // of the changefeed
 	tls    *tls.Config
 }
 
 var (
-	_ changefeed.Sink       = (*Sink)(nil)
-	_ changefeed.RemoteSink = (*Sink)(nil)
+	_ changefeed.Sink          = (*Sink)(nil)
+	_ changefeed.RemoteSink    = (*Sink)(nil)
+	_ changefeed.ExclusiveSink = (*Sink)(nil)
 )
 
 // New returns the sink of a definition. It reads the certificates that the URI names and doesn't
@@ -33,7 +36,7 @@ func New(spec *changefeed.Spec) (*Sink, error) {
 	if err != nil {
 		return nil, misconfigured(err)
 	}
-	return &Sink{config: c, tls: t}, nil
+	return &Sink{config: c, id: spec.ID, tls: t}, nil
 }
 
 // Close does nothing. Its callers close the writers, which have the connections.
@@ -47,20 +50,42 @@ func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions 
 	}
 	defer l.Close()
 	for p := range partitions {
-		subject, err := s.config.subject(sinkuri.Names{Cluster: cluster, Namespace: namespace, Partition: p, Partitions: partitions})
+		subject, err := s.subject(cluster, namespace, p, partitions)
 		if err != nil {
 			return misconfigured(err)
 		}
-		if _, err := s.stream(ctx, l, subject); err != nil {
+		stream, err := s.stream(ctx, l, subject)
+		if err != nil {
 			return problem(l.explain(err), "subject "+subject+" of NATS can't be used")
+		}
+		if err := checkRetention(&stream.CachedInfo().Config); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+func (s *Sink) subject(cluster, namespace string, partition, partitions uint32) (string, error) {
+	return s.config.subject(sinkuri.Names{
+		Cluster: cluster, Namespace: namespace, Changefeed: s.id, Partition: partition, Partitions: partitions,
+	})
+}
+
+// Places implements changefeed.ExclusiveSink.
+func (s *Sink) Places(cluster, namespace string, partitions uint32) (all []string) {
+	for _, host := range s.config.Hosts {
+		for p := range partitions {
+			if subject, err := s.subject(cluster, namespace, p, partitions); err == nil {
+				all = append(all, "subject "+subject+" of "+host)
+			}
+		}
+	}
+	return all
+}
+
 // Open takes over a partition, as the package comment describes.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
-	subject, err := s.config.subject(sinkuri.Names{Cluster: t.Cluster, Namespace: t.Spec.Namespace, Changefeed: t.Spec.ID, Partition: t.Partition, Partitions: t.Partitions})
+	subject, err := s.subject(t.Cluster, t.Spec.Namespace, t.Partition, t.Partitions)
 	if err != nil {
 		return nil, misconfigured(err)
 	}
@@ -68,7 +93,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, problem(err, "no connection to NATS")
 	}
-	a := &sender{link: l, subject: subject, epoch: t.Epoch}
+	a := &sender{link: l, subject: subject, epoch: t.Epoch, writer: label.WriterOf(&t)}
 	tail, err := a.takeOver(ctx, s, &t)
 	if err != nil {
 		l.Close()

@@ -17,6 +17,10 @@ func storage(err error, what string) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, s3.ErrOverwrites) {
+		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkUnfit, Final: true, What: what, Err: err,
+			Action: s3.OverwritesRemedy}
+	}
 	action := "Look at the S3 server and the way to it; writing is tried again."
 	if problem, ok := errors.AsType[*s3.Error](err); ok && problem.Final {
 		action = "Correct the bucket's name, or the credentials of the data nodes and their permissions; writing is tried again."

@@ -61,15 +61,17 @@ func (r *row) setKey(key []byte) {
 
 // origin is what a file's metadata says.
 type origin struct {
-	epoch uint64 // of the owner that wrote it
-	rows  uint64 // number of the last file with rows, up to this one; 0 if there is none
-	state string // stateLabels of the last row
+	epoch  uint64 // of the owner that wrote it
+	rows   uint64 // number of the last file with rows, up to this one; 0 if there is none
+	writer string // label.WriterOf the changefeed; "" in files of earlier releases
+	state  string // stateLabels of the last row
 }
 
 const (
-	epochKey = "zankv.epoch"
-	rowsKey  = "zankv.last-rows"
-	stateKey = "zankv.last-state"
+	epochKey  = "zankv.epoch"
+	rowsKey   = "zankv.last-rows"
+	writerKey = "zankv.changefeed"
+	stateKey  = "zankv.last-state"
 )
 
 // encode returns a file with a row for each message.
@@ -77,6 +79,7 @@ func encode(of origin, messages []message.Message) ([]byte, error) {
 	var file bytes.Buffer
 	w := parquet.NewGenericWriter[row](&file, parquet.Compression(&parquet.Zstd), parquet.SkipPageBounds("line"),
 		parquet.KeyValueMetadata(epochKey, strconv.FormatUint(of.epoch, 10)), parquet.KeyValueMetadata(rowsKey, strconv.FormatUint(of.rows, 10)))
+	w.SetKeyValueMetadata(writerKey, of.writer)
 	var p event.Parser
 	var l event.Line
 	rows := make([]row, len(messages))
@@ -115,6 +118,7 @@ func decode(content []byte) (of origin, last []byte, err error) {
 		}
 	}
 	of.state, _ = f.Lookup(stateKey)
+	of.writer, _ = f.Lookup(writerKey)
 	if f.NumRows() == 0 {
 		return of, nil, nil
 	}

@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
+	"github.com/zankv/zankv/cdc/message/label"
 )
 
 // maxBytes is the size from which on a line would be split. No line is as long, and no file.
@@ -25,16 +27,19 @@ type folder struct {
 func name(number uint64) string { return fmt.Sprintf("%012d.parquet", number) }
 
 // takeOver finds the end of the stream, and keeps earlier owners from continuing it.
-func (f *folder) takeOver(ctx context.Context, epoch uint64) (message.Tail, error) {
+func (f *folder) takeOver(ctx context.Context, t *changefeed.Target) (message.Tail, error) {
 	for {
 		tail, err := f.findEnd(ctx)
+		if err == nil {
+			err = label.CheckWriter(t, f.path(f.last), f.writer)
+		}
 		switch {
 		case err != nil:
 			return tail, err
-		case f.epoch > epoch:
-			return tail, fenced(fmt.Sprintf("%s is of epoch %d, this owner's is %d", f.path(f.last), f.epoch, epoch), nil)
+		case f.epoch > t.Epoch:
+			return tail, fenced(fmt.Sprintf("%s is of epoch %d, this owner's is %d", f.path(f.last), f.epoch, t.Epoch), nil)
 		}
-		f.epoch = epoch
+		f.epoch, f.writer = t.Epoch, label.WriterOf(t)
 		if err := f.write(ctx, nil); !errors.Is(err, fs.ErrExist) { // else another owner has just written
 			return tail, err
 		}

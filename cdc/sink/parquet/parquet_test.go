@@ -9,6 +9,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
@@ -41,7 +42,7 @@ func TestOwners(t *testing.T) {
 		Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return New(s) },
 		New: func(t *testing.T) (string, func() [][]byte) {
 			uri := server.URI(t.Name()+"/{cluster}") + "&format=parquet&upload-every=1ms"
-			b, err := sinkAt(t, uri).bucket("dc-a", "default", 3)
+			b, err := s3.Open(sinkAt(t, uri).folder("dc-a", "default", 3), 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -80,7 +81,7 @@ func TestTakeovers(t *testing.T) {
 		defer w.Close()
 		return w.Resume(), ""
 	}
-	b, err := sink.bucket("dc-a", "default", 0)
+	b, err := s3.Open(sink.folder("dc-a", "default", 0), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

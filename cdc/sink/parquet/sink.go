@@ -20,8 +20,9 @@ type Sink struct {
 }
 
 var (
-	_ changefeed.Sink       = (*Sink)(nil)
-	_ changefeed.RemoteSink = (*Sink)(nil)
+	_ changefeed.Sink          = (*Sink)(nil)
+	_ changefeed.RemoteSink    = (*Sink)(nil)
+	_ changefeed.ExclusiveSink = (*Sink)(nil)
 )
 
 // New returns the sink of a definition without any I/O. Errors are *changefeed.Error.
@@ -39,30 +40,38 @@ func New(spec *changefeed.Spec) (*Sink, error) {
 // Close does nothing. Its callers close the writers.
 func (s *Sink) Close() error { return nil }
 
-// Check finds a wrong bucket, wrong credentials or a missing permission to list.
+// Check finds a wrong bucket, wrong credentials, a missing permission, and a server that can't keep a
+// former owner out.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, _ uint32) error {
-	b, err := s.bucket(cluster, namespace, 0)
+	b, err := s3.Open(s.folder(cluster, namespace, 0), 0)
 	if err == nil {
-		err = b.Check(ctx)
+		err = b.CheckCreate(ctx)
 	}
 	return storage(err, "the bucket can't be used")
 }
 
-// bucket opens the folder of a partition.
-func (s *Sink) bucket(cluster, namespace string, partition uint32) (*s3.Bucket, error) {
+// Places implements changefeed.ExclusiveSink.
+func (s *Sink) Places(cluster, namespace string, _ uint32) []string {
+	at := s.folder(cluster, namespace, 0)
+	return []string{"folder " + s3.Location{Bucket: at.Bucket, Prefix: at.Prefix, Endpoint: at.Endpoint}.String()}
+}
+
+// folder returns the location of a partition's files.
+func (s *Sink) folder(cluster, namespace string, partition uint32) s3.Location {
 	at := s.config.At.Join("{namespace}-{partition}")
-	at.Prefix = sinkuri.Template(at.Prefix).Fill(sinkuri.Names{Cluster: cluster, Namespace: namespace, Changefeed: s.id, Partition: partition}, "")
-	return s3.Open(at, 0)
+	names := sinkuri.Names{Cluster: cluster, Namespace: namespace, Changefeed: s.id, Partition: partition}
+	at.Prefix = sinkuri.Template(at.Prefix).Fill(names, "")
+	return at
 }
 
 // Open takes over a partition, as the package comment describes.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
-	b, err := s.bucket(t.Cluster, t.Spec.Namespace, t.Partition)
+	b, err := s3.Open(s.folder(t.Cluster, t.Spec.Namespace, t.Partition), 0)
 	if err != nil {
 		return nil, storage(err, "the bucket can't be used")
 	}
 	f := &folder{bucket: b}
-	tail, err := f.takeOver(ctx, t.Epoch)
+	tail, err := f.takeOver(ctx, &t)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ const maxBytes = 256 << 20
 // stream is the message.Appender of a partition.
 type stream struct {
 	name   string
+	writer string // label.Writer
 	maxLen int64
 	link   *link
 	last   id
@@ -95,7 +96,7 @@ func (s *stream) add(m *message.Message, final bool) command {
 	if m.Key != nil {
 		c = append(c, label.Key, m.Key)
 	}
-	return append(c, label.Value, m.Value)
+	return append(c, label.Value, m.Value, label.Writer, s.writer)
 }
 
 // Close implements message.Appender.

@@ -38,6 +38,9 @@ func Run(t *testing.T, k Kind) {
 	t.Run("Deaths", k.deaths)
 	t.Run("Snapshot", k.snapshot)
 	t.Run("States", k.states)
+	if !k.Forgets {
+		t.Run("Second", k.second)
+	}
 	if k.Restart != nil {
 		t.Run("Restart", k.restart)
 	}
