@@ -12,10 +12,30 @@ func (r *Reader) End() (until time.Time, h event.History, err error) {
 	if r.last == nil {
 		return until, h, nil
 	}
-	var parser event.Parser
-	var l event.Line
-	if err := parser.Parse(r.last, &l); err != nil {
-		return until, h, corrupt("the last line in %s: %v", r.folder.path, err)
+	l, err := r.lastLine()
+	if err != nil {
+		return until, h, err
 	}
 	return time.Unix(0, l.Time), l.Stamp.History, nil
+}
+
+// LastEvent returns the position of the partition's last event at the archive's end. The archive
+// lacks that event if it began later, or if a snapshot took its place.
+func (r *Reader) LastEvent() (event.Position, error) {
+	if r.last == nil {
+		return event.Position{}, nil
+	}
+	l, err := r.lastLine()
+	if l.Kind == event.LineHeartbeat {
+		return l.Stamp.Prev, err
+	}
+	return l.Stamp.Position, err
+}
+
+func (r *Reader) lastLine() (l event.Line, err error) {
+	var parser event.Parser
+	if err := parser.Parse(r.last, &l); err != nil {
+		return l, corrupt("the last line in %s: %v", r.folder.path, err)
+	}
+	return l, nil
 }

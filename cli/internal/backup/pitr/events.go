@@ -49,17 +49,29 @@ type events struct {
 func (s *events) Next(ctx context.Context) (*changefeed.Item, error) {
 	item, err := s.Stream.Next(ctx)
 	if errors.Is(err, io.EOF) && !s.begun {
-		_, h, failed := s.archive.End()
-		if err = cmp.Or(failed, err); h.Differs(s.cut.History) {
-			err = failure.New(failure.Mismatch, "name the archive that was written when the backup was made",
-				"it ends with another history than the backup's: the cluster was rebuilt, or the namespace made anew")
-		}
+		err = cmp.Or(s.unchanged(), err)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("the archive of partition %d: %w", s.cut.Partition, err)
 	}
 	s.begun = true
 	return item, err
+}
+
+// unchanged returns an error unless an archive without events behind the cut proves that there
+// were none.
+func (s *events) unchanged() error {
+	_, h, err := s.archive.End()
+	if h.Differs(s.cut.History) {
+		return failure.New(failure.Mismatch, "name the archive that was written when the backup was made",
+			"it ends with another history than the backup's: the cluster was rebuilt, or the namespace made anew")
+	}
+	last, failed := s.archive.LastEvent()
+	if err = cmp.Or(err, failed); err == nil && last.Compare(s.cut.Position) > 0 {
+		return failure.New(failure.Compacted, "take a later backup",
+			"%s lacks the changes after %s, up to %s", s.archive.Path(), s.cut.Position, last)
+	}
+	return err
 }
 
 // Continues returns an error unless the archive continues a backup that was just made, without a
