@@ -71,6 +71,9 @@
 // written last. Its format is 2 if it names files of version "0002", or libraries of functions, and 3 if fields expire. So
 // an older program refuses the backup, and doesn't restore a part of it.
 //
+// Each database of a namespace has a backup of its own. The manifest of database 0 names the others
+// (Database), and is written after them.
+//
 // # Invariants
 //
 //  1. What the Append functions write, the readers return, for all names, keys and elements.

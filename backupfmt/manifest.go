@@ -43,6 +43,18 @@ type Manifest struct {
 	FieldExpiries bool `json:"field_expiries,omitempty"`
 	// Archive has the changes since the cuts; nil if the backup was made without one.
 	Archive *Archive `json:"archive,omitempty"`
+	// Databases are the backups of the namespace's databases besides 0, by number. It is empty if
+	// there were none, and nil if the program that made the backup didn't look for them.
+	Databases []Database `json:"databases,omitzero"`
+}
+
+// Database names the backup of a further database. It is an ordinary backup of that database's
+// namespace, in the folder "databases" beside the manifest.
+type Database struct {
+	Number   int    `json:"number"`
+	Manifest string `json:"manifest"`
+	// Started is as in that manifest. It tells the backup from another one of the same name.
+	Started time.Time `json:"started"`
 }
 
 // Archive names the archive of a changefeed.

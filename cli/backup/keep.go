@@ -40,31 +40,22 @@ func verify(c *cli.Context) error {
 		return failure.New(failure.NotFound, "", "%s has no complete backup", c.Args().First())
 	}
 	t := term.NewTable("BACKUP", ">KEYS", ">SIZE", "FROM", "TO", "STATE")
-	var whole []*backupfmt.Manifest
+	var whole []pitr.Set
 	for i := range all {
 		state := "intact"
-		if err := intact(c, dir, &all[i]); err != nil {
+		set, err := intact(c, dir, &all[i])
+		if err != nil {
 			if c.Context.Err() != nil {
 				return err
 			}
 			state = err.Error()
 		} else {
-			whole = append(whole, all[i].Manifest)
+			whole = append(whole, set)
 		}
-		keys, size, from, to := term.None, term.None, term.None, term.None
-		if m := all[i].Manifest; m != nil {
-			keys, size = fmt.Sprint(m.Keys()), term.Bytes(m.Bytes())
-			for _, cut := range m.Cuts {
-				at := cut.Time.UTC().Format("2006-01-02T15:04:05Z")
-				if from == term.None || at < from {
-					from = at
-				}
-				if to == term.None || at > to {
-					to = at
-				}
-			}
+		row(t, all[i].Name, all[i].Manifest, state)
+		for j := 1; j < len(set); j++ {
+			row(t, backupdir.DatabasesFolder+"/"+set[0].Databases[j-1].Manifest, set[j], state)
 		}
-		t.Row(all[i].Name, keys, size, from, to, state)
 	}
 	if _, err := t.WriteTo(c.App.Writer); err != nil {
 		return err
@@ -86,6 +77,24 @@ func verify(c *cli.Context) error {
 	return problem
 }
 
+// row adds a backup to the table. m is nil if the manifest is damaged.
+func row(t *term.Table, name string, m *backupfmt.Manifest, state string) {
+	keys, size, from, to := term.None, term.None, term.None, term.None
+	if m != nil {
+		keys, size = fmt.Sprint(m.Keys()), term.Bytes(m.Bytes())
+		for _, cut := range m.Cuts {
+			at := cut.Time.UTC().Format("2006-01-02T15:04:05Z")
+			if from == term.None || at < from {
+				from = at
+			}
+			if to == term.None || at > to {
+				to = at
+			}
+		}
+	}
+	t.Row(name, keys, size, from, to, state)
+}
+
 // listed returns the complete backups in a folder, or the one whose manifest the path names.
 func listed(path string) (dir string, all []backupdir.Listed, err error) {
 	isFolder, err := backupdir.IsFolder(path)
@@ -101,23 +110,35 @@ func listed(path string) (dir string, all []backupdir.Listed, err error) {
 	return dir, slices.DeleteFunc(all, func(l backupdir.Listed) bool { return l.Name != name }), err
 }
 
-func intact(c *cli.Context, dir string, l *backupdir.Listed) error {
+// databases opens the backups of all databases that a listed one has.
+func databases(dir string, l *backupdir.Listed) ([]backupdir.Database, error) {
 	if l.Err != nil {
-		return l.Err
+		return nil, l.Err
 	}
 	b, err := backupdir.Open(backupdir.Join(dir, l.Name))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for i := range b.Files {
-		if _, err := b.Check(&b.Files[i], func(int64) {}); err != nil {
-			return err
-		}
-		if err := c.Context.Err(); err != nil {
-			return err
+	return b.Databases()
+}
+
+// intact reads all files of a backup, and returns its manifests if none is damaged.
+func intact(c *cli.Context, dir string, l *backupdir.Listed) (pitr.Set, error) {
+	all, err := databases(dir, l)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range all {
+		for i := range b.Files {
+			if _, err := b.Check(&b.Files[i], func(int64) {}); err != nil {
+				return nil, err
+			}
+			if err := c.Context.Err(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return nil
+	return pitr.SetOf(all), nil
 }
 
 func pruneCommand() *cli.Command {
@@ -197,15 +218,17 @@ func trim(c *cli.Context, dir string, old []backupdir.Listed, since time.Time, d
 	if err != nil {
 		return err
 	}
-	var left []*backupfmt.Manifest
+	var left []pitr.Set
 	for i := range all {
-		if all[i].Err != nil {
-			_, err := fmt.Fprintf(c.App.ErrWriter, "archives stay as they are, because a backup that may need them is damaged: %v\n", all[i].Err)
+		if slices.ContainsFunc(old, func(o backupdir.Listed) bool { return o.Name == all[i].Name }) {
+			continue
+		}
+		set, err := databases(dir, &all[i])
+		if err != nil {
+			_, err := fmt.Fprintf(c.App.ErrWriter, "archives stay as they are, because a backup that may need them is damaged: %v\n", err)
 			return err
 		}
-		if !slices.ContainsFunc(old, func(o backupdir.Listed) bool { return o.Name == all[i].Name }) {
-			left = append(left, all[i].Manifest)
-		}
+		left = append(left, pitr.SetOf(set))
 	}
 	lines, err := pitr.Trim(left, since, c.Bool("dry-run"))
 	for _, line := range lines {

@@ -11,11 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
-	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -49,7 +47,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Commands:    []*cli.Command{printCommand(), verifyCommand(), pruneCommand()},
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "lookup", Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
-			&cli.StringFlag{Name: "ns", Usage: "`NAMESPACE` to back up"},
+			&cli.StringFlag{Name: "ns", Usage: "`NAMESPACE` to back up, with all its databases"},
 			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
 			&cli.StringFlag{Name: "data_dir", Value: "data", Usage: "`FOLDER` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},
@@ -114,24 +112,16 @@ func run(c *cli.Context) error {
 	var state dump.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
-	archive, err := openArchive(c, nodes, top.Cluster, display.Say)
+	all, err := prepare(c, nodes, top, display.Say)
+	defer all.close()
 	if err != nil {
 		return err
 	}
-	defer archive.Close()
-	var applied []event.Position
-	if !c.Bool("stale") {
-		if applied, err = dump.Applied(c.Context, nodes, c.String("ns")); err != nil {
-			f := failure.Of(err)
-			f.Action = "--stale backs up what the remaining replicas have, without asking the leaders"
-			return f
-		}
-	}
 	began := time.Now()
-	manifest, m, err := dump.Run(c.Context, dump.Options{
+	manifest, _, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
-		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: applied,
-		Archive: archive.Noted(), Version: program.Version(version), Now: time.Now, Say: display.Say,
+		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
+		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(version), Now: time.Now, Say: display.Say,
 	}, top, &state)
 	display.End()
 	if err != nil {
@@ -142,10 +132,18 @@ func run(c *cli.Context) error {
 			return err
 		}
 	}
-	if err := report(c, manifest, m, time.Since(began)); err != nil {
+	b, err := backupdir.Open(manifest)
+	if err != nil {
 		return err
 	}
-	if err := archive.Continues(c.Context, m); err != nil {
+	made, err := b.Databases()
+	if err != nil {
+		return err
+	}
+	if err := report(c, manifest, made, time.Since(began)); err != nil {
+		return err
+	}
+	if err := all.continues(c.Context, made); err != nil {
 		f := failure.Of(err)
 		f.Message = "the backup is complete, but not every later moment can be restored: " + f.Message
 		return f
@@ -153,22 +151,48 @@ func run(c *cli.Context) error {
 	return nil
 }
 
-// openArchive returns the archive in --archive, or nil.
-func openArchive(c *cli.Context, nodes []string, cluster string, say func(string)) (*pitr.Archive, error) {
-	if !c.IsSet("archive") {
-		return nil, nil
+// report prints what the backup has: the totals, and each database if there are several.
+func report(c *cli.Context, manifest string, made []backupdir.Database, took time.Duration) error {
+	var total summary
+	var each []summary
+	for i, b := range made {
+		m := b.Manifest
+		s := summary{Bytes: m.Bytes(), Files: len(m.Files), Keys: m.Keys(), Manifest: manifest, Partitions: m.Partitions}
+		if s.Number = &made[i].Number; i > 0 {
+			s.Manifest = backupdir.Join(b.Dir, made[0].Further()[i-1].Manifest)
+		}
+		each = append(each, s)
+		total.Bytes, total.Keys = total.Bytes+s.Bytes, total.Keys+s.Keys
+		total.Files, total.Partitions = total.Files+s.Files, total.Partitions+s.Partitions
 	}
-	return pitr.OpenArchive(c.Context, pitr.ArchiveOptions{Nodes: nodes, Cluster: cluster, Namespace: c.String("ns"), URI: c.String("archive"), Say: say})
+	if total.Manifest = manifest; len(each) > 1 {
+		total.Databases = each
+	}
+	if c.Bool("json") {
+		return feeds.JSONLine(c.App.Writer, total)
+	}
+	text := fmt.Sprintf("%s: %s, in %s\n", manifest, &total, term.Seconds(took.Seconds()))
+	for _, s := range total.Databases {
+		text += fmt.Sprintf("  database %d: %s\n", *s.Number, &s)
+	}
+	_, err := io.WriteString(c.App.Writer, text)
+	return err
 }
 
-// report prints what the backup has.
-func report(c *cli.Context, manifest string, m *backupfmt.Manifest, took time.Duration) error {
-	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, map[string]any{"manifest": manifest, "keys": m.Keys(), "bytes": m.Bytes(), "partitions": m.Partitions, "files": len(m.Files)})
-	}
-	_, err := fmt.Fprintf(c.App.Writer, "%s: %s, %s in %s, from %s, in %s\n",
-		manifest, term.Count(uint64(m.Keys()), "key"), term.Bytes(m.Bytes()), term.Count(len(m.Files), "file"), term.Count(m.Partitions, "partition"), term.Seconds(took.Seconds()))
-	return err
+// summary describes a whole backup, or one of its databases.
+type summary struct {
+	Number     *int      `json:"number,omitempty"`
+	Bytes      int64     `json:"bytes"`
+	Files      int       `json:"files"`
+	Keys       int64     `json:"keys"`
+	Manifest   string    `json:"manifest"`
+	Partitions int       `json:"partitions"`
+	Databases  []summary `json:"databases,omitempty"`
+}
+
+func (s *summary) String() string {
+	return fmt.Sprintf("%s, %s in %s, from %s", term.Count(uint64(s.Keys), "key"), term.Bytes(s.Bytes),
+		term.Count(s.Files, "file"), term.Count(s.Partitions, "partition"))
 }
 
 // toRDB writes the RDB file beside the manifest.

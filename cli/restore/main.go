@@ -22,12 +22,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
-	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // version is set by the build.
@@ -64,6 +61,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "to", Usage: "restore the state at this `TIME`, as 2026-12-18T10:00:00Z, or latest: adds the changes since the backup, from its archive. It can also be a position for each partition, as 0=2-1041,1=2-99"},
 			&cli.StringFlag{Name: "archive", DefaultText: "the one of backup --archive", Usage: "take the changes from this `URI` of a file:// or s3:// changefeed, or its folder"},
 			&cli.StringFlag{Name: "only", Usage: "restore only this `TABLE`; or TABLE:PATTERN, or :PATTERN for keys without a table, in the syntax of KEYS"},
+			&cli.StringFlag{Name: "database", Usage: "restore only the databases with these `NUMBERS`, as 0,2"},
 			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "leave existing keys alone"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check the backup and the target"},
 			&cli.BoolFlag{Name: "anew", DisableDefaultText: true, Usage: "begin at the first key, even if an earlier run was interrupted"},
@@ -89,98 +87,84 @@ func run(c *cli.Context) (err error) {
 	var state restore.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
-	namespace := c.String("ns")
-	var top *replaypb.TopologyResponse
-	if namespace != "" { // a mistake should show before the long work
-		if _, top, err = client.LookupNamespace(c.Context, c.String("lookup"), namespace); err != nil {
-			return err
-		}
-	}
-	b, temporary, err := input(c, display.Say, &state)
-	defer func() { err = errors.Join(err, tidy(temporary, err == nil)) }()
-	if err != nil {
+	j := &job{c: c, say: display.Say, progress: &state, namespace: c.String("ns")}
+	if j.numbers, err = numbers(c); err != nil {
 		return err
 	}
-	contents, err := restore.Check(c.Context, b, display.Say, &state)
-	if err != nil {
+	if j.namespace != "" { // a mistake should show before the long work
+		if err := j.lookUp(); err != nil {
+			return err
+		}
+	}
+	defer func() { err = errors.Join(err, tidy(j.temporary, err == nil)) }()
+	if err := j.input(); err != nil {
 		return err
 	}
-	if namespace == "" {
-		if namespace, err = restore.Namespace(contents); err != nil {
-			return err
-		}
-		if _, top, err = client.LookupNamespace(c.Context, c.String("lookup"), namespace); err != nil {
-			return err
-		}
+	if err := j.plan(); err != nil {
+		return err
 	}
 	if c.Bool("dry-run") {
 		display.End()
-		return report(c, b, contents, top.Cluster, namespace)
+		return j.reportPlan()
 	}
 	began := time.Now()
-	counts, err := restore.Run(c.Context, restore.Options{
-		Backup: b, Namespace: namespace, Table: c.String("table"), Password: c.String("password"), IfAbsent: c.Bool("if-absent"), Anew: c.Bool("anew"),
-		KeysPerSecond: c.Int64("qps"), Now: time.Now, Say: display.Say,
-	}, contents, top, &state)
+	err = j.restore()
 	display.End()
 	if err != nil {
 		return err
 	}
-	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, counts)
-	}
-	line := fmt.Sprintf("%s restored into %s of cluster %s in %s", term.Count(uint64(counts.Restored), "key"), namespace, top.Cluster, term.Seconds(time.Since(began).Seconds()))
-	if counts.Existing > 0 {
-		line += fmt.Sprintf("; %d exist and were left alone", counts.Existing)
-	}
-	if counts.Expired > 0 {
-		line += fmt.Sprintf("; %d had expired", counts.Expired)
-	}
-	_, err = fmt.Fprintln(c.App.Writer, line)
-	return err
+	return j.reportCounts(time.Since(began))
 }
 
-// input returns the backup to restore. It may have to make it first, of another one, in temporary
-// folders, which it returns even after an error.
-func input(c *cli.Context, say func(string), state *restore.Progress) (b *backupdir.Backup, temporary []string, err error) {
-	folder := func(beside, kind, content string) string {
-		dir := hidden(beside, kind, content)
-		temporary = append(temporary, dir)
-		return dir
-	}
+// folder returns the name of a temporary folder, which is removed at the end of the job.
+func (j *job) folder(beside, kind, content string) string {
+	dir := hidden(beside, kind, content)
+	j.temporary = append(j.temporary, dir)
+	return dir
+}
+
+// input finds the backups to restore. It may have to make them first, of other ones.
+func (j *job) input() error {
+	c := j.c
 	path := c.String("data")
 	if strings.HasSuffix(path, ".rdb") {
 		if s3.Is(path) {
-			return nil, nil, failure.Misuse(errors.New("-data: copy the RDB file to this machine first"))
+			return failure.Misuse(errors.New("-data: copy the RDB file to this machine first"))
 		}
 		if c.String("ns") == "" {
-			return nil, nil, failure.Misuse(errors.New("-ns is missing: an RDB file doesn't name the namespace"))
+			return failure.Misuse(errors.New("-ns is missing: an RDB file doesn't name the namespace"))
 		}
-		dir := folder(filepath.Dir(path), "rdb", filepath.Base(path))
+		dir := j.folder(filepath.Dir(path), "rdb", filepath.Base(path))
 		if err := convert.FromRDB(path, dir, c.String("ns")); err != nil {
-			return nil, temporary, err
+			return err
 		}
 		path = dir
 	}
 	to, err := moment(c)
 	if err != nil {
-		return nil, temporary, err
+		return err
 	}
 	if c.IsSet("to") {
 		path = latest(path, &to)
 	}
-	if b, err = backupdir.Open(path); err != nil {
-		return nil, temporary, err
+	b, err := backupdir.Open(path)
+	if err != nil {
+		return err
 	}
 	scattered, err := convert.IsOriginal(b)
 	if err == nil && (scattered || b.Manifest == nil && c.IsSet("only")) {
-		b, err = convert.FromOriginal(c.Context, b, folder(b.Dir, "original", path), say)
+		b, err = convert.FromOriginal(c.Context, b, j.folder(b.Dir, "original", path), j.say)
 	}
-	if err == nil && (c.IsSet("to") || c.IsSet("archive") || c.IsSet("only")) {
-		content := fmt.Sprintf("%q %q %q %v", c.String("archive"), c.String("only"), c.String("data"), to)
-		b, err = atMoment(c, b, to, folder(b.Dir, "moment", content), say, state)
+	if err != nil {
+		return err
 	}
-	return b, temporary, err
+	if err := j.choose(b); err != nil {
+		return err
+	}
+	if c.IsSet("to") || c.IsSet("archive") || c.IsSet("only") {
+		return j.advance(to)
+	}
+	return nil
 }
 
 // hidden returns a name for a temporary folder in dir, which nobody else uses. It is the same for
@@ -288,11 +272,7 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string
 	if o.Archive != nil {
 		say(told(&result, !to.Latest()))
 	}
-	b, err := backupdir.Open(result.Manifest)
-	if err == nil && len(b.Files) == 0 && c.IsSet("only") {
-		err = failure.New(failure.NotFound, "want TABLE, TABLE:PATTERN, or :PATTERN for keys without a table", "--only %s: there was no such key", c.String("only"))
-	}
-	return b, err
+	return backupdir.Open(result.Manifest)
 }
 
 // told says how far the changes go. With ends, --to named their end.
@@ -308,24 +288,4 @@ func told(r *pitr.Result, ends bool) string {
 		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams", term.Count(uint64(r.Streams), "stream"))
 	}
 	return line
-}
-
-// report prints what would be restored.
-func report(c *cli.Context, b *backupdir.Backup, contents []backupdir.Content, cluster, namespace string) error {
-	if c.Bool("json") {
-		files := make([]map[string]any, len(contents))
-		for i, file := range contents {
-			files[i] = map[string]any{"name": b.Files[i].Name, "keys": file.Keys, "bytes": file.Bytes}
-		}
-		return feeds.JSONLine(c.App.Writer, map[string]any{"cluster": cluster, "namespace": namespace, "files": files})
-	}
-	t := term.NewTable("FILE", ">KEYS", ">SIZE")
-	for i, file := range contents {
-		t.Row(b.Files[i].Name, fmt.Sprint(file.Keys), term.Bytes(file.Bytes))
-	}
-	if _, err := t.WriteTo(c.App.Writer); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(c.App.Writer, "the files are intact and would be restored into %s of cluster %s\n", namespace, cluster)
-	return err
 }

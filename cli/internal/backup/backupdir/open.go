@@ -21,6 +21,7 @@ type Backup struct {
 	// Manifest is nil if the files have none.
 	Manifest *backupfmt.Manifest
 	Files    []File
+	single   bool // only one file of the manifest was named
 }
 
 // File is a ZANKV file of a backup.
@@ -180,6 +181,9 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 			}
 		}
 	}
+	if err := checkDatabases(m, Join(dir, name)); err != nil {
+		return nil, err
+	}
 	return m, nil
 }
 
@@ -208,7 +212,8 @@ func openFile(dir, name string) (*Backup, error) {
 		}
 		for i := range m.Files {
 			if m.Files[i].Name == name {
-				return &Backup{Dir: dir, Manifest: m, Files: []File{{Name: name, Entry: &m.Files[i], Facts: m.Files[i].Facts.Name}}}, nil
+				file := File{Name: name, Entry: &m.Files[i], Facts: m.Files[i].Facts.Name}
+				return &Backup{Dir: dir, Manifest: m, Files: []File{file}, single: true}, nil
 			}
 		}
 	}

@@ -61,8 +61,12 @@ func Old(dir string, since time.Time) ([]Listed, error) {
 	return old, nil
 }
 
-// Remove removes a backup. The manifest goes last, so a removal that breaks off can be repeated.
+// Remove removes a backup with its databases. The manifest goes last, so a removal that breaks off
+// can be repeated.
 func Remove(dir string, b *Listed) error {
+	if err := removeDatabases(dir, b.Manifest); err != nil {
+		return err
+	}
 	remove := func(name string) error { return removeFile(dir, name) }
 	for i := range b.Manifest.Files {
 		f := &b.Manifest.Files[i]

@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -42,12 +44,21 @@ func OpenUpload(ctx context.Context, uri string) (*Upload, error) {
 // RemoveParts removes what interrupted uploads of backups have left in the bucket. Nothing lists such
 // parts, but they cost as much as complete objects.
 func (u *Upload) RemoveParts(ctx context.Context) (uploads int, err error) {
-	return u.lock.bucket.RemoveParts(ctx, func(name string) bool {
+	dated := func(name string) bool {
 		_, rest, _ := strings.Cut(name, ":")
 		date, _, _ := strings.Cut(rest, ":")
 		_, err := time.Parse(time.DateOnly, date)
 		return err == nil
-	})
+	}
+	below, err := bucket(Join(u.to, DatabasesFolder))
+	if err != nil {
+		return 0, err
+	}
+	if uploads, err = u.lock.bucket.RemoveParts(ctx, dated); err != nil {
+		return uploads, err
+	}
+	further, err := below.RemoveParts(ctx, dated)
+	return uploads + further, err
 }
 
 // Close ends the lock.
@@ -96,13 +107,11 @@ func (u *Upload) Complete(ctx context.Context, name string) (manifest string, er
 	if err != nil {
 		return "", err
 	}
-	for i := range m.Files {
-		f := &m.Files[i]
-		for _, part := range [][2]string{{f.Name, f.SHA256}, {f.Facts.Name, f.Facts.SHA256}} {
-			if err := u.lock.bucket.Upload(ctx, part[0], filepath.Join(u.Dir, part[0]), part[1]); err != nil {
-				return "", fmt.Errorf("upload %s: %w", part[0], err)
-			}
-		}
+	if err := u.databases(ctx, m); err != nil {
+		return "", err
+	}
+	if err := uploadFiles(ctx, u.lock.bucket, u.Dir, m); err != nil {
+		return "", err
 	}
 	data, err := os.ReadFile(filepath.Join(u.Dir, name))
 	if err != nil {
@@ -119,4 +128,44 @@ func (u *Upload) Complete(ctx context.Context, name string) (manifest string, er
 		return "", err
 	}
 	return manifest, Remove(u.Dir, &Listed{Name: name, Manifest: m})
+}
+
+// uploadFiles uploads the files that a manifest names.
+func uploadFiles(ctx context.Context, to *s3.Bucket, dir string, m *backupfmt.Manifest) error {
+	for i := range m.Files {
+		f := &m.Files[i]
+		for _, part := range [][2]string{{f.Name, f.SHA256}, {f.Facts.Name, f.Facts.SHA256}} {
+			if err := to.Upload(ctx, part[0], filepath.Join(dir, part[0]), part[1]); err != nil {
+				return fmt.Errorf("upload %s: %w", part[0], err)
+			}
+		}
+	}
+	return nil
+}
+
+// databases uploads the backups of the further databases. They count only once the manifest of
+// database 0 names them, so they replace what an interrupted upload has left.
+func (u *Upload) databases(ctx context.Context, m *backupfmt.Manifest) error {
+	home := &Backup{Dir: u.Dir, Manifest: m}
+	for _, d := range m.Databases {
+		one, err := home.OpenDatabase(d)
+		if err != nil {
+			return err
+		}
+		to, err := bucket(Join(u.to, DatabasesFolder))
+		if err != nil {
+			return err
+		}
+		if err := uploadFiles(ctx, to, one.Dir, one.Manifest); err != nil {
+			return err
+		}
+		data, err := os.ReadFile(filepath.Join(one.Dir, d.Manifest))
+		if err != nil {
+			return err
+		}
+		if err := to.Put(ctx, d.Manifest, bytes.NewReader(data), int64(len(data))); err != nil {
+			return fmt.Errorf("upload %s: %w", d.Manifest, err)
+		}
+	}
+	return nil
 }

@@ -10,8 +10,10 @@
 //	    state.json                                   the partitions that are complete, and the files' sizes
 //	    part-3-hash, part-3-hash.facts               what partition 3 has delivered before its turn
 //	    hash:2026-12-23:default:users.db, ….facts    the other partitions' keys
+//	    databases/                                   the backups of further databases, made first
 //	  hash:2026-12-22:default:users.db, ….facts      an earlier backup
 //	  all:2026-12-22:default:users.json              its manifest
+//	  databases/all:2026-12-22:default_db1:users.json   that of its database 1, beside its files
 //
 // Crash safety. What follows the sizes in state.json doesn't count. A new run cuts it off and
 // checks the rest, so it continues after the last complete partition. The system begins early to
@@ -63,10 +65,15 @@ type Options struct {
 	Parallel int
 	// Archive is the archive that continues the backup; nil if there is none.
 	Archive *backupfmt.Archive
-	Version string
-	Now     func() time.Time
+	// Databases are the namespace's further databases, by number. The manifest tells an empty list
+	// from nil, which means that the caller didn't look for them.
+	Databases []Database
+	Version   string
+	Now       func() time.Time
 	// Say gets lines for the operator.
 	Say func(line string)
+
+	home *work // of database 0, if this is the backup of a further database
 }
 
 // Applied returns for each partition the position that its leader has applied. So it is at or
@@ -114,6 +121,9 @@ func Run(ctx context.Context, o Options, top *replaypb.TopologyResponse, progres
 	}
 	w.state.Archive = o.Archive
 	if !w.state.Moving {
+		if err := readDatabases(ctx, &o, w, progress); err != nil {
+			return "", nil, full(err)
+		}
 		if err := readAll(ctx, &o, top, w, progress); err != nil {
 			return "", nil, full(err)
 		}

@@ -32,6 +32,7 @@ func (p *Progress) begin(partitions int, cuts []backupfmt.Cut) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.began, p.partitions, p.complete, p.running = time.Now(), partitions, len(cuts), map[uint32]*running{}
+	p.earlier, p.bytes = 0, 0 // of the database before
 	for _, c := range cuts {
 		p.earlier += c.Keys
 	}

@@ -36,6 +36,8 @@ type state struct {
 	TablesFull bool `json:"tables_full"`
 	// Moving is set when all partitions are complete and the files may be leaving the work folder.
 	Moving bool `json:"moving"`
+	// Further are the files and manifests of the further databases.
+	Further []string `json:"further,omitempty"`
 }
 
 // work is a run's work folder.
@@ -43,6 +45,7 @@ type work struct {
 	target string // the folder of the finished backup
 	dir    string
 	name   string // of the manifest
+	home   *work  // as in Options
 
 	mu struct {
 		sync.Mutex
@@ -65,7 +68,7 @@ func open(o *Options, top *replaypb.TopologyResponse) (*work, error) {
 	if err != nil {
 		return nil, err
 	}
-	date := now.Format(time.DateOnly)
+	date := o.today(now)
 	if old != nil {
 		date = old.Date
 	}
@@ -86,7 +89,7 @@ func open(o *Options, top *replaypb.TopologyResponse) (*work, error) {
 		return w, nil
 	case errors.Is(err, errStale):
 		o.Say(fmt.Sprintf("the interrupted backup can't be continued, so it begins anew: %v", err))
-		today := now.Format(time.DateOnly)
+		today := o.today(now)
 		if err := errors.Join(os.RemoveAll(w.dir), vacant(o, today)); err != nil {
 			return nil, err
 		}
@@ -100,7 +103,7 @@ func open(o *Options, top *replaypb.TopologyResponse) (*work, error) {
 func newWork(o *Options, date string) *work {
 	first := firstWord(o.Types)
 	w := &work{
-		target: o.Dir, files: map[backupfmt.Header]*file{}, turn: newTurn(),
+		target: o.Dir, files: map[backupfmt.Header]*file{}, turn: newTurn(), home: o.home,
 		name: backupfmt.FileName(first, date, o.Namespace, o.Table, ".json"),
 		dir:  filepath.Join(o.Dir, backupfmt.FileName(first, date, o.Namespace, o.Table, workEnd)),
 	}
@@ -115,7 +118,7 @@ func find(o *Options, now time.Time) (found *state, err error) {
 	if err != nil {
 		return nil, err
 	}
-	today := now.Format(time.DateOnly)
+	today := o.today(now)
 	for _, e := range entries {
 		first, rest, _ := strings.Cut(e.Name(), ":")
 		date, _, _ := strings.Cut(rest, ":")
@@ -149,7 +152,7 @@ func interrupted(o *Options, dir string, now time.Time) (*state, error) {
 	var s state
 	switch damaged := json.Unmarshal(data, &s) != nil; {
 	case damaged:
-	case s.Moving && s.Date != now.Format(time.DateOnly):
+	case s.Moving && s.Date != o.today(now):
 		w := newWork(o, s.Date)
 		w.state = s
 		o.Say("completing the backup of " + s.Date + ", whose files only had to be moved")
@@ -163,6 +166,12 @@ func interrupted(o *Options, dir string, now time.Time) (*state, error) {
 
 // vacant returns an error if the folder has a file that the backup might write.
 func vacant(o *Options, date string) error {
+	for i := range o.Databases {
+		own := o.of(&o.Databases[i], o.Dir)
+		if err := vacant(&own, date); err != nil {
+			return err
+		}
+	}
 	for _, t := range o.Types {
 		pattern := backupfmt.FileName(t.String(), date, o.Namespace, o.Table, ".db")
 		if o.Table == "" {
@@ -192,7 +201,7 @@ func (w *work) begin(o *Options, top *replaypb.TopologyResponse, now time.Time) 
 	}
 	w.state = state{Manifest: backupfmt.Manifest{
 		Tool: o.Version, Cluster: top.Cluster, Namespace: o.Namespace, Hash: top.Hash, Partitions: len(top.Partitions),
-		Types: typeNames(o.Types), Date: now.Format(time.DateOnly), Started: now.UTC(), Clusters: []string{}, Cuts: []backupfmt.Cut{}, Files: []backupfmt.File{},
+		Types: typeNames(o.Types), Date: o.today(now), Started: now.UTC(), Clusters: []string{}, Cuts: []backupfmt.Cut{}, Files: []backupfmt.File{},
 	}}
 	if o.Table != "" {
 		table := backupfmt.Escape(o.Table)
@@ -202,6 +211,11 @@ func (w *work) begin(o *Options, top *replaypb.TopologyResponse, now time.Time) 
 }
 
 func (w *work) save(now time.Time) error {
+	if w.home != nil { // a run that makes progress in any database can be continued
+		if err := w.home.save(now); err != nil {
+			return err
+		}
+	}
 	w.state.Saved = now.UTC()
 	data, err := json.MarshalIndent(&w.state, "", "  ")
 	if err != nil {
@@ -338,16 +352,10 @@ func (w *work) commit(now time.Time) (manifest string, err error) {
 			return "", err
 		}
 	}
-	for _, name := range names {
-		err := os.Rename(filepath.Join(w.dir, name), filepath.Join(w.target, name))
-		if errors.Is(err, fs.ErrNotExist) { // moved before a crash
-			_, err = os.Stat(filepath.Join(w.target, name))
-		}
-		if err != nil {
-			return "", err
-		}
+	if err := w.moveDatabases(); err != nil {
+		return "", err
 	}
-	if err := backupdir.Sync(w.target); err != nil {
+	if err := move(w.dir, w.target, names); err != nil {
 		return "", err
 	}
 	data, err := w.state.Encode()
@@ -359,4 +367,18 @@ func (w *work) commit(now time.Time) (manifest string, err error) {
 		return "", err
 	}
 	return manifest, os.RemoveAll(w.dir)
+}
+
+// move moves files to another folder, durably. It may be repeated after a crash.
+func move(from, to string, names []string) error {
+	for _, name := range names {
+		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
+		if errors.Is(err, fs.ErrNotExist) { // moved before a crash
+			_, err = os.Stat(filepath.Join(to, name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return backupdir.Sync(to)
 }

@@ -79,7 +79,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	}
 	r := &run{Options: &o, cut: store.Partitioning{Hash: m.Hash, Partitions: uint32(max(1, m.Partitions))}, types: m.Types, cuts: slices.Clone(m.Cuts), tables: map[string]bool{}}
 	next := *m
-	next.Cuts = r.cuts
+	next.Cuts, next.Databases = r.cuts, nil
 	next.Clusters = slices.Clone(m.Clusters)
 	if o.Only.some {
 		next.Libraries = nil

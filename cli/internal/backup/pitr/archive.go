@@ -37,6 +37,7 @@ type Archive struct {
 	cluster string
 	spec    changefeed.Spec
 	say     func(string)
+	home    *Archive // as in ArchiveOptions
 }
 
 // ArchiveOptions say which archive is wanted.
@@ -46,6 +47,9 @@ type ArchiveOptions struct {
 	Cluster, Namespace string
 	// URI is the changefeed's sink. The path of a folder is possible, too.
 	URI string
+	// Home is the archive of database 0, if Namespace is a further database. A new changefeed then
+	// writes to the same place. One that an earlier backup has created keeps its place.
+	Home *Archive
 	// Say gets lines for the operator.
 	Say func(line string)
 }
@@ -71,7 +75,7 @@ func OpenArchive(ctx context.Context, o ArchiveOptions) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Archive{client: client, cluster: o.Cluster, spec: spec, say: o.Say}
+	a := &Archive{client: client, cluster: o.Cluster, spec: spec, say: o.Say, home: o.Home}
 	if err := a.open(ctx); err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
@@ -105,6 +109,10 @@ func (a *Archive) open(ctx context.Context) error {
 		_, err := time.Parse(folderTime, below)
 		return at == want || ok && err == nil
 	})
+	if i < 0 && a.home != nil {
+		a.spec.SinkURI = a.home.spec.SinkURI
+		i = slices.IndexFunc(all, func(s admin.Status) bool { return s.Spec.ID == a.spec.ID })
+	}
 	if i < 0 {
 		return a.createSomewhere(ctx)
 	}

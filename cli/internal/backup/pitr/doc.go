@@ -8,6 +8,9 @@
 // So a gap, another history and a folder that this machine doesn't see are noticed on the day of the
 // backup, and not on the day of the disaster.
 //
+// Each database of a namespace has its own backup and archive. A database that was first used after
+// a backup begins with an empty one, so its archive must have every event from the first on.
+//
 // # The backup of a later moment
 //
 // A moment is a time on the partitions' hybrid clocks, or a position in each of their logs. Make

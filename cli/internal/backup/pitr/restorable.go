@@ -19,60 +19,87 @@ type Moments struct {
 	Archive  string // its URI, for people
 }
 
-// Restorable reads the archives of some backups and returns the moments that can be restored, in
-// order. If an archive has a gap or is damaged, problem says so, and the moments are those on both
-// sides.
-func Restorable(ctx context.Context, backups []*backupfmt.Manifest) (all []Moments, problem error) {
-	backups = slices.SortedFunc(slices.Values(backups), func(a, b *backupfmt.Manifest) int { return a.Started.Compare(b.Started) })
-	var seen []source
+// Restorable reads the archives of some backups and returns the moments that can be restored in all
+// their databases, in order. If an archive has a gap or is damaged, problem says so, and the moments
+// are those on both sides.
+func Restorable(ctx context.Context, sets []Set) (all []Moments, problem error) {
+	sets = slices.DeleteFunc(withLater(sets), func(s Set) bool { return s[0].Archive == nil })
+	slices.SortFunc(sets, func(a, b Set) int { return a[0].Started.Compare(b[0].Started) })
+	reached := map[*backupfmt.Manifest]time.Time{}
 	var problems []error
-	for _, m := range backups {
-		if m.Archive == nil || slices.Contains(seen, sourceOf(m)) {
-			continue
-		}
-		seen = append(seen, sourceOf(m))
-		var own []*backupfmt.Manifest
-		for _, b := range backups {
-			if b.Archive != nil && sourceOf(b) == sourceOf(m) {
-				own = append(own, b)
-			}
-		}
-		found, err := sourceOf(m).moments(ctx, own)
-		all, problems = append(all, found...), append(problems, err)
+	archived := slices.DeleteFunc(slices.Concat(sets...), func(m *backupfmt.Manifest) bool { return m.Archive == nil })
+	for _, own := range groups(archived, sourceOf) {
+		problems = append(problems, sourceOf(own[0]).reach(ctx, own, reached))
 	}
-	return all, errors.Join(problems...)
+	problem = errors.Join(problems...)
+	for _, own := range groups(sets, func(s Set) source { return sourceOf(s[0]) }) {
+		all = append(all, moments(own, reached, problem == nil)...)
+	}
+	return all, problem
 }
 
-// moments returns the moments that the archive adds to some backups, which are in order.
-func (s source) moments(ctx context.Context, backups []*backupfmt.Manifest) (all []Moments, problem error) {
-	reached := make([]time.Time, len(backups)) // by all partitions of the backup
+// groups splits a list by a key, and keeps the order.
+func groups[T any](list []T, key func(T) source) (all [][]T) {
+	for _, item := range list {
+		i := slices.IndexFunc(all, func(group []T) bool { return key(group[0]) == key(item) })
+		if i < 0 {
+			i, all = len(all), append(all, nil)
+		}
+		all[i] = append(all[i], item)
+	}
+	return all
+}
+
+// reach notes the time up to which the archive continues all partitions of each backup. The backups
+// are in order.
+func (s source) reach(
+	ctx context.Context, backups []*backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
+) (problem error) {
 	for n := range uint32(maxPartitions(backups)) {
 		var cuts []*backupfmt.Cut
-		var of []int
-		for i, b := range backups {
+		var of []*backupfmt.Manifest
+		for _, b := range backups {
 			if at := slices.IndexFunc(b.Cuts, func(c backupfmt.Cut) bool { return c.Partition == n }); at >= 0 {
-				cuts, of = append(cuts, &b.Cuts[at]), append(of, i)
+				cuts, of = append(cuts, &b.Cuts[at]), append(of, b)
 			}
 		}
 		ends, err := s.ends(ctx, n, cuts)
 		problem = cmp.Or(problem, err) // one is enough: the partitions mostly share it
 		for i, end := range ends {
-			if r := &reached[of[i]]; r.IsZero() || end.Before(*r) {
-				*r = end
+			if least, ok := reached[of[i]]; !ok || end.Before(least) {
+				reached[of[i]] = end
 			}
 		}
 	}
-	for i, b := range backups {
-		next := Moments{From: begin(b), To: reached[i].Truncate(time.Second), Archive: shown(s.URI)}
+	return problem
+}
+
+// moments returns the moments that an archive adds to its backups, which are in order.
+func moments(sets []Set, reached map[*backupfmt.Manifest]time.Time, healthy bool) (all []Moments) {
+	for i, s := range sets {
+		next := Moments{To: reached[s[0]], Archive: shown(s[0].Archive.URI)}
+		for _, m := range s {
+			if from := begin(m); from.After(next.From) {
+				next.From = from
+			}
+			to := reached[m]
+			if until := unusedUntil(sets, m.Namespace); until.After(to) {
+				to = until
+			}
+			if to.Before(next.To) {
+				next.To = to
+			}
+		}
+		next.To = next.To.Truncate(time.Second)
 		if last := len(all) - 1; last >= 0 && !next.From.After(all[last].To) {
 			if next.To.After(all[last].To) {
 				all[last].To = next.To
 			}
-		} else if !next.To.Before(next.From) || last < 0 && i == len(backups)-1 && problem == nil {
+		} else if !next.To.Before(next.From) || last < 0 && i == len(sets)-1 && healthy {
 			all = append(all, next)
 		}
 	}
-	return all, problem
+	return all
 }
 
 func maxPartitions(backups []*backupfmt.Manifest) (n int) {

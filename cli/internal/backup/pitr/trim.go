@@ -20,10 +20,11 @@ type source struct {
 
 func sourceOf(m *backupfmt.Manifest) source { return source{*m.Archive, m.Cluster, m.Namespace} }
 
-// Trim removes the beginnings of archives that no moment since a time needs. left are the backups
+// Trim removes the beginnings of archives that no moment since a time needs. sets are the backups
 // that remain. It returns a line for each archive from which something is removed. With dry,
 // nothing is.
-func Trim(left []*backupfmt.Manifest, since time.Time, dry bool) (done []string, err error) {
+func Trim(sets []Set, since time.Time, dry bool) (done []string, err error) {
+	left := slices.Concat(withLater(sets)...)
 	var seen []source
 	for _, m := range left {
 		if m.Archive == nil || slices.Contains(seen, sourceOf(m)) {

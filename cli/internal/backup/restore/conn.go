@@ -202,12 +202,12 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.counts.add(counts)
+	c.mu.counts.Add(counts)
 	return nil
 }
 
 // later are the codes of errors that pass when the cluster works again.
-var later = []string{"ERR_CLUSTER_CHANGED", "CLUSTERDOWN", "UNKNOWN", "LOADING", "TRYAGAIN"}
+var later = []string{"ERR_CLUSTER_CHANGED", "CLUSTERDOWN", "UNKNOWN", "LOADING", "TRYAGAIN", "ERR database "}
 
 // judge compares an answer with the expected one.
 func judge(line []byte, o *op, counts *Counts) error {

@@ -58,21 +58,39 @@ func Interrupted(dir string) (bool, error) {
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalStart) }), err
 }
 
-// openJournal continues with the journal of an interrupted run, or begins a new one.
-func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) {
+// journalPath returns the place of the journal for a backup and a target.
+func journalPath(o *Options, cluster string) (string, error) {
 	h := sha256.New()
-	fmt.Fprintf(h, "%q %q %q %v", cluster, r.Namespace, r.Table, r.IfAbsent)
-	for _, f := range r.Backup.Files {
+	fmt.Fprintf(h, "%q %q %q %v", cluster, o.Namespace, o.Table, o.IfAbsent)
+	for _, f := range o.Backup.Files {
 		fmt.Fprintf(h, " %q", f.Name)
 		if f.Entry != nil {
 			fmt.Fprintf(h, " %s", f.Entry.SHA256)
 		}
 	}
-	dir, err := backupdir.Work(r.Backup.Dir)
+	dir, err := backupdir.Work(o.Backup.Dir)
+	return filepath.Join(dir, journalStart+hex.EncodeToString(h.Sum(nil)[:8])), err
+}
+
+// Forget removes the journal of a run, if there is one.
+func Forget(o *Options, cluster string) error {
+	path, err := journalPath(o, cluster)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) { // the folder may be read-only
+		return nil
+	}
+	return os.Remove(path)
+}
+
+// openJournal continues with the journal of an interrupted run, or begins a new one.
+func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) {
+	path, err := journalPath(r.Options, cluster)
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{say: r.Say, path: filepath.Join(dir, journalStart+hex.EncodeToString(h.Sum(nil)[:8]))}
+	j := &journal{say: r.Say, path: path}
 	data, err := os.ReadFile(j.path)
 	if errors.Is(err, fs.ErrNotExist) || r.Anew {
 		return j, nil
@@ -117,7 +135,7 @@ func (r *run) anyExists(ctx context.Context, keys [][]byte) (bool, error) {
 // because a backup of many tables has many small files. A later run then restores some keys again.
 func (j *journal) reach(at place, counts Counts, witness []byte) error {
 	j.place, j.Claimed = at, nil
-	j.Counts.add(counts)
+	j.Counts.Add(counts)
 	if witness != nil {
 		if len(j.Witnesses) == maxWitnesses {
 			j.Witnesses = j.Witnesses[1:]

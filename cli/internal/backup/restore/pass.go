@@ -163,7 +163,7 @@ func (p *pass) wait() error {
 	var errs []error
 	for _, c := range p.conns {
 		errs = append(errs, c.wait())
-		p.counts.add(c.take())
+		p.counts.Add(c.take())
 	}
 	p.window, p.waited = 0, time.Now()
 	for _, err := range errs {

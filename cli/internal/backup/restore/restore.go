@@ -48,7 +48,10 @@ type Options struct {
 	// IfAbsent leaves existing keys alone. Otherwise they are replaced.
 	IfAbsent bool
 	// Anew ignores what an interrupted run has done.
-	Anew          bool
+	Anew bool
+	// Keep leaves the journal after a complete run, until Forget. So a command that breaks off in a
+	// later database doesn't restore this one again.
+	Keep          bool
 	KeysPerSecond int64
 	Now           func() time.Time
 	// Say gets lines for the operator.
@@ -62,7 +65,8 @@ type Counts struct {
 	Expired  int64 `json:"expired"`  // in the meantime
 }
 
-func (c *Counts) add(d Counts) {
+// Add adds the counts of another run.
+func (c *Counts) Add(d Counts) {
 	c.Restored += d.Restored
 	c.Existing += d.Existing
 	c.Expired += d.Expired
@@ -113,33 +117,45 @@ type run struct {
 
 // Run restores a backup that was checked. top describes the target namespace.
 func Run(ctx context.Context, o Options, contents []backupdir.Content, top *replaypb.TopologyResponse, progress *Progress) (Counts, error) {
-	if err := check(&o, contents); err != nil {
+	if err := o.Validate(contents); err != nil {
 		return Counts{}, err
 	}
-	r := &run{Options: &o, pace: wait.Rate{PerSecond: o.KeysPerSecond}, progress: progress}
-	for _, n := range top.Nodes {
-		if n.Alive && n.Redis != "" {
-			r.nodes = append(r.nodes, n.Redis)
-		}
+	r, err := newRun(&o, top)
+	if err != nil {
+		return Counts{}, err
 	}
-	if len(r.nodes) == 0 {
-		return Counts{}, failure.New(failure.Unavailable, "start them", "no node of cluster %s is alive", top.Cluster)
-	}
+	r.progress = progress
 	defer r.disconnect()
-	var err error
 	if r.journal, err = openJournal(ctx, r, top.Cluster); err != nil {
 		return Counts{}, err
 	}
 	progress.begin(contents, r.journal)
 	for r.journal.File < len(o.Backup.Files) {
-		if err := r.file(ctx, &o.Backup.Files[r.journal.File]); err != nil {
+		f := &o.Backup.Files[r.journal.File]
+		if err := r.persist(ctx, func() error { return r.pass(ctx, f) }); err != nil {
 			return r.journal.Counts, errors.Join(err, r.journal.leave())
 		}
 	}
 	if err := r.functions(); err != nil {
 		return r.journal.Counts, errors.Join(err, r.journal.leave())
 	}
+	if o.Keep && len(r.journal.Witnesses) > 0 { // without one, a later run couldn't notice a FLUSHDB
+		return r.journal.Counts, r.journal.save()
+	}
 	return r.journal.Counts, r.journal.remove()
+}
+
+func newRun(o *Options, top *replaypb.TopologyResponse) (*run, error) {
+	r := &run{Options: o, pace: wait.Rate{PerSecond: o.KeysPerSecond}}
+	for _, n := range top.Nodes {
+		if n.Alive && n.Redis != "" {
+			r.nodes = append(r.nodes, n.Redis)
+		}
+	}
+	if len(r.nodes) == 0 {
+		return nil, failure.New(failure.Unavailable, "start them", "no node of cluster %s is alive", top.Cluster)
+	}
+	return r, nil
 }
 
 // functions restores the libraries of functions, unless only a part of the backup is restored.
@@ -164,7 +180,8 @@ func (r *run) functions() error {
 	return nil
 }
 
-func check(o *Options, contents []backupdir.Content) error {
+// Validate returns an error if the options don't fit the backup's files.
+func (o *Options) Validate(contents []backupdir.Content) error {
 	for i, c := range contents {
 		if o.Table != "" && c.Header.Table != contents[0].Header.Table {
 			return failure.New(failure.Invalid, "restore one table after the other", "-table would mix the tables %q and %q", contents[0].Header.Table, c.Header.Table)
@@ -184,12 +201,12 @@ const (
 	disturbances = 4
 )
 
-// file restores a file. After a failure that may pass, it continues at the journal's place.
-func (r *run) file(ctx context.Context, f *backupdir.File) error {
+// persist repeats a step after failures that may pass. A pass continues at the journal's place.
+func (r *run) persist(ctx context.Context, step func() error) error {
 	since, attempt := time.Now(), 0
 	for {
 		before, began := r.journal.place, time.Now()
-		err := r.pass(ctx, f)
+		err := step()
 		if err == nil {
 			return nil
 		}
