@@ -79,7 +79,7 @@
 //  1. What the Append functions write, the readers return, for all names, keys and elements.
 //  2. A reader allocates in proportion to the bytes that it has read, whatever lengths they claim.
 //     It holds one piece of a collection: about 256 KiB, or a single larger element of at most
-//     MaxBytes.
+//     256 MiB.
 //  3. A file that ends within a record, or that can't be what it claims, gives an *Error with file
 //     and offset. Damage that leaves the lengths intact shows only in the manifest's checksums.
 //

@@ -11,9 +11,11 @@ import (
 
 const (
 	magic = "ZANKV"
-	// MaxBytes is the largest name, key, element or value that a reader accepts. No store accepts
-	// a larger one (cdc/event/limits).
+	// MaxBytes is the largest key, element or value that a store accepts (cdc/event/limits).
 	MaxBytes = 32 << 20
+	// maxLength is the largest length that a reader accepts: that of the largest event. A stream's
+	// row has all values of an entry, and a file that was made of an RDB file may have any value.
+	maxLength = 256 << 20
 )
 
 // Type is the type of a file's keys. The numbers are those in the header.

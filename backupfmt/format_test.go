@@ -48,6 +48,9 @@ func TestBytes(t *testing.T) {
 }
 
 func TestMaxBytes(t *testing.T) {
+	if maxLength != limits.MaxEvent {
+		t.Errorf("an event may have %d bytes, a stream's row in a file %d", limits.MaxEvent, maxLength)
+	}
 	if MaxBytes != limits.Value {
 		t.Errorf("a store accepts values of %d bytes, the reader %d", limits.Value, MaxBytes)
 	}

@@ -72,8 +72,8 @@ func (s *source) bytes(dst []byte) ([]byte, error) {
 	if err != nil {
 		return dst, s.fail(at, err)
 	}
-	if length > MaxBytes {
-		return dst, s.fail(at, fmt.Errorf("%w: a length of %d bytes, and at most %d are possible", ErrCorrupt, length, MaxBytes))
+	if length > maxLength {
+		return dst, s.fail(at, fmt.Errorf("%w: a length of %d bytes, and at most %d are possible", ErrCorrupt, length, maxLength))
 	}
 	for left := int(length); left > 0; {
 		part := min(left, max(step, cap(dst)-len(dst)))

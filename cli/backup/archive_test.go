@@ -231,7 +231,7 @@ func TestPruneArchive(t *testing.T) {
 			t.Errorf("%s can be restored, too", o.To.Time)
 		}
 		o.To = pitr.Moment{Time: to}
-		if result, err := pitr.Make(t.Context(), o); err != nil || result.Ended {
+		if result, err := pitr.Make(t.Context(), o); err != nil {
 			t.Errorf("the last moment: %+v, %v", result, err)
 		}
 	}

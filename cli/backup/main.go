@@ -143,6 +143,11 @@ func run(c *cli.Context) error {
 	if err := report(c, manifest, made, time.Since(began)); err != nil {
 		return err
 	}
+	hasKeys := slices.ContainsFunc(made, func(b backupdir.Database) bool { return b.Manifest.Keys() > 0 })
+	if table := c.String("table"); table != "" && !hasKeys {
+		display.Say(fmt.Sprintf("warning: the backup is empty: no key of %s with -type %s begins with %q; check -table",
+			c.String("ns"), c.String("type"), table+":"))
+	}
 	if err := all.continues(c.Context, made); err != nil {
 		f := failure.Of(err)
 		f.Message = "the backup is complete, but not every later moment can be restored: " + f.Message

@@ -19,14 +19,16 @@ func (j *job) advance(to pitr.Moment) error {
 	if to.Positions != nil && len(j.parts) > 1 {
 		return failure.Misuse(errors.New("--to: each database has its own positions: name a time, or one --database"))
 	}
+	if err := j.reaches(to); err != nil {
+		return err
+	}
 	files := 0
 	for _, p := range j.parts {
 		content := fmt.Sprintf("%q %q %q %v", c.String("archive"), c.String("only"), c.String("data"), to)
-		say := j.say
 		if p.Number > 0 {
 			content += fmt.Sprint(" ", p.Number)
-			say = func(line string) { j.say(fmt.Sprintf("database %d: %s", p.Number, line)) }
 		}
+		say := func(line string) { j.say(p.prefix() + line) }
 		b, err := atMoment(c, p.Backup, to, j.folder(j.home.Dir, "moment", content), say, j.progress)
 		if err != nil {
 			return j.unreachable(p, err)
@@ -38,6 +40,26 @@ func (j *job) advance(to pitr.Moment) error {
 			"--only %s: there was no such key", c.String("only"))
 	}
 	return nil
+}
+
+// reaches returns an error unless all databases can be brought to the moment, as far as the ends of
+// their archives show. If it is too late, the error names a time that is possible in all of them.
+func (j *job) reaches(to pitr.Moment) (tooLate error) {
+	latest := to.Time
+	for _, p := range j.parts {
+		archive, err := source(j.c, p.Backup)
+		if err != nil || archive == nil || p.Manifest == nil {
+			return err
+		}
+		err = to.Reaches(p.Manifest, archive)
+		switch late, ok := errors.AsType[*pitr.TooLate](err); {
+		case ok && late.Latest.Before(latest):
+			latest, tooLate = late.Latest, p.named(err)
+		case !ok && err != nil:
+			return j.unreachable(p, err)
+		}
+	}
+	return tooLate
 }
 
 // unreachable returns the error for a database that can't be brought to the moment.

@@ -165,22 +165,40 @@ func TestDatabases(t *testing.T) {
 			"database 2: it was first used after the backup", "has no archive of partition default_db2-0")
 		archiveDatabase(t, a, 2, folder, "earliest")
 		testkit.Await(t, "the archives to reach the moment", func() error {
-			return try(t, from("--to", to), 0, "database 1: added 1 change", "database 2: added 1 change", "3 keys restored")
+			return try(t, from("--to", to), 0,
+				"database 1: added 1 change", "database 2: added 1 change", "3 keys restored")
 		})
 		has(t, 1, "changed")
 		has(t, 2, "two")
 		expect(t, from("--to", "0=9-9"), 2, "each database has its own positions")
+		expect(t, from("--to", "0=99-9999", "--database", "1"), 3, "the latest possible position is ")
+
+		set(b, 1, "untouched")
+		code, _, stderr := command(t, from("--to", "2200-01-01T00:00:00Z")...)
+		_, latest, _ := strings.Cut(stderr, "the latest possible one is ")
+		if latest, _, _ = strings.Cut(latest, "\n"); code != 3 || latest == "" {
+			t.Fatalf("a time after the archive's end: exit %d: %s", code, stderr)
+		}
+		has(t, 1, "untouched")
+		expect(t, from("--to", latest), 0, "3 keys restored")
 
 		// An archive that began after the database's first write has only heartbeats.
 		set(a, 3, "three")
 		archiveDatabase(t, a, 3, folder, "latest")
-		expect(t, from("--to", "latest"), 3, "database 3: it was first used after the backup", "lacks the changes after 0-0")
+		expect(t, from("--to", "latest"), 3,
+			"database 3: it was first used after the backup", "lacks the changes after 0-0")
 		expect(t, from("--to", "latest", "--database", "0,1,2"), 0, "3 keys restored")
 
 		if err := os.Rename(folder+"/default_db1-0", folder+"/away"); err != nil {
 			t.Fatal(err)
 		}
 		expect(t, from("--to", "latest"), 4, "database 1: ", "has no archive of partition default_db1-0")
+	})
+
+	t.Run("closed", func(t *testing.T) {
+		b.SetClosed(t, true)
+		expect(t, from("--dry-run"), 3, "namespace default of cluster dc-b is closed to clients (syncer_write_only)")
+		expect(t, from(), 3, "syncer_write_only")
 	})
 
 	if left, err := filepath.Glob(data + "/*/.[mr]*"); err != nil || len(left) > 0 {

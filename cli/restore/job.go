@@ -34,6 +34,7 @@ type job struct {
 	home      *backupdir.Backup // the backup in -data
 	parts     []*part           // by number
 	temporary []string          // folders
+	tooLarge  int               // keys above a limit of the target
 }
 
 // part is a database to restore.
@@ -50,7 +51,8 @@ func numbers(c *cli.Context) (all []int, err error) {
 	for _, word := range program.List([]string{c.String("database")}, false) {
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 0 || n >= database.Count {
-			return nil, failure.Misuse(fmt.Errorf("--database: want numbers from 0 to %d, not %q", database.Count-1, word))
+			err = fmt.Errorf("--database: want numbers from 0 to %d, not %q", database.Count-1, word)
+			return nil, failure.Misuse(err)
 		}
 		all = append(all, n)
 	}
@@ -67,6 +69,9 @@ func (j *job) lookUp() (err error) {
 	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("lookup"), j.namespace)
 	return err
 }
+
+// has reports whether the cluster had a namespace when the job began.
+func (j *job) has(namespace string) bool { return slices.Contains(j.top.Namespaces, namespace) }
 
 // exists reports whether the cluster has a database of a namespace.
 func (j *job) exists(namespace string, number int) bool {
@@ -157,7 +162,7 @@ func (j *job) target(number int) (string, error) {
 		return j.namespace, nil
 	}
 	name := database.Name(j.namespace, number)
-	if slices.Contains(j.top.Namespaces, name) && !j.exists(j.namespace, number) {
+	if j.has(name) && !j.exists(j.namespace, number) {
 		return "", j.without(number, failure.New(failure.Exists, "",
 			"namespace %s of cluster %s isn't database %d of %s", name, j.top.Cluster, number, j.namespace))
 	}
@@ -172,7 +177,7 @@ func (j *job) restore() (err error) {
 		}
 	}
 	for _, p := range j.parts {
-		if !slices.Contains(j.top.Namespaces, p.options.Namespace) {
+		if !j.has(p.options.Namespace) {
 			if len(p.Files) == 0 && len(p.Manifest.Libraries) == 0 {
 				continue
 			}
@@ -201,10 +206,12 @@ func (j *job) forget() error {
 	return nil
 }
 
-// named adds the number of a further database to its error.
-func (p *part) named(err error) error {
+// prefix returns the beginning of messages about a further database.
+func (p *part) prefix() string {
 	if p.Number == 0 {
-		return err
+		return ""
 	}
-	return fmt.Errorf("database %d: %w", p.Number, err)
+	return fmt.Sprintf("database %d: ", p.Number)
 }
+
+func (p *part) named(err error) error { return fmt.Errorf("%s%w", p.prefix(), err) }

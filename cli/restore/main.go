@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -32,7 +33,7 @@ var version string
 
 func main() { program.Main(newApp) }
 
-const description = `The whole backup is checked first. If a file is damaged, nothing is restored. Each key in the backup then replaces the one in the cluster; --if-absent leaves existing keys alone. Keys
+const description = `The whole backup is checked first. If a file is damaged or a key is above a limit of the cluster, nothing is restored. Each key in the backup then replaces the one in the cluster; --if-absent leaves existing keys alone. Keys
 that expired in the meantime are left out. An interrupted run continues when the same command is repeated.
 
 Files of the original backup tool can be restored, too.
@@ -63,6 +64,8 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "only", Usage: "restore only this `TABLE`; or TABLE:PATTERN, or :PATTERN for keys without a table, in the syntax of KEYS"},
 			&cli.StringFlag{Name: "database", Usage: "restore only the databases with these `NUMBERS`, as 0,2"},
 			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "leave existing keys alone"},
+			&cli.BoolFlag{Name: "skip-too-large", DisableDefaultText: true,
+				Usage: "skip and list the keys above a limit of the cluster; the exit code is then 1"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check the backup and the target"},
 			&cli.BoolFlag{Name: "anew", DisableDefaultText: true, Usage: "begin at the first key, even if an earlier run was interrupted"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
@@ -103,9 +106,12 @@ func run(c *cli.Context) (err error) {
 	if err := j.plan(); err != nil {
 		return err
 	}
+	if err := j.inspect(); err != nil {
+		return err
+	}
 	if c.Bool("dry-run") {
 		display.End()
-		return j.reportPlan()
+		return cmp.Or(j.reportPlan(), j.incomplete())
 	}
 	began := time.Now()
 	err = j.restore()
@@ -113,7 +119,7 @@ func run(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return j.reportCounts(time.Since(began))
+	return cmp.Or(j.reportCounts(time.Since(began)), j.incomplete())
 }
 
 // folder returns the name of a temporary folder, which is removed at the end of the job.
@@ -150,6 +156,9 @@ func (j *job) input() error {
 	b, err := backupdir.Open(path)
 	if err != nil {
 		return err
+	}
+	if b.Manifest == nil {
+		j.say("warning: " + b.Lacks())
 	}
 	scattered, err := convert.IsOriginal(b)
 	if err == nil && (scattered || b.Manifest == nil && c.IsSet("only")) {
@@ -270,19 +279,16 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string
 		return nil, err
 	}
 	if o.Archive != nil {
-		say(told(&result, !to.Latest()))
+		say(told(&result))
 	}
 	return backupdir.Open(result.Manifest)
 }
 
-// told says how far the changes go. With ends, --to named their end.
-func told(r *pitr.Result, ends bool) string {
+// told says how far the changes go.
+func told(r *pitr.Result) string {
 	line := "there was no change since the backup"
 	if r.Changes > 0 {
 		line = fmt.Sprintf("added %s since the backup, the last one from %s", term.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))
-	}
-	if r.Ended && ends {
-		line += "; the archive of a partition ends before --to, so later changes may be missing"
 	}
 	if r.Streams > 0 {
 		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams", term.Count(uint64(r.Streams), "stream"))

@@ -170,7 +170,7 @@ func restoresOneChange(t *testing.T, args ...string) {
 	t.Helper()
 	testkit.Await(t, "the archive to reach the moment", func() error {
 		code, _, stderr := command(t, args...)
-		if code != 0 || !strings.Contains(stderr, "added 1 change since the backup") || strings.Contains(stderr, "may be missing") {
+		if code != 0 || !strings.Contains(stderr, "added 1 change since the backup") {
 			return fmt.Errorf("exit %d: %s", code, stderr)
 		}
 		return nil

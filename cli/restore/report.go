@@ -74,5 +74,8 @@ func leftOut(counts restore.Counts) (text string) {
 	if counts.Expired > 0 {
 		text += fmt.Sprintf("; %d had expired", counts.Expired)
 	}
+	if counts.Skipped > 0 {
+		text += fmt.Sprintf("; %d skipped as too large", counts.Skipped)
+	}
 	return text
 }

@@ -140,6 +140,22 @@ func withoutManifest(dir string) (*Backup, error) {
 	return b, nil
 }
 
+// Lacks tells the operator what is missing from files without a manifest.
+func (b *Backup) Lacks() string {
+	text := "there is no manifest (.json), so checksums aren't compared, " +
+		"and other files, databases and libraries of functions may be missing"
+	var bare []string
+	for _, f := range b.Files {
+		if f.Facts == "" {
+			bare = append(bare, backupfmt.FactsName(f.Name))
+		}
+	}
+	if len(bare) > 0 {
+		text += "; without " + some(bare) + ", keys and fields get no expiry, and JSON documents become strings"
+	}
+	return text
+}
+
 // alone describes a file that is in no manifest.
 func (b *Backup) alone(name string) File {
 	f := File{Name: name}
@@ -288,6 +304,8 @@ type Content struct {
 	Remark string
 	Keys   int64 // of files without facts: the number of times that a record has another key than the one before
 	Bytes  int64
+
+	Largest Sizes
 }
 
 // Check reads a file of the backup to its end. It returns an error if the file is damaged. read
@@ -319,6 +337,7 @@ func (b *Backup) Check(f *File, read func(bytes int64)) (c Content, err error) {
 			}
 			break
 		}
+		c.Largest.Add(c.Header.Type, rec)
 		if rec.Begins {
 			c.Keys++
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/sorted"
@@ -45,9 +44,6 @@ type Result struct {
 	Changes  int64 // mutations since the base
 	// Last is the time of the last event.
 	Last time.Time
-	// Ended is set if the archive of a partition ended before the moment. Changes behind its end
-	// are missing if there were any.
-	Ended bool
 	// Streams is the number of streams at that moment, if the base was made without streams.
 	Streams int
 }
@@ -74,7 +70,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	if o.Archive != nil && len(o.Base.Files) != len(m.Files) {
 		return Result{}, failure.New(failure.Invalid, "name the manifest (.json), and choose a table with --only", "the changes belong to the whole backup, and not to one of its files")
 	}
-	if err := o.To.check(m); err != nil {
+	if err := o.To.Reaches(m, o.Archive); err != nil {
 		return Result{}, err
 	}
 	r := &run{Options: &o, cut: store.Partitioning{Hash: m.Hash, Partitions: uint32(max(1, m.Partitions))}, types: m.Types, cuts: slices.Clone(m.Cuts), tables: map[string]bool{}}
@@ -151,9 +147,7 @@ func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
 	for {
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			ended, err := r.ended(in, c.Partition)
-			r.result.Ended = r.result.Ended || ended
-			return err
+			return nil
 		}
 		if err != nil {
 			return err
@@ -228,16 +222,4 @@ func (r *run) fold(bucket int, part, parts uint64) error {
 		}
 	}
 	return nil
-}
-
-// ended reports whether an archive that has no event behind the moment ends before it.
-func (r *run) ended(in *archive.Reader, partition uint32) (bool, error) {
-	switch {
-	case r.To.Latest():
-		return true, nil
-	case r.To.Positions != nil:
-		return in.Newest().Compare(r.To.Positions[partition]) < 0, nil
-	}
-	until, _, err := in.End()
-	return !until.After(r.To.Time), err
 }

@@ -37,6 +37,8 @@ type op struct {
 	length int64
 	// answer gets the answer if it isn't nil.
 	answer *string
+	// texts gets the strings of an answer that is an array, if it isn't nil.
+	texts *[]string
 }
 
 type batch struct {
@@ -195,15 +197,39 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 		if err != nil {
 			return &passing{fmt.Errorf("%s: %w", c.net.RemoteAddr(), err)}
 		}
-		if err := judge(bytes.TrimRight(line, "\r\n"), &b.ops[i], &counts); err != nil {
-			o := &b.ops[i]
-			return fmt.Errorf("key %.60q: %w", b.data[o.from:o.to], err)
+		o, line := &b.ops[i], bytes.TrimRight(line, "\r\n")
+		if err = judge(line, o, &counts); err == nil && o.texts != nil {
+			*o.texts, err = readTexts(in, line)
+		}
+		if err != nil && o.to > 0 {
+			err = fmt.Errorf("key %.60q: %w", b.data[o.from:o.to], err)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.counts.Add(counts)
 	return nil
+}
+
+// readTexts reads an array of bulk strings without line feeds, given its first line.
+func readTexts(in *bufio.Reader, first []byte) (all []string, err error) {
+	n, err := strconv.Atoi(string(first[1:]))
+	if err != nil || first[0] != '*' {
+		return nil, fmt.Errorf("an unexpected answer: %.60q", first)
+	}
+	for i := range 2 * n { // a length, then a string
+		line, err := in.ReadSlice('\n')
+		if err != nil {
+			return nil, err
+		}
+		if i%2 == 1 {
+			all = append(all, string(bytes.TrimRight(line, "\r\n")))
+		}
+	}
+	return all, nil
 }
 
 // later are the codes of errors that pass when the cluster works again.

@@ -38,8 +38,10 @@ type journal struct {
 type noted struct {
 	place
 	Counts Counts `json:"counts"`
+	// Limits are those by which keys were skipped.
+	Limits Limits `json:"limits,omitzero"`
 	// Claimed is a large collection that --if-absent found missing, and began.
-	Claimed []byte `json:"claimed,omitempty"`
+	Claimed []byte `json:"claimed,omitzero"`
 	// Witnesses are some of the restored keys that don't expire. If none of them is there later,
 	// the target was emptied meanwhile.
 	Witnesses [][]byte `json:"witnesses,omitempty"`
@@ -90,7 +92,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{say: r.Say, path: path}
+	j := &journal{say: r.Say, path: path, noted: noted{Limits: r.Limits}}
 	data, err := os.ReadFile(j.path)
 	if errors.Is(err, fs.ErrNotExist) || r.Anew {
 		return j, nil
@@ -102,6 +104,10 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	if err := json.Unmarshal(data, &old); err != nil || old.File > len(r.Backup.Files) {
 		return j, nil
 	}
+	if old.Counts.Skipped > 0 && old.Limits != r.Limits {
+		r.Say("an earlier run skipped keys under other limits: beginning anew")
+		return j, nil
+	}
 	there, err := r.anyExists(ctx, old.Witnesses)
 	if err != nil {
 		return nil, err
@@ -111,7 +117,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		return j, nil
 	}
 	r.Say(fmt.Sprintf("continuing the run that broke off after %s; --anew begins at the first key", term.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
-	j.noted = old
+	j.noted, j.Limits = old, r.Limits
 	return j, nil
 }
 

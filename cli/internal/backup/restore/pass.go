@@ -59,6 +59,7 @@ func (r *run) pass(ctx context.Context, f *backupdir.File) (err error) {
 	}
 	defer in.Close()
 	p := &pass{run: r, header: *in.Header(), seed: maphash.MakeSeed(), waited: time.Now()}
+	p.key = []byte{} // the empty key must not be nil, which means a command without a key
 	if r.Table != "" {
 		p.header.Table = r.Table
 	}
@@ -116,9 +117,14 @@ func (r *run) connectOne(i int) error {
 		failed = err
 	}
 	if refused == len(r.nodes) && !r.admitted {
-		return failure.New(failure.Invalid, "give it with --password, or in ZANKV_PASSWORD", "namespace %s wants another password", r.Namespace)
+		return wrongPassword(r.Namespace)
 	}
 	return &passing{failed}
+}
+
+func wrongPassword(namespace string) error {
+	return failure.New(failure.Invalid, "give it with --password, or in ZANKV_PASSWORD",
+		"namespace %s wants another password", namespace)
 }
 
 func (r *run) disconnect() {
@@ -193,7 +199,10 @@ func (p *pass) record(rec *backupfmt.Record) error {
 	if rec.Begins {
 		p.key, p.skip, p.items = p.header.LogicalKey(p.key[:0], rec.Key), false, 0
 		switch {
-		case rec.Facts.ExpireAt != 0 && rec.Facts.ExpireAt <= p.Now().UnixMilli():
+		case p.skipped[keyAt{p.journal.File, rec.Offset}]:
+			p.skip = true
+			p.counts.Skipped++
+		case p.expired(rec):
 			p.skip = true
 			p.counts.Expired++
 		case p.IfAbsent && !rec.Ends:
@@ -322,8 +331,18 @@ func (p *pass) stream(c *conn, rec *backupfmt.Record) {
 	p.expire(c, rec)
 }
 
-// more adds a piece to a collection.
+// more adds a piece to a collection, in commands that keep to max_batch.
 func (p *pass) more(c *conn, rec *backupfmt.Record) {
+	rest := *rec
+	for most := p.Limits.Batch; most > 0 && len(rest.Elements) > most; rest.Elements = rest.Elements[most:] {
+		first := rest
+		first.Elements, first.Ends = rest.Elements[:most], false
+		p.add(c, &first)
+	}
+	p.add(c, &rest)
+}
+
+func (p *pass) add(c *conn, rec *backupfmt.Record) {
 	p.args, p.texts = p.args[:0], p.texts[:0]
 	name := "SADD"
 	for i := range rec.Elements {

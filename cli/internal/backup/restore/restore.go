@@ -2,6 +2,7 @@
 // partitions, replicas, changefeeds and other clusters see them like any client's writes.
 //
 // Model. First every file is read to its end and checked: nothing is written if one is damaged.
+// The nodes tell their limits (AskLimits), so keys that they would refuse are known in advance.
 // Then the files are restored one after the other, over several connections. A key always takes
 // the same connection, so its commands stay in order.
 //
@@ -56,6 +57,14 @@ type Options struct {
 	Now           func() time.Time
 	// Say gets lines for the operator.
 	Say func(line string)
+	// Limits are the target's, as far as they are known. See AskLimits.
+	Limits Limits
+
+	skipped map[keyAt]bool // see SkipTooLarge
+}
+
+func (o *Options) expired(rec *backupfmt.Record) bool {
+	return rec.Facts.ExpireAt != 0 && rec.Facts.ExpireAt <= o.Now().UnixMilli()
 }
 
 // Counts are the results of a run. If it continues an interrupted one, they are those of both.
@@ -63,6 +72,8 @@ type Counts struct {
 	Restored int64 `json:"restored"`
 	Existing int64 `json:"existing"` // left alone because of IfAbsent
 	Expired  int64 `json:"expired"`  // in the meantime
+
+	Skipped int64 `json:"skipped,omitempty"` // above a limit of the target
 }
 
 // Add adds the counts of another run.
@@ -70,6 +81,7 @@ func (c *Counts) Add(d Counts) {
 	c.Restored += d.Restored
 	c.Existing += d.Existing
 	c.Expired += d.Expired
+	c.Skipped += d.Skipped
 }
 
 // Namespace returns the namespace that a backup's keys come from.

@@ -130,9 +130,31 @@ func TestAnotherCluster(t *testing.T) {
 	if x, y := b.Client.Get(t.Context(), "load:a{1}").Val(), b.Client.Get(t.Context(), "load:b{1}").Val(); x != y || x == "" {
 		t.Errorf("a transaction was cut: %q and %q", x, y)
 	}
-	// Once more: every key is replaced by itself.
-	if _, err := bring(t.Context(), t, b, dir, later); err != nil {
+	// Once more: every key is replaced by itself, in commands that are smaller than a piece.
+	if _, err := bring(t.Context(), t, b, dir, func(o *Options) { later(o); o.Limits.Batch = 1000 }); err != nil {
 		t.Fatal(err)
 	}
 	restoretest.Same(t, "restored twice", restoretest.Content(t, b.Client), want)
+}
+
+// A database that is complete isn't restored again when the command is repeated for a later one.
+func TestKeep(t *testing.T) {
+	s, dir := pairtest.NewSide(t, "dc-a", 1), t.TempDir()
+	pairtest.MustSet(t, s, "", "saved")
+	save(t, s, dir)
+	var kept *Options
+	run := func(want string) {
+		t.Helper()
+		pairtest.MustSet(t, s, "", "changed")
+		counts, err := bring(t.Context(), t, s, dir, func(o *Options) { o.Keep, kept = true, o })
+		if got := s.Client.Get(t.Context(), "").Val(); err != nil || counts.Restored != 1 || got != want {
+			t.Fatalf("%+v, %v: the key is %q, want %q", counts, err, got, want)
+		}
+	}
+	run("saved")
+	run("changed")
+	if err := Forget(kept, s.ID); err != nil {
+		t.Fatal(err)
+	}
+	run("saved")
 }

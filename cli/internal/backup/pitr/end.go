@@ -1,0 +1,51 @@
+package pitr
+
+import (
+	"time"
+
+	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cli/internal/failure"
+)
+
+// TooLate is the error for a time behind the end of an archive.
+type TooLate struct {
+	// Latest is the last time that all partitions have reached.
+	Latest time.Time
+}
+
+func (e *TooLate) Error() string {
+	return "the archive ends before that time: the latest possible one is " + e.Latest.UTC().Format(time.RFC3339Nano)
+}
+
+// Reaches returns an error unless a backup is from before the moment, and its archive ends at the
+// moment or later in all partitions. It reads only the archive's end.
+func (m *Moment) Reaches(base *backupfmt.Manifest, archive *backupfmt.Archive) error {
+	if err := m.check(base); err != nil || archive == nil || m.Latest() {
+		return err
+	}
+	latest := m.Time
+	for _, c := range base.Cuts {
+		r, err := Read(archive, base.Cluster, base.Namespace, c.Partition)
+		if err != nil {
+			return err
+		}
+		if to, ok := m.Positions[c.Partition]; ok && r.Newest().Compare(to) < 0 {
+			return failure.New(failure.Refused, tooLateAction,
+				"the archive of partition %d ends before %s: the latest possible position is %s",
+				c.Partition, to, r.Newest())
+		}
+		until, _, err := r.End()
+		if err != nil {
+			return err
+		}
+		if until.Before(latest) {
+			latest = until
+		}
+	}
+	if latest.Before(m.Time) {
+		return failure.New(failure.Refused, tooLateAction, "%w", &TooLate{latest})
+	}
+	return nil
+}
+
+const tooLateAction = "wait if the changefeed still runs, or use --to latest for all that each partition's archive has"

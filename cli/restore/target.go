@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term"
+)
+
+// listed is the number of keys that a refusal names. With --skip-too-large, all are named.
+const listed = 10
+
+// inspect returns an error if the target is closed, or can't take some keys and they may not be
+// skipped.
+func (j *job) inspect() error {
+	c := j.c
+	for _, p := range j.parts {
+		o := p.options
+		if !j.has(o.Namespace) {
+			o.Namespace = j.namespace // a new database gets its role
+		}
+		if err := j.unanswered(j.open(o.Namespace)); err != nil {
+			return err
+		}
+		limits, err := restore.AskLimits(o, j.top)
+		if err := j.unanswered(err); err != nil {
+			return err
+		}
+		p.options.Limits = limits
+		err = p.options.SkipTooLarge(c.Context, p.contents, func(key []byte, why string) {
+			switch j.tooLarge++; {
+			case c.Bool("skip-too-large"):
+				j.say(fmt.Sprintf("%sskipping key %q: %s", p.prefix(), key, why))
+			case j.tooLarge <= listed:
+				j.say(fmt.Sprintf("%skey %.60q: %s", p.prefix(), key, why))
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if j.tooLarge > 0 && !c.Bool("skip-too-large") {
+		return failure.New(failure.Refused,
+			"raise the setting on all nodes if it isn't at its maximum, or restore the others with --skip-too-large",
+			"the limits of cluster %s are too low for %s; nothing was written",
+			j.top.Cluster, term.Count(j.tooLarge, "key"))
+	}
+	return nil
+}
+
+// unanswered returns the error of a check, unless only an answer is missing and the run is real.
+// That run waits for nodes, or does without them.
+func (j *job) unanswered(err error) error {
+	if err == nil || j.c.Bool("dry-run") || failure.Of(err).Code != failure.Unavailable {
+		return err
+	}
+	j.say(err.Error())
+	return nil
+}
+
+// rolesWithin bounds the question for the roles. A firewall may hide the nodes' HTTP port, which
+// nothing else in a restore needs.
+const rolesWithin = 15 * time.Second
+
+// open returns an error unless clients can write to all partitions of a namespace.
+func (j *job) open(namespace string) error {
+	ctx, cancel := context.WithTimeout(j.c.Context, rolesWithin)
+	defer cancel()
+	cluster := client.Dial(j.nodes)
+	defer cluster.Close()
+	roles, err := cluster.Roles(ctx, namespace)
+	switch {
+	case j.c.Context.Err() != nil:
+		return j.c.Context.Err()
+	case err != nil:
+	case slices.ContainsFunc(roles.Partitions, func(r client.Role) bool { return r.SyncerOnly }):
+		return failure.New(failure.Refused,
+			"restore into the open cluster, or open this one with POST /synceronly?enable=false",
+			"namespace %s of cluster %s is closed to clients (syncer_write_only)", namespace, j.top.Cluster)
+	case roles.Open():
+		return nil
+	default:
+		err = errors.New(roles.Message)
+	}
+	return failure.New(failure.Unavailable, "see that all partitions have a leader, and that the HTTP port can be reached",
+		"it wasn't checked whether %s is closed to clients: %w", namespace, err)
+}
+
+// incomplete returns the error for the end of a run that skips keys, or nil.
+func (j *job) incomplete() error {
+	if j.tooLarge == 0 {
+		return nil
+	}
+	return failure.New(failure.Error, "", "the restore lacks %s above the limits of cluster %s",
+		term.Count(j.tooLarge, "key"), j.top.Cluster)
+}
