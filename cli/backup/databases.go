@@ -32,7 +32,10 @@ func prepare(c *cli.Context, nodes []string, top *replaypb.TopologyResponse, say
 	var all sources
 	for _, d := range clusterclient.Databases(top, c.String("ns")) {
 		s := source{Database: dump.Database{Number: d.Number, Namespace: d.Name, Topology: top}}
-		o := pitr.ArchiveOptions{Nodes: nodes, Cluster: top.Cluster, Namespace: d.Name, URI: c.String("archive"), Say: say}
+		o := pitr.ArchiveOptions{
+			Nodes: nodes, Cluster: top.Cluster, Namespace: d.Name, URI: c.String("archive"), Say: say,
+			AllDatabases: d.Number == 0,
+		}
 		var err error
 		if len(all) > 0 {
 			o.Home = all[0].archive

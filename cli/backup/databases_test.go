@@ -2,13 +2,16 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
 )
@@ -57,31 +60,8 @@ func TestDatabases(t *testing.T) {
 	t.Run("table", func(t *testing.T) {
 		dir := t.TempDir()
 		expect(t, into(dir, "-table", "users"), 0, "database 0: 0 keys, ", "database 3: 2 keys, ")
+		expect(t, into(t.TempDir(), "-table", "usres"), 0, "warning: the backup is empty", `begins with "usres:"`)
 		expect(t, into(dir), 6, "there is a backup of ", ":default_db3:users.db")
-	})
-
-	t.Run("archive", func(t *testing.T) {
-		dir := t.TempDir()
-		expect(t, into(dir, "--archive", t.TempDir()), 0)
-		b, err := backupdir.Open(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, err := b.Databases()
-		if err != nil || len(all) != 2 || all[1].Manifest.Archive.Changefeed != "archive-default_db3" {
-			t.Fatalf("%+v, %v", all, err)
-		}
-		if out := expect(t, []string{"verify", dir}, 0); strings.Count(out, "any moment") != 1 {
-			t.Error(out)
-		}
-		folder := strings.TrimPrefix(b.Manifest.Archive.URI, "file://")
-		if err := os.Rename(folder+"/default_db3-0", folder+"/away"); err != nil {
-			t.Fatal(err)
-		}
-		out := expect(t, []string{"verify", dir}, 4, "has no archive of partition default_db3-0")
-		if strings.Contains(out, "any moment") {
-			t.Error(out)
-		}
 	})
 
 	t.Run("bucket", func(t *testing.T) {
@@ -104,10 +84,46 @@ func TestDatabases(t *testing.T) {
 		if err := backupdir.Remove(uri, &all[0]); err != nil {
 			t.Fatal(err)
 		}
-		for _, pattern := range []string{server.Folder + "/*/backups/*/*:*", os.Getenv("XDG_CACHE_HOME") + "/*/*/*/*/*:*"} {
+		cache := os.Getenv("XDG_CACHE_HOME")
+		for _, pattern := range []string{server.Folder + "/*/backups/*/*:*", cache + "/*/*/*/*/*:*"} {
 			if left, err := filepath.Glob(pattern); err != nil || len(left) > 0 {
 				t.Errorf("after the removal: %q, %v", left, err)
 			}
+		}
+	})
+
+	t.Run("archive", func(t *testing.T) {
+		dir := t.TempDir()
+		expect(t, into(dir, "--archive", t.TempDir()), 0)
+		b, err := backupdir.Open(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, err := b.Databases()
+		if err != nil || len(all) != 2 || all[1].Manifest.Archive.Changefeed != "archive-default_db3" {
+			t.Fatalf("%+v, %v", all, err)
+		}
+		if out := expect(t, []string{"verify", dir}, 0); strings.Count(out, "any moment") != 1 {
+			t.Error(out)
+		}
+		folder := strings.TrimPrefix(b.Manifest.Archive.URI, "file://")
+		// A database that is first used after the backup is archived from its first write on.
+		restoretest.Do(t, restoretest.Select(t, s.Client, 5), "SET", "later", "v")
+		testkit.Await(t, "the archive of database 5", func() error {
+			empty := &backupdir.Backup{Dir: dir, Manifest: pitr.Empty(b.Manifest, 5)}
+			o := pitr.Options{Base: empty, Archive: empty.Manifest.Archive, Dir: t.TempDir()}
+			made, err := pitr.Make(t.Context(), o)
+			if err == nil && made.Changes != 1 {
+				err = fmt.Errorf("%d changes", made.Changes)
+			}
+			return err
+		})
+		if err := os.Rename(folder+"/default_db3-0", folder+"/away"); err != nil {
+			t.Fatal(err)
+		}
+		out := expect(t, []string{"verify", dir}, 4, "has no archive of partition default_db3-0")
+		if strings.Contains(out, "any moment") {
+			t.Error(out)
 		}
 	})
 }

@@ -38,6 +38,7 @@ type Archive struct {
 	spec    changefeed.Spec
 	say     func(string)
 	home    *Archive // as in ArchiveOptions
+	created bool     // by this run
 }
 
 // ArchiveOptions say which archive is wanted.
@@ -50,6 +51,8 @@ type ArchiveOptions struct {
 	// Home is the archive of database 0, if Namespace is a further database. A new changefeed then
 	// writes to the same place. One that an earlier backup has created keeps its place.
 	Home *Archive
+	// AllDatabases lets a new changefeed cover databases from their first write on.
+	AllDatabases bool
 	// Say gets lines for the operator.
 	Say func(line string)
 }
@@ -75,6 +78,7 @@ func OpenArchive(ctx context.Context, o ArchiveOptions) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
+	spec.AllDatabases = o.AllDatabases
 	a := &Archive{client: client, cluster: o.Cluster, spec: spec, say: o.Say, home: o.Home}
 	if err := a.open(ctx); err != nil {
 		return nil, errors.Join(err, client.Close())
@@ -98,7 +102,31 @@ func (a *Archive) Noted() *backupfmt.Archive {
 	return &backupfmt.Archive{URI: a.spec.SinkURI, Changefeed: a.spec.ID}
 }
 
+// follow waits for the changefeed that the nodes keep for this database, as a child of the home's.
+func (a *Archive) follow(ctx context.Context) error {
+	for deadline := time.Now().Add(patience); ; {
+		all, err := a.client.List(ctx, a.spec.Namespace)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(all, func(s admin.Status) bool { return s.Spec.Parent == a.home.spec.ID }); i >= 0 {
+			a.spec = all[i].Spec
+			return a.begin(ctx, a.home.created)
+		}
+		if time.Now().After(deadline) {
+			return failure.New(failure.Unhealthy, "zankv-cdc changefeed query -c "+a.home.spec.ID,
+				"changefeed %s doesn't archive %s yet", a.home.spec.ID, a.spec.Namespace)
+		}
+		if err := wait.For(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
 func (a *Archive) open(ctx context.Context) error {
+	if a.home != nil && a.home.spec.AllDatabases {
+		return a.follow(ctx)
+	}
 	all, err := a.client.List(ctx, a.spec.Namespace)
 	if err != nil {
 		return err
@@ -163,6 +191,12 @@ func (a *Archive) createSomewhere(ctx context.Context) error {
 
 func (a *Archive) create(ctx context.Context) (err error) {
 	_, err = a.client.Create(ctx, a.spec)
+	var alone error // why the changefeed can't cover all databases
+	if e, ok := errors.AsType[*admin.Error](err); ok && a.spec.AllDatabases && e.Code != admin.Unavailable {
+		// The node runs an earlier release, or a database has a changefeed of its own.
+		alone, a.spec.AllDatabases = err, false
+		_, err = a.client.Create(ctx, a.spec)
+	}
 	if e, ok := errors.AsType[*admin.Error](err); ok && e.Code == admin.Exists {
 		return failure.New(failure.Exists, "give that one's URI, or create one for this URI with zankv-cdc changefeed create", "changefeed %s archives to another place", a.spec.ID)
 	}
@@ -179,6 +213,9 @@ func (a *Archive) create(ctx context.Context) (err error) {
 	}()
 	if err = a.begin(ctx, true); err == nil {
 		a.say(fmt.Sprintf("created changefeed %s, which archives all changes to %s", a.spec.ID, shown(a.spec.SinkURI)))
+		if a.created = true; alone != nil {
+			a.say(fmt.Sprintf("a database that is first used later isn't archived until the next backup: %v", alone))
+		}
 	}
 	return err
 }
