@@ -118,6 +118,10 @@ func TestDatabases(t *testing.T) {
 			}
 			return err
 		})
+		later, err := laterDatabases(dir, b.Manifest)
+		if err != nil || len(later) != 1 || later[0].Namespace != "default_db5" {
+			t.Errorf("verify reads the archives of %+v, %v", later, err)
+		}
 		if err := os.Rename(folder+"/default_db3-0", folder+"/away"); err != nil {
 			t.Fatal(err)
 		}

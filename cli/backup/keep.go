@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -41,6 +42,7 @@ func verify(c *cli.Context) error {
 	}
 	t := term.NewTable("BACKUP", ">KEYS", ">SIZE", "FROM", "TO", "STATE")
 	var whole []pitr.Set
+	var unread error // of an archive
 	for i := range all {
 		state := "intact"
 		set, err := intact(c, dir, &all[i])
@@ -50,7 +52,8 @@ func verify(c *cli.Context) error {
 			}
 			state = err.Error()
 		} else {
-			whole = append(whole, set)
+			later, err := laterDatabases(dir, set[0])
+			whole, unread = append(whole, slices.Concat(set, later)), cmp.Or(unread, err)
 		}
 		row(t, all[i].Name, all[i].Manifest, state)
 		for j := 1; j < len(set); j++ {
@@ -61,6 +64,7 @@ func verify(c *cli.Context) error {
 		return err
 	}
 	moments, problem := pitr.Restorable(c.Context, whole)
+	problem = cmp.Or(problem, unread)
 	for _, m := range moments {
 		from, to := m.From.UTC().Format(time.RFC3339), m.To.UTC().Format(time.RFC3339)
 		line := fmt.Sprintf("restore --to can bring back any moment from %s to %s, with %s", from, to, m.Archive)
@@ -75,6 +79,20 @@ func verify(c *cli.Context) error {
 		problem = errors.Join(failure.New(failure.Error, "", "%d of %s damaged", damaged, term.Count(len(all), "backup")), problem)
 	}
 	return problem
+}
+
+// laterDatabases returns an empty backup for each database that was first used after a backup.
+// restore --to needs their archives, too.
+func laterDatabases(dir string, m *backupfmt.Manifest) (later pitr.Set, err error) {
+	if m.Archive == nil || m.Databases == nil {
+		return nil, nil
+	}
+	home := &backupdir.Backup{Dir: dir, Manifest: m}
+	numbers, err := pitr.Later(home, m.Archive, pitr.Moment{}, func(int) bool { return false })
+	for _, number := range numbers {
+		later = append(later, pitr.Empty(m, number))
+	}
+	return later, err
 }
 
 // row adds a backup to the table. m is nil if the manifest is damaged.

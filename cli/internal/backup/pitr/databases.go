@@ -117,11 +117,16 @@ func Later(
 	return numbers, nil
 }
 
-// archived reports whether a backup's archive has its first partition.
+// archived reports whether a backup's archive has its first partition. An archive that ended before
+// the backup doesn't count: its database was deleted.
 func archived(m *backupfmt.Manifest) (bool, error) {
-	_, err := Read(m.Archive, m.Cluster, m.Namespace, 0)
+	r, err := Read(m.Archive, m.Cluster, m.Namespace, 0)
 	if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.NotFound {
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	until, _, err := r.End()
+	return until.IsZero() || until.After(m.Started), err
 }
