@@ -153,14 +153,30 @@ time until it has caught up at the present rate ("-": the lag doesn't shrink). T
 
 Example:
    zankv-cdc changefeed query --nodes 10.0.0.1:12382 -c orders --json | jq '.partitions[] | {partition, position, state}'`,
-		Flags: []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed"), jsonFlag()},
-		Action: func(c *cli.Context) error {
-			return one(c, func(ctx context.Context, client *admin.Client, id string) (feeds.Status, error) {
-				return client.Get(ctx, id)
-			},
-				func(s *feeds.Status) error { return feeds.Query(c.App.Writer, s, time.Now()) })
-		},
+		Flags:  []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed"), jsonFlag()},
+		Action: query,
 	}
+}
+
+func query(c *cli.Context) error {
+	id, err := changefeedID(c)
+	if err != nil {
+		return err
+	}
+	return call(c, func(ctx context.Context, client *admin.Client) error {
+		s, err := get(ctx, client, id)
+		if err != nil {
+			return err
+		}
+		databases, err := newCoverage(c, client).of(ctx, &s)
+		if err != nil {
+			return err
+		}
+		if c.Bool("json") {
+			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
+		}
+		return feeds.Query(c.App.Writer, &s, time.Now(), databases...)
+	})
 }
 
 func pauseCommand() *cli.Command {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -86,7 +87,13 @@ func setCheckpoint(c *cli.Context) error {
 			if err := feeds.Checkpoints(c.App.Writer, s, time.Now()); err != nil {
 				return err
 			}
-			return say(c, "it goes on from there when it is resumed: zankv-cdc changefeed resume -c %s", s.Spec.ID)
+			if s.Spec.AllDatabases {
+				if err := say(c, "that is database 0; set further ones with -c %s_dbN", s.Spec.ID); err != nil {
+					return err
+				}
+			}
+			return say(c, "it goes on from there when it is resumed: zankv-cdc changefeed resume -c %s",
+				cmp.Or(s.Spec.Parent, s.Spec.ID))
 		})
 }
 

@@ -93,6 +93,9 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 
 	must(t, create+hook.URL+" --from latest")
 	defined("all", "all_db1")
+	if out := must(t, "doctor -c all"); !strings.Contains(out, "2 changefeeds") || strings.Contains(out, "left-out") {
+		t.Errorf("doctor: %s", out)
+	}
 	testkit.Eventually(t, "begun", func() bool { return feeds()["all_db1"].Progress[0].Began != "" })
 	c.setIn(1, "k", "after")
 	arrives("default_db1", "after")
@@ -122,15 +125,34 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 	}
 	must(t, "changefeed resume -c all")
 	arrives("default_db15", "first")
+	if out := must(t, "changefeed query -c all"); !strings.Contains(out, "default_db15: changefeed all_db15") {
+		t.Errorf("query: %s", out)
+	}
 	must(t, "changefeed remove -c all --no-confirm")
 	defined()
 
 	// An existing archive gets the databases by an update, in the same directory.
 	folder := t.TempDir()
-	must(t, "changefeed create -c files --sink-uri file://"+folder)
+	const left = "leaves out  default_db1, default_db15; to carry: zankv-cdc changefeed update -c files --all-databases"
+	for _, words := range []string{"create --sink-uri file://" + folder, "query"} {
+		if out := must(t, "changefeed "+words+" -c files"); !strings.Contains(out, left) {
+			t.Errorf("%s: %s", words, out)
+		}
+	}
 	defined("files")
+	for words, code := range map[string]int{
+		"doctor": 1, "doctor -c files": 1, "doctor --leave-out default_db1": 1,
+		"doctor -c files --leave-out default_db1,default_db15": 0,
+	} {
+		if err := command(t, words).check(code, "but not its database default_db15", ""); err != nil {
+			t.Errorf("%s: %v", words, err)
+		}
+	}
 	must(t, "changefeed update -c files --no-confirm --all-databases")
 	defined("files", "files_db1", "files_db15")
+	if out := command(t, "doctor").stdout; !strings.Contains(out, "3 changefeeds") || strings.Contains(out, "left-out") {
+		t.Errorf("doctor: %s", out)
+	}
 	for _, number := range []int{1, 15} {
 		testkit.Eventually(t, "archived", func() bool {
 			report := command(t, "verify file://"+folder).stdout

@@ -110,13 +110,15 @@ func create(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		databases := newCoverage(c, client).afterChange(c.Context, &s)
 		if c.Bool("json") {
-			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now()))
+			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}
 		if err := say(c, "created changefeed %s over %s of %s", s.Spec.ID, term.Count(s.Partitions, "partition"), s.Spec.Namespace); err != nil {
 			return err
 		}
 		feeds.Definition(c.App.Writer, &s.Spec)
+		feeds.Databases(c.App.Writer, &s.Spec, databases)
 		if s.SinkProblem != "" {
 			if err := say(c, "the sink can't be used yet: %s", s.SinkProblem); err != nil {
 				return err
@@ -249,13 +251,15 @@ func update(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		databases := newCoverage(c, client).afterChange(c.Context, &s)
 		if c.Bool("json") {
-			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now()))
+			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}
 		if err := say(c, "changed changefeed %s", id); err != nil {
 			return err
 		}
 		feeds.Definition(c.App.Writer, &s.Spec)
+		feeds.Databases(c.App.Writer, &s.Spec, databases)
 		return nil
 	})
 }

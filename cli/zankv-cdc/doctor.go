@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 )
 
 const doctorDescription = `Shows the cluster's problems as the nodes report them at GET /health: a node that is down, a partition without a leader, replicas that are silent
@@ -27,6 +28,9 @@ it back, the cause, and what to do. Stages:
 It reports the problems that the workers found, and makes its own checks: whether the nodes and replicas answer, whether each partition has a leader,
 and whether the log still has the changes after the checkpoint. A finding marked as a note holds nothing back yet.
 
+It names each database that a changefeed of its namespace leaves out. That is a problem if the changefeed writes to
+another cluster or is an archive of all changes, and a note for other sinks or a database that was never written.
+
 Examples:
    zankv-cdc doctor --nodes 10.0.0.1:12382
    zankv-cdc doctor --nodes 10.0.0.1:12382 -c orders --json | jq -r '.findings[] | "\(.changefeed)/\(.partition) \(.stage) \(.code)"'
@@ -39,8 +43,12 @@ func doctorCommand() *cli.Command {
 		Usage:       "show the problems of the cluster and its changefeeds, and what to do",
 		UsageText:   "zankv-cdc doctor --nodes HOST:GRPC[,…] [-c ID] [--json]",
 		Description: doctorDescription,
-		Flags:       []cli.Flag{nodesFlag(), idFlag("check only the changefeed `ID`"), jsonFlag()},
-		Action:      runDoctor,
+		Flags: []cli.Flag{
+			nodesFlag(), idFlag("check only the changefeed `ID` and its children"), jsonFlag(),
+			&cli.StringSliceFlag{Name: "leave-out", EnvVars: []string{"ZANKV_LEAVE_OUT"},
+				Usage: "`NAMES` of databases that changefeeds leave out on purpose, as default_db1; they become notes"},
+		},
+		Action: runDoctor,
 	}
 }
 
@@ -48,7 +56,12 @@ func runDoctor(c *cli.Context) error {
 	return call(c, func(ctx context.Context, client *admin.Client) error {
 		all, err := patients(ctx, c, client)
 		asked, _ := addresses(c)
+		var covered []doctor.Coverage
+		if err == nil {
+			all, covered, err = withDatabases(ctx, newCoverage(c, client), all)
+		}
 		report := doctor.Run(ctx, asked, all, time.Now)
+		report.Databases(ctx, asked, covered, program.List(c.StringSlice("leave-out"), false))
 		if !c.IsSet("changefeed-id") {
 			err = report.Cluster(ctx, asked, err)
 		}
@@ -65,6 +78,25 @@ func runDoctor(c *cli.Context) error {
 		}
 		return err
 	})
+}
+
+// withDatabases returns the changefeeds together with their children, and the databases of each.
+func withDatabases(ctx context.Context, v *coverage, all []feeds.Status) ([]feeds.Status, []doctor.Coverage, error) {
+	var covered []doctor.Coverage
+	checked := map[string]bool{}
+	for _, s := range all {
+		databases, err := v.of(ctx, &s)
+		if err != nil {
+			return all, covered, err
+		}
+		covered, checked[s.Spec.ID] = append(covered, doctor.Coverage{Spec: &s.Spec, Databases: databases}), true
+	}
+	for _, s := range v.others {
+		if checked[s.Spec.Parent] && !checked[s.Spec.ID] {
+			all = append(all, s)
+		}
+	}
+	return all, covered, nil
 }
 
 // patients returns the changefeeds to check: the one in -c, or all.

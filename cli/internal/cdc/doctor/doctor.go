@@ -6,7 +6,7 @@
 // that a worker reported is passed on unchanged. The other checks are those that a worker can't
 // make, because it may not run at all: whether a partition has an owner, a leader and replicas that
 // answer, and whether the log still has the entries after the checkpoint and belongs to the same
-// history.
+// history. It also finds databases that a changefeed leaves out.
 package doctor
 
 import (
@@ -27,7 +27,7 @@ import (
 type Finding struct {
 	Changefeed string `json:"changefeed,omitempty"`
 	// Namespace, Node and Severity are set for findings about the cluster: the partition's
-	// namespace and the node with the problem.
+	// namespace and the node with the problem. Namespace also names a database that is left out.
 	Namespace string           `json:"namespace,omitempty"`
 	Node      uint64           `json:"node_id,omitempty"`
 	Severity  health.Severity  `json:"severity,omitempty"`

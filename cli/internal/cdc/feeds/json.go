@@ -20,12 +20,17 @@ type Object struct {
 	Partitions []Standing          `json:"partitions"`
 	// SinkProblem is why a new changefeed's sink couldn't be used.
 	SinkProblem string `json:"sink_problem,omitempty"`
+	// Databases are the further databases of the namespace. State includes the children among them.
+	Databases []Database `json:"databases,omitempty"`
 }
 
 // ObjectOf converts a changefeed's status.
-func ObjectOf(s *Status, now time.Time) Object {
+func ObjectOf(s *Status, now time.Time, databases ...Database) Object {
 	all := Standings(s, now)
-	return Object{ID: s.Spec.ID, State: State(s, all), Trouble: worst(all), Spec: s.Spec, Totals: Total(all), Partitions: all, SinkProblem: s.SinkProblem}
+	return Object{
+		ID: s.Spec.ID, State: withChildren(State(s, all), databases), Trouble: worst(all), Spec: s.Spec,
+		Totals: Total(all), Partitions: all, SinkProblem: s.SinkProblem, Databases: databases,
+	}
 }
 
 // MarshalJSON writes one flat object: the partition's state and owner, and its checkpoint and

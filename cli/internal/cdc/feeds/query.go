@@ -10,12 +10,14 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// Query writes all details of a changefeed: its definition, its state and its partitions.
-func Query(w io.Writer, s *Status, now time.Time) error {
+// Query writes all details of a changefeed: its definition, its state and its partitions, and what
+// carries the further databases of its namespace.
+func Query(w io.Writer, s *Status, now time.Time, databases ...Database) error {
 	all := Standings(s, now)
 	var b strings.Builder
-	definition(&b, s, State(s, all))
+	definition(&b, s, withChildren(State(s, all), databases))
 	summary(&b, Total(all), now)
+	Databases(&b, &s.Spec, databases)
 	b.WriteByte('\n')
 	partitions(&b, all)
 	for _, p := range all {
@@ -90,6 +92,12 @@ func Definition(w io.Writer, s *changefeed.Spec) {
 
 // options writes the options that most changefeeds don't have.
 func options(b *strings.Builder, s *changefeed.Spec) {
+	if s.AllDatabases {
+		line(b, "databases", "all: each has a changefeed %s_dbN, also those first used later", s.ID)
+	}
+	if s.Parent != "" {
+		line(b, "parent", "%s: pause, resume, update and remove that changefeed", s.Parent)
+	}
 	if s.PlainKeys {
 		line(b, "keys", "plain: base64 only if the key itself isn't UTF-8")
 	}
