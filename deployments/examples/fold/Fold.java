@@ -180,16 +180,22 @@ public class Fold {
   }
 
   public static void main(String[] args) throws IOException {
-    Map<Integer, Partition> partitions = new TreeMap<>();
+    Map<String, Map<Integer, Partition>> namespaces = new TreeMap<>(); // each database is one
     BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String text = in.readLine(); text != null; text = in.readLine()) {
       if (text.isBlank()) continue; // a topic has records without a value
       JsonNode line = JSON.readTree(text);
-      partitions.computeIfAbsent(line.get("partition").asInt(), n -> new Partition()).apply(line);
+      namespaces.computeIfAbsent(line.get("namespace").asText(), n -> new TreeMap<>())
+          .computeIfAbsent(line.get("partition").asInt(), n -> new Partition()).apply(line);
     }
     PrintStream out = new PrintStream(new BufferedOutputStream(System.out), false, StandardCharsets.UTF_8);
-    for (Partition p : partitions.values())
-      for (Map.Entry<String, Key> e : p.keys.entrySet()) out.println(JSON.writeValueAsString(record(e.getKey(), e.getValue())));
+    for (var namespace : namespaces.entrySet())
+      for (Partition p : namespace.getValue().values())
+        for (Map.Entry<String, Key> e : p.keys.entrySet()) {
+          Map<String, Object> record = record(e.getKey(), e.getValue());
+          if (namespaces.size() > 1) record.put("namespace", namespace.getKey());
+          out.println(JSON.writeValueAsString(record));
+        }
     out.flush();
   }
 }

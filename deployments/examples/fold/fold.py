@@ -164,14 +164,15 @@ def encoded(value, type):
 
 
 def main():
-    partitions: dict[int, Partition] = {}
+    partitions: dict[tuple[str, int], Partition] = {}
     for text in sys.stdin.buffer:
         if text.strip():  # a topic has records without a value
             line = json.loads(text)
-            partitions.setdefault(line["partition"], Partition()).apply(line)
-    for partition in partitions.values():
+            partitions.setdefault((line["namespace"], line["partition"]), Partition()).apply(line)
+    several = len({namespace for namespace, _ in partitions}) > 1  # each database is a namespace
+    for (namespace, _), partition in partitions.items():
         for name, key in partition.keys.items():
-            print(json.dumps(record(name, key)))
+            print(json.dumps({"namespace": namespace, **record(name, key)} if several else record(name, key)))
 
 
 if __name__ == "__main__":

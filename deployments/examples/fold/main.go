@@ -33,11 +33,11 @@ type partition struct {
 }
 
 func run(in io.Reader, out io.Writer) error {
-	partitions := map[uint32]*partition{}
+	namespaces := map[string]map[uint32]*partition{} // each database is one
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
 		if len(line) > 1 { // a topic has records without a value
-			if err := apply(partitions, line); err != nil {
+			if err := apply(namespaces, line); err != nil {
 				return err
 			}
 		}
@@ -49,20 +49,31 @@ func run(in io.Reader, out io.Writer) error {
 		}
 	}
 	w := bufio.NewWriter(out)
-	for _, p := range partitions {
-		for _, key := range p.keys.Keys() {
-			record, _ := p.keys.AppendState(nil, []byte(key), false)
-			fmt.Fprintf(w, "%s\n", record)
+	for namespace, partitions := range namespaces {
+		begin := "{"
+		if len(namespaces) > 1 {
+			begin = fmt.Sprintf(`{"namespace":%q,`, namespace)
+		}
+		for _, p := range partitions {
+			for _, key := range p.keys.Keys() {
+				record, _ := p.keys.AppendState(nil, []byte(key), false)
+				fmt.Fprintf(w, "%s%s\n", begin, record[1:])
+			}
 		}
 	}
 	return w.Flush()
 }
 
-func apply(partitions map[uint32]*partition, text []byte) error {
+func apply(namespaces map[string]map[uint32]*partition, text []byte) error {
 	var parser event.Parser
 	var l event.Line
 	if err := parser.Parse(text, &l); err != nil {
 		return err
+	}
+	partitions := namespaces[l.Stamp.Namespace]
+	if partitions == nil {
+		partitions = map[uint32]*partition{}
+		namespaces[l.Stamp.Namespace] = partitions
 	}
 	p := partitions[l.Stamp.Partition]
 	if p == nil {
