@@ -12,11 +12,33 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/database"
 )
 
 func nodesFlag() cli.Flag {
 	return &cli.StringFlag{Name: "nodes", EnvVars: []string{"ZANKV_NODES"},
 		Usage: "`HOST:GRPC[,…]` of one or more nodes of the cluster; they name the others (a node's default gRPC port is 12382)"}
+}
+
+// localNodesFlag is nodesFlag for commands that only read changes. They use the node of zankv local by
+// default.
+func localNodesFlag() cli.Flag {
+	flag := nodesFlag().(*cli.StringFlag)
+	flag.Value = "127.0.0.1:12382"
+	return flag
+}
+
+func databaseFlag() cli.Flag {
+	return &cli.IntFlag{Name: "database", DefaultText: "all", Usage: "only the database with this `NUMBER`, 0 to 15"}
+}
+
+// chosenNamespace returns the namespace that --namespace and --database name.
+func chosenNamespace(c *cli.Context) (string, error) {
+	number := c.Int("database")
+	if number < 0 || number >= database.Count {
+		return "", misused(c, "database", fmt.Errorf("want a number from 0 to %d", database.Count-1))
+	}
+	return database.Name(c.String("namespace"), number), nil
 }
 
 func jsonFlag() cli.Flag {

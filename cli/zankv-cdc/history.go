@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/history"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -20,6 +21,8 @@ import (
 
 const historyDescription = `Prints one change a line, the oldest first: time, position, what changed, the command that did it, and the cluster if it was another one. It
 reads only the key's partition, and says where the log begins. --archive names the archive of a file:// or s3:// changefeed, for what is older.
+
+If the namespace has further databases, it prints the key's history in each of them in turn, and --limit counts in each.
 
 KEY is the key without its namespace. Write a key that isn't text in quotes, as tail and history print it: '"\x00\xff"'. Long values are cut,
 and of a collection's change the first elements are shown; --full shows everything.
@@ -43,15 +46,18 @@ func historyCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "history",
 		Usage:       "print the changes of one key, from the log and an archive",
-		UsageText:   "zankv-cdc history KEY --nodes HOST:GRPC[,…] [--since TIME] [--archive URI] [options]",
+		UsageText:   "zankv-cdc history KEY [--nodes HOST:GRPC[,…]] [--since TIME] [--archive URI] [options]",
 		Description: historyDescription,
 		Flags: []cli.Flag{
-			nodesFlag(), namespaceFlag(),
-			&cli.StringFlag{Name: "since", Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970"},
+			localNodesFlag(), namespaceFlag(), databaseFlag(),
+			&cli.StringFlag{Name: "since", Aliases: []string{"from"}, Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970"},
+			&cli.StringFlag{Name: "until", Usage: "only changes before this `TIME`"},
 			&cli.StringFlag{Name: "archive", Usage: "`URI` of an archive (file:///folder or s3://bucket/prefix), for changes that the log no longer has"},
 			&cli.IntFlag{Name: "limit", Aliases: []string{"n"}, DefaultText: "100, all with JSON", Usage: "only the `N` newest changes, up to 64 MiB; 0: all"},
 			&cli.BoolFlag{Name: "full", Usage: "don't cut long values"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "`FORMAT` is text for people, or json: the lines of tail"},
+			&cli.StringFlag{Name: "output", Aliases: []string{"o", "format"}, Value: "text",
+				Usage: "`FORMAT` is text for people, or json or debezium: the lines of tail"},
+			plainKeysFlag(),
 			&cli.BoolFlag{Name: "json", Usage: "--output json, and errors as JSON on standard error"},
 		},
 		Action: runHistory,
@@ -63,10 +69,27 @@ func runHistory(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := locate(c.Context, &cfg); err != nil {
+	cluster := client.Dial(cfg.Feed.Nodes)
+	defer cluster.Close()
+	if err := locate(c.Context, cluster, &cfg); err != nil {
 		return err
 	}
-	return history.Run(c.Context, c.App.Writer, cfg)
+	further, err := cluster.FurtherDatabases(c.Context, cfg.Feed.Namespace)
+	if err != nil {
+		return err
+	}
+	if len(further) == 0 || c.IsSet("database") {
+		return inOneLine(history.Run(c.Context, c.App.Writer, cfg))
+	}
+	cfg.Database = new(0)
+	err = history.Run(c.Context, c.App.Writer, cfg)
+	for i := 0; i < len(further) && err == nil; i++ {
+		cfg.Feed.Namespace, cfg.Database = further[i].Name, &further[i].Number
+		if err = locate(c.Context, cluster, &cfg); err == nil {
+			err = history.Run(c.Context, c.App.Writer, cfg)
+		}
+	}
+	return inOneLine(err)
 }
 
 func historyConfig(c *cli.Context) (cfg history.Config, err error) {
@@ -79,16 +102,23 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 	if cfg.Key, err = keyArgument(c.Args().First()); err != nil {
 		return cfg, failure.Misuse(err)
 	}
-	if s := c.String("since"); s != "" {
+	if s := c.String("since"); s != "" && s != "earliest" {
 		if cfg.Since, err = program.Moment(s, time.Now()); err != nil {
 			return cfg, misused(c, "since", err)
 		}
 	}
-	switch format := c.String("output"); format {
-	case "text", "json":
-		cfg.JSON = format == "json" || c.Bool("json")
-	default:
-		return cfg, misused(c, "output", fmt.Errorf("%q: want text or json", format))
+	if s := c.String("until"); s != "" {
+		if cfg.Until, err = program.Moment(s, time.Now()); err != nil {
+			return cfg, misused(c, "until", err)
+		}
+	}
+	format := c.String("output")
+	if err := tail.CheckFormat(format); err != nil {
+		return cfg, misused(c, "output", err)
+	}
+	cfg.JSON, cfg.Debezium = format != "text" || c.Bool("json"), format == "debezium"
+	if cfg.PlainKeys = c.Bool("plain-keys"); cfg.PlainKeys && (!cfg.JSON || cfg.Debezium) {
+		return cfg, misused(c, "plain-keys", errors.New("is for the format json"))
 	}
 	if cfg.Limit = c.Int("limit"); cfg.Limit < 0 {
 		return cfg, misused(c, "limit", errors.New("want a number from 0"))
@@ -101,8 +131,9 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 		return cfg, err
 	}
 	cfg.Archive, cfg.Full, cfg.Remarks = c.String("archive"), c.Bool("full"), c.App.ErrWriter
-	cfg.Feed = feed.Config{Nodes: all, Namespace: c.String("namespace"), GiveUp: 30 * time.Second}
-	return cfg, nil
+	cfg.Feed = feed.Config{Nodes: all, GiveUp: 30 * time.Second}
+	cfg.Feed.Namespace, err = chosenNamespace(c)
+	return cfg, err
 }
 
 // keyArgument reads a key: as it is, or in quotes as the text formats print it.
@@ -118,9 +149,7 @@ func keyArgument(s string) ([]byte, error) {
 }
 
 // locate asks the nodes how the namespace is cut, and sets the key's partition.
-func locate(ctx context.Context, cfg *history.Config) error {
-	cluster := client.Dial(cfg.Feed.Nodes)
-	defer cluster.Close()
+func locate(ctx context.Context, cluster *client.Cluster, cfg *history.Config) error {
 	top, err := cluster.Topology(ctx, cfg.Feed.Namespace)
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func TestExitCodes(t *testing.T) {
 		{tail("--from", "7-50"), 1, "", "isn't of this partition's history"},
 		{tail("--partition", "9"), 4, "", "knows no such partition"},
 		{tail("--namespace", "other"), 4, "", "no such namespace"},
-		{[]string{"tail"}, 2, "", "--nodes is missing"},
+		{[]string{"tail", "--nodes", ""}, 2, "", "--nodes is missing"},
 		{tail("--from", "x"), 2, "", "is no place to begin"},
 		{tail("--format", "xml"), 2, "", "want json, text or debezium"},
 		{tail("--nonsense"), 2, "", "not defined"},

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -23,6 +23,12 @@ Without --follow it ends at the end of the log of each partition's leader, and p
 With --follow it prints events as they come. If --until is a time, an idle partition ends ten seconds after it, by its server's clock. Ctrl-C
 or a closed pipe ends tail without an error.
 
+It prints all databases of the namespace, also those first used while it follows. Text and lists of places call
+partition 0 of database 1 db1/0. Numbers in --partition mean one database: 0, or that of --database.
+
+--snapshot prints the present state of each partition first, and then its changes. Partitions are then printed as they
+come. A position as text shows it, 2-1041.0, stands for its whole event.
+
 Filters leave out mutations. JSON output keeps their digests, so that zankv-cdc verify can still prove the rest complete; --no-digests leaves
 them out, too. So does --key, unless you add --digests.
 
@@ -31,6 +37,8 @@ Examples:
       zankv-cdc tail --nodes 10.0.0.1:12382,10.0.0.2:12382 --namespace default --partition 0
    All changes from a position on, and new ones as they come:
       zankv-cdc tail --nodes 10.0.0.1:12382 --partition 0 --from 2-1041 --follow
+   The present content of all databases, and then their changes:
+      zankv-cdc tail --snapshot --follow
    One hour of all partitions, verified again:
       zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from 2026-11-21T10:00:00Z --until 2026-11-21T11:00:00Z | zankv-cdc verify -
    Ten events from a time on, as text for people:
@@ -43,11 +51,13 @@ message names the oldest position left), 4 there is no such namespace or partiti
 
 func tailCommand() *cli.Command {
 	flags := []cli.Flag{
-		nodesFlag(),
+		localNodesFlag(),
 		namespaceFlag(),
+		databaseFlag(),
 		&cli.StringFlag{Name: "partition", DefaultText: "all, or 0 if --from or --until is a position", Usage: "`NUMBERS` of the partitions, from 0, separated by commas; or all"},
-		&cli.StringFlag{Name: "from", Value: "earliest",
-			Usage: "where to begin: `PLACE` is a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970; for several partitions 0=2-1041,1=2-99"},
+		&cli.StringFlag{Name: "from", Aliases: []string{"since"}, Value: "earliest",
+			Usage: "where to begin: `PLACE` is a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970; for several partitions 0=2-1041,1=2-99,db1/0=2-7"},
+		&cli.BoolFlag{Name: "snapshot", Usage: "begin with the present state instead of a place in the log"},
 		&cli.StringFlag{Name: "until", Usage: "where to end: `PLACE` is a position or a time; the event at a position is still printed, events from the time on aren't; for several partitions a list"},
 		&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait for new changes at the end of the log"},
 		&cli.Uint64Flag{Name: "count", Aliases: []string{"n"}, Usage: "end after `N` events that pass the filter; 0: no limit"},
@@ -57,7 +67,7 @@ func tailCommand() *cli.Command {
 		plainKeysFlag(),
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't print digests of filtered changes"},
 		&cli.BoolFlag{Name: "digests", Usage: "print them although --key is given"},
-		&cli.StringFlag{Name: "format", Value: "json", Usage: "`FORMAT` is json, debezium, or text for people"},
+		&cli.StringFlag{Name: "format", Aliases: []string{"output", "o"}, Value: "json", Usage: "`FORMAT` is json, debezium, or text for people"},
 		&cli.BoolFlag{Name: "heartbeats", Usage: "with --follow, print the position of an idle partition, so that verify can prove the end (not in text)"},
 		&cli.DurationFlag{Name: "timeout", DefaultText: "30s, with --follow 0", Usage: "give up after no replica has served for this `TIME`; 0: never"},
 		&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't warn on standard error about lost and changed replicas"},
@@ -65,7 +75,7 @@ func tailCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "tail",
 		Usage:       "print partitions' change events",
-		UsageText:   "zankv-cdc tail --nodes HOST:GRPC[,…] [options]",
+		UsageText:   "zankv-cdc tail [--nodes HOST:GRPC[,…]] [options]",
 		Description: tailDescription,
 		Flags:       flags,
 		Action:      runTail,
@@ -77,14 +87,33 @@ func runTail(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := p.find(c, &cfg); err != nil {
+	p.Cluster = client.Dial(cfg.Feed.Nodes)
+	defer p.Cluster.Close()
+	var leftOut []string
+	if cfg.Partitions, leftOut, err = p.First(c.Context); err != nil {
+		return inOneLine(err)
+	}
+	if len(leftOut) > 0 {
+		cfg.Feed.Logger.Warn("these databases are left out; --database chooses one", "databases", strings.Join(leftOut, ","))
+	}
+	if p.Follow && p.Grows() {
+		cfg.More = p.More
+	}
+	return inOneLine(tail.Run(c.Context, c.App.Writer, cfg))
+}
+
+// inOneLine joins the lines of an error that has one for each node.
+func inOneLine(err error) error {
+	if err == nil || !strings.Contains(err.Error(), "\n") {
 		return err
 	}
-	return tail.Run(c.Context, c.App.Writer, cfg)
+	f := failure.Of(err)
+	f.Message = strings.ReplaceAll(f.Message, "\n", "; ")
+	return f
 }
 
 // tailFormat reads the output format from the options.
-func tailFormat(c *cli.Context, p *places) (func() tail.Format, error) {
+func tailFormat(c *cli.Context, p *tail.Finder) (func() tail.Format, error) {
 	if err := tail.CheckFormat(c.String("format")); err != nil {
 		return nil, misused(c, "format", err)
 	}
@@ -99,41 +128,15 @@ func tailFormat(c *cli.Context, p *places) (func() tail.Format, error) {
 	if err != nil {
 		return nil, err
 	}
-	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep, Prefixed: len(p.numbers) != 1,
-		PlainKeys: c.Bool("plain-keys")})
+	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep, Prefixed: len(p.Numbers) != 1,
+		Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys")})
 	if err != nil {
 		return nil, failure.Misuse(fmt.Errorf("tail: %w", err))
 	}
 	return format, nil
 }
 
-// places are the partitions to print, with their beginnings and ends, as on the command line.
-type places struct {
-	numbers     tail.Numbers
-	from, until tail.Places
-}
-
-// find sets cfg.Partitions. If all partitions are wanted, it asks the nodes for their numbers.
-func (p *places) find(c *cli.Context, cfg *tail.Config) (err error) {
-	if p.numbers == nil {
-		cluster := client.Dial(cfg.Feed.Nodes)
-		defer cluster.Close()
-		all, err := cluster.Partitions(c.Context, cfg.Feed.Namespace)
-		if err != nil {
-			return err
-		}
-		for _, partition := range all {
-			p.numbers = append(p.numbers, partition.Number)
-		}
-		if err := tail.Fits(p.numbers, p.from, p.until); err != nil {
-			return failure.Misuse(fmt.Errorf("tail: %w", err))
-		}
-	}
-	cfg.Partitions, err = tail.Place(p.numbers, p.from, p.until)
-	return err
-}
-
-func tailConfig(c *cli.Context) (cfg tail.Config, p places, err error) {
+func tailConfig(c *cli.Context) (cfg tail.Config, p tail.Finder, err error) {
 	if err := noArguments(c); err != nil {
 		return cfg, p, err
 	}
@@ -163,33 +166,39 @@ func tailConfig(c *cli.Context) (cfg tail.Config, p places, err error) {
 		handler = slog.NewJSONHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level})
 	}
 	cfg.Count, cfg.Heartbeats = c.Uint64("count"), c.Bool("heartbeats")
-	cfg.Feed = feed.Config{Nodes: all, Namespace: c.String("namespace"), Follow: c.Bool("follow"), GiveUp: giveUp, Logger: slog.New(handler)}
+	cfg.Feed = feed.Config{Nodes: all, Namespace: p.Namespace, Follow: p.Follow, GiveUp: giveUp,
+		Logger: slog.New(tail.OncePerNode(handler))}
 	return cfg, p, nil
 }
 
-func tailPlaces(c *cli.Context) (p places, err error) {
+// tailPlaces reads the partitions to print, with their beginnings and ends.
+func tailPlaces(c *cli.Context) (p tail.Finder, err error) {
+	p = tail.Finder{
+		Alone: c.IsSet("database"), Follow: c.Bool("follow"), Snapshot: c.Bool("snapshot"), Patient: c.IsSet("timeout"),
+	}
+	if p.Snapshot && (c.IsSet("from") || c.IsSet("until")) {
+		return p, misused(c, "snapshot", errors.New("contradicts --from and --until: the state is the present one"))
+	}
+	if p.Namespace, err = chosenNamespace(c); err != nil {
+		return p, err
+	}
+	if p.From, err = tail.ParseDatabasePlaces(program.Place(c.String("from"), time.Now()), tail.CheckFrom); err != nil {
+		return p, misused(c, "from", err)
+	}
+	if p.Until, err = tail.ParseDatabasePlaces(program.Place(c.String("until"), time.Now()), tail.CheckUntil); err != nil {
+		return p, misused(c, "until", err)
+	}
 	numbers := c.String("partition")
 	if !c.IsSet("partition") {
-		if numbers = "all"; isPosition(c.String("from")) || isPosition(c.String("until")) {
+		if numbers = "all"; p.From.IsPosition() || p.Until.IsPosition() {
 			numbers = "0"
 		}
 	}
-	if p.numbers, err = tail.ParseNumbers(numbers); err != nil {
+	if p.Numbers, err = tail.ParseNumbers(numbers); err != nil {
 		return p, misused(c, "partition", err)
 	}
-	if p.from, err = tail.ParsePlaces(program.Place(c.String("from"), time.Now()), tail.CheckFrom); err != nil {
-		return p, misused(c, "from", err)
-	}
-	if p.until, err = tail.ParsePlaces(program.Place(c.String("until"), time.Now()), tail.CheckUntil); err != nil {
-		return p, misused(c, "until", err)
-	}
-	if err := tail.Fits(p.numbers, p.from, p.until); err != nil {
+	if err := tail.Fits(p.Numbers, p.From.Of(0), p.Until.Of(0)); err != nil {
 		return p, failure.Misuse(fmt.Errorf("tail: %w", err))
 	}
 	return p, nil
-}
-
-func isPosition(place string) bool {
-	_, _, err := event.ParsePositionOf(place)
-	return err == nil
 }

@@ -31,13 +31,17 @@ type Config struct {
 	Key  []byte
 	// Archive is the URI of an archive of the namespace; "" for none. Cluster stands for {cluster} in it.
 	Archive, Cluster string
-	// Since leaves out earlier changes; the zero Since leaves out none.
-	Since time.Time
+	// Since leaves out earlier changes, and Until those from that time on. Zero leaves out none.
+	Since, Until time.Time
 	// Limit is the number of changes to print, the newest ones; 0 means all.
 	Limit int
 	// JSON prints lines as `zankv-cdc tail` does, and remarks to Remarks.
 	JSON    bool
 	Remarks io.Writer
+	// Debezium and PlainKeys are tail's options for JSON.
+	Debezium, PlainKeys bool
+	// Database is the number of the namespace in Feed, if several databases are printed in turn.
+	Database *int
 	// Full shows values of any length in text.
 	Full bool
 }
@@ -59,12 +63,19 @@ type run struct {
 // Run prints the history to out. A closed out is no error.
 func Run(ctx context.Context, out io.Writer, cfg Config) error {
 	r := &run{Config: &cfg, out: newNewest(out, cfg.Limit)}
+	if cfg.Database != nil {
+		r.remark("Database %d (%s):", *cfg.Database, cfg.Feed.Namespace)
+	}
 	err := r.read(ctx)
 	if ctx.Err() != nil {
 		return errors.New("history: it was stopped before the end of the log")
 	}
 	if err == nil && r.found == 0 {
-		r.remark("No change of %s is there. If the key exists, its last change is older.", event.AppendKeyText(nil, cfg.Key))
+		when := "older"
+		if !cfg.Until.IsZero() {
+			when = "older or later"
+		}
+		r.remark("No change of %s is there. If the key exists, its last change is %s.", event.AppendKeyText(nil, cfg.Key), when)
 	}
 	if n := r.out.dropped; n > 0 {
 		r.left(n)
@@ -138,7 +149,9 @@ func (r *run) log(ctx context.Context, from feed.From) error {
 			continue
 		}
 		l := event.Line{Stamp: *item.Stamp, Of: uint32(len(item.Event.Mutations)), Time: item.Event.Time}
-		r.begins("log", &l)
+		if r.begins("log", &l); r.late(l.Time) {
+			return nil
+		}
 		for i := range item.Event.Mutations {
 			if m := &item.Event.Mutations[i]; r.concerns(m) {
 				l.Seq, l.Mutation = uint32(i), *m
@@ -200,7 +213,7 @@ func (r *run) archived(l *event.Line, names event.Names) error {
 	if l.Kind == event.LineSnapshotBegin {
 		r.next = 0
 	}
-	if r.begins("archive", l); l.Time < r.since() {
+	if r.begins("archive", l); l.Time < r.since() || r.late(l.Time) {
 		return nil
 	}
 	if l.Kind == event.LineSnapshotBegin && !l.Stamp.Prev.IsZero() {
@@ -219,6 +232,9 @@ func (r *run) since() int64 {
 	}
 	return r.Since.UnixNano()
 }
+
+// late reports whether a time is at or after Until.
+func (r *run) late(ns int64) bool { return !r.Until.IsZero() && !time.Unix(0, ns).Before(r.Until) }
 
 // concerns reports whether a mutation changes the key. A range removes keys without naming them.
 func (r *run) concerns(m *event.Mutation) bool {

@@ -53,6 +53,7 @@ func (r *run) left(n int) {
 func (r *run) change(l *event.Line, names event.Names, removed bool) error {
 	r.found++
 	if r.JSON {
+		l.Debezium, l.Mutation.PlainKey = l.Debezium || r.Debezium, l.Mutation.PlainKey || r.PlainKeys
 		return r.out.add(event.AppendLine(nil, l, names))
 	}
 	m := &l.Mutation

@@ -18,8 +18,10 @@ type chunk struct {
 	pieces []piece
 	taken  int
 	// err is the error that ended the partition after these pieces; io.EOF if it is complete.
-	err  error
-	home chan<- *chunk
+	err error
+	// joined is the number of partitions that begin to send on the same channel.
+	joined int
+	home   chan<- *chunk
 }
 
 // piece is text that must be written as a whole.

@@ -2,6 +2,8 @@ package tail
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
@@ -15,6 +17,10 @@ type Format interface {
 	// Heartbeat appends a line that says that everything up to a position was printed. time is the
 	// server's time, in ns since 1970. Formats whose readers don't need the line append nothing.
 	Heartbeat(dst []byte, last *event.Stamp, position event.Position, time int64) []byte
+	// Passes reports whether the filter lets a mutation or a row of a snapshot through.
+	Passes(st *event.Stamp, m *event.Mutation, names event.Names) (bool, error)
+	// Snapshot appends the begin, a row or the end of a snapshot.
+	Snapshot(dst []byte, l *event.Line, names event.Names) []byte
 }
 
 // Options say how events are printed.
@@ -27,6 +33,8 @@ type Options struct {
 	Digests bool
 	// Prefixed puts the partition's number before each line of text.
 	Prefixed bool
+	// Namespace is the one that the user named. Text marks the lines of its further databases.
+	Namespace string
 	// PlainKeys is event.Lines.PlainKeys for json.
 	PlainKeys bool
 }
@@ -54,7 +62,7 @@ func NewFormat(o Options) (func() Format, error) {
 		return nil, err
 	}
 	return func() Format {
-		f := &lines{line: appenders[o.Format], filter: o.Filter, digests: o.Digests}
+		f := &lines{line: appenders[o.Format], filter: o.Filter, digests: o.Digests, debezium: o.Format == "debezium"}
 		if o.Format == "json" {
 			f.json.PlainKeys = o.PlainKeys
 			f.line = func(dst []byte, _ *event.Stamp, _ *event.Event, i int, names event.Names) []byte {
@@ -64,15 +72,16 @@ func NewFormat(o Options) (func() Format, error) {
 		if o.Format != "text" {
 			return f
 		}
-		return &text{lines: f, prefixed: o.Prefixed}
+		return &text{lines: f, prefixed: o.Prefixed, namespace: o.Namespace}
 	}, nil
 }
 
 // lines is a format for programs.
 type lines struct {
-	line    func(dst []byte, st *event.Stamp, ev *event.Event, i int, names event.Names) []byte
-	filter  changefeed.Filter
-	digests bool
+	line     func(dst []byte, st *event.Stamp, ev *event.Event, i int, names event.Names) []byte
+	filter   changefeed.Filter
+	digests  bool
+	debezium bool
 
 	matcher *message.Matcher // the compiled filter; nil until the first event names the cluster, and without a filter
 	left    []event.Digest   // digests of the mutations left out directly before this one
@@ -80,8 +89,7 @@ type lines struct {
 	json    event.Lines
 }
 
-// passes reports whether a mutation is printed.
-func (l *lines) passes(st *event.Stamp, m *event.Mutation, names event.Names) (bool, error) {
+func (l *lines) Passes(st *event.Stamp, m *event.Mutation, names event.Names) (bool, error) {
 	if l.filter.IsZero() {
 		return true, nil
 	}
@@ -99,7 +107,7 @@ func (l *lines) Event(dst []byte, st *event.Stamp, ev *event.Event, names event.
 	l.json.Begin(st, ev)
 	shown := false
 	for i := range ev.Mutations {
-		passes, err := l.passes(st, &ev.Mutations[i], names)
+		passes, err := l.Passes(st, &ev.Mutations[i], names)
 		switch {
 		case err != nil:
 			return dst, shown, err
@@ -127,17 +135,42 @@ func (l *lines) Heartbeat(dst []byte, last *event.Stamp, position event.Position
 	return event.AppendHeartbeat(dst, last, position, time, &l.scratch)
 }
 
+func (l *lines) Snapshot(dst []byte, line *event.Line, names event.Names) []byte {
+	line.Debezium, line.Mutation.PlainKey = l.debezium, l.json.PlainKeys
+	return event.AppendLine(dst, line, names)
+}
+
 // text is a format for people. It prints no digests.
 type text struct {
 	*lines
 	// prefixed puts the partition's number before each line.
-	prefixed bool
+	prefixed  bool
+	namespace string
+}
+
+// label names a partition: "0" in the namespace that the user named, "db1/0" in a further database.
+func label(named, namespace string, partition uint32) string {
+	if database, further := strings.CutPrefix(namespace, named+"_"); further && named != "" {
+		return fmt.Sprintf("%s/%d", database, partition)
+	}
+	return strconv.FormatUint(uint64(partition), 10)
+}
+
+func (t *text) prefix(dst []byte, st *event.Stamp) []byte {
+	if !t.prefixed {
+		return dst
+	}
+	return fmt.Appendf(dst, "%-3s ", label(t.namespace, st.Namespace, st.Partition))
+}
+
+func (t *text) Snapshot(dst []byte, l *event.Line, names event.Names) []byte {
+	return event.AppendLineText(t.prefix(dst, &l.Stamp), l, names)
 }
 
 func (t *text) Event(dst []byte, st *event.Stamp, ev *event.Event, names event.Names) ([]byte, bool, error) {
 	shown := false
 	for i := range ev.Mutations {
-		passes, err := t.passes(st, &ev.Mutations[i], names)
+		passes, err := t.Passes(st, &ev.Mutations[i], names)
 		if err != nil {
 			return dst, shown, err
 		}
@@ -145,10 +178,7 @@ func (t *text) Event(dst []byte, st *event.Stamp, ev *event.Event, names event.N
 			continue
 		}
 		shown = true
-		if t.prefixed {
-			dst = fmt.Appendf(dst, "%-4d", st.Partition)
-		}
-		dst = t.line(dst, st, ev, i, names)
+		dst = t.line(t.prefix(dst, st), st, ev, i, names)
 	}
 	return dst, shown, nil
 }

@@ -108,6 +108,7 @@ func sink(heads []*head, i int) {
 }
 
 // asTheyCome writes the chunks that n partitions send on one channel, in the order of arrival.
+// A chunk may announce further partitions.
 func (m *merger) asTheyCome(ctx context.Context, in <-chan *chunk, n int) error {
 	for n > 0 {
 		c, err := m.receive(ctx, in)
@@ -119,7 +120,7 @@ func (m *merger) asTheyCome(ctx context.Context, in <-chan *chunk, n int) error 
 				return err
 			}
 		}
-		err = c.err
+		n, err = n+c.joined, c.err
 		c.release()
 		switch {
 		case errors.Is(err, io.EOF):

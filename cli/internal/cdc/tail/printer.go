@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,7 +14,9 @@ import (
 // printer reads one partition and prints its events into chunks.
 type printer struct {
 	ctx        context.Context
-	reader     *feed.Reader
+	feed       feed.Config
+	state      bool          // a snapshot comes first
+	slots      chan struct{} // one is held while the snapshot is read
 	format     Format
 	until      Until
 	heartbeats bool
@@ -25,22 +28,19 @@ type printer struct {
 	out   chan<- *chunk
 }
 
-func newPrinter(ctx context.Context, cfg *Config, p Partition, out chan<- *chunk) (*printer, error) {
-	from := cfg.Feed
-	from.Partition, from.From = p.Number, p.From
-	reader, err := feed.Open(ctx, from)
-	if err != nil {
-		return nil, err
+func newPrinter(ctx context.Context, cfg *Config, p Partition, out chan<- *chunk) *printer {
+	pr := &printer{
+		ctx: ctx, feed: cfg.Feed, state: p.Snapshot, format: cfg.Format(), until: p.Until,
+		heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out,
 	}
-	pr := &printer{ctx: ctx, reader: reader, format: cfg.Format(), until: p.Until, heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out}
+	pr.feed.Namespace, pr.feed.Partition, pr.feed.From = cmp.Or(p.Namespace, cfg.Feed.Namespace), p.Number, p.From
 	pr.chunk = <-pr.home
-	return pr, nil
+	return pr
 }
 
 // run prints until the partition ends. The error that ended it goes with the last chunk, unless the
 // context ended.
 func (p *printer) run() {
-	defer p.reader.Close()
 	err := p.print()
 	if p.chunk == nil { // the merger has ended
 		return
@@ -55,14 +55,24 @@ func (p *printer) send() error {
 	return err
 }
 
-func (p *printer) print() error {
+func (p *printer) print() (err error) {
+	if p.state {
+		if p.feed.From, err = p.snapshot(); err != nil {
+			return err
+		}
+	}
+	reader, err := feed.Open(p.ctx, p.feed)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
 	for {
-		if len(p.chunk.text) > 0 && (p.chunk.full() || !p.reader.Buffered()) {
+		if len(p.chunk.text) > 0 && (p.chunk.full() || !reader.Buffered()) {
 			if err := p.send(); err != nil {
 				return err
 			}
 		}
-		item, err := p.reader.Next()
+		item, err := reader.Next()
 		if err != nil {
 			return failure.Unserved(err)
 		}

@@ -4,7 +4,11 @@
 // prints into a chunk. One merger writes the events from the chunks, each as a whole. Without
 // following, the merger always takes the event with the lowest time, so that the output has one
 // order. While it follows, it takes events as they come, so that no partition waits for an idle
-// one. Within a partition the order is always that of the feed.
+// one. So it does after snapshots, because a replica doesn't wait long for a snapshot's reader. Within a
+// partition the order is always that of the feed.
+//
+// The partitions may belong to several databases. A Finder finds them, and while tail follows it looks
+// for new databases every second.
 //
 // Output is buffered while events are ready, and flushed when there are none. So a catch-up is
 // fast, and a follower sees each event at once.
@@ -20,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/feed"
@@ -32,6 +37,8 @@ type Config struct {
 	Feed feed.Config
 	// Partitions are read in parallel and printed as one output.
 	Partitions []Partition
+	// More is called while it follows, and returns partitions to add; nil: there are none.
+	More func(context.Context) ([]Partition, error)
 	// Format returns the format for one partition.
 	Format func() Format
 	// Count is the number of shown events after which Run ends; 0 means no limit.
@@ -42,9 +49,13 @@ type Config struct {
 
 // Partition is a partition to print.
 type Partition struct {
-	Number uint32
-	From   feed.From
-	Until  Until
+	// Namespace replaces that of Config.Feed unless it is "".
+	Namespace string
+	Number    uint32
+	From      feed.From
+	Until     Until
+	// Snapshot prints the state first, and then the events after it. From isn't used.
+	Snapshot bool
 }
 
 // Run prints to out until every partition has reached the end of its log or its Until, Count events
@@ -75,24 +86,18 @@ func copyEvents(ctx context.Context, w *bufio.Writer, cfg *Config) error {
 	defer group.Wait()
 	defer cancel()
 	m := merger{w: w, count: cfg.Count}
-	shared := make(chan *chunk)
+	if cfg.Feed.Follow || slices.ContainsFunc(cfg.Partitions, func(p Partition) bool { return p.Snapshot }) {
+		s := newStarter(cfg, &group)
+		group.Go(func() { s.run(ctx) })
+		return m.asTheyCome(ctx, s.out, 1)
+	}
 	var channels []<-chan *chunk
 	var printers []*printer
 	for _, p := range cfg.Partitions {
-		out := shared
-		if !cfg.Feed.Follow {
-			out = make(chan *chunk)
-			channels = append(channels, out)
-		}
-		pr, err := newPrinter(ctx, cfg, p, out)
-		if err != nil {
-			return err
-		}
-		printers = append(printers, pr)
+		out := make(chan *chunk)
+		pr := newPrinter(ctx, cfg, p, out)
+		channels, printers = append(channels, out), append(printers, pr)
 		group.Go(pr.run)
-	}
-	if cfg.Feed.Follow {
-		return m.asTheyCome(ctx, shared, len(cfg.Partitions))
 	}
 	err := m.byTime(ctx, channels)
 	if ended := m.count == 0 || m.shown < m.count; ended && err == io.EOF && len(printers) > 1 {
@@ -104,10 +109,10 @@ func copyEvents(ctx context.Context, w *bufio.Writer, cfg *Config) error {
 
 // tellEmpty says which partitions had no event, so that nobody takes their silence for a fault.
 func tellEmpty(cfg *Config, printers []*printer) {
-	var empty []uint32
-	for i, p := range printers {
+	var empty []string
+	for _, p := range printers {
 		if !p.any {
-			empty = append(empty, cfg.Partitions[i].Number)
+			empty = append(empty, label(cfg.Feed.Namespace, p.feed.Namespace, p.feed.Partition))
 		}
 	}
 	if len(empty) > 0 && cfg.Feed.Logger != nil {
