@@ -2,12 +2,14 @@ package replay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -101,6 +103,21 @@ func (c *Client) Confirm(ctx context.Context, namespace string, partition uint32
 		return err
 	})
 	return at, err
+}
+
+// OpenDatabase creates a database of the namespace home, unless it exists; see Replay.OpenDatabase.
+// It asks each node once. The error is a *changefeed.Error that isn't final.
+func (c *Client) OpenDatabase(ctx context.Context, home string, number int) error {
+	err := c.cluster.OpenDatabase(ctx, home, number)
+	if err == nil {
+		return nil
+	}
+	e := failure(err, "the cluster at %v lacks database %d of namespace %s", c.cluster.Nodes(), number, home)
+	if errors.Is(err, client.ErrOldRelease) {
+		e.Code = changefeed.CodeTargetConfig
+		e.Action = fmt.Sprintf("upgrade that cluster, or create the database there: redis-cli -n %d dbsize", number)
+	}
+	return e
 }
 
 // Hash returns the partition hash of a namespace: crc16 or murmur3.

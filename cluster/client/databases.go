@@ -1,11 +1,20 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
+
+// createWithin bounds a node's answer to OpenDatabase. The node gives up earlier, and says why.
+const createWithin = 25 * time.Second
 
 // Database is a namespace that clients of its home reach with SELECT.
 type Database struct {
@@ -41,4 +50,32 @@ func Databases(top *replaypb.TopologyResponse, namespace string) []Database {
 		}
 	}
 	return all
+}
+
+// ErrOldRelease means that no node can create a database for another cluster.
+var ErrOldRelease = errors.New("its nodes are of a release that can't create databases for other clusters")
+
+// OpenDatabase creates a database of the namespace home, unless it exists, and returns when it is
+// ready. It asks each node once, and may be repeated. A refusal is a *NodeError with a problem: Unknown
+// if the namespace is missing or deleted, Refused if a namespace that is no database has the name.
+func (c *Client) OpenDatabase(ctx context.Context, home string, number int) error {
+	req := &replaypb.OpenDatabaseRequest{Namespace: home, Number: uint32(number)}
+	failed := ErrOldRelease
+	for _, address := range c.candidates() {
+		// AskWithin is too short for a creation.
+		err := c.At(ctx, address, createWithin, func(ctx context.Context, n Node) error {
+			_, err := replaypb.NewReplayClient(n.Conn).OpenDatabase(ctx, req)
+			return err
+		})
+		if err == nil {
+			return nil
+		}
+		if status.Code(err) != codes.Unimplemented {
+			failed = &NodeError{address, err}
+			if Classify(err) == Final || ctx.Err() != nil {
+				break
+			}
+		}
+	}
+	return failed
 }

@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"time"
@@ -27,10 +28,12 @@ type clusters struct {
 	normalInit initState
 }
 
-func newClusters(o *Options, t *table, sent func() []logSent) *clusters {
+func newClusters(o *Options, t *table, sent func() []logSent,
+	openDatabase func(context.Context, string, int) error) *clusters {
 	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: t, logOnly: o.SyncRole != nil}
 	server := serve.NewServer(directory, serve.Options{
 		MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
+		OpenDatabase: openDatabase,
 	})
 	return &clusters{
 		directory: directory, server: server, table: t, sent: sent, address: o.grpcAddress(), dial: o.Dial,

@@ -228,7 +228,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err := n.openChangefeeds(); err != nil {
 		return nil, fmt.Errorf("changefeeds: %w", err)
 	}
-	n.clusters = newClusters(&n.opts, &n.table, n.cdc.logSent)
+	n.clusters = newClusters(&n.opts, &n.table, n.cdc.logSent, n.openDatabaseForPeer)
 	n.roles = newRoles(n.id, n.opts.Meta, &n.table, opts.Dial)
 	if opts.SyncRole != nil {
 		n.learner = newLearner(&n.opts, n.id, &n.table, n.raft, n.cdc.source)

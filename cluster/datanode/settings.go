@@ -2,14 +2,11 @@ package datanode
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/conflict"
 )
@@ -81,21 +78,6 @@ func (o *Options) clock() func() time.Time {
 		return time.Now
 	}
 	return func() time.Time { return time.Now().Add(o.ClockOffset) }
-}
-
-// openDatabase creates a database of a namespace that a client has selected, unless it exists. It returns when
-// this node serves it.
-func (n *Node) openDatabase(ctx context.Context, namespace string, number int) error {
-	n.databases.Lock()
-	defer n.databases.Unlock()
-	home := n.table.lookup(namespace)
-	if home == nil {
-		return fmt.Errorf("namespace %s: %w", namespace, meta.ErrNotFound)
-	}
-	if err := admin.CreateDatabase(ctx, n.opts.Meta, home.meta, number); err != nil {
-		return err
-	}
-	return n.Serves(ctx, database.Name(namespace, number))
 }
 
 // setNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.

@@ -73,7 +73,7 @@ func (x Header_Encoding) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Header_Encoding.Descriptor instead.
 func (Header_Encoding) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{10, 0}
+	return file_replay_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type Problem_Kind int32
@@ -149,7 +149,7 @@ func (x Problem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Kind.Descriptor instead.
 func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{34, 0}
+	return file_replay_proto_rawDescGZIP(), []int{36, 0}
 }
 
 type Position struct {
@@ -503,6 +503,94 @@ func (x *TopologyResponse) GetNamesDatabases() bool {
 	return false
 }
 
+type OpenDatabaseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Number        uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // 1 to 15
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenDatabaseRequest) Reset() {
+	*x = OpenDatabaseRequest{}
+	mi := &file_replay_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenDatabaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenDatabaseRequest) ProtoMessage() {}
+
+func (x *OpenDatabaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenDatabaseRequest.ProtoReflect.Descriptor instead.
+func (*OpenDatabaseRequest) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *OpenDatabaseRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *OpenDatabaseRequest) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+type OpenDatabaseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenDatabaseResponse) Reset() {
+	*x = OpenDatabaseResponse{}
+	mi := &file_replay_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenDatabaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenDatabaseResponse) ProtoMessage() {}
+
+func (x *OpenDatabaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenDatabaseResponse.ProtoReflect.Descriptor instead.
+func (*OpenDatabaseResponse) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{6}
+}
+
 type Node struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Id             uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -517,7 +605,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_replay_proto_msgTypes[5]
+	mi := &file_replay_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +617,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[5]
+	mi := &file_replay_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +630,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{5}
+	return file_replay_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Node) GetId() uint64 {
@@ -598,7 +686,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_replay_proto_msgTypes[6]
+	mi := &file_replay_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +698,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[6]
+	mi := &file_replay_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +711,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{6}
+	return file_replay_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -658,7 +746,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_replay_proto_msgTypes[7]
+	mi := &file_replay_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +758,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[7]
+	mi := &file_replay_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +771,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{7}
+	return file_replay_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenRequest) GetNamespace() string {
@@ -730,7 +818,7 @@ type OpenResponse struct {
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_replay_proto_msgTypes[8]
+	mi := &file_replay_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +830,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[8]
+	mi := &file_replay_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +843,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{8}
+	return file_replay_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenResponse) GetCluster() string {
@@ -840,7 +928,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_replay_proto_msgTypes[9]
+	mi := &file_replay_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +940,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[9]
+	mi := &file_replay_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +953,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{9}
+	return file_replay_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplyRequest) GetHeader() *Header {
@@ -909,7 +997,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_replay_proto_msgTypes[10]
+	mi := &file_replay_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1009,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[10]
+	mi := &file_replay_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1022,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{10}
+	return file_replay_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Header) GetNamespace() string {
@@ -1040,7 +1128,7 @@ type RangeHeader struct {
 
 func (x *RangeHeader) Reset() {
 	*x = RangeHeader{}
-	mi := &file_replay_proto_msgTypes[11]
+	mi := &file_replay_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1140,7 @@ func (x *RangeHeader) String() string {
 func (*RangeHeader) ProtoMessage() {}
 
 func (x *RangeHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[11]
+	mi := &file_replay_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1153,7 @@ func (x *RangeHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeHeader.ProtoReflect.Descriptor instead.
 func (*RangeHeader) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{11}
+	return file_replay_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RangeHeader) GetFrom() *Cursor {
@@ -1106,7 +1194,7 @@ type ChunkHeader struct {
 
 func (x *ChunkHeader) Reset() {
 	*x = ChunkHeader{}
-	mi := &file_replay_proto_msgTypes[12]
+	mi := &file_replay_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1206,7 @@ func (x *ChunkHeader) String() string {
 func (*ChunkHeader) ProtoMessage() {}
 
 func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[12]
+	mi := &file_replay_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1219,7 @@ func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChunkHeader.ProtoReflect.Descriptor instead.
 func (*ChunkHeader) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{12}
+	return file_replay_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChunkHeader) GetBase() *Position {
@@ -1179,7 +1267,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_replay_proto_msgTypes[13]
+	mi := &file_replay_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1279,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[13]
+	mi := &file_replay_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1292,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{13}
+	return file_replay_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Range) GetSlices() []*Slice {
@@ -1227,7 +1315,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1327,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1340,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{14}
+	return file_replay_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Slice) GetTerm() uint64 {
@@ -1294,7 +1382,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1394,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1407,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{15}
+	return file_replay_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Chunk) GetEvents() [][]byte {
@@ -1343,7 +1431,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1443,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1456,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{16}
+	return file_replay_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ApplyResponse) GetReached() *Cursor {
@@ -1434,7 +1522,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1534,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1547,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{17}
+	return file_replay_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BeginRequest) GetNamespace() string {
@@ -1530,7 +1618,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1630,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1643,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{18}
+	return file_replay_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Gap) GetAfter() int64 {
@@ -1585,7 +1673,7 @@ type AdoptRequest struct {
 
 func (x *AdoptRequest) Reset() {
 	*x = AdoptRequest{}
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1685,7 @@ func (x *AdoptRequest) String() string {
 func (*AdoptRequest) ProtoMessage() {}
 
 func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1698,7 @@ func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRequest.ProtoReflect.Descriptor instead.
 func (*AdoptRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{19}
+	return file_replay_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AdoptRequest) GetNamespace() string {
@@ -1659,7 +1747,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1759,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1772,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{20}
+	return file_replay_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ForgetRequest) GetNamespace() string {
@@ -1716,7 +1804,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1816,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1829,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{21}
+	return file_replay_proto_rawDescGZIP(), []int{23}
 }
 
 type ConfirmRequest struct {
@@ -1757,7 +1845,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1857,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1870,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{22}
+	return file_replay_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ConfirmRequest) GetNamespace() string {
@@ -1835,7 +1923,7 @@ type ConfirmResponse struct {
 
 func (x *ConfirmResponse) Reset() {
 	*x = ConfirmResponse{}
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1935,7 @@ func (x *ConfirmResponse) String() string {
 func (*ConfirmResponse) ProtoMessage() {}
 
 func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1948,7 @@ func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{23}
+	return file_replay_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ConfirmResponse) GetSince() *Position {
@@ -1908,7 +1996,7 @@ type PlacesRequest struct {
 
 func (x *PlacesRequest) Reset() {
 	*x = PlacesRequest{}
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2008,7 @@ func (x *PlacesRequest) String() string {
 func (*PlacesRequest) ProtoMessage() {}
 
 func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2021,7 @@ func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesRequest.ProtoReflect.Descriptor instead.
 func (*PlacesRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{24}
+	return file_replay_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PlacesRequest) GetNamespace() string {
@@ -1972,7 +2060,7 @@ type PlacesResponse struct {
 
 func (x *PlacesResponse) Reset() {
 	*x = PlacesResponse{}
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2072,7 @@ func (x *PlacesResponse) String() string {
 func (*PlacesResponse) ProtoMessage() {}
 
 func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2085,7 @@ func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesResponse.ProtoReflect.Descriptor instead.
 func (*PlacesResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{25}
+	return file_replay_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PlacesResponse) GetCluster() string {
@@ -2111,7 +2199,7 @@ type SenderPlace struct {
 
 func (x *SenderPlace) Reset() {
 	*x = SenderPlace{}
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2211,7 @@ func (x *SenderPlace) String() string {
 func (*SenderPlace) ProtoMessage() {}
 
 func (x *SenderPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2224,7 @@ func (x *SenderPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPlace.ProtoReflect.Descriptor instead.
 func (*SenderPlace) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{26}
+	return file_replay_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SenderPlace) GetSender() *Sender {
@@ -2184,7 +2272,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2284,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2297,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{27}
+	return file_replay_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Peer) GetCluster() string {
@@ -2242,7 +2330,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2342,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2355,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{28}
+	return file_replay_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Filter) GetTables() []string {
@@ -2339,7 +2427,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2439,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2452,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{29}
+	return file_replay_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -2411,7 +2499,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2511,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2524,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{30}
+	return file_replay_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListResponse) GetRows() []*Row {
@@ -2457,7 +2545,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2557,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2570,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{31}
+	return file_replay_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Row) GetId() []byte {
@@ -2511,7 +2599,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2611,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2624,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{32}
+	return file_replay_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PurgeRequest) GetNamespace() string {
@@ -2576,7 +2664,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2676,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2689,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{33}
+	return file_replay_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PurgeResponse) GetRemoved() uint64 {
@@ -2624,7 +2712,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +2724,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +2737,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{34}
+	return file_replay_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Problem) GetKind() Problem_Kind {
@@ -2718,7 +2806,11 @@ const file_replay_proto_rawDesc = "" +
 	"\x0fnames_databases\x18\b \x01(\bR\x0enamesDatabases\x1a<\n" +
 	"\x0eDatabasesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x81\x02\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"K\n" +
+	"\x13OpenDatabaseRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\"\x16\n" +
+	"\x14OpenDatabaseResponse\"\x81\x02\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04grpc\x18\x02 \x01(\tR\x04grpc\x12\x12\n" +
@@ -2917,9 +3009,10 @@ const file_replay_proto_rawDesc = "" +
 	"\aOUTCOME\x10\t\x12\v\n" +
 	"\aREFUSED\x10\n" +
 	"\x12\v\n" +
-	"\aHISTORY\x10\v2\xda\x04\n" +
+	"\aHISTORY\x10\v2\xb7\x05\n" +
 	"\x06Replay\x12O\n" +
-	"\bTopology\x12 .zankv.replay.v1.TopologyRequest\x1a!.zankv.replay.v1.TopologyResponse\x12C\n" +
+	"\bTopology\x12 .zankv.replay.v1.TopologyRequest\x1a!.zankv.replay.v1.TopologyResponse\x12[\n" +
+	"\fOpenDatabase\x12$.zankv.replay.v1.OpenDatabaseRequest\x1a%.zankv.replay.v1.OpenDatabaseResponse\x12C\n" +
 	"\x04Open\x12\x1c.zankv.replay.v1.OpenRequest\x1a\x1d.zankv.replay.v1.OpenResponse\x12H\n" +
 	"\x05Apply\x12\x1d.zankv.replay.v1.ApplyRequest\x1a\x1e.zankv.replay.v1.ApplyResponse(\x01\x12E\n" +
 	"\x05Begin\x12\x1d.zankv.replay.v1.BeginRequest\x1a\x1d.zankv.replay.v1.OpenResponse\x12E\n" +
@@ -2944,115 +3037,119 @@ func file_replay_proto_rawDescGZIP() []byte {
 }
 
 var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_replay_proto_goTypes = []any{
-	(Header_Encoding)(0),     // 0: zankv.replay.v1.Header.Encoding
-	(Problem_Kind)(0),        // 1: zankv.replay.v1.Problem.Kind
-	(*Position)(nil),         // 2: zankv.replay.v1.Position
-	(*Cursor)(nil),           // 3: zankv.replay.v1.Cursor
-	(*Sender)(nil),           // 4: zankv.replay.v1.Sender
-	(*TopologyRequest)(nil),  // 5: zankv.replay.v1.TopologyRequest
-	(*TopologyResponse)(nil), // 6: zankv.replay.v1.TopologyResponse
-	(*Node)(nil),             // 7: zankv.replay.v1.Node
-	(*Partition)(nil),        // 8: zankv.replay.v1.Partition
-	(*OpenRequest)(nil),      // 9: zankv.replay.v1.OpenRequest
-	(*OpenResponse)(nil),     // 10: zankv.replay.v1.OpenResponse
-	(*ApplyRequest)(nil),     // 11: zankv.replay.v1.ApplyRequest
-	(*Header)(nil),           // 12: zankv.replay.v1.Header
-	(*RangeHeader)(nil),      // 13: zankv.replay.v1.RangeHeader
-	(*ChunkHeader)(nil),      // 14: zankv.replay.v1.ChunkHeader
-	(*Range)(nil),            // 15: zankv.replay.v1.Range
-	(*Slice)(nil),            // 16: zankv.replay.v1.Slice
-	(*Chunk)(nil),            // 17: zankv.replay.v1.Chunk
-	(*ApplyResponse)(nil),    // 18: zankv.replay.v1.ApplyResponse
-	(*BeginRequest)(nil),     // 19: zankv.replay.v1.BeginRequest
-	(*Gap)(nil),              // 20: zankv.replay.v1.Gap
-	(*AdoptRequest)(nil),     // 21: zankv.replay.v1.AdoptRequest
-	(*ForgetRequest)(nil),    // 22: zankv.replay.v1.ForgetRequest
-	(*ForgetResponse)(nil),   // 23: zankv.replay.v1.ForgetResponse
-	(*ConfirmRequest)(nil),   // 24: zankv.replay.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),  // 25: zankv.replay.v1.ConfirmResponse
-	(*PlacesRequest)(nil),    // 26: zankv.replay.v1.PlacesRequest
-	(*PlacesResponse)(nil),   // 27: zankv.replay.v1.PlacesResponse
-	(*SenderPlace)(nil),      // 28: zankv.replay.v1.SenderPlace
-	(*Peer)(nil),             // 29: zankv.replay.v1.Peer
-	(*Filter)(nil),           // 30: zankv.replay.v1.Filter
-	(*ListRequest)(nil),      // 31: zankv.replay.v1.ListRequest
-	(*ListResponse)(nil),     // 32: zankv.replay.v1.ListResponse
-	(*Row)(nil),              // 33: zankv.replay.v1.Row
-	(*PurgeRequest)(nil),     // 34: zankv.replay.v1.PurgeRequest
-	(*PurgeResponse)(nil),    // 35: zankv.replay.v1.PurgeResponse
-	(*Problem)(nil),          // 36: zankv.replay.v1.Problem
-	nil,                      // 37: zankv.replay.v1.TopologyResponse.DatabasesEntry
-	nil,                      // 38: zankv.replay.v1.Node.NamespacePortsEntry
-	nil,                      // 39: zankv.replay.v1.BeginRequest.HorizonsEntry
-	nil,                      // 40: zankv.replay.v1.BeginRequest.GapsEntry
-	nil,                      // 41: zankv.replay.v1.PlacesResponse.OutcomesEntry
+	(Header_Encoding)(0),         // 0: zankv.replay.v1.Header.Encoding
+	(Problem_Kind)(0),            // 1: zankv.replay.v1.Problem.Kind
+	(*Position)(nil),             // 2: zankv.replay.v1.Position
+	(*Cursor)(nil),               // 3: zankv.replay.v1.Cursor
+	(*Sender)(nil),               // 4: zankv.replay.v1.Sender
+	(*TopologyRequest)(nil),      // 5: zankv.replay.v1.TopologyRequest
+	(*TopologyResponse)(nil),     // 6: zankv.replay.v1.TopologyResponse
+	(*OpenDatabaseRequest)(nil),  // 7: zankv.replay.v1.OpenDatabaseRequest
+	(*OpenDatabaseResponse)(nil), // 8: zankv.replay.v1.OpenDatabaseResponse
+	(*Node)(nil),                 // 9: zankv.replay.v1.Node
+	(*Partition)(nil),            // 10: zankv.replay.v1.Partition
+	(*OpenRequest)(nil),          // 11: zankv.replay.v1.OpenRequest
+	(*OpenResponse)(nil),         // 12: zankv.replay.v1.OpenResponse
+	(*ApplyRequest)(nil),         // 13: zankv.replay.v1.ApplyRequest
+	(*Header)(nil),               // 14: zankv.replay.v1.Header
+	(*RangeHeader)(nil),          // 15: zankv.replay.v1.RangeHeader
+	(*ChunkHeader)(nil),          // 16: zankv.replay.v1.ChunkHeader
+	(*Range)(nil),                // 17: zankv.replay.v1.Range
+	(*Slice)(nil),                // 18: zankv.replay.v1.Slice
+	(*Chunk)(nil),                // 19: zankv.replay.v1.Chunk
+	(*ApplyResponse)(nil),        // 20: zankv.replay.v1.ApplyResponse
+	(*BeginRequest)(nil),         // 21: zankv.replay.v1.BeginRequest
+	(*Gap)(nil),                  // 22: zankv.replay.v1.Gap
+	(*AdoptRequest)(nil),         // 23: zankv.replay.v1.AdoptRequest
+	(*ForgetRequest)(nil),        // 24: zankv.replay.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 25: zankv.replay.v1.ForgetResponse
+	(*ConfirmRequest)(nil),       // 26: zankv.replay.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),      // 27: zankv.replay.v1.ConfirmResponse
+	(*PlacesRequest)(nil),        // 28: zankv.replay.v1.PlacesRequest
+	(*PlacesResponse)(nil),       // 29: zankv.replay.v1.PlacesResponse
+	(*SenderPlace)(nil),          // 30: zankv.replay.v1.SenderPlace
+	(*Peer)(nil),                 // 31: zankv.replay.v1.Peer
+	(*Filter)(nil),               // 32: zankv.replay.v1.Filter
+	(*ListRequest)(nil),          // 33: zankv.replay.v1.ListRequest
+	(*ListResponse)(nil),         // 34: zankv.replay.v1.ListResponse
+	(*Row)(nil),                  // 35: zankv.replay.v1.Row
+	(*PurgeRequest)(nil),         // 36: zankv.replay.v1.PurgeRequest
+	(*PurgeResponse)(nil),        // 37: zankv.replay.v1.PurgeResponse
+	(*Problem)(nil),              // 38: zankv.replay.v1.Problem
+	nil,                          // 39: zankv.replay.v1.TopologyResponse.DatabasesEntry
+	nil,                          // 40: zankv.replay.v1.Node.NamespacePortsEntry
+	nil,                          // 41: zankv.replay.v1.BeginRequest.HorizonsEntry
+	nil,                          // 42: zankv.replay.v1.BeginRequest.GapsEntry
+	nil,                          // 43: zankv.replay.v1.PlacesResponse.OutcomesEntry
 }
 var file_replay_proto_depIdxs = []int32{
 	2,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
-	7,  // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
-	8,  // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
-	37, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
-	38, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
+	9,  // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
+	10, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
+	39, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
+	40, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
 	4,  // 5: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
 	3,  // 6: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
 	2,  // 7: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
-	12, // 8: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
+	14, // 8: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
 	4,  // 9: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
-	13, // 10: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
-	14, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
+	15, // 10: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
+	16, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
 	0,  // 12: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
 	3,  // 13: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
 	3,  // 14: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
 	2,  // 15: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
-	16, // 16: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
+	18, // 16: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
 	3,  // 17: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
 	4,  // 18: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
 	2,  // 19: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
-	39, // 20: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
-	40, // 21: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
+	41, // 20: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
+	42, // 21: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
 	4,  // 22: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
 	2,  // 23: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
 	4,  // 24: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
 	2,  // 25: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
 	2,  // 26: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
-	28, // 27: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
-	29, // 28: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
-	41, // 29: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
+	30, // 27: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
+	31, // 28: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
+	43, // 29: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
 	2,  // 30: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
 	2,  // 31: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
 	4,  // 32: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
 	3,  // 33: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
 	2,  // 34: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	30, // 35: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	33, // 36: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	30, // 37: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	32, // 35: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	35, // 36: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	32, // 37: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
 	1,  // 38: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	10, // 39: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	20, // 40: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	12, // 39: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	22, // 40: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
 	5,  // 41: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	9,  // 42: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	11, // 43: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	19, // 44: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	21, // 45: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	22, // 46: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	24, // 47: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	26, // 48: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	31, // 49: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	34, // 50: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 51: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	10, // 52: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	18, // 53: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	10, // 54: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	10, // 55: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	23, // 56: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	25, // 57: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	27, // 58: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	32, // 59: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	35, // 60: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	51, // [51:61] is the sub-list for method output_type
-	41, // [41:51] is the sub-list for method input_type
+	7,  // 42: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
+	11, // 43: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	13, // 44: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	21, // 45: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	23, // 46: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	24, // 47: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	26, // 48: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	28, // 49: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	33, // 50: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	36, // 51: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 52: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	8,  // 53: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	12, // 54: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	20, // 55: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	12, // 56: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	12, // 57: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	25, // 58: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	27, // 59: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	29, // 60: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	34, // 61: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	37, // 62: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	52, // [52:63] is the sub-list for method output_type
+	41, // [41:52] is the sub-list for method input_type
 	41, // [41:41] is the sub-list for extension type_name
 	41, // [41:41] is the sub-list for extension extendee
 	0,  // [0:41] is the sub-list for field type_name
@@ -3063,7 +3160,7 @@ func file_replay_proto_init() {
 	if File_replay_proto != nil {
 		return
 	}
-	file_replay_proto_msgTypes[10].OneofWrappers = []any{
+	file_replay_proto_msgTypes[12].OneofWrappers = []any{
 		(*Header_Range)(nil),
 		(*Header_Chunk)(nil),
 	}
@@ -3073,7 +3170,7 @@ func file_replay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_proto_rawDesc), len(file_replay_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -28,14 +28,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Replay_Topology_FullMethodName = "/zankv.replay.v1.Replay/Topology"
-	Replay_Open_FullMethodName     = "/zankv.replay.v1.Replay/Open"
-	Replay_Apply_FullMethodName    = "/zankv.replay.v1.Replay/Apply"
-	Replay_Begin_FullMethodName    = "/zankv.replay.v1.Replay/Begin"
-	Replay_Adopt_FullMethodName    = "/zankv.replay.v1.Replay/Adopt"
-	Replay_Forget_FullMethodName   = "/zankv.replay.v1.Replay/Forget"
-	Replay_Confirm_FullMethodName  = "/zankv.replay.v1.Replay/Confirm"
-	Replay_Places_FullMethodName   = "/zankv.replay.v1.Replay/Places"
+	Replay_Topology_FullMethodName     = "/zankv.replay.v1.Replay/Topology"
+	Replay_OpenDatabase_FullMethodName = "/zankv.replay.v1.Replay/OpenDatabase"
+	Replay_Open_FullMethodName         = "/zankv.replay.v1.Replay/Open"
+	Replay_Apply_FullMethodName        = "/zankv.replay.v1.Replay/Apply"
+	Replay_Begin_FullMethodName        = "/zankv.replay.v1.Replay/Begin"
+	Replay_Adopt_FullMethodName        = "/zankv.replay.v1.Replay/Adopt"
+	Replay_Forget_FullMethodName       = "/zankv.replay.v1.Replay/Forget"
+	Replay_Confirm_FullMethodName      = "/zankv.replay.v1.Replay/Confirm"
+	Replay_Places_FullMethodName       = "/zankv.replay.v1.Replay/Places"
 )
 
 // ReplayClient is the client API for Replay service.
@@ -45,6 +46,10 @@ type ReplayClient interface {
 	// Topology returns the cluster's nodes, and a namespace's partitions and their leaders. Any node
 	// answers.
 	Topology(ctx context.Context, in *TopologyRequest, opts ...grpc.CallOption) (*TopologyResponse, error)
+	// OpenDatabase creates a database of a namespace, unless it exists, and returns when it is ready.
+	// Any node answers. UNKNOWN: the namespace doesn't exist, or it or the database is deleted.
+	// REFUSED: a namespace that is no database has the name.
+	OpenDatabase(ctx context.Context, in *OpenDatabaseRequest, opts ...grpc.CallOption) (*OpenDatabaseResponse, error)
 	// Open returns a partition's checkpoint for a sender. The first call registers the sender, and
 	// the partition keeps tombstones from then on. Only the leader serves this call and, except for
 	// Places, the calls below. Other nodes answer ELSEWHERE with the leader's address.
@@ -80,6 +85,16 @@ func (c *replayClient) Topology(ctx context.Context, in *TopologyRequest, opts .
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TopologyResponse)
 	err := c.cc.Invoke(ctx, Replay_Topology_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *replayClient) OpenDatabase(ctx context.Context, in *OpenDatabaseRequest, opts ...grpc.CallOption) (*OpenDatabaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OpenDatabaseResponse)
+	err := c.cc.Invoke(ctx, Replay_OpenDatabase_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +181,10 @@ type ReplayServer interface {
 	// Topology returns the cluster's nodes, and a namespace's partitions and their leaders. Any node
 	// answers.
 	Topology(context.Context, *TopologyRequest) (*TopologyResponse, error)
+	// OpenDatabase creates a database of a namespace, unless it exists, and returns when it is ready.
+	// Any node answers. UNKNOWN: the namespace doesn't exist, or it or the database is deleted.
+	// REFUSED: a namespace that is no database has the name.
+	OpenDatabase(context.Context, *OpenDatabaseRequest) (*OpenDatabaseResponse, error)
 	// Open returns a partition's checkpoint for a sender. The first call registers the sender, and
 	// the partition keeps tombstones from then on. Only the leader serves this call and, except for
 	// Places, the calls below. Other nodes answer ELSEWHERE with the leader's address.
@@ -199,6 +218,9 @@ type UnimplementedReplayServer struct{}
 
 func (UnimplementedReplayServer) Topology(context.Context, *TopologyRequest) (*TopologyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Topology not implemented")
+}
+func (UnimplementedReplayServer) OpenDatabase(context.Context, *OpenDatabaseRequest) (*OpenDatabaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OpenDatabase not implemented")
 }
 func (UnimplementedReplayServer) Open(context.Context, *OpenRequest) (*OpenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Open not implemented")
@@ -256,6 +278,24 @@ func _Replay_Topology_Handler(srv interface{}, ctx context.Context, dec func(int
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ReplayServer).Topology(ctx, req.(*TopologyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Replay_OpenDatabase_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OpenDatabaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReplayServer).OpenDatabase(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Replay_OpenDatabase_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReplayServer).OpenDatabase(ctx, req.(*OpenDatabaseRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -385,6 +425,10 @@ var Replay_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Topology",
 			Handler:    _Replay_Topology_Handler,
+		},
+		{
+			MethodName: "OpenDatabase",
+			Handler:    _Replay_OpenDatabase_Handler,
 		},
 		{
 			MethodName: "Open",

@@ -35,6 +35,8 @@ type Options struct {
 	Quiet, CallWithin time.Duration
 	// MaxCalls limits the concurrent calls of Apply (4096).
 	MaxCalls int
+	// OpenDatabase serves the call of that name (nil: the call is unimplemented).
+	OpenDatabase func(ctx context.Context, namespace string, number int) error
 	// Clock is the wall clock (time.Now). Only statistics use it.
 	Clock  func() time.Time
 	Logger *slog.Logger
