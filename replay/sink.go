@@ -144,6 +144,9 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		t.Meter = new(changefeed.Meter)
 	}
 	told := func(err error) { t.Meter.Trying.Store(failure(err, "%s: opening it is repeated", s.where())) }
+	if err := s.openChild(ctx, t.Spec, told); err != nil {
+		return nil, err
+	}
 	topo, err := s.topology(ctx, t, told)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,16 @@ func (s *Spec) Child(number int) Spec {
 	return c
 }
 
+// ChildNumber returns the number of the database that a child carries, and 0 for other changefeeds.
+func (s *Spec) ChildNumber() int {
+	for number := 1; number < database.Count && s.Parent != ""; number++ {
+		if ChildID(s.Parent, number) == s.ID {
+			return number
+		}
+	}
+	return 0
+}
+
 // NamesPartitions reports whether a From or To is a position or a list for partitions. It then
 // means nothing in another database.
 func NamesPartitions(place string) bool {

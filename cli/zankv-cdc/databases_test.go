@@ -120,7 +120,8 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 			t.Errorf("%s of a child: %+v", words, r)
 		}
 	}
-	if r := command(t, "changefeed create -c all_db2 --sink-uri "+hook.URL); !strings.Contains(r.stderr, "needs this id") {
+	r := command(t, "changefeed create -c all_db2 --sink-uri "+hook.URL)
+	if !strings.Contains(r.stderr, "needs this id") {
 		t.Errorf("the id of a later child: %+v", r)
 	}
 	must(t, "changefeed resume -c all")
@@ -150,7 +151,8 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 	}
 	must(t, "changefeed update -c files --no-confirm --all-databases")
 	defined("files", "files_db1", "files_db15")
-	if out := command(t, "doctor").stdout; !strings.Contains(out, "3 changefeeds") || strings.Contains(out, "left-out") {
+	out := command(t, "doctor").stdout
+	if !strings.Contains(out, "3 changefeeds") || strings.Contains(out, "left-out") {
 		t.Errorf("doctor: %s", out)
 	}
 	for _, number := range []int{1, 15} {
@@ -161,4 +163,19 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 	}
 	must(t, "changefeed update -c files --no-confirm --all-databases=false")
 	defined("files")
+}
+
+// The children of a changefeed into a cluster create their databases there, under the target's
+// name.
+func TestAllDatabasesReachAnotherCluster(t *testing.T) {
+	a, b := newNodeCluster(t, "dc-a", 1), newNodeCluster(t, "dc-b", 1)
+	b.namespace("copy", 1)
+	a.setIn(1, "k", "before")
+	must(t, "changefeed create -c b --all-databases --nodes "+a.grpc+" --sink-uri zankv://"+b.grpc+"?namespace=copy")
+	a.setIn(2, "k", "later")
+	testkit.Eventually(t, "both databases in the target", func() bool {
+		lines := command(t, "tail --snapshot --namespace copy --nodes "+b.grpc).stdout
+		return hasLine(lines, `"namespace":"copy_db1"`, `"before"`) &&
+			hasLine(lines, `"namespace":"copy_db2"`, `"later"`)
+	})
 }

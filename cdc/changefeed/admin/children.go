@@ -53,14 +53,12 @@ func childStep(child *changefeed.Spec, parent *changefeed.Feed) (_ step, needed 
 	if parent == nil || !parent.Spec.AllDatabases || parent.Spec.Created != child.ParentCreated {
 		return step{removeChild, *child}, true
 	}
-	for number := 1; number < database.Count && child.ParentGeneration != parent.Spec.Generation; number++ {
-		if changefeed.ChildID(parent.Spec.ID, number) == child.ID {
-			next := parent.Spec.Child(number)
-			next.Generation = child.Generation
-			return step{updateChild, next}, true
-		}
+	if child.ParentGeneration == parent.Spec.Generation || child.ChildNumber() == 0 {
+		return step{}, false
 	}
-	return step{}, false
+	next := parent.Spec.Child(child.ChildNumber())
+	next.Generation = child.Generation
+	return step{updateChild, next}, true
 }
 
 // take writes a step into the registry. It is no error if another node was faster.
@@ -140,8 +138,8 @@ func family(v *changefeed.View, id string) (all []*changefeed.Feed) {
 	return all
 }
 
-// validateFamily returns an *Error if a definition and the children of any changefeed would share an
-// id, or if its own children couldn't run.
+// validateFamily returns an *Error if a definition and the children of any changefeed would share
+// an id, or if its own children couldn't run.
 func (s *Server) validateFamily(ctx context.Context, spec *changefeed.Spec) error {
 	v := s.opts.Registry.View()
 	for number := 1; number < database.Count; number++ {
@@ -164,7 +162,8 @@ func (s *Server) validateFamily(ctx context.Context, spec *changefeed.Spec) erro
 	return s.validateSink(ctx, &longest)
 }
 
-// refuseChild returns an *Error if a changefeed is a child, because its parent would undo the command.
+// refuseChild returns an *Error if a changefeed is a child, because its parent would undo the
+// command.
 func refuseChild(spec *changefeed.Spec, command string) error {
 	if spec.Parent == "" {
 		return nil
