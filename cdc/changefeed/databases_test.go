@@ -17,7 +17,8 @@ func TestChild(t *testing.T) {
 		s := Spec{ID: "f", Namespace: "jobs", SinkURI: c.uri, From: c.from, AllDatabases: true, FromDatabases: []int{3}}
 		s.SetDefaults()
 		child := s.Child(3)
-		if child.ID != "f_db3" || child.Namespace != "jobs_db3" || child.SinkURI != c.wantURI || child.From != c.wantFrom {
+		if child.ID != "f_db3" || child.Namespace != "jobs_db3" ||
+			child.SinkURI != c.wantURI || child.From != c.wantFrom {
 			t.Errorf("%s: %+v", c.uri, child)
 		}
 		if later := s.Child(4); later.From != FromFirstWrite {

@@ -12,8 +12,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 )
 
-// coverage finds out which changefeeds carry the further databases of namespaces. It asks once for each
-// namespace.
+// coverage finds out which changefeeds carry the further databases of namespaces. It asks once for
+// each namespace.
 type coverage struct {
 	c         *cli.Context
 	service   *admin.Client
@@ -30,7 +30,7 @@ func newCoverage(c *cli.Context, service *admin.Client) *coverage {
 func (v *coverage) of(ctx context.Context, s *feeds.Status) (all []feeds.Database, err error) {
 	if _, known := v.databases[s.Spec.Namespace]; !known {
 		if err := v.ask(ctx, s.Spec.Namespace); err != nil {
-			return nil, fmt.Errorf("changefeed %s: looking for the databases of %s: %w", s.Spec.ID, s.Spec.Namespace, err)
+			return nil, fmt.Errorf("changefeed %s: looking for databases: %w", s.Spec.ID, err)
 		}
 	}
 	for _, name := range v.databases[s.Spec.Namespace] {
@@ -64,8 +64,8 @@ func (v *coverage) ask(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// afterChange is of for a changefeed that was just defined. A failure is only a warning, because the
-// exit code says whether the change was made.
+// afterChange is of for a changefeed that was just defined. A failure is only a warning, because
+// the exit code says whether the change was made.
 func (v *coverage) afterChange(ctx context.Context, s *feeds.Status) []feeds.Database {
 	all, err := v.of(ctx, s)
 	if err != nil {

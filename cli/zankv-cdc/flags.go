@@ -20,8 +20,8 @@ func nodesFlag() cli.Flag {
 		Usage: "`HOST:GRPC[,…]` of one or more nodes of the cluster; they name the others (a node's default gRPC port is 12382)"}
 }
 
-// localNodesFlag is nodesFlag for commands that only read changes. They use the node of zankv local by
-// default.
+// localNodesFlag is nodesFlag for commands that only read changes. They use the node of zankv local
+// by default.
 func localNodesFlag() cli.Flag {
 	flag := nodesFlag().(*cli.StringFlag)
 	flag.Value = "127.0.0.1:12382"

@@ -50,7 +50,8 @@ func historyCommand() *cli.Command {
 		Description: historyDescription,
 		Flags: []cli.Flag{
 			localNodesFlag(), namespaceFlag(), databaseFlag(),
-			&cli.StringFlag{Name: "since", Aliases: []string{"from"}, Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970"},
+			&cli.StringFlag{Name: "since", Aliases: []string{"from"},
+				Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970"},
 			&cli.StringFlag{Name: "until", Usage: "only changes before this `TIME`"},
 			&cli.StringFlag{Name: "archive", Usage: "`URI` of an archive (file:///folder or s3://bucket/prefix), for changes that the log no longer has"},
 			&cli.IntFlag{Name: "limit", Aliases: []string{"n"}, DefaultText: "100, all with JSON", Usage: "only the `N` newest changes, up to 64 MiB; 0: all"},

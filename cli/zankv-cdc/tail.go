@@ -67,7 +67,8 @@ func tailCommand() *cli.Command {
 		plainKeysFlag(),
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't print digests of filtered changes"},
 		&cli.BoolFlag{Name: "digests", Usage: "print them although --key is given"},
-		&cli.StringFlag{Name: "format", Aliases: []string{"output", "o"}, Value: "json", Usage: "`FORMAT` is json, debezium, or text for people"},
+		&cli.StringFlag{Name: "format", Aliases: []string{"output", "o"}, Value: "json",
+			Usage: "`FORMAT` is json, debezium, or text for people"},
 		&cli.BoolFlag{Name: "heartbeats", Usage: "with --follow, print the position of an idle partition, so that verify can prove the end (not in text)"},
 		&cli.DurationFlag{Name: "timeout", DefaultText: "30s, with --follow 0", Usage: "give up after no replica has served for this `TIME`; 0: never"},
 		&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't warn on standard error about lost and changed replicas"},
@@ -94,7 +95,8 @@ func runTail(c *cli.Context) error {
 		return inOneLine(err)
 	}
 	if len(leftOut) > 0 {
-		cfg.Feed.Logger.Warn("these databases are left out; --database chooses one", "databases", strings.Join(leftOut, ","))
+		cfg.Feed.Logger.Warn("these databases are left out; --database chooses one",
+			"databases", strings.Join(leftOut, ","))
 	}
 	if p.Follow && p.Grows() {
 		cfg.More = p.More
@@ -128,8 +130,8 @@ func tailFormat(c *cli.Context, p *tail.Finder) (func() tail.Format, error) {
 	if err != nil {
 		return nil, err
 	}
-	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep, Prefixed: len(p.Numbers) != 1,
-		Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys")})
+	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep,
+		Prefixed: len(p.Numbers) != 1, Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys")})
 	if err != nil {
 		return nil, failure.Misuse(fmt.Errorf("tail: %w", err))
 	}
@@ -182,10 +184,11 @@ func tailPlaces(c *cli.Context) (p tail.Finder, err error) {
 	if p.Namespace, err = chosenNamespace(c); err != nil {
 		return p, err
 	}
-	if p.From, err = tail.ParseDatabasePlaces(program.Place(c.String("from"), time.Now()), tail.CheckFrom); err != nil {
+	now := time.Now()
+	if p.From, err = tail.ParseDatabasePlaces(program.Place(c.String("from"), now), tail.CheckFrom); err != nil {
 		return p, misused(c, "from", err)
 	}
-	if p.Until, err = tail.ParseDatabasePlaces(program.Place(c.String("until"), time.Now()), tail.CheckUntil); err != nil {
+	if p.Until, err = tail.ParseDatabasePlaces(program.Place(c.String("until"), now), tail.CheckUntil); err != nil {
 		return p, misused(c, "until", err)
 	}
 	numbers := c.String("partition")

@@ -52,7 +52,8 @@ func TestTailAndHistoryOfDatabases(t *testing.T) {
 	} {
 		r := command(t, want.words)
 		got := strings.ReplaceAll(strings.Join(values.FindAllString(r.stdout, -1), " "), `"`, "")
-		if r.code != 0 || got != want.values || !strings.Contains(r.stderr, want.stderr) || want.stderr == "" && r.stderr != "" {
+		if r.code != 0 || got != want.values || !strings.Contains(r.stderr, want.stderr) ||
+			want.stderr == "" && r.stderr != "" {
 			t.Errorf("%s: want %s, got %+v", want.words, want.values, r)
 		}
 	}
@@ -77,13 +78,15 @@ func TestTailAndHistoryOfDatabases(t *testing.T) {
 		verified(must(t, "tail "+options), "default-0", "default_db1-0")
 	}
 
-	// A follower gets the state, the changes after it, and a later database from its first write on.
+	// A follower gets the state, the changes after it, and a later database from its first write
+	// on.
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var out, warnings lockedText
 	code := make(chan int, 1)
 	go func() {
-		code <- program.Run(ctx, newApp(strings.NewReader(""), &out, &warnings), strings.Fields("zankv-cdc tail --snapshot -f"))
+		app := newApp(strings.NewReader(""), &out, &warnings)
+		code <- program.Run(ctx, app, strings.Fields("zankv-cdc tail --snapshot -f"))
 	}()
 	testkit.Eventually(t, "the states", func() bool { return strings.Count(out.String(), `"snapshot-end"`) == 2 })
 	c.setIn(1, "k", "changed")
@@ -122,7 +125,8 @@ func TestLocalNodeByDefault(t *testing.T) {
 			return err
 		}
 		app := &cli.App{Commands: []*cli.Command{command}, Writer: io.Discard}
-		if err := app.Run([]string{"zankv-cdc", command.Name}); err != nil || strings.Join(got, ",") != "127.0.0.1:12382" {
+		err := app.Run([]string{"zankv-cdc", command.Name})
+		if err != nil || strings.Join(got, ",") != "127.0.0.1:12382" {
 			t.Errorf("%s: %v, %v", command.Name, got, err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
-// FurtherDatabases returns the databases that a namespace's name means besides itself. A namespace that
-// doesn't exist has none, and so has a server without the topology service. It fails with
+// FurtherDatabases returns the databases that a namespace's name means besides itself. A namespace
+// that doesn't exist has none, and so has a server without the topology service. It fails with
 // failure.Unavailable if no node answers.
 func (c *Cluster) FurtherDatabases(ctx context.Context, namespace string) ([]client.Database, error) {
 	top, err := c.nodes.Topology(ctx, namespace)

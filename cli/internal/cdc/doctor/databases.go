@@ -20,8 +20,8 @@ type Coverage struct {
 }
 
 // Databases adds a finding for each database that a changefeed leaves out. It is a problem if the
-// changefeed protects data or should have the database, and otherwise a note. It is a note too if the
-// database was never written, or is among those left out on purpose.
+// changefeed protects data or should have the database, and otherwise a note. It is a note too if
+// the database was never written, or is among those left out on purpose.
 func (r *Report) Databases(ctx context.Context, addresses []string, all []Coverage, onPurpose []string) {
 	var found []Finding
 	unwritten := map[string]bool{}
@@ -34,7 +34,8 @@ func (r *Report) Databases(ctx context.Context, addresses []string, all []Covera
 				seen, err := Look(ctx, addresses, d.Namespace)
 				unwritten[d.Namespace] = err == nil && neverWritten(seen)
 			}
-			found = append(found, leftOut(c.Spec, d.Namespace, unwritten[d.Namespace], slices.Contains(onPurpose, d.Namespace)))
+			wanted := slices.Contains(onPurpose, d.Namespace)
+			found = append(found, leftOut(c.Spec, d.Namespace, unwritten[d.Namespace], wanted))
 		}
 	}
 	r.add(found)
@@ -61,8 +62,9 @@ func leftOut(s *changefeed.Spec, namespace string, unwritten, onPurpose bool) Fi
 
 // neverWritten reports whether the leaders of all partitions say that they have no event.
 func neverWritten(seen map[uint32]Seen) bool {
+	empty := func(l client.Log) bool { return l.Leader && l.Err == nil && l.Last.IsZero() }
 	for _, p := range seen {
-		if !slices.ContainsFunc(p.Logs, func(l client.Log) bool { return l.Leader && l.Err == nil && l.Last.IsZero() }) {
+		if !slices.ContainsFunc(p.Logs, empty) {
 			return false
 		}
 	}

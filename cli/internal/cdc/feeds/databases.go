@@ -14,7 +14,8 @@ import (
 // Database is a further database of a changefeed's namespace, and the changefeed that carries it.
 type Database struct {
 	Namespace string `json:"namespace"`
-	// Changefeed is a child, or another changefeed into the same servers; "" if the database is left out.
+	// Changefeed is a child, or another changefeed into the same servers; "" if the database is
+	// left out.
 	Changefeed string           `json:"changefeed,omitempty"`
 	Child      bool             `json:"child,omitempty"`
 	State      changefeed.State `json:"state,omitempty"`
@@ -45,7 +46,8 @@ func replaces(other, s *changefeed.Spec) bool {
 		slices.ContainsFunc(hosts, func(h string) bool { return slices.Contains(otherHosts, h) })
 }
 
-// servers returns the scheme of a sink, and its hosts or its bucket. All directories have the host "".
+// servers returns the scheme of a sink, and its hosts or its bucket. All directories have the host
+// "".
 func servers(s *changefeed.Spec) (scheme string, hosts []string) {
 	scheme, rest, _ := strings.Cut(s.SinkURI, "://")
 	if end := strings.IndexAny(rest, "/?"); end >= 0 {
@@ -100,7 +102,8 @@ func Databases(w io.Writer, s *changefeed.Spec, databases []Database) {
 		case d.Time == 0:
 			line(b, "database", "%s: changefeed %s, %s", d.Namespace, d.Changefeed, d.State)
 		default:
-			line(b, "database", "%s: changefeed %s, %s, checkpoint %s", d.Namespace, d.Changefeed, d.State, term.Time(d.Time))
+			line(b, "database", "%s: changefeed %s, %s, checkpoint %s",
+				d.Namespace, d.Changefeed, d.State, term.Time(d.Time))
 		}
 	}
 	if len(left) > 0 {

@@ -75,7 +75,8 @@ func Run(ctx context.Context, out io.Writer, cfg Config) error {
 		if !cfg.Until.IsZero() {
 			when = "older or later"
 		}
-		r.remark("No change of %s is there. If the key exists, its last change is %s.", event.AppendKeyText(nil, cfg.Key), when)
+		r.remark("No change of %s is there. If the key exists, its last change is %s.",
+			event.AppendKeyText(nil, cfg.Key), when)
 	}
 	if n := r.out.dropped; n > 0 {
 		r.left(n)

@@ -31,8 +31,9 @@ var (
 	changeNumber = regexp.MustCompile(`(^|=)(\s*\d+-\d+)\.\d+\b`)
 )
 
-// ParseDatabasePlaces is ParsePlaces for lists that may name partitions of further databases, such as
-// "0=2-1041,db1/0=2-99". A position may have the number of a change, 2-1041.0; it means the whole event.
+// ParseDatabasePlaces is ParsePlaces for lists that may name partitions of further databases, such
+// as "0=2-1041,db1/0=2-99". A position may have the number of a change, 2-1041.0; it means the
+// whole event.
 func ParseDatabasePlaces(s string, check func(string) error) (p DatabasePlaces, err error) {
 	s = changeNumber.ReplaceAllString(s, "$1$2")
 	if !strings.Contains(s, "=") {
@@ -70,7 +71,8 @@ func (p DatabasePlaces) Of(number int) Places {
 	return p.all
 }
 
-// IsPosition reports whether the places are a single position, which is valid in one partition only.
+// IsPosition reports whether the places are a single position, which is valid in one partition
+// only.
 func (p DatabasePlaces) IsPosition() bool { return changefeed.NamesPartitions(p.all.all) }
 
 // Finder finds the partitions that a command line means. It is for one goroutine at a time.
@@ -82,8 +84,8 @@ type Finder struct {
 	From, Until DatabasePlaces
 	// Alone leaves out further databases, because the user chose one.
 	Alone bool
-	// Follow and Snapshot are the options of these names. With Patient, First returns Numbers even if no
-	// node answers, so that their readers wait for one.
+	// Follow and Snapshot are the options of these names. With Patient, First returns Numbers even
+	// if no node answers, so that their readers wait for one.
 	Follow, Snapshot, Patient bool
 
 	found map[int]bool // by the database's number
@@ -142,8 +144,8 @@ func (f *Finder) First(ctx context.Context) (all []Partition, leftOut []string, 
 	return all, leftOut, nil
 }
 
-// More returns the partitions of databases that are new since the last call or First. They begin with
-// their first write, unless From is a time. After an error it returns those found before it.
+// More returns the partitions of databases that are new since the last call or First. They begin
+// with their first write, unless From is a time. After an error it returns those found before it.
 func (f *Finder) More(ctx context.Context) (all []Partition, err error) {
 	further, err := f.Cluster.FurtherDatabases(ctx, f.Namespace)
 	if err != nil {
@@ -176,8 +178,8 @@ const (
 	readyWithin = 20 * time.Second
 )
 
-// numbers returns a namespace's partitions. If it is new, numbers waits for their leaders, because a
-// reader gives up while the replicas don't exist yet.
+// numbers returns a namespace's partitions. If it is new, numbers waits for their leaders, because
+// a reader gives up while the replicas don't exist yet.
 func (f *Finder) numbers(ctx context.Context, namespace string, isNew bool) (numbers Numbers, err error) {
 	partitions, err := f.Cluster.Partitions(ctx, namespace)
 	leaderless := func(p feed.Partition) bool { return p.Leader == "" }

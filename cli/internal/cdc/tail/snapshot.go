@@ -11,12 +11,12 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
-// snapshotsAtOnce bounds the snapshots that are read at the same time. A replica ends a snapshot whose
-// reader is too slow, and all readers share one output.
+// snapshotsAtOnce bounds the snapshots that are read at the same time. A replica ends a snapshot
+// whose reader is too slow, and all readers share one output.
 const snapshotsAtOnce = 4
 
-// snapshot prints the partition's state in the lines of a changefeed's snapshot. It returns the place
-// where the log continues that state.
+// snapshot prints the partition's state in the lines of a changefeed's snapshot. It returns the
+// place where the log continues that state.
 func (p *printer) snapshot() (feed.From, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -26,7 +26,8 @@ func (p *printer) snapshot() (feed.From, error) {
 	}
 	c := &p.feed
 	r, err := feed.OpenSnapshot(p.ctx, feed.SnapshotConfig{
-		Nodes: c.Nodes, Namespace: c.Namespace, Partition: c.Partition, GiveUp: c.GiveUp, Dial: c.Dial, Logger: c.Logger,
+		Nodes: c.Nodes, Namespace: c.Namespace, Partition: c.Partition,
+		GiveUp: c.GiveUp, Dial: c.Dial, Logger: c.Logger,
 	})
 	if err != nil {
 		return feed.From{}, failure.Unserved(err)
@@ -47,8 +48,8 @@ func (p *printer) snapshot() (feed.From, error) {
 	return b.After(), p.line(&l, nil)
 }
 
-// rows prints the rows that pass the filter. l is the snapshot's begin. It is left with the number of
-// rows and their rolling chain.
+// rows prints the rows that pass the filter. l is the snapshot's begin. It is left with the number
+// of rows and their rolling chain.
 func (p *printer) rows(r *feed.SnapshotReader, l *event.Line) error {
 	var scratch event.Scratch
 	l.Kind, l.Stamp.Chain = event.LineSnapshotRow, event.SnapshotChain(&l.Stamp, l.Time, &scratch)
@@ -69,7 +70,8 @@ func (p *printer) rows(r *feed.SnapshotReader, l *event.Line) error {
 				continue
 			}
 			if l.Rows > math.MaxUint32 {
-				return fmt.Errorf("the snapshot of %s-%d has too many rows: add a filter", p.feed.Namespace, p.feed.Partition)
+				return fmt.Errorf("the snapshot of %s-%d has too many rows: add a filter",
+					p.feed.Namespace, p.feed.Partition)
 			}
 			l.Seq, l.Mutation, l.Mutation.Row = uint32(l.Rows), rows.Mutations[i], true
 			l.Stamp.Chain = event.RowChain(l.Stamp.Chain, &l.Mutation, names, &scratch)

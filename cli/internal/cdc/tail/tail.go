@@ -4,11 +4,11 @@
 // prints into a chunk. One merger writes the events from the chunks, each as a whole. Without
 // following, the merger always takes the event with the lowest time, so that the output has one
 // order. While it follows, it takes events as they come, so that no partition waits for an idle
-// one. So it does after snapshots, because a replica doesn't wait long for a snapshot's reader. Within a
-// partition the order is always that of the feed.
+// one. So it does after snapshots, because a replica doesn't wait long for a snapshot's reader.
+// Within a partition the order is always that of the feed.
 //
-// The partitions may belong to several databases. A Finder finds them, and while tail follows it looks
-// for new databases every second.
+// The partitions may belong to several databases. A Finder finds them, and while tail follows it
+// looks for new databases every second.
 //
 // Output is buffered while events are ready, and flushed when there are none. So a catch-up is
 // fast, and a follower sees each event at once.

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// sameOutage is the longest time between two failures of a node that count as one outage. It is longer
-// than a reader's pauses and timeouts.
+// sameOutage is the longest time between two failures of a node that count as one outage. It is
+// longer than a reader's pauses and timeouts.
 const sameOutage = 30 * time.Second
 
 // OncePerNode returns a handler that passes on one warning for each outage of a node. Otherwise the
