@@ -37,6 +37,8 @@ For each namespace the source gets a changefeed, sync-NAMESPACE-to-CLUSTER. It s
 log as far as the nodes' limits allow. Watch, pause and resume it with zankv-cdc changefeed, and check it with doctor. Processes with the same source and
 target share the work. If one ends, the others take over its part within seconds: run two.
 
+A namespace includes its databases, also those first used later. Each gets a changefeed, such as sync-default_db1-to-dc-b, and is created in the target.
+
 Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source", "target" and "namespace" may be lists:
    {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"], "bandwidth": "50MiB", "http": ":12390"}
 
@@ -67,7 +69,7 @@ func syncCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "source", Usage: "`HOST:GRPC[,…]` of one or more nodes of the source; they name the others (a node's default gRPC port is 12382)"},
 			&cli.StringFlag{Name: "target", Usage: "`HOST:GRPC[,…]` of one or more nodes of the target"},
-			&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "`NAMES` of the namespaces to carry, separated by commas; all: every namespace that both clusters have, later ones, too"},
+			&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "`NAMES` of the namespaces to carry with their databases, separated by commas; all: every namespace that both clusters have, later ones, too"},
 			&cli.StringFlag{Name: "name", DefaultText: "syncer@HOST:PID", Usage: "`NAME` of this process, shown as its partitions' owner; give each process its own"},
 			&cli.StringFlag{Name: "bandwidth", DefaultText: "0", Usage: "limit of what this process sends for each namespace, in `BYTES` a second, as 20MiB; 0: no limit"},
 			&cli.StringFlag{Name: "compression", DefaultText: "zstd", Usage: "compression between the clusters: `KIND` is zstd or none"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay"
 )
 
@@ -21,9 +22,9 @@ import (
 // than one call, because it waits until no process works on it.
 const answerWithin = 30 * time.Second
 
-// namespaces returns the namespaces to replicate that both clusters have. If a configured namespace
-// is missing, the error is an *Error.
-func (s *Syncer) namespaces(ctx context.Context) ([]string, error) {
+// namespaces returns the namespaces to replicate, by name: those that both clusters have, and their
+// databases in the source. If a configured namespace is missing, it returns the others and an *Error.
+func (s *Syncer) namespaces(ctx context.Context) (all []client.Database, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	source, err := s.source.Topology(ctx, "")
@@ -38,24 +39,31 @@ func (s *Syncer) namespaces(ctx context.Context) ([]string, error) {
 		return nil, &Error{Kind: Differs, What: fmt.Sprintf("the target's nodes are of cluster %s now, and were of %s", target.GetCluster(), s.targetID),
 			Action: "start a process for each target, with nodes of that one alone"}
 	}
+	fits := func(db client.Database) bool {
+		return slices.Contains(target.GetNamespaces(), db.Name) || slices.Contains(target.GetNamespaces(), db.Home)
+	}
+	for _, n := range slices.Sorted(slices.Values(source.GetNamespaces())) {
+		if db := client.DatabaseOf(source, n); fits(db) && (s.wants(db.Name) || s.wants(db.Home)) {
+			all = append(all, db)
+		}
+	}
 	for _, n := range s.o.Namespaces {
-		for what, names := range map[string][]string{"source " + s.sourceID: source.GetNamespaces(), "target " + s.targetID: target.GetNamespaces()} {
-			if !slices.Contains(names, n) {
-				return nil, &Error{Kind: Unknown, What: fmt.Sprintf("there is no namespace %q in the %s", n, what), Action: "create it there (zankv namespace create), or leave it out of --namespace"}
-			}
+		switch {
+		case !slices.Contains(source.GetNamespaces(), n):
+			return all, missing(n, "source "+s.sourceID)
+		case !fits(client.DatabaseOf(source, n)):
+			return all, missing(n, "target "+s.targetID)
 		}
 	}
-	var all []string
-	for _, n := range source.GetNamespaces() {
-		if slices.Contains(target.GetNamespaces(), n) && s.wants(n) {
-			all = append(all, n)
-		}
-	}
-	slices.Sort(all)
 	return all, nil
 }
 
-// wants reports whether this process should replicate a namespace.
+func missing(namespace, cluster string) error {
+	return &Error{Kind: Unknown, What: fmt.Sprintf("there is no namespace %q in the %s", namespace, cluster),
+		Action: "create it there (zankv namespace create), or leave it out of --namespace"}
+}
+
+// wants reports whether the options name a namespace, or all of them.
 func (s *Syncer) wants(namespace string) bool {
 	return len(s.o.Namespaces) == 0 || slices.Contains(s.o.Namespaces, namespace)
 }
@@ -66,14 +74,14 @@ func unreachable(what string, nodes []string, err error) error {
 }
 
 // define makes sure that a namespace has its changefeed.
-func (s *Syncer) define(ctx context.Context, namespace string) error {
+func (s *Syncer) define(ctx context.Context, db client.Database) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*answerWithin)
 	defer cancel()
-	id := ChangefeedID(namespace, s.targetID)
+	id := ChangefeedID(db.Name, s.targetID)
 	for range 3 { // another process may create or change it at the same time
 		there, err := s.admin.Get(ctx, id)
 		if is(err, admin.NotFound) {
-			err = s.create(ctx, namespace)
+			err = s.create(ctx, db)
 		} else if err == nil {
 			err = s.adopt(ctx, &there.Spec)
 		}
@@ -90,14 +98,17 @@ func is(err error, code admin.Code) bool {
 	return errors.As(err, &known) && known.Code == code
 }
 
-func (s *Syncer) create(ctx context.Context, namespace string) error {
-	spec := changefeed.Spec{ID: ChangefeedID(namespace, s.targetID), Namespace: namespace, SinkURI: s.sinkURI(nil), Runner: changefeed.RunBySyncer, Digests: true}
+func (s *Syncer) create(ctx context.Context, db client.Database) error {
+	spec := changefeed.Spec{
+		ID: ChangefeedID(db.Name, s.targetID), Namespace: db.Name, SinkURI: s.sinkURI(s.homeConfig(db)),
+		Runner: changefeed.RunBySyncer, Digests: true,
+	}
 	spec.SetDefaults()
 	made, err := s.admin.Create(ctx, spec)
 	if err != nil {
 		return err
 	}
-	s.log.Info("a changefeed was defined", "changefeed", made.Spec.ID, "namespace", namespace, "partitions", made.Partitions, "sink", made.Spec.SinkURI)
+	s.log.Info("a changefeed was defined", "changefeed", made.Spec.ID, "namespace", db.Name, "partitions", made.Partitions, "sink", made.Spec.SinkURI)
 	return nil
 }
 
@@ -222,26 +233,32 @@ func (s *Syncer) updateInPause(ctx context.Context, id string, change admin.Chan
 // was set up anew, all of them are gone, and it defines them again.
 func (s *Syncer) look(ctx context.Context) error {
 	all, err := s.namespaces(ctx)
-	if err != nil {
+	if all == nil && err != nil {
 		return err
 	}
+	return errors.Join(err, s.defineAll(ctx, all))
+}
+
+func (s *Syncer) defineAll(ctx context.Context, all []client.Database) error {
 	known := s.known()
 	if n := s.registry.Restarts(); n != s.restarts {
 		s.log.Warn("the source cluster was set up anew: its changefeeds are defined again", "source", s.sourceID)
 		s.restarts = n
 		clear(known)
 	}
-	maps.DeleteFunc(known, func(n string, _ bool) bool { return !slices.Contains(all, n) })
+	maps.DeleteFunc(known, func(n string, _ bool) bool {
+		return !slices.ContainsFunc(all, func(db client.Database) bool { return db.Name == n })
+	})
 	var errs []error
-	for _, n := range all {
-		if known[n] {
+	for _, db := range all {
+		if known[db.Name] {
 			continue
 		}
-		if err := s.define(ctx, n); err != nil {
+		if err := s.define(ctx, db); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		known[n] = true
+		known[db.Name] = true
 	}
 	s.setKnown(known)
 	return errors.Join(errs...)

@@ -6,7 +6,7 @@
 // runs a worker.Manager over the source's registry (package remote). So several processes with the
 // same source and target share the partitions. If one of them ends, loses its connection or hangs,
 // another continues its partitions. Package replay writes the changes and applies each exactly
-// once.
+// once. Each database of a namespace has a changefeed too, whose writers create it in the target.
 //
 //	source ─ feed ─▶ worker ─ replay.Sink ─▶ target
 //	  ▲  └─ registry ─┘  └─ figures ─▶ HTTP

@@ -3,7 +3,6 @@ package syncer
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
@@ -26,9 +25,14 @@ func (s *Syncer) normalInit(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, target.Close()) }()
-	for _, namespace := range slices.Sorted(slices.Values(all)) {
+	for _, db := range all {
+		namespace := db.Name
 		if f := s.registry.View().Feeds[ChangefeedID(namespace, s.targetID)]; f != nil && len(f.Owners) > 0 {
 			s.log.Warn("normal init: left out, because changes are being sent already", "namespace", namespace)
+			continue
+		}
+		if err := s.openDatabase(ctx, namespace); err != nil {
+			s.log.Warn("normal init: left out, because the target can't take it", "namespace", namespace, "err", err)
 			continue
 		}
 		done, err := equal.Adopt(ctx, source, target, namespace, equal.AdoptOptions{})

@@ -37,6 +37,8 @@ type sink struct {
 	all  *sinks
 	mu   sync.Mutex
 	open map[uint32]*writer // by partition
+	// prepare makes the target ready for a namespace, before each writer is opened.
+	prepare func(ctx context.Context, namespace string) error
 }
 
 func (s *sinks) watch(spec *changefeed.Spec, opened *replay.Sink) *sink {
@@ -67,6 +69,9 @@ func (s *sink) Close() error {
 
 // Open implements changefeed.Sink.
 func (s *sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
+	if err := s.prepare(ctx, t.Spec.Namespace); err != nil {
+		return nil, err
+	}
 	w, err := s.Sink.Open(ctx, t)
 	if err != nil {
 		return nil, err

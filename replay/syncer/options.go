@@ -23,7 +23,7 @@ type Options struct {
 	// Source and Target are the gRPC addresses (host:port) of any nodes of the two clusters.
 	Source, Target []string
 	// Namespaces are the namespaces to replicate. If empty, these are all that both clusters have,
-	// including later ones.
+	// including later ones. A namespace includes its databases, which are created in the target.
 	Namespaces []string
 	// Name is shown as the owner of partitions. Each process should have its own. The default is
 	// made of the host name and the process id.
@@ -50,7 +50,7 @@ type Options struct {
 	// Dial are additional gRPC options. If there are none, connections are not encrypted.
 	Dial   []grpc.DialOption
 	Logger *slog.Logger
-	// LookEvery is how often the process looks for new namespaces (5 s).
+	// LookEvery is how often the process looks for new namespaces and databases (1 s).
 	LookEvery time.Duration
 }
 
@@ -64,7 +64,7 @@ func (o *Options) setDefaults() error {
 	}
 	o.Name = cmp.Or(o.Name, "syncer@"+host+":"+strconv.Itoa(os.Getpid()))
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, worker.DefaultBudget)
-	o.LookEvery = cmp.Or(o.LookEvery, 5*time.Second)
+	o.LookEvery = cmp.Or(o.LookEvery, time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -16,7 +16,9 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/meta/remote"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay"
 )
 
@@ -26,6 +28,8 @@ type Syncer struct {
 	log                *slog.Logger
 	began              time.Time
 	sourceID, targetID string // cluster ids
+	// atStart is the source's first topology.
+	atStart *replaypb.TopologyResponse
 
 	registry *remote.Registry
 	admin    *admin.Client
@@ -81,7 +85,11 @@ func Open(ctx context.Context, o Options) (_ *Syncer, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return s, s.look(ctx)
+	all, err := s.namespaces(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.defineAll(ctx, all)
 }
 
 // sayAfter is how long the target may be silent before a warning is logged.
@@ -100,6 +108,9 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	if s.sourceID, err = s.registry.Ready(ctx); err != nil {
 		return unreachable("source", s.o.Source, err)
 	}
+	if s.atStart, err = s.source.Topology(ctx, ""); err != nil {
+		return unreachable("source", s.o.Source, err)
+	}
 	slow := time.AfterFunc(sayAfter, func() {
 		s.log.Warn("the target cluster hasn't answered yet; it is asked again and again", "nodes", strings.Join(s.o.Target, ","))
 	})
@@ -115,9 +126,14 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// takes reports whether this process should run a changefeed.
+// takes reports whether this process should run a changefeed. The answer must never change. So the
+// name decides whether a namespace that came after the start is a database.
 func (s *Syncer) takes(spec *changefeed.Spec) bool {
-	return spec.ID == ChangefeedID(spec.Namespace, s.targetID) && s.wants(spec.Namespace)
+	home := homeByName(spec.Namespace)
+	if slices.Contains(s.atStart.GetNamespaces(), spec.Namespace) {
+		home = client.DatabaseOf(s.atStart, spec.Namespace).Home
+	}
+	return spec.ID == ChangefeedID(spec.Namespace, s.targetID) && (s.wants(spec.Namespace) || s.wants(home))
 }
 
 func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
@@ -125,7 +141,9 @@ func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.sinks.watch(spec, sink), nil
+	watched := s.sinks.watch(spec, sink)
+	watched.prepare = s.openDatabase
+	return watched, nil
 }
 
 // Source and Target return the ids of the clusters.

@@ -30,8 +30,9 @@ type side struct {
 	replaypb.UnimplementedReplayServer
 	cluster, address string
 	registry         changefeed.Registry
-	former           atomic.Bool            // its node doesn't know UpdateRequest.Restart
-	afterGet         atomic.Pointer[func()] // runs once, before the answer to the next Get is sent
+	former           atomic.Bool                       // its node doesn't know UpdateRequest.Restart
+	afterGet         atomic.Pointer[func()]            // runs once, before the answer to the next Get is sent
+	databases        atomic.Pointer[map[string]uint32] // nil: its node doesn't name them
 	mu               struct {
 		sync.Mutex
 		namespaces []string
@@ -100,7 +101,11 @@ func (s *side) set(namespaces ...string) {
 
 // Topology implements the service.
 func (s *side) Topology(context.Context, *replaypb.TopologyRequest) (*replaypb.TopologyResponse, error) {
-	return &replaypb.TopologyResponse{Cluster: s.cluster, Namespaces: s.names()}, nil
+	top := &replaypb.TopologyResponse{Cluster: s.cluster, Namespaces: s.names()}
+	if databases := s.databases.Load(); databases != nil {
+		top.Databases, top.NamesDatabases = *databases, true
+	}
+	return top, nil
 }
 
 // nothing is a source whose log isn't retained.
