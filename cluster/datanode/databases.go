@@ -59,3 +59,9 @@ func (n *Node) openDatabaseForPeer(ctx context.Context, namespace string, number
 	return problem.New(kind, "replay: cluster %s can't create database %d of %s: %v",
 		n.opts.ClusterID, number, namespace, err)
 }
+
+// storedNamespace reads a namespace from the metadata store itself. Unlike a view, it misses nothing
+// that was stored before the call. The error is meta.ErrNotFound if there is none.
+func storedNamespace(ctx context.Context, store meta.Catalog, name string) (meta.Namespace, error) {
+	return store.Update(ctx, name, func(*meta.Namespace) error { return nil })
+}

@@ -297,6 +297,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.watchEtcd(ctx) })
 	group.Go(func() error { return n.watchSpace(ctx) })
 	group.Go(func() error { return n.followPlacement(ctx) })
+	group.Go(func() error { return n.roles.inherit(ctx) })
 	group.Go(func() error { return n.openLateStores(ctx) })
 	group.Go(func() error { return n.deleteRemoved(ctx) })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -33,13 +35,19 @@ const (
 // Each partition keeps its role in its log, so roles asks the leaders.
 type roles struct {
 	self  meta.NodeID
-	meta  meta.Watcher
+	meta  meta.Store
 	table *table
 	nodes *http.Client // for the other nodes' HTTP APIs
+	mu    struct {
+		sync.Mutex
+		homes map[int64]partition.HomeRole // by a database's magic code
+	}
 }
 
-func newRoles(self meta.NodeID, m meta.Watcher, t *table, dial direct.Dial) *roles {
-	return &roles{self: self, meta: m, table: t, nodes: direct.HTTP(rolesAtOnce, dial)}
+func newRoles(self meta.NodeID, m meta.Store, t *table, dial direct.Dial) *roles {
+	s := &roles{self: self, meta: m, table: t, nodes: direct.HTTP(rolesAtOnce, dial)}
+	s.mu.homes = map[int64]partition.HomeRole{}
+	return s
 }
 
 func (s *roles) routes(mux *http.ServeMux) {
@@ -59,6 +67,9 @@ type roleReply struct {
 	// after it. It is empty if there never was a switch.
 	Position string      `json:"position,omitempty"`
 	Leader   meta.NodeID `json:"leader_node_id,omitempty"`
+	// Databases has bit n set if the leader's node knows database n of the namespace. Only the answer
+	// for a single partition has it.
+	Databases uint16 `json:"database_bits,omitempty"`
 	// Error is the reason why the role isn't known. The other fields are empty then.
 	Error string `json:"error,omitempty"`
 }
@@ -100,10 +111,10 @@ func parseRole(req *http.Request) (want roleRequest, err error) {
 	return want, err
 }
 
-// role answers /synceronly[?namespace=<name>] for every partition of the cluster. POST with
-// enable=true|false switches who may write; GET returns the current role. A repeated request
-// changes nothing, and any node can be asked. Status 503 means that some partitions couldn't be
-// reached; the others have been switched.
+// role answers /synceronly[?namespace=<name>] for every partition of the cluster, or of a namespace
+// and its databases. POST with enable=true|false switches who may write; GET returns the current
+// role. A repeated request changes nothing, and any node can be asked. Status 503 means that some
+// partitions couldn't be reached; the others have been switched.
 func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
@@ -115,7 +126,21 @@ func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 		refuse(w, http.StatusNotFound, err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), roleWait)
+	all := s.rolesOf(req.Context(), ids, want)
+	all = append(all, s.rolesOf(req.Context(), s.missedDatabases(req.Context(), ids, all, want), want)...)
+	for i := range all {
+		all[i].Databases = 0
+	}
+	if answer := summarize(all); answer.Message != "" {
+		replyStatus(w, http.StatusServiceUnavailable, answer)
+	} else {
+		reply(w, answer)
+	}
+}
+
+// rolesOf asks several partitions in parallel.
+func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []roleReply {
+	ctx, cancel := context.WithTimeout(ctx, roleWait)
 	defer cancel()
 	all := make([]roleReply, len(ids))
 	var group errgroup.Group
@@ -127,11 +152,7 @@ func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 		})
 	}
 	_ = group.Wait() // each reply carries its own error
-	if answer := summarize(all); answer.Message != "" {
-		replyStatus(w, http.StatusServiceUnavailable, answer)
-	} else {
-		reply(w, answer)
-	}
+	return all
 }
 
 func summarize(all []roleReply) rolesReply {
@@ -154,12 +175,12 @@ func summarize(all []roleReply) rolesReply {
 	return r
 }
 
-// partitionsNamed returns a namespace's partitions in order, or those of all namespaces if the name
-// is empty.
+// partitionsNamed returns the partitions of a namespace and its databases in order, or those of all
+// namespaces if the name is empty.
 func partitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, error) {
 	var ids []meta.PartitionID
 	for name, ns := range view.Namespaces {
-		if namespace != "" && name != namespace {
+		if namespace != "" && name != namespace && database.Home(name, ns.Database) != namespace {
 			continue
 		}
 		for i := range ns.Partitions {
@@ -193,7 +214,7 @@ func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 	view := s.meta.View()
 	ns := view.Namespaces[id.Namespace]
 	if ns == nil || id.Number >= len(ns.Partitions) {
-		return roleReply{}, fmt.Errorf("partition %s was removed", id)
+		return roleReply{}, fmt.Errorf("partition %s was removed, or this node's metadata is behind", id)
 	}
 	leader := s.table.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
 	if leader == s.self {
@@ -254,6 +275,9 @@ func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
 	case err != nil:
 		refuse(w, http.StatusServiceUnavailable, err)
 	default:
+		if id, err := meta.ParsePartitionID(got.Partition); err == nil {
+			got.Databases = databasesOf(s.meta.View(), id.Namespace)
+		}
 		reply(w, got)
 	}
 }

@@ -77,6 +77,9 @@ func (ld *leader) admits(l *lane, req *command.Request) bool {
 	if write && (ld.roleless || l.ahead == nil && ld.flights.full(l.task != nil || isLarge(req))) {
 		return false
 	}
+	if req.Spec == switchRole && !l.task.gone && ld.inherits() {
+		return false
+	}
 	if ld.flights.barrier || flags&command.OnFeed != 0 && ld.flights.groups != nil {
 		return false
 	}

@@ -35,9 +35,10 @@ type tenure struct {
 	offers  []offer // keys to offer to the commands that wait for them
 
 	role     store.Role
-	roleless bool   // has no role yet, or must be closed: clients' writes wait until the configured one is applied
-	settled  bool   // the other replicas know that the partition wasn't down (see returning)
-	initial  *batch // brings the configured role, or tells them that
+	roleless bool     // has no role yet, or must be closed: clients' writes wait until the configured one is applied
+	home     HomeRole // as of the last readRole
+	settled  bool     // the other replicas know that the partition wasn't down (see returning)
+	initial  *batch   // brings the configured role, or tells them that
 }
 
 func newTenure() tenure { return tenure{waitedFor: make(map[string]bool)} }

@@ -96,6 +96,10 @@ type Options struct {
 	Settings
 	// SyncerOnly is the initial role of a partition whose role was never switched (see SetRole).
 	SyncerOnly bool
+	// HomeRole is nil unless the partition belongs to a database of another namespace. It returns that
+	// namespace's role, which goes before SyncerOnly. It must not block, and its result may change only
+	// once, from HomeUnknown. Until then a partition that was never switched admits no write.
+	HomeRole func() HomeRole
 	// StartClosed lets only the syncer write after the partition was down. The first leader since then
 	// switches the role. A replica that restarts while others serve changes nothing.
 	StartClosed bool

@@ -11,6 +11,20 @@ import (
 // switchRole has the flags of a switch. It isn't a write, because it may come before the first role.
 var switchRole = &command.Spec{Name: "role", Flags: command.Barrier}
 
+// HomeRole is the role of the namespace that a database belongs to.
+type HomeRole uint8
+
+// The roles of a home. HomeUnswitched leaves the role to Options.SyncerOnly, as the home itself does.
+const (
+	HomeUnknown HomeRole = iota
+	HomeUnswitched
+	HomeOpen
+	HomeClosed
+)
+
+// NoteHomeRole tells the replica that Options.HomeRole has its result.
+func (r *Replica) NoteHomeRole() { r.box.call(r.lead.giveRole) }
+
 // SetRole switches who may write. With syncerOnly, clients' writes are refused with
 // command.ErrSyncerOnly. The switch is a barrier: all earlier writes are settled before it is
 // proposed, and later ones are evaluated after it is applied. So no client's write takes effect
@@ -25,11 +39,12 @@ func (r *Replica) SetRole(ctx context.Context, syncerOnly bool) (store.Role, err
 	return r.roleAfter(ctx, r.lead.switchTask(syncerOnly, &role), &role)
 }
 
-// LeaderRole returns the partition's current role, after confirming that this replica leads. Errors
-// are SetRole's.
+// LeaderRole returns the partition's current role, after confirming that this replica leads. If the
+// partition is about to get a role, it waits for that. Errors are SetRole's.
 func (r *Replica) LeaderRole(ctx context.Context) (store.Role, error) {
 	var role store.Role
-	return r.roleAfter(ctx, &task{spec: readTask, run: func(l *lane, req *command.Request) {
+	given := func() bool { return !r.lead.roleless }
+	return r.roleAfter(ctx, &task{spec: readTask, free: given, run: func(l *lane, req *command.Request) {
 		role = r.lead.role
 		r.lead.answerRead(l, req)
 	}}, &role)
@@ -90,22 +105,51 @@ func (ld *leader) settleRole(b *batch, outcome command.Outcome) {
 
 func (ld *leader) readRole() (err error) {
 	ld.role, err = ld.applier.store.Role()
-	ld.roleless = ld.role.Since.IsZero() && ld.opts.SyncerOnly || ld.returning.maybe && !ld.role.SyncerOnly
+	if ld.home = HomeUnswitched; ld.opts.HomeRole != nil {
+		ld.home = ld.opts.HomeRole()
+	}
+	first := ld.role.Since.IsZero() && (ld.opts.SyncerOnly || ld.home != HomeUnswitched)
+	ld.roleless = first || ld.returning.maybe && !ld.role.SyncerOnly
 	return err
 }
 
-// giveRole proposes the configured role for a partition that never had a switch, or that was down.
-// It needs no barrier, because no write is admitted before the role is applied. If the partition
+// inherits reports whether a database's partition has yet to get its first role. A switch waits until
+// then. Otherwise the home's earlier role could be proposed behind it.
+func (ld *leader) inherits() bool {
+	return ld.roleless && ld.opts.HomeRole != nil && ld.role.Since.IsZero()
+}
+
+// awaitsHome reports whether the first role depends on a home's role that is still unknown.
+func (ld *leader) awaitsHome() bool {
+	if !ld.inherits() || ld.returning.maybe || ld.home != HomeUnknown {
+		return false
+	}
+	if ld.opts.HomeRole() == HomeUnknown {
+		return true
+	}
+	if err := ld.readRole(); err != nil {
+		ld.opts.Fatal(err)
+		return true
+	}
+	ld.retry = true
+	return false
+}
+
+// giveRole proposes the first role for a partition that never had a switch, and closes one that was
+// down. It needs no barrier, because no write is admitted before the role is applied. If the partition
 // wasn't down, giveRole tells that to the other replicas. A dropped proposal is repeated.
 func (ld *leader) giveRole() {
+	if !ld.servingNow() || ld.awaitsHome() {
+		return
+	}
 	continues := ld.opts.StartClosed && !ld.returning.maybe && !ld.settled
-	if !ld.roleless && !continues || ld.initial != nil || !ld.servingNow() {
+	if !ld.roleless && !continues || ld.initial != nil {
 		return
 	}
 	ld.proposer.takeBackOffer()
 	b := ld.evaluator.openBatch()
 	if ld.roleless {
-		b.Put(store.RoleChange(true))
+		b.Put(store.RoleChange(ld.returning.maybe || ld.home != HomeOpen))
 		b.role = new(store.Role)
 	} else {
 		state := ld.applier.store.State()
