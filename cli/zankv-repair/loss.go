@@ -4,12 +4,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
@@ -32,12 +35,12 @@ Examples:
    zankv-repair loss --file unsent.jsonl --survivor 10.2.0.1:12382 --replay
 
 Exit codes: 0 nothing is missing, 1 writes are missing (with --replay: they are not all sent), 2 a mistake in the command line, 3 the log has them no longer, 4 the survivor never received anything from
-that cluster, 5 a cluster didn't answer.`,
+that cluster, 5 a cluster didn't answer, or the file lacks a database.`,
 		Flags: []cli.Flag{
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that was lost and is back"),
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --cluster"},
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served meanwhile"),
-			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
+			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			&cli.BoolFlag{Name: "replay", Usage: "send the writes that are safe"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask before --replay"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
@@ -54,45 +57,65 @@ func runLoss(c *cli.Context) error {
 	if c.IsSet("file") == c.IsSet("cluster") {
 		return failure.Misuse(errors.New("loss: give either --cluster or --file"))
 	}
-	survivor, done, err := openCluster(c, "survivor")
+	survivor, err := dial(c, "survivor")
 	if err != nil {
 		return err
 	}
-	defer done()
-	var from loss.Source
+	defer survivor.Close()
+	var lost *loss.Lost
 	if c.IsSet("file") {
-		if from, err = loss.OpenFile(c.String("file")); err != nil {
-			return err
-		}
+		lost, err = loss.InFiles(c.Context, c.String("file"), c.String("namespace"), c.IsSet("namespace"), survivor)
 	} else {
-		lost, done, err := openCluster(c, "cluster")
-		if err != nil {
+		var cluster *client.Cluster
+		if cluster, err = dial(c, "cluster"); err != nil {
 			return err
 		}
-		defer done()
-		from = loss.Running{Live: lost}
+		defer cluster.Close()
+		lost, err = loss.InCluster(c.Context, cluster, c.String("namespace"), survivor)
 	}
-	if from.Cluster() == survivor.Cluster() {
-		return failure.New(failure.Invalid, "name nodes of two clusters", "both are cluster %s", from.Cluster())
-	}
-	missing, covered, size := uint64(0), uint64(0), int64(0)
-	err = loss.Find(c.Context, from, survivor, func(w *loss.Write) error {
-		missing, size = missing+1, size+int64(len(w.JSON))
-		if w.Covered.Time != 0 {
-			covered++
-		}
-		return showWrite(c, w)
-	})
-	if err != nil || missing == 0 {
+	if err != nil {
 		return err
 	}
+	return showLoss(c, lost)
+}
+
+// showLoss lists the missing writes of each database, and sends them if --replay says so. A database
+// whose log can't be read doesn't hide the others.
+func showLoss(c *cli.Context, lost *loss.Lost) error {
+	var replays []*loss.Replay
+	missing, covered, unread := uint64(0), uint64(0), lost.Unread
+	for _, d := range lost.Databases {
+		r := &loss.Replay{Database: d, Password: c.String("password")}
+		err := d.Find(c.Context, func(w *loss.Write) error {
+			missing, r.Bytes = missing+1, r.Bytes+int64(len(w.JSON))
+			if w.Covered.Time != 0 {
+				covered++
+			}
+			return showWrite(c, d, w)
+		})
+		switch {
+		case err != nil && (len(lost.Databases) == 1 || c.Context.Err() != nil):
+			return err
+		case err != nil:
+			unread = errors.Join(unread, fmt.Errorf("%s: %w", d.Name, err))
+		case r.Bytes > 0:
+			replays = append(replays, r)
+		}
+	}
+	if missing == 0 {
+		return unread
+	}
 	if !c.Bool("json") {
-		fmt.Fprintf(c.App.ErrWriter, "%s never reached %s; later writes cover %d\n", term.Count(missing, "write"), survivor.Cluster(), covered)
+		fmt.Fprintf(c.App.ErrWriter, "%s never reached %s; later writes cover %d\n", term.Count(missing, "write"), lost.Survivor, covered)
 	}
-	if !c.Bool("replay") {
-		return &failure.Failure{Code: failure.Differ}
+	var err error = &failure.Failure{Code: failure.Differ}
+	if c.Bool("replay") {
+		err = replay(c, lost.Survivor, replays)
 	}
-	return replay(c, &loss.Replay{From: from, Survivor: survivor, Bytes: size})
+	if unread != nil && (err == nil || failure.Of(err).Code == failure.Differ) {
+		return unread
+	}
+	return err
 }
 
 func openCluster(c *cli.Context, flag string) (*contents.Live, func(), error) {
@@ -108,7 +131,7 @@ func openCluster(c *cli.Context, flag string) (*contents.Live, func(), error) {
 	return l, func() { peer.Close() }, nil
 }
 
-func showWrite(c *cli.Context, w *loss.Write) error {
+func showWrite(c *cli.Context, d *loss.Database, w *loss.Write) error {
 	cover := ""
 	if w.Covered.Time != 0 {
 		cover = fmt.Sprintf("%d@%s", w.Covered.Time, w.Covered.Cluster)
@@ -120,32 +143,41 @@ func showWrite(c *cli.Context, w *loss.Write) error {
 	if cover != "" {
 		said = fmt.Sprintf("covered by a write of %s by %s", time.Unix(0, w.Covered.Time).UTC().Format("2006-01-02T15:04:05.000Z07:00"), w.Covered.Cluster)
 	}
-	_, err := fmt.Fprintf(c.App.Writer, "%-4d%s  %s\n", w.Line.Stamp.Partition, w.Text[:len(w.Text)-1], said)
+	database := ""
+	if d.Number != 0 {
+		database = d.Name + "-"
+	}
+	_, err := fmt.Fprintf(c.App.Writer, "%s%-4d%s  %s\n", database, w.Line.Stamp.Partition, w.Text[:len(w.Text)-1], said)
 	return err
 }
 
-func replay(c *cli.Context, r *loss.Replay) error {
-	if err := program.Confirm(c, "Send the missing writes of keys that nobody has written in "+r.Survivor.Cluster()+" since?"); err != nil {
+func showLeft(c *cli.Context, d *loss.Database, key []byte, why string) error {
+	row, in := map[string]any{"left": why}, ""
+	if d.Number != 0 {
+		row["namespace"], in = d.Name, " in "+d.Name
+	}
+	if c.Bool("json") {
+		return feeds.JSONLine(c.App.Writer, named(key, row))
+	}
+	_, err := fmt.Fprintf(c.App.Writer, "left alone: %q%s: %s\n", key, in, why)
+	return err
+}
+
+func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
+	if err := program.Confirm(c, "Send the missing writes of keys that nobody has written in "+survivor+" since?"); err != nil {
 		return err
 	}
-	client, err := r.Survivor.Peer.Redis(c.Context, r.Survivor.Namespace, c.String("password"))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	r.Client = client
-	left := uint64(0)
-	r.Left = func(key []byte, why string) error {
-		left++
-		if c.Bool("json") {
-			return feeds.JSONLine(c.App.Writer, named(key, map[string]any{"left": why}))
+	sent, left := uint64(0), uint64(0)
+	for _, r := range all {
+		r.Left = func(key []byte, why string) error {
+			left++
+			return showLeft(c, r.Database, key, why)
 		}
-		_, err := fmt.Fprintf(c.App.Writer, "left alone: %q: %s\n", key, why)
-		return err
-	}
-	sent, err := r.Run(c.Context)
-	if err != nil {
-		return err
+		keys, err := r.Run(c.Context)
+		if err != nil {
+			return err
+		}
+		sent += keys
 	}
 	if c.Bool("json") {
 		err = feeds.JSONLine(c.App.Writer, map[string]any{"sent": sent, "left": left})
@@ -164,8 +196,10 @@ func exportCommand() *cli.Command {
 		Usage:     "save the writes of a cluster that another one lacks, while the cluster can be reached",
 		UsageText: "zankv-repair export FILE --cluster HOST:GRPC[,…] --survivor HOST:GRPC[,…]|--since PLACE [--namespace NAME]",
 		Description: `Writes the changes to a file, as zankv-cdc tail prints them. zankv-cdc verify FILE checks it, and loss --file FILE reads it.
+Database N of the namespace goes to FILE.dbN. Keep these files together: loss --file FILE reads them all.
 
 Without a way to the survivor, --since says where they begin: a time, or the positions in the report of failover, as 0=2-1041,1=2-99.
+Positions count for database 0. Of the other databases, the whole log is saved then.
 
 Examples:
    zankv-repair export unsent.jsonl --cluster 10.1.0.1:12382 --survivor 10.2.0.1:12382
@@ -174,7 +208,7 @@ Examples:
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that lacks the writes"),
 			&cli.StringFlag{Name: "since", Usage: "`PLACE` where they begin, if the survivor can't be reached"},
-			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
+			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			jsonFlag(), timeoutFlag(0),
 		},
 		Action: continuing(runExport),
@@ -188,38 +222,45 @@ func runExport(c *cli.Context) error {
 	if c.IsSet("since") == c.IsSet("survivor") {
 		return failure.Misuse(errors.New("export: give either --survivor or --since"))
 	}
-	from, done, err := openCluster(c, "cluster")
+	cluster, err := dial(c, "cluster")
 	if err != nil {
 		return err
 	}
-	defer done()
-	partitions, err := exported(c, from)
+	defer cluster.Close()
+	files, err := loss.Export(c.Context, cluster, c.String("namespace"), c.Args().First(),
+		func(from *contents.Live) ([]tail.Partition, error) { return exported(c, from) })
 	if err != nil {
 		return err
 	}
-	path := c.Args().First()
-	size, err := loss.Export(c.Context, from, partitions, path)
-	if err != nil {
-		return err
+	for _, f := range files {
+		if c.Bool("json") {
+			err = feeds.JSONLine(c.App.Writer, map[string]any{"file": f.Path, "bytes": f.Size})
+		} else {
+			_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", f.Path, term.Bytes(f.Size))
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, map[string]any{"file": path, "bytes": size})
-	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", path, term.Bytes(size))
-	return err
+	return nil
 }
 
-// exported returns the partitions, and where their missing writes begin.
+// exported returns the partitions of a database, and where their missing writes begin.
 func exported(c *cli.Context, from *contents.Live) ([]tail.Partition, error) {
 	if c.IsSet("survivor") {
-		survivor, done, err := openCluster(c, "survivor")
+		survivor, err := dial(c, "survivor")
 		if err != nil {
 			return nil, err
 		}
-		defer done()
+		defer survivor.Close()
 		return loss.Missing(c.Context, from, survivor)
 	}
-	places, err := tail.ParsePlaces(c.String("since"), tail.CheckFrom)
+	since := c.String("since")
+	_, _, noPosition := event.ParsePositionOf(strings.TrimSpace(since))
+	if from.Namespace != c.String("namespace") && (noPosition == nil || strings.Contains(since, "=")) {
+		since = "earliest" // the positions are those of database 0
+	}
+	places, err := tail.ParsePlaces(since, tail.CheckFrom)
 	if err != nil {
 		return nil, misused(c, "since", err)
 	}

@@ -6,6 +6,9 @@
 // read from the cluster, or from a file that Export has written while the cluster could be reached.
 // A missing write is covered if the survivor has a later write of the same register.
 //
+// Each database of a namespace has its own log. If the survivor has never seen a database, all of its
+// writes are missing.
+//
 // Invariants:
 //
 //  1. Each write that clients made in the lost cluster and that is missing is reported once. Writes
@@ -50,26 +53,28 @@ const (
 type Source interface {
 	// Cluster returns the lost cluster's id.
 	Cluster() string
+	// Database returns the name of the namespace or database whose events count.
+	Database() string
 	// Open returns the events behind the survivor's places, as lines of JSON.
 	Open(ctx context.Context, survivor *contents.Reach) (io.ReadCloser, error)
 }
 
 // Find calls found with each write that is missing in the survivor. Its argument is valid during the
 // call.
-func Find(ctx context.Context, from Source, survivor *contents.Live, found func(*Write) error) error {
-	reach, err := survivor.Reach(ctx)
+func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
+	reach, err := reachOf(ctx, d.survivor)
 	if err != nil {
 		return err
 	}
-	if !reach.Knows(from.Cluster()) {
-		return failure.New(failure.NotFound, "name the cluster that its changes went to", "cluster %s never received anything from %s", survivor.Cluster(), from.Cluster())
-	}
-	in, err := from.Open(ctx, reach)
+	in, err := d.From.Open(ctx, reach)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	f := &finder{begun: map[uint32]bool{}, reach: reach, survivor: survivor, cluster: from.Cluster(), found: found}
+	f := &finder{
+		begun: map[uint32]bool{}, reach: reach, survivor: d.survivor, found: found,
+		cluster: d.From.Cluster(), database: d.From.Database(),
+	}
 	lines := bufio.NewReaderSize(in, 64<<10)
 	for {
 		line, err := lines.ReadBytes('\n')
@@ -93,8 +98,9 @@ func Find(ctx context.Context, from Source, survivor *contents.Live, found func(
 // finder collects missing writes, and compares them with the survivor.
 type finder struct {
 	reach    *contents.Reach
-	survivor *contents.Live
+	survivor *contents.Live // nil if it lacks the database
 	cluster  string
+	database string
 	found    func(*Write) error
 	parser   event.Parser
 	begun    map[uint32]bool // partitions of which a line was read
@@ -107,6 +113,9 @@ func (f *finder) add(line []byte) error {
 	l := &event.Line{}
 	if err := f.parser.Parse(line, l); err != nil {
 		return err
+	}
+	if l.Stamp.Namespace != f.database {
+		return nil
 	}
 	if l.Kind == event.LineFiltered {
 		return failure.New(failure.Invalid, "export it again, without a filter", "event %s was exported with a filter: it isn't known what is missing", l.Stamp.Position)
@@ -150,6 +159,9 @@ func (f *finder) begin(l *event.Line) error {
 
 // missing reports whether the survivor lacks a change.
 func (f *finder) missing(l *event.Line) (bool, error) {
+	if !f.reach.Knows(f.cluster) {
+		return true, nil
+	}
 	s, ok := f.reach.Way(f.cluster, l.Stamp.Partition, l.Mutation.Key)
 	if l.Mutation.Op == event.OpRange {
 		s, ok = f.reach.Least(f.cluster, l.Stamp.Partition)
@@ -184,9 +196,12 @@ func (f *finder) flush(ctx context.Context) error {
 		registers = append(registers, registersOf(&w.Line.Mutation)...)
 		ends = append(ends, len(registers))
 	}
-	versions, err := f.survivor.Registers(ctx, registers)
-	if err != nil {
-		return err
+	versions := make([]contents.Version, len(registers))
+	if f.survivor != nil {
+		var err error
+		if versions, err = f.survivor.Registers(ctx, registers); err != nil {
+			return err
+		}
 	}
 	first := 0
 	for i, w := range f.writes {

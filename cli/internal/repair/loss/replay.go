@@ -21,13 +21,14 @@ import (
 
 // Replay says how to send missing writes.
 type Replay struct {
-	From     Source
-	Survivor *contents.Live
-	Client   *redis.Client // of the survivor
+	Database *Database
+	Password string
 	// Bytes is the size of the missing writes, as Find reported them.
 	Bytes int64
 	// Left is called for each key whose writes aren't sent, with the reason.
 	Left func(key []byte, why string) error
+
+	client *redis.Client // of the survivor
 }
 
 // partBytes is the size of the writes that are held in memory at once.
@@ -35,12 +36,21 @@ const partBytes = 64 << 20
 
 // Run sends the missing writes of the keys that nobody has written in the survivor since. A key's
 // writes are applied in order to its content there, and the result is written by one command. It
-// returns the number of keys. Keys that were sent before aren't sent again.
+// returns the number of keys. Keys that were sent before aren't sent again. It creates the database
+// if the survivor lacks it.
 func (r *Replay) Run(ctx context.Context) (sent uint64, err error) {
+	d := r.Database
+	if err := d.create(ctx, r.Password); err != nil {
+		return 0, err
+	}
+	if r.client, err = d.peer.Redis(ctx, d.Name, r.Password); err != nil {
+		return 0, err
+	}
+	defer r.client.Close()
 	parts := uint64(1 + r.Bytes/partBytes)
 	for part := range parts {
 		keys := map[string][]*Write{}
-		err := Find(ctx, r.From, r.Survivor, func(w *Write) error {
+		err := d.Find(ctx, func(w *Write) error {
 			h := fnv.New64a()
 			h.Write(w.Line.Mutation.Key)
 			if h.Sum64()%parts == part {
@@ -72,13 +82,13 @@ func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why stri
 	if slices.ContainsFunc(writes, func(w *Write) bool { return !w.Replays }) {
 		return "a range of keys was removed at once", nil
 	}
-	err = apply.One(ctx, r.Client, nil, key, func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
-		states, err := r.Survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()}, [][]byte{key}, 0)
+	err = apply.One(ctx, r.client, nil, key, func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
+		states, err := r.Database.survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()}, [][]byte{key}, 0)
 		if err != nil {
 			return nil, err
 		}
 		if newest := states[0].Newest(); newest.Later(writes[0].Version) {
-			why = fmt.Sprintf("%s has a later write, of %s by %s", r.Survivor.Cluster(), time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano), newest.Cluster)
+			why = fmt.Sprintf("%s has a later write, of %s by %s", r.Database.survivor.Cluster(), time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano), newest.Cluster)
 			return nil, nil
 		}
 		now, err := apply.Read(ctx, tx, key)

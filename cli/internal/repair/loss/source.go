@@ -1,19 +1,17 @@
 package loss
 
 import (
-	"bufio"
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"os"
+	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
+	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // giveUp is how long a partition's replicas are looked for.
@@ -22,13 +20,39 @@ const giveUp = 15 * time.Second
 // Running is the lost cluster, which runs again.
 type Running struct{ *contents.Live }
 
+// Database implements Source.
+func (r Running) Database() string { return r.Namespace }
+
 // Open implements Source.
 func (r Running) Open(ctx context.Context, survivor *contents.Reach) (io.ReadCloser, error) {
+	if !survivor.Knows(r.Cluster()) {
+		if err := r.retainsEvents(ctx); err != nil {
+			return nil, err
+		}
+	}
 	var from []tail.Partition
 	for number := range uint32(r.Partitions()) {
 		from = append(from, tail.Partition{Number: number, From: behind(survivor, r.Cluster(), number)})
 	}
 	return r.lines(ctx, from)
+}
+
+// retainsEvents returns an error if a partition had events and retains none. Reading it from the
+// earliest event on would show nothing.
+func (r Running) retainsEvents(ctx context.Context) error {
+	all, err := r.Peer.Partitions(ctx, r.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, p := range all {
+		logs := slices.DeleteFunc(r.Peer.Logs(ctx, r.Namespace, p), func(l client.Log) bool { return l.Err != nil })
+		retains := func(l client.Log) bool { return l.Last.IsZero() || l.Oldest.Compare(l.Last) < 0 }
+		if len(logs) > 0 && !slices.ContainsFunc(logs, retains) {
+			return failure.New(failure.Compacted, "compare the contents with diff instead",
+				"the log of partition %d has none of its writes any more, and all are missing", p.Number)
+		}
+	}
+	return nil
 }
 
 // behind returns where a partition's log goes on that the survivor doesn't have. The event there may
@@ -69,63 +93,17 @@ func (p *pipe) Close() error {
 	return p.PipeReader.Close()
 }
 
-// File is a file that Export has written.
-type File struct{ path, cluster string }
-
-// OpenFile reads the cluster's id from an exported file.
-func OpenFile(path string) (*File, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, failure.New(failure.NotFound, "", "%w", err)
-	}
-	defer f.Close()
-	line, err := bufio.NewReader(f).ReadBytes('\n')
-	if errors.Is(err, io.EOF) && len(line) == 0 {
-		return nil, failure.New(failure.Invalid, "", "%s is empty: nothing was missing when it was exported", path)
-	}
-	var parser event.Parser
-	var l event.Line
-	if err = parser.Parse(line, &l); err != nil {
-		return nil, failure.New(failure.Invalid, "name a file that zankv-repair export wrote", "%s: %w", path, err)
-	}
-	return &File{path, l.Stamp.Cluster}, nil
-}
-
-// Cluster implements Source.
-func (f *File) Cluster() string { return f.cluster }
-
-// Open implements Source.
-func (f *File) Open(context.Context, *contents.Reach) (io.ReadCloser, error) { return os.Open(f.path) }
-
-// Export writes the events of a cluster from some places on into a file, as lines of JSON. The file
-// gets its name when it is whole. Nothing is replaced.
-func Export(ctx context.Context, from *contents.Live, partitions []tail.Partition, path string) (size int64, err error) {
-	if _, err := os.Lstat(path); err == nil {
-		return 0, failure.New(failure.Exists, "remove it, or name another file", "%s exists", path)
-	}
-	part, err := os.OpenFile(path+".part", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return 0, err
-	}
-	defer os.Remove(part.Name())
-	defer part.Close()
-	in, err := Running{from}.lines(ctx, partitions)
-	if err != nil {
-		return 0, err
-	}
-	defer in.Close()
-	if size, err = io.Copy(part, in); err != nil {
-		return 0, fmt.Errorf("export: %w", err)
-	}
-	if err := part.Sync(); err != nil {
-		return 0, err
-	}
-	return size, os.Link(part.Name(), path)
-}
-
 // Missing returns the places from which the survivor lacks the log of a cluster.
-func Missing(ctx context.Context, from, survivor *contents.Live) ([]tail.Partition, error) {
-	reach, err := survivor.Reach(ctx)
+func Missing(ctx context.Context, from *contents.Live, survivor *client.Cluster) ([]tail.Partition, error) {
+	top, err := from.Peer.Topology(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	d, err := openDatabase(ctx, clusterclient.DatabaseOf(top, from.Namespace), Running{from}, survivor)
+	if err != nil {
+		return nil, err
+	}
+	reach, err := reachOf(ctx, d.survivor)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,131 @@
+package loss
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	clusterclient "github.com/zankv/zankv/cluster/client"
+)
+
+// Lost is a namespace of the lost cluster.
+type Lost struct {
+	Survivor  string // the surviving cluster's id
+	Databases []*Database
+	// Unread names the databases whose log isn't at hand; nil if there are none.
+	Unread error
+}
+
+// Database is the log of one database of the lost cluster, and that database in the survivor.
+type Database struct {
+	clusterclient.Database
+	From     Source
+	peer     *client.Cluster
+	survivor *contents.Live // nil if the survivor lacks the database
+}
+
+// InCluster returns a namespace of a lost cluster that runs again.
+func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, survivor *client.Cluster,
+) (*Lost, error) {
+	top, err := cluster.Topology(ctx, namespace)
+	if err != nil {
+		return nil, fmt.Errorf("--cluster: %w", err)
+	}
+	all := clusterclient.Databases(top, namespace)
+	lost, err := newLost(ctx, top.Cluster, all[0].Home, survivor)
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range all {
+		live, err := contents.Open(ctx, cluster, one.Name)
+		if err != nil {
+			return nil, fmt.Errorf("--cluster: %w", err)
+		}
+		d, err := openDatabase(ctx, one, Running{live}, survivor)
+		if err != nil {
+			return nil, err
+		}
+		lost.Databases = append(lost.Databases, d)
+	}
+	return lost, nil
+}
+
+// newLost checks that the survivor has changes of a cluster in some database of the namespace home.
+// Otherwise it is the wrong cluster, and every write would count as missing.
+func newLost(ctx context.Context, cluster, home string, survivor *client.Cluster) (*Lost, error) {
+	top, err := survivor.Topology(ctx, home)
+	if err != nil {
+		return nil, fmt.Errorf("--survivor: %w", err)
+	}
+	if top.Cluster == cluster {
+		return nil, failure.New(failure.Invalid, "name nodes of two clusters", "both are cluster %s", cluster)
+	}
+	for _, d := range clusterclient.Databases(top, home) {
+		if ok, err := received(ctx, survivor, d.Name, cluster); ok || err != nil {
+			return &Lost{Survivor: top.Cluster}, err
+		}
+	}
+	return nil, failure.New(failure.NotFound, "name the cluster that its changes went to",
+		"cluster %s never received anything from %s", top.Cluster, cluster)
+}
+
+// received reports whether changes of a cluster ever came to a database of the survivor.
+func received(ctx context.Context, survivor *client.Cluster, name, cluster string) (bool, error) {
+	live, err := contents.Open(ctx, survivor, name)
+	if err != nil {
+		return false, err
+	}
+	reach, err := live.Reach(ctx)
+	return err == nil && reach.Knows(cluster), err
+}
+
+func openDatabase(ctx context.Context, of clusterclient.Database, from Source, survivor *client.Cluster,
+) (*Database, error) {
+	live, err := contents.Open(ctx, survivor, of.Name)
+	if err != nil && (of.Number == 0 || failure.Of(err).Code != failure.NotFound) {
+		return nil, fmt.Errorf("--survivor: %w", err)
+	}
+	return &Database{of, from, survivor, live}, nil
+}
+
+// reachOf returns how far a database has the changes of others. One that doesn't exist has none.
+func reachOf(ctx context.Context, survivor *contents.Live) (*contents.Reach, error) {
+	if survivor == nil {
+		return &contents.Reach{}, nil
+	}
+	return survivor.Reach(ctx)
+}
+
+// create creates the database in the survivor if it lacks it. It uses a write that changes nothing,
+// because nodes of every release create a database at its first write.
+func (d *Database) create(ctx context.Context, password string) error {
+	if d.survivor != nil {
+		return nil
+	}
+	home, err := d.peer.Redis(ctx, d.Home, password)
+	if err != nil {
+		return err
+	}
+	defer home.Close()
+	conn := home.Conn()
+	defer conn.Close()
+	if err = conn.Select(ctx, d.Number).Err(); err == nil {
+		err = conn.SetRange(ctx, "zankv-repair", 0, "").Err()
+	}
+	if err != nil {
+		return fmt.Errorf("creating database %s: %w", d.Name, err)
+	}
+	for began := time.Now(); ; { // another node may not know it yet
+		d.survivor, err = contents.Open(ctx, d.peer, d.Name)
+		if err == nil || failure.Of(err).Code != failure.NotFound || time.Since(began) > giveUp {
+			return err
+		}
+		if err := wait.For(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}

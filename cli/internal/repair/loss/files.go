@@ -1,0 +1,243 @@
+package loss
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	clusterclient "github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// pathOf returns the file of a database. Each has its own, because an earlier release would replay
+// all lines of a file into one database.
+func pathOf(path string, number int) string {
+	if number == 0 {
+		return path
+	}
+	return path + ".db" + strconv.Itoa(number)
+}
+
+// Exported is a file that Export has written.
+type Exported struct {
+	Path string
+	Size int64
+}
+
+// Export writes the events of a namespace into files, as lines of JSON: those of database 0 to path,
+// and those of database N to path.dbN. begin returns where the events of a database begin. The files
+// get their names when all are whole, and path comes last. Nothing is replaced.
+func Export(ctx context.Context, cluster *client.Cluster, namespace, path string,
+	begin func(*contents.Live) ([]tail.Partition, error),
+) (files []Exported, err error) {
+	top, err := cluster.Topology(ctx, namespace)
+	if err != nil {
+		return nil, fmt.Errorf("--cluster: %w", err)
+	}
+	for number := range database.Count {
+		if _, err := os.Lstat(pathOf(path, number)); err == nil {
+			return nil, failure.New(failure.Exists, "remove it, or name another file", "%s exists", pathOf(path, number))
+		}
+	}
+	all := clusterclient.Databases(top, namespace)
+	for _, d := range all {
+		from, err := contents.Open(ctx, cluster, d.Name)
+		if err != nil {
+			return nil, err
+		}
+		partitions, err := begin(from)
+		if err != nil {
+			return nil, err
+		}
+		f := Exported{Path: pathOf(path, d.Number-all[0].Number)}
+		defer os.Remove(f.Path + ".part")
+		if f.Size, err = write(ctx, from, partitions, f.Path+".part"); err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	for _, f := range slices.Backward(files) {
+		if err := os.Link(f.Path+".part", f.Path); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+func write(ctx context.Context, from *contents.Live, partitions []tail.Partition, path string) (size int64, err error) {
+	out, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	defer out.Close()
+	in, err := Running{from}.lines(ctx, partitions)
+	if err != nil {
+		return 0, err
+	}
+	defer in.Close()
+	if size, err = io.Copy(out, in); err != nil {
+		return 0, fmt.Errorf("export: %w", err)
+	}
+	return size, out.Sync()
+}
+
+// file is the lines of one database in a file.
+type file struct{ path, cluster, database string }
+
+// Cluster implements Source.
+func (f file) Cluster() string { return f.cluster }
+
+// Database implements Source.
+func (f file) Database() string { return f.database }
+
+// Open implements Source.
+func (f file) Open(context.Context, *contents.Reach) (io.ReadCloser, error) { return os.Open(f.path) }
+
+// fileSet is a file and those of further databases beside it.
+type fileSet struct {
+	cluster string
+	lines   map[string]file // by database
+	empty   []int           // the numbers of the databases whose file is empty
+}
+
+func readFiles(path string) (*fileSet, error) {
+	s := &fileSet{lines: map[string]file{}}
+	for number := range database.Count {
+		in, err := os.Open(pathOf(path, number))
+		if number > 0 && errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, failure.New(failure.NotFound, "", "%w", err)
+		}
+		err = s.read(in, number)
+		in.Close()
+		if err != nil {
+			return nil, failure.New(failure.Invalid, "name a file that zankv-repair export wrote",
+				"%s: %w", in.Name(), err)
+		}
+	}
+	if len(s.lines) == 0 {
+		return nil, failure.New(failure.Invalid, "", "%s is empty: nothing was missing when it was exported", path)
+	}
+	return s, nil
+}
+
+// read notes the databases of a file's lines. The output of other programs may have several.
+func (s *fileSet) read(in *os.File, number int) error {
+	var parser event.Parser
+	var l event.Line
+	for lines, first := bufio.NewReaderSize(in, 64<<10), true; ; first = false {
+		line, err := lines.ReadBytes('\n')
+		if errors.Is(err, io.EOF) && len(line) == 0 {
+			if first {
+				s.empty = append(s.empty, number)
+			}
+			return nil
+		}
+		if err == nil || errors.Is(err, io.EOF) {
+			err = parser.Parse(line, &l)
+		}
+		if err != nil {
+			return err
+		}
+		if s.cluster == "" {
+			s.cluster = l.Stamp.Cluster
+		}
+		if l.Stamp.Cluster != s.cluster {
+			return fmt.Errorf("a line is of cluster %s, and earlier ones are of %s", l.Stamp.Cluster, s.cluster)
+		}
+		if other, ok := s.lines[l.Stamp.Namespace]; ok && other.path != in.Name() {
+			return fmt.Errorf("%s has lines of %s, too", other.path, l.Stamp.Namespace)
+		}
+		s.lines[l.Stamp.Namespace] = file{in.Name(), s.cluster, l.Stamp.Namespace}
+	}
+}
+
+// InFiles returns a namespace of a lost cluster from the files that Export has written to path. With
+// rename, the lines may be of a single other namespace, which the survivor has under this name.
+func InFiles(ctx context.Context, path, namespace string, rename bool, survivor *client.Cluster) (*Lost, error) {
+	files, err := readFiles(path)
+	if err != nil {
+		return nil, err
+	}
+	top, err := survivor.Topology(ctx, "")
+	if err != nil {
+		return nil, fmt.Errorf("--survivor: %w", err)
+	}
+	named := clusterclient.DatabaseOf(top, namespace)
+	if !slices.Contains(top.Namespaces, namespace) { // only the name can tell that it is a database
+		named = clusterclient.DatabaseOf(&replaypb.TopologyResponse{Namespaces: top.Namespaces}, namespace)
+	}
+	wanted := files.of(named)
+	names := slices.Sorted(maps.Keys(files.lines))
+	if len(wanted) == 0 {
+		if !rename || len(names) > 1 {
+			return nil, failure.New(failure.Invalid, "check --namespace",
+				"%s has no lines of namespace %s, but of %s", path, namespace, strings.Join(names, ", "))
+		}
+		wanted, files.lines[namespace] = []clusterclient.Database{named}, files.lines[names[0]]
+	}
+	lost, err := newLost(ctx, files.cluster, named.Home, survivor)
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range wanted {
+		d, err := openDatabase(ctx, one, files.lines[one.Name], survivor)
+		if err != nil {
+			return nil, err
+		}
+		lost.Databases = append(lost.Databases, d)
+	}
+	unread, err := files.lacking(ctx, clusterclient.Databases(top, namespace), survivor)
+	if len(unread) > 0 {
+		lost.Unread = failure.New(failure.Incomplete, "keep all files of export together, or use --cluster",
+			"%s has nothing of %s: writes there weren't checked", path, strings.Join(unread, ", "))
+	}
+	return lost, err
+}
+
+// of returns the databases of a namespace that the files have lines of.
+func (s *fileSet) of(named clusterclient.Database) (all []clusterclient.Database) {
+	if _, ok := s.lines[named.Name]; ok {
+		all = append(all, named)
+	}
+	for number := 1; number < database.Count && named.Number == 0; number++ {
+		name := database.Name(named.Name, number)
+		if _, ok := s.lines[name]; ok {
+			all = append(all, clusterclient.Database{Name: name, Home: named.Name, Number: number})
+		}
+	}
+	return all
+}
+
+// lacking returns the survivor's databases that the lost cluster had, too, and the files lack.
+func (s *fileSet) lacking(ctx context.Context, all []clusterclient.Database, survivor *client.Cluster,
+) ([]string, error) {
+	var names []string
+	for _, d := range all {
+		if _, ok := s.lines[d.Name]; ok || slices.Contains(s.empty, d.Number) {
+			continue
+		}
+		if had, err := received(ctx, survivor, d.Name, s.cluster); err != nil {
+			return nil, err
+		} else if had {
+			names = append(names, d.Name)
+		}
+	}
+	return names, nil
+}
