@@ -25,12 +25,13 @@ func statusCommand() *cli.Command {
 		Usage:     "show who sends changes to whom, and what would be lost if a cluster died now",
 		UsageText: "zankv-repair status --clusters HOST:GRPC,HOST:GRPC[,…] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own log, so it grows, too, if no syncer runs.
+Each database of a namespace has its own row.
 
 Examples:
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382 --watch
 
-Exit codes: 0 all clusters answered, 2 a mistake in the command line, 5 a node didn't answer; the others are shown.`,
+Exit codes: 0 all clusters answered, 1 a namespace or database isn't replicated, 2 a mistake in the command line, 5 a node didn't answer; the others are shown.`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "clusters", Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
 			&cli.BoolFlag{Name: "watch", Usage: "repeat it every 2 seconds"},
@@ -78,6 +79,14 @@ func showStanding(c *cli.Context, s *switchover.Standing) error {
 	if err == nil && len(s.Silent) > 0 {
 		err = failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
 	}
+	if err == nil && len(s.Unreplicated) > 0 {
+		var all []string
+		for _, one := range s.Unreplicated {
+			all = append(all, one.Namespace+" of "+one.Cluster)
+		}
+		err = failure.New(failure.Unhealthy, "start zankv-cdc sync for them, or wait for its full sync",
+			"no other cluster has a complete copy of %s", strings.Join(all, ", "))
+	}
 	return err
 }
 
@@ -122,7 +131,7 @@ Example:
    zankv-repair close --cluster 10.1.0.1:12382`,
 		Flags: []cli.Flag{
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
-			&cli.StringSliceFlag{Name: "namespace", Usage: "close only these namespaces: `NAMES`, separated by commas (default: all)"},
+			&cli.StringSliceFlag{Name: "namespace", Usage: "close only these namespaces, with their databases: `NAMES`, separated by commas (default: all)"},
 			jsonFlag(), timeoutFlag(time.Minute),
 		},
 		Action: runClose,
@@ -142,14 +151,14 @@ func runClose(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	top, err := cluster.Topology(c.Context, "")
+	if err != nil {
+		return err
+	}
 	if len(all) == 0 {
-		top, err := cluster.Topology(c.Context, "")
-		if err != nil {
-			return err
-		}
 		all = top.Namespaces
 	}
-	for _, ns := range all {
+	for _, ns := range switchover.WithDatabases(top, all) {
 		roles, err := cluster.SetRole(c.Context, ns, true)
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{
 		nodesFlag("to", "`HOST:GRPC[,…]` of the cluster that clients will write to"),
-		&cli.StringSliceFlag{Name: "namespace", Usage: "switch only these namespaces: `NAMES`, separated by commas (default: all)"},
+		&cli.StringSliceFlag{Name: "namespace", Usage: "switch only these namespaces, with their databases: `NAMES`, separated by commas (default: all)"},
 		&cli.StringFlag{Name: "state", Usage: "`FILE` that records the state of the switch (default: in the working directory, named after the clusters)"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "only check, and show what would be done"},
 		&cli.BoolFlag{Name: "force", Usage: "continue despite a refusal that allows it; a warning then shows the reason"},

@@ -27,8 +27,13 @@ const (
 // compareBefore compares both clusters while clients write. If a node can't do that, the comparison
 // is left for the time after clients were shut out.
 func (r *Run) compareBefore(ctx context.Context) (string, error) {
-	r.compared = map[string]*diff.Recheck{}
+	if r.compared == nil {
+		r.compared = map[string]*diff.Recheck{}
+	}
 	for _, ns := range r.state.Namespaces {
+		if r.compared[ns] != nil {
+			continue // in an earlier attempt
+		}
 		c, err := r.open(ctx, ns)
 		if err != nil && failure.Of(err).Code == failure.NotSupported {
 			r.warn("%v: everything is compared while clients can write to neither cluster, which takes longer the more there is", err)

@@ -13,6 +13,12 @@ import (
 
 // check checks whether a planned switch can begin or continue.
 func check(ctx context.Context, r *Run) (string, error) {
+	if err := r.list(ctx, r.From); err != nil {
+		return "", err
+	}
+	if err := r.awaitDatabases(ctx); err != nil {
+		return "", err
+	}
 	for _, one := range []struct {
 		cluster *client.Cluster
 		id      string
@@ -35,6 +41,9 @@ func check(ctx context.Context, r *Run) (string, error) {
 	}
 	if err == nil {
 		err = r.undiverged(ctx)
+	}
+	if err == nil {
+		err = r.checkTargetOnly(ctx)
 	}
 	if err != nil {
 		return "", err
@@ -165,7 +174,7 @@ func (r *Run) clocks(ctx context.Context) error {
 // roles checks that clients can write only to From.
 func (r *Run) roles(ctx context.Context) error {
 	for _, ns := range r.state.Namespaces {
-		to, err := r.To.Roles(ctx, ns)
+		to, err := rolesOf(ctx, r.To, ns)
 		if err != nil {
 			return err
 		}
@@ -176,7 +185,7 @@ func (r *Run) roles(ctx context.Context) error {
 				return err
 			}
 		}
-		from, err := r.From.Roles(ctx, ns)
+		from, err := rolesOf(ctx, r.From, ns)
 		if err != nil {
 			return err
 		}
@@ -191,11 +200,7 @@ func (r *Run) roles(ctx context.Context) error {
 func (r *Run) flowing(ctx context.Context) (string, error) {
 	var all lag
 	for _, ns := range r.state.Namespaces {
-		ends, err := r.ends(ctx, ns, nil)
-		if err != nil {
-			return "", err
-		}
-		l, err := r.lag(ctx, ns, ends)
+		l, err := r.lagNow(ctx, ns)
 		if err != nil {
 			return "", err
 		}

@@ -225,7 +225,7 @@ func each(ctx context.Context, c *client.Cluster, ids []string, do func(*admin.C
 
 // syncCommand returns the command that replicates To to From.
 func (r *Run) syncCommand() string {
-	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, strings.Join(r.state.Namespaces, ","))
+	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, strings.Join(r.named, ","))
 }
 
 // startReverse makes sure that changes go from To to From. It resumes paused changefeeds, and waits
@@ -330,12 +330,12 @@ func owned(s *admin.Status) bool {
 
 // openTo lets clients write to To.
 func openTo(ctx context.Context, r *Run) (string, error) {
+	all, err := r.openAll(ctx, r.To)
+	if err != nil {
+		return "", err
+	}
 	opened := map[string][]string{}
-	for _, ns := range r.state.Namespaces {
-		roles, err := r.To.SetRole(ctx, ns, false)
-		if err != nil {
-			return "", err
-		}
+	for ns, roles := range all {
 		if opened[ns], err = positionsOf(roles); err != nil {
 			return "", err
 		}
@@ -350,7 +350,7 @@ func (r *Run) farewell() string {
 		return r.aftermath()
 	}
 	text := fmt.Sprintf("clients can write to %s, and no longer to %s. Point them there (%s); \"syncer_write_only\" in the nodes' configuration has no effect any more",
-		r.state.To.Cluster, r.state.From.Cluster, term.Count(len(r.state.Namespaces), "namespace"))
+		r.state.To.Cluster, r.state.From.Cluster, term.Count(len(r.named), "namespace"))
 	if r.NoReverse {
 		text += ". Nothing brings changes back yet: " + r.syncCommand()
 	}

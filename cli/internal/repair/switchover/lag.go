@@ -94,6 +94,15 @@ func (r *Run) lag(ctx context.Context, namespace string, ends []event.Position) 
 	return all, nil
 }
 
+// lagNow is lag for the present ends of From's partitions.
+func (r *Run) lagNow(ctx context.Context, namespace string) (lag, error) {
+	ends, err := r.ends(ctx, namespace, nil)
+	if err != nil {
+		return lag{}, err
+	}
+	return r.lag(ctx, namespace, ends)
+}
+
 // cuts returns the namespace's partition hash and partition count in both clusters.
 func (r *Run) cuts(ctx context.Context, namespace string) (from, to store.Partitioning, err error) {
 	if from, err = cutOf(ctx, r.From, namespace); err != nil {

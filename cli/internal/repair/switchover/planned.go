@@ -26,7 +26,7 @@ const (
 func PlannedSteps() []Step {
 	return []Step{
 		{Name: stepCheck, Title: "both clusters are well, and changes go from the one to the other", Do: check},
-		{Name: stepStop, Title: "clients may no longer write to the first cluster", Changes: true, Do: stopWrites, Plan: planStop, Undo: allowWrites},
+		{Name: stepStop, Title: "clients may no longer write to the first cluster", Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
 		{Name: stepCatchUp, Title: "the second cluster gets all that was written to the first", Do: catchUp, Plan: func(r *Run) string {
 			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
 		}},
@@ -73,8 +73,12 @@ func Plan(ctx context.Context, o Options) (r *Run, done bool, err error) {
 	if len(fresh.Namespaces) == 0 {
 		return nil, false, failure.New(failure.NotFound, "", "cluster %s has no namespace", from.Cluster)
 	}
+	fresh.Namespaces = WithDatabases(from, fresh.Namespaces)
 	o.Verify = cmp.Or(o.Verify, VerifyBefore)
-	return open(ctx, o, fresh, PlannedSteps())
+	if r, done, err = open(ctx, o, fresh, PlannedSteps()); err == nil {
+		r.named = homes(from, r.state.Namespaces)
+	}
+	return r, done, err
 }
 
 // open opens the state file and continues from its content.
@@ -105,7 +109,7 @@ func open(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, d
 		if done {
 			r.state = kept
 		}
-	case len(o.Namespaces) > 0 && !slices.Equal(slices.Sorted(slices.Values(o.Namespaces)), slices.Sorted(slices.Values(kept.Namespaces))):
+	case len(o.Namespaces) > 0 && !slices.Equal(homes(nil, o.Namespaces), homes(nil, kept.Namespaces)):
 		r.Close()
 		return nil, false, failure.New(failure.Refused, "leave --namespace out to go on with it, or add --abort to take it back first",
 			"a %s of namespaces %s is under way, see %s", kept.Kind, strings.Join(kept.Namespaces, ", "), o.File)
@@ -116,10 +120,11 @@ func open(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, d
 }
 
 // asLeft reports whether clients can still write to To, as after a finished switch. If they can't,
-// the clusters were switched back, and a new switch may begin.
+// the clusters were switched back, and a new switch may begin. The same holds if the finished switch
+// left out a namespace or database that is still to be switched.
 func (r *Run) asLeft(ctx context.Context, kept *State) (bool, error) {
 	for _, ns := range kept.Namespaces {
-		to, err := r.To.Roles(ctx, ns)
+		to, err := rolesOf(ctx, r.To, ns)
 		if err != nil {
 			return false, err
 		}
@@ -127,7 +132,26 @@ func (r *Run) asLeft(ctx context.Context, kept *State) (bool, error) {
 			return false, nil
 		}
 	}
+	for _, ns := range slices.DeleteFunc(slices.Clone(r.fresh.Namespaces), kept.lists) {
+		if done, err := r.switched(ctx, ns); err != nil || !done {
+			return false, err
+		}
+	}
 	return true, nil
+}
+
+// switched reports whether a namespace has the roles that the switch would give it.
+func (r *Run) switched(ctx context.Context, namespace string) (bool, error) {
+	if r.fresh.Kind == kindPlanned {
+		if from, err := rolesOf(ctx, r.From, namespace); err != nil || !from.Closed() {
+			return false, err
+		}
+	}
+	to, err := rolesOf(ctx, r.To, namespace)
+	if err != nil {
+		return false, err
+	}
+	return to.Open(), nil
 }
 
 // Close releases the state file, and ends the comparisons. It first waits for a pause that is under

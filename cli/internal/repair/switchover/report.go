@@ -25,10 +25,15 @@ type Report struct {
 	From   string `json:"from"`   // cluster ids
 	To     string `json:"to"`
 	At     string `json:"at"`
-	// Until: To has every change that was made in From up to this time.
+	// Until: To has every change that was made in From up to this time, in the namespaces of Have.
 	Until string `json:"until"`
 	// Incomplete: a full sync was in progress.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Unreplicated are the namespaces and databases of which nothing ever came from From.
+	Unreplicated []string `json:"unreplicated,omitempty"`
+	// Unknown has the numbers of the databases that To lacks, by namespace, if From couldn't be
+	// asked whether it uses them.
+	Unknown map[string][]int `json:"unknown_databases,omitempty"`
 	// Have lists To's checkpoints for From's partitions, and Own the positions of To's own
 	// partitions.
 	Have []Have `json:"have"`
@@ -82,8 +87,13 @@ type Own struct {
 // report collects the report from To.
 func (r *Run) report(ctx context.Context) (*Report, error) {
 	report := &Report{Format: reportFormat, From: r.state.From.Cluster, To: r.state.To.Cluster, At: now()}
-	report.fromNodes, report.toNodes, report.namespaces = strings.Join(r.state.From.Nodes, ","), r.To.String(), r.state.Namespaces
-	var err error
+	to, err := r.To.Topology(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	r.state.Namespaces = WithDatabases(to, r.state.Namespaces)
+	report.fromNodes, report.toNodes = strings.Join(r.state.From.Nodes, ","), r.To.String()
+	report.namespaces = homes(to, r.state.Namespaces)
 	if report.paused, err = r.pausedBack(ctx); err != nil {
 		return nil, err
 	}
@@ -100,6 +110,7 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 		least = min(least, report.add(ns, cut.Hash, places))
 	}
 	report.Until = term.Time(least)
+	r.uncovered(report, to)
 	return report, nil
 }
 
@@ -130,7 +141,7 @@ func (r *Run) pausedBack(ctx context.Context) (ids []string, err error) {
 // add adds a namespace, whose partition hash in To is hash. It returns the time up to which To has
 // everything from From.
 func (report *Report) add(namespace, hash string, places []*replaypb.PlacesResponse) (least int64) {
-	have := map[uint32]*having{}
+	have, partitions := map[uint32]*having{}, 0
 	for n, p := range places {
 		report.Own = append(report.Own, Own{namespace, uint32(n), position(p.LastEvent).String(), position(p.Applied).String()})
 		for _, s := range p.Senders {
@@ -147,9 +158,11 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 				have[s.Sender.GetPartition()] = h
 			}
 			report.Incomplete = report.Incomplete || s.Base != nil
+			partitions = int(from.Partitions)
 			h.add(uint32(n), s)
 		}
 	}
+	report.Incomplete = report.Incomplete || len(have) < partitions
 	least = math.MaxInt64
 	for _, number := range slices.Sorted(maps.Keys(have)) {
 		h := have[number]
@@ -191,7 +204,7 @@ func (report *Report) write(path string) error {
 func (report *Report) text() string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Failover from %s to %s, %s\n\n", report.From, report.To, report.At)
-	fmt.Fprintf(&b, "%s has everything that was made in %s up to %s, and of each partition what stands in its log up to these positions:\n\n", report.To, report.From, report.Until)
+	fmt.Fprintf(&b, "%s has everything that was made in these partitions of %s up to %s, and of each what stands in its log up to these positions:\n\n", report.To, report.From, report.Until)
 	t := term.NewTable("PARTITION OF "+report.From, "UP TO", "TIME", "IN "+report.To)
 	for _, h := range report.Have {
 		var at []string
@@ -201,6 +214,7 @@ func (report *Report) text() string {
 		t.Row(fmt.Sprintf("%s-%d", h.Namespace, h.Partition), h.From, h.Time, strings.Join(at, ", "))
 	}
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
+	report.gaps(&b)
 	fmt.Fprintf(&b, "\nThe partitions of %s itself were at, and clients could write there after:\n\n", report.To)
 	t = term.NewTable("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
 	for _, o := range report.Own {

@@ -13,6 +13,8 @@
 //     next run continues. If the process or its machine died, the next run undoes what was done and
 //     begins anew.
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
+//  5. A namespace is switched with all its databases. If From has a new one when it is closed, or
+//     before To is opened, the switch is undone and begins again with it.
 //
 // A Run may be used by one goroutine. A lock on the state file keeps other processes out.
 package switchover
@@ -29,6 +31,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Step is one step of a switch.
@@ -74,8 +77,8 @@ type Line struct {
 type Options struct {
 	From, To *client.Cluster // From may be nil in an unplanned switch
 	FromID   string          // From's cluster id, for an unplanned switch; "" if To knows only one
-	// Namespaces are the namespaces to switch. If there are none, a planned switch takes all of
-	// From's, and an unplanned one all of To's that have changes from From.
+	// Namespaces are the namespaces to switch, each with its databases. If there are none, a planned
+	// switch takes all of From's, and an unplanned one all of To's that have changes from From.
 	Namespaces []string
 	// File is the state file. By default it is in the working directory, named after the clusters.
 	// Report is the file for the Report of an unplanned switch. By default it is beside File.
@@ -102,6 +105,10 @@ type Run struct {
 	state *State
 	step  *Step // the current step
 	fresh *State
+	// named are the switched namespaces without the databases that these include.
+	named []string
+	// answering is From's topology if From answered although the switch is unplanned.
+	answering *replaypb.TopologyResponse
 	// aborted is when an earlier run was undone, if nothing was begun since.
 	aborted string
 	// compared has the comparisons that began before clients were shut out, by namespace. recent is
@@ -124,27 +131,18 @@ func (r *Run) Do(ctx context.Context) error {
 	if err := r.beginAnew(ctx); err != nil {
 		return err
 	}
-	for i := range r.steps {
-		if i == 1 && r.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, r.Timeout)
-			defer cancel()
+	err := r.attempt(ctx)
+	for errors.Is(err, errNewDatabase) { // a namespace has few databases, so this ends
+		if err = r.goBack(ctx); err == nil {
+			err = r.attempt(ctx)
 		}
-		if err := ctx.Err(); err != nil {
-			return r.stopped(ctx, err)
-		}
-		if err := r.do(ctx, &r.steps[i]); err != nil {
-			return r.stopped(ctx, err)
-		}
+	}
+	if err != nil {
+		return r.stopped(ctx, err)
 	}
 	if r.DryRun {
 		r.say(Line{State: Finished, Message: "dry run: nothing was changed"})
 		return nil
-	}
-	if r.state.Kind == kindPlanned {
-		if err := r.paused(ctx); err != nil {
-			r.warn("clients can write to %s, but not all changefeeds that lead there are paused: %v", r.state.To.Cluster, err)
-		}
 	}
 	r.state.Finished = now()
 	if err := r.save(); err != nil {
@@ -152,6 +150,40 @@ func (r *Run) Do(ctx context.Context) error {
 	}
 	r.say(Line{State: Finished, Message: r.farewell()})
 	return nil
+}
+
+// attempt carries out the steps until one fails.
+func (r *Run) attempt(ctx context.Context) error {
+	for i := range r.steps {
+		if i == 1 && r.Timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, r.Timeout)
+			defer cancel()
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := r.do(ctx, &r.steps[i]); err != nil {
+			return err
+		}
+	}
+	if r.state.Kind == kindPlanned && !r.DryRun {
+		if err := r.paused(ctx); err != nil {
+			r.warn("clients can write to %s, but not all changefeeds that lead there are paused: %v", r.state.To.Cluster, err)
+		}
+	}
+	return nil
+}
+
+// goBack undoes the steps for another attempt. The comparisons stay, and go on from where they are.
+func (r *Run) goBack(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
+	defer cancel()
+	if err := r.undoSteps(ctx); err != nil {
+		return err
+	}
+	r.state.Steps, r.equal, r.recent, r.flowsBack = nil, false, 0, ""
+	return r.save()
 }
 
 func (r *Run) do(ctx context.Context, s *Step) error {
@@ -167,6 +199,10 @@ func (r *Run) do(ctx context.Context, s *Step) error {
 	}
 	r.say(Line{Step: s.Name, State: Running, Message: s.Title})
 	found, err := r.carryOut(ctx, s)
+	if errors.Is(err, errNewDatabase) {
+		r.warn("%v. The switch begins again, and clients can write meanwhile", err)
+		return err
+	}
 	if err != nil {
 		r.say(Line{Step: s.Name, State: Failed, Message: err.Error(), TookMS: time.Since(began).Milliseconds()})
 		return fmt.Errorf("step %s: %w", s.Name, err)
@@ -287,6 +323,22 @@ func (r *Run) undo(ctx context.Context) error {
 	if !slices.ContainsFunc(r.steps, func(s Step) bool { return s.Undo != nil && r.state.begun(s.Name) != nil }) {
 		return nil
 	}
+	if err := r.undoSteps(ctx); err != nil {
+		return err
+	}
+	if r.DryRun {
+		r.say(Line{State: Finished, Message: "dry run: nothing was changed"})
+		return nil
+	}
+	r.state.Aborted = now()
+	if err := r.save(); err != nil {
+		return err
+	}
+	r.say(Line{State: Aborted, Message: "clients can write to " + r.state.From.Cluster + " as before"})
+	return nil
+}
+
+func (r *Run) undoSteps(ctx context.Context) error {
 	for _, s := range r.steps {
 		if s.Undo == nil || r.state.begun(s.Name) == nil {
 			continue
@@ -308,15 +360,6 @@ func (r *Run) undo(ctx context.Context) error {
 		}
 		r.say(Line{Step: s.Name, State: Undone, Message: found})
 	}
-	if r.DryRun {
-		r.say(Line{State: Finished, Message: "dry run: nothing was changed"})
-		return nil
-	}
-	r.state.Aborted = now()
-	if err := r.save(); err != nil {
-		return err
-	}
-	r.say(Line{State: Aborted, Message: "clients can write to " + r.state.From.Cluster + " as before"})
 	return nil
 }
 
@@ -325,7 +368,7 @@ func (r *Run) mayAbort(ctx context.Context) error {
 		return r.tooLate()
 	}
 	for _, ns := range r.state.Namespaces {
-		roles, err := r.To.Roles(ctx, ns)
+		roles, err := rolesOf(ctx, r.To, ns)
 		if err != nil {
 			return fmt.Errorf("whether clients can write to %s: %w", r.state.To.Cluster, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Standing describes clusters that replicate with each other at one moment.
@@ -16,6 +17,8 @@ type Standing struct {
 	At       string    `json:"at"`
 	Clusters []Cluster `json:"clusters"`
 	Ways     []Way     `json:"ways"`
+	// Unreplicated are the namespaces and databases that would be lost with their cluster.
+	Unreplicated []Unreplicated `json:"unreplicated,omitempty"`
 	// Silent are the addresses of nodes that didn't answer, if no node of their cluster did.
 	Silent []string `json:"silent,omitempty"`
 }
@@ -34,11 +37,12 @@ type Cluster struct {
 
 // Ways of a Way's changes.
 const (
-	WayRuns   = "running"
-	WayPaused = "paused"
-	WayIdle   = "no syncer"
-	WayNone   = "no changefeed" // something else may carry the changes
-	WayDead   = "source silent"
+	WayRuns    = "running"
+	WayPaused  = "paused"
+	WayIdle    = "no syncer"
+	WayNone    = "no changefeed" // something else may carry the changes
+	WayDead    = "source silent"
+	WayMissing = "not replicated" // the target lacks the namespace
 )
 
 // Way describes how the changes of a namespace get from one cluster to another.
@@ -48,19 +52,22 @@ type Way struct {
 	Namespace string `json:"namespace"`
 	State     string `json:"state"`
 	// Entries and Seconds say how much To lacks, counted from the end of From's own log. That would be
-	// lost if From died now. Both are -1 if From doesn't answer, or To needs a full sync.
+	// lost if From died now. Both are -1 if From doesn't answer, To needs a full sync, or Without
+	// isn't empty.
 	Entries int64   `json:"lag_entries"`
 	Seconds float64 `json:"lag_seconds"`
 	// Until: To has every change that was made in From up to this time (ns since 1970), or 0.
 	Until   int64  `json:"until"`
 	Problem string `json:"problem,omitempty"`
+	// Without are the namespace's databases that don't reach To.
+	Without []string `json:"without,omitempty"`
 }
 
 // known is a cluster that answers.
 type known struct {
-	id         string
-	peer       *client.Cluster
-	namespaces []string
+	id   string
+	peer *client.Cluster
+	top  *replaypb.TopologyResponse
 }
 
 // Look asks clusters how they stand to each other. nodes are gRPC addresses of one or more nodes of
@@ -78,7 +85,7 @@ func Look(ctx context.Context, nodes []string) (*Standing, error) {
 		case err != nil:
 			s.Silent = append(s.Silent, node)
 		case !slices.ContainsFunc(all, func(k known) bool { return k.id == top.Cluster }):
-			all = append(all, known{top.Cluster, peer, top.Namespaces})
+			all = append(all, known{top.Cluster, peer, top})
 		}
 	}
 	if len(all) == 0 {
@@ -89,6 +96,12 @@ func Look(ctx context.Context, nodes []string) (*Standing, error) {
 			return nil, err
 		}
 	}
+	for _, k := range all {
+		if err := s.unreplicated(ctx, k, all); err != nil {
+			return nil, err
+		}
+	}
+	s.includeDatabases()
 	return s, nil
 }
 
@@ -96,7 +109,7 @@ func Look(ctx context.Context, nodes []string) (*Standing, error) {
 func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 	c := Cluster{Cluster: to.id}
 	open, closed := false, false
-	for _, ns := range to.namespaces {
+	for _, ns := range to.top.Namespaces {
 		roles, err := to.peer.Roles(ctx, ns)
 		if err != nil {
 			return err
@@ -119,7 +132,7 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 			}
 		}
 		for _, from := range all {
-			if from.id != to.id && slices.Contains(from.namespaces, ns) {
+			if from.id != to.id && slices.Contains(from.top.Namespaces, ns) {
 				way, err := wayOf(ctx, from, to, ns)
 				if err != nil {
 					return err
@@ -146,21 +159,11 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	way := Way{From: from.id, To: to.id, Namespace: namespace}
 	r := &Run{Options: Options{From: from.peer, To: to.peer}, state: &State{From: Party{Cluster: from.id}, To: Party{Cluster: to.id}, Namespaces: []string{namespace}}}
-	service, err := admin.Dial(from.peer.Nodes())
-	if err != nil {
+	var err error
+	if way.State, err = r.feedState(ctx); err != nil {
 		return way, err
 	}
-	defer service.Close()
-	feeds, err := r.feeds(ctx, service, to.peer, to.id)
-	if err != nil {
-		return way, err
-	}
-	way.State = stateOf(feeds)
-	ends, err := r.ends(ctx, namespace, nil)
-	if err != nil {
-		return way, err
-	}
-	l, err := r.lag(ctx, namespace, ends)
+	l, err := r.lagNow(ctx, namespace)
 	if err != nil {
 		if f := failure.Of(err); f.Code == failure.Refused { // it needs a full sync
 			way.Entries, way.Seconds, way.Problem = -1, -1, f.Message
@@ -173,6 +176,17 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 		way.Seconds = max(0, time.Since(time.Unix(0, l.time)).Seconds())
 	}
 	return way, nil
+}
+
+// feedState returns the best state of the changefeeds from From to To.
+func (r *Run) feedState(ctx context.Context) (string, error) {
+	service, err := admin.Dial(r.From.Nodes())
+	if err != nil {
+		return "", err
+	}
+	defer service.Close()
+	feeds, err := r.feeds(ctx, service, r.To, r.state.To.Cluster)
+	return stateOf(feeds), err
 }
 
 func stateOf(feeds []admin.Status) string {

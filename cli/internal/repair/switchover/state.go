@@ -58,6 +58,9 @@ type Note struct {
 	Found string `json:"found,omitempty"`
 }
 
+// lists reports whether a namespace is among the switched ones.
+func (s *State) lists(namespace string) bool { return slices.Contains(s.Namespaces, namespace) }
+
 // begun returns the record of a step, or nil if the step wasn't begun.
 func (s *State) begun(step string) *Note {
 	if i := slices.IndexFunc(s.Steps, func(n Note) bool { return n.Step == step }); i >= 0 {

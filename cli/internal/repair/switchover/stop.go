@@ -38,7 +38,7 @@ func stopWrites(ctx context.Context, r *Run) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		at, err := positions(roles)
+		at, err := positions(ownRoles(roles, ns))
 		if err != nil {
 			return "", err
 		}
@@ -53,7 +53,7 @@ func stopWrites(ctx context.Context, r *Run) (string, error) {
 		partitions += len(at)
 	}
 	r.state.Closed, r.state.Targets = closed, targets
-	return fmt.Sprintf("clients can't write to %s: %s", r.state.From.Cluster, describe(closed)), nil
+	return fmt.Sprintf("clients can't write to %s: %s", r.state.From.Cluster, describe(closed)), noNewDatabase(ctx, r)
 }
 
 // positions returns the positions of a role switch by partition number.
@@ -100,10 +100,10 @@ func describe(all map[string][]string) string {
 	return b.String()
 }
 
-// stillClosed returns an error if From was opened since it was closed.
+// stillClosed returns an error if From was opened since it was closed, or has a new database.
 func stillClosed(ctx context.Context, r *Run) error {
 	for _, ns := range r.state.Namespaces {
-		roles, err := r.From.Roles(ctx, ns)
+		roles, err := rolesOf(ctx, r.From, ns)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,10 @@ func stillClosed(ctx context.Context, r *Run) error {
 				"namespace %s of %s was opened to clients since it was closed: what was found then doesn't count any more", ns, r.state.From.Cluster)
 		}
 	}
-	return nil
+	if r.state.begun(stepOpen) != nil {
+		return r.closeUnlisted(ctx)
+	}
+	return noNewDatabase(ctx, r)
 }
 
 func positionsOf(roles *client.Roles) ([]string, error) {
@@ -123,10 +126,8 @@ func positionsOf(roles *client.Roles) ([]string, error) {
 
 // allowWrites opens From to clients again.
 func allowWrites(ctx context.Context, r *Run) (string, error) {
-	for _, ns := range r.state.Namespaces {
-		if _, err := r.From.SetRole(ctx, ns, false); err != nil {
-			return "", err
-		}
+	if _, err := r.openAll(ctx, r.From); err != nil {
+		return "", err
 	}
 	r.state.Closed, r.state.Targets = nil, nil
 	return "clients can write to " + r.state.From.Cluster, nil

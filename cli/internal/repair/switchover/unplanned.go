@@ -45,7 +45,7 @@ func Unplanned(ctx context.Context, o Options) (r *Run, done bool, err error) {
 		wanted = slices.Sorted(slices.Values(to.Namespaces))
 	}
 	sources := map[string]bool{}
-	for _, ns := range wanted {
+	for _, ns := range WithDatabases(to, wanted) {
 		places, err := o.To.Places(ctx, ns)
 		if err != nil {
 			return nil, false, err
@@ -61,6 +61,7 @@ func Unplanned(ctx context.Context, o Options) (r *Run, done bool, err error) {
 			fresh.Namespaces = append(fresh.Namespaces, ns)
 		}
 	}
+	fresh.Namespaces = WithDatabases(to, fresh.Namespaces)
 	if fresh.From.Cluster, err = sourceOf(o, to.Cluster, sources); err != nil {
 		return nil, false, err
 	}
@@ -107,6 +108,9 @@ const (
 // checkDead refuses to open To if clients may still be able to write to From, as far as To can
 // tell.
 func checkDead(ctx context.Context, r *Run) (string, error) {
+	if err := r.list(ctx, r.To); err != nil {
+		return "", err
+	}
 	for _, ns := range r.state.Namespaces {
 		if err := r.healthy(ctx, r.To, ns); err != nil {
 			return "", err
@@ -118,6 +122,7 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 		case err == nil && top.Cluster != r.state.From.Cluster:
 			return "", failure.New(failure.Invalid, "", "--from-nodes are of cluster %s, not of %s", top.Cluster, r.state.From.Cluster)
 		case err == nil:
+			r.answering = top
 			err := r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("switch over as planned: zankv-repair switchover --from %s --to %s. --force opens %s all the same: what is written to both then meets as conflicts",
 				r.From, r.To, r.state.To.Cluster), "cluster %s answers", r.state.From.Cluster))
 			if err != nil {
@@ -198,6 +203,9 @@ func record(ctx context.Context, r *Run) (string, error) {
 	text := fmt.Sprintf("%s.json and .txt say what %s has of %s, up to %s", r.reportFile(), report.To, report.From, report.Until)
 	if report.Incomplete {
 		r.warn("a full sync of %s was under way: what %s holds of it isn't one state, see the report", report.From, report.To)
+	}
+	if len(report.Unreplicated) > 0 {
+		r.warn("%s", report.neverReached())
 	}
 	return text, nil
 }

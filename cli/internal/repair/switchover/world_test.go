@@ -51,11 +51,19 @@ func (w *world) options(t *testing.T, from, to *pairtest.Side, say func(switchov
 // died carries out a planned switch whose process dies when dies returns true.
 func (w *world) died(t *testing.T, from, to *pairtest.Side, dies func(switchover.Line) bool) {
 	t.Helper()
+	diedWith(t, func(say func(switchover.Line)) switchover.Options { return w.options(t, from, to, say) }, dies)
+}
+
+// diedWith is died for a switch with other options.
+func diedWith(t *testing.T, options func(say func(switchover.Line)) switchover.Options,
+	dies func(switchover.Line) bool,
+) {
+	t.Helper()
 	var err error
 	dead, ended := true, make(chan struct{})
 	go func() {
 		defer close(ended)
-		err = planned(t.Context(), w.options(t, from, to, func(l switchover.Line) {
+		err = planned(t.Context(), options(func(l switchover.Line) {
 			if dies(l) {
 				runtime.Goexit() // runs nothing but deferred calls, which free the lock file
 			}

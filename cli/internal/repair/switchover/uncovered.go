@@ -1,0 +1,63 @@
+package switchover
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	clusterclient "github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// uncovered adds to a report the databases and namespaces of which To has nothing from From. Only
+// From knows all of them, and it is asked if the failover was forced while it answered.
+func (r *Run) uncovered(report *Report, to *replaypb.TopologyResponse) {
+	top := to
+	if r.answering != nil {
+		top = r.answering
+	}
+	names := report.namespaces
+	if len(r.Namespaces) == 0 {
+		names = top.Namespaces
+	}
+	for _, ns := range WithDatabases(top, slices.Concat(names, r.Namespaces)) {
+		came := slices.ContainsFunc(report.Have, func(h Have) bool { return h.Namespace == ns })
+		if !came && slices.Contains(top.Namespaces, ns) {
+			report.Unreplicated = append(report.Unreplicated, ns)
+		}
+	}
+	if r.answering != nil {
+		return
+	}
+	report.Unknown = map[string][]int{}
+	for _, ns := range report.namespaces {
+		for number := 1; number < database.Count && clusterclient.DatabaseOf(to, ns).Number == 0; number++ {
+			if !slices.Contains(to.Namespaces, database.Name(ns, number)) {
+				report.Unknown[ns] = append(report.Unknown[ns], number)
+			}
+		}
+	}
+}
+
+// gaps writes what the positions of the report don't cover.
+func (report *Report) gaps(b *bytes.Buffer) {
+	if len(report.Unreplicated) > 0 {
+		fmt.Fprintf(b, "\n%s.\n", report.neverReached())
+	}
+	if len(report.Unknown) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "\n%s couldn't be asked. If it has namespaces that %s lacks, or uses one of these databases, "+
+		"none of their keys arrived:\n\n", report.From, report.To)
+	for _, ns := range slices.Sorted(maps.Keys(report.Unknown)) {
+		fmt.Fprintf(b, "  %s: %s\n", ns, strings.Trim(fmt.Sprint(report.Unknown[ns]), "[]"))
+	}
+}
+
+func (report *Report) neverReached() string {
+	return fmt.Sprintf("No write of %s to these namespaces and databases ever reached %s: %s",
+		report.From, report.To, strings.Join(report.Unreplicated, ", "))
+}
