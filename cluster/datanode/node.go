@@ -244,7 +244,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option()),
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
-		Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
+		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)

@@ -120,9 +120,13 @@ func TestScriptsInAllDatabases(t *testing.T) {
 
 		unused.want("f|"+sha(1), "FUNCTION LOAD "+library("f", "1"), "SCRIPT LOAD 'return 1'")
 		unused.want("1 0", "SCRIPT EXISTS "+sha(1)+" "+sha(2))
-		everywhere("1", "FCALL f")
-		everywhere("1", "EVALSHA "+sha(1))
-		everywhere(noScript, "EVALSHA "+sha(2))
+		for range 2 { // before databases 1 and 2 are created, and after it
+			everywhere("1", "FCALL f")
+			everywhere("1", "EVALSHA "+sha(1))
+			everywhere(noScript, "EVALSHA "+sha(2))
+			one.want("OK", "SET k v")
+			two.want("OK", "SET k v")
+		}
 		one.want("2|"+sha(3), "EVAL 'return 2' 0", "SCRIPT LOAD 'return 3'")
 		everywhere("2", "EVALSHA "+sha(2))
 		everywhere("3", "EVALSHA "+sha(3))

@@ -71,6 +71,8 @@ type Namespace struct {
 	Notify keyevent.Classes
 	// Password is the password for AUTH. If it is empty, none is needed and any is accepted.
 	Password string
+
+	standIn *standIn // nil unless this is a database that doesn't exist (see unused.go)
 }
 
 // Node holds a data node's addresses. A port of 0 isn't open.

@@ -77,38 +77,76 @@ func (s *session) leavesDatabase(spec *command.Spec, args [][]byte) (problem str
 			return selectInMulti
 		}
 	case "flushall":
-		if len(s.databases()) > 1 {
+		if s.mu.database != 0 || len(s.databases()) > 1 {
 			return flushInMulti
 		}
 	}
 	return ""
 }
 
-// openDatabase creates the selected database when its first command comes. SELECT alone doesn't, because some
-// tools select each database to see whether it exists.
-func (c *conn) openDatabase(spec *command.Spec) (problem string) {
+// openDatabase gives a command the selected database, or a stand-in if that doesn't exist (see unused.go).
+func (c *conn) openDatabase(spec *command.Spec, args [][]byte) (problem string) {
 	who := &c.session
-	if who.ns != nil || who.mu.database == 0 || spec.Scope == command.ScopeConnection && spec.FirstKey == 0 {
+	if who.ns != nil || who.mu.database == 0 || !c.usesDatabase(spec, args) {
 		return ""
 	}
-	if !c.tx.open() && who.concernsDatabases(spec) {
-		return ""
+	if who.standIn == nil {
+		c.round.finish()
+		c.flush()
 	}
-	c.round.finish()
+	defer c.meter.restart()
+	if c.srv.opt.Unused != nil && who.home != nil {
+		switch absent, err := c.useStandIn(); {
+		case err != nil:
+			return fmt.Sprintf(databaseFailed, who.mu.database, err)
+		case absent && !c.needsReal(spec, args):
+			return ""
+		case absent && !c.tx.open():
+			k := &call{Request: command.Request{Spec: spec, Args: args}}
+			if problem := c.srv.refusesWrite(who.ns, k); problem != "" {
+				return problem
+			}
+		}
+	}
 	c.flush()
-	ctx, cancel := context.WithTimeout(context.Background(), databasePatience)
+	_, problem = c.srv.createDatabase(who.mu.home, who.mu.database)
+	who.lookUp()
+	return problem
+}
+
+// usesDatabase reports whether a command concerns the keys of the selected database.
+func (c *conn) usesDatabase(spec *command.Spec, args [][]byte) bool {
+	switch {
+	case spec == command.Exec:
+		return c.tx.hasStandIn()
+	case spec.Scope == command.ScopeConnection:
+		return c.router.keysOf(spec, args).n > 0 && spec.Flags&command.PubSub == 0
+	}
+	return c.tx.open() || !c.session.concernsDatabases(spec)
+}
+
+// createDatabase creates a database, unless it exists, and returns it. problem is the error reply, or "".
+func (s *Server) createDatabase(home string, number int) (ns *Namespace, problem string) {
+	ctx, cancel := s.databaseContext()
 	defer cancel()
+	if err := s.opt.OpenDatabase(ctx, home, number); err != nil {
+		return nil, fmt.Sprintf(databaseFailed, number, err)
+	}
+	if ns = s.database(database.Name(home, number), number); ns == nil {
+		return nil, noNamespace
+	}
+	return ns, ""
+}
+
+// databaseContext returns a context that ends after databasePatience, or when the server stops.
+func (s *Server) databaseContext() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.Background(), databasePatience)
 	go func() {
 		select {
-		case <-c.srv.stop:
+		case <-s.stop:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	if err := who.srv.opt.OpenDatabase(ctx, who.mu.home, who.mu.database); err != nil {
-		return fmt.Sprintf(databaseFailed, who.mu.database, err)
-	}
-	who.lookUp()
-	c.meter.restart()
-	return ""
+	return ctx, cancel
 }

@@ -22,7 +22,7 @@ func (c *conn) command(args [][]byte) {
 		problem = c.hooks(spec, args)
 	}
 	if problem == "" {
-		problem = c.openDatabase(spec)
+		problem = c.openDatabase(spec, args)
 	}
 	if problem == "" {
 		problem = c.subs.refusal(spec)
@@ -43,6 +43,7 @@ func (c *conn) command(args [][]byte) {
 		c.meter.timed(spec, args, c.replies.last(), c.replies.failed)
 	}
 	c.replies.endCommand()
+	c.leaveStandIn()
 	c.endCaching(args)
 	c.deliverPushes()
 }

@@ -115,6 +115,11 @@ func (ls *lanes) run() {
 	if ls.open == 0 {
 		return
 	}
+	for _, l := range ls.all[:ls.open] {
+		if l.ns.standIn != nil && !l.settled {
+			ls.runUnused(l)
+		}
+	}
 	again := retries{srv: ls.srv, backoff: leaderBackoff}
 	for {
 		if ls.wait != nil {

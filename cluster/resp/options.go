@@ -106,6 +106,8 @@ type Options struct {
 	// OpenDatabase creates a database of a namespace, unless it exists, and returns when this node can serve
 	// it. If it is nil, clients have database 0 only.
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
+	// Unused answers for databases that don't exist yet. If it is nil, their first command creates them.
+	Unused Unused
 	// OlderNodes reports whether a node of the cluster finds libraries of functions only in the selected
 	// database. FUNCTION stores them there as long as that holds. It may be nil.
 	OlderNodes func() bool

@@ -108,7 +108,9 @@ func (rd *round) spreadScript(ns *Namespace, spec *command.Spec, args [][]byte) 
 		all = rd.srv.allDatabases(ns)
 	}
 	for _, db := range all {
-		rd.copyToAll(whole, db, whole.Args)
+		if db.standIn == nil { // it borrows the script from its home
+			rd.copyToAll(whole, db, whole.Args)
+		}
 	}
 	for _, part := range whole.parts {
 		rd.start(part)

@@ -103,7 +103,7 @@ func (rd *round) forDatabases(spec *command.Spec, args [][]byte) []byte {
 		return replies[0]
 	case spec.Flags&command.Write != 0:
 		return rd.changeLibraries(all, spec, args)
-	case selected == nil:
+	case selected == nil || selected.standIn != nil:
 		return rd.askAny(home, spec, args, command.Scripting{})
 	}
 	if problem := rd.borrowLibraries(selected); problem != "" {
@@ -210,6 +210,8 @@ func (rd *round) borrow(ns *Namespace, spec *command.Spec, args [][]byte) (probl
 	case ns.Database == 0:
 	case strings.HasPrefix(spec.Name, "fcall"):
 		return rd.borrowLibraries(ns)
+	case strings.HasPrefix(spec.Name, "evalsha") && ns.standIn != nil:
+		rd.borrowBody(ns, args[1])
 	case strings.HasPrefix(spec.Name, "evalsha"):
 		rd.borrowScript(ns, args[1])
 	}
@@ -291,6 +293,9 @@ func (rd *round) borrowScript(ns *Namespace, sha []byte) {
 
 // prepareQueued calls prepareScript for the scripts of a transaction. If it fails, nothing may run.
 func (c *conn) prepareQueued() (problem string) {
+	if problem := c.tx.replaceStandIns(); problem != "" {
+		return problem
+	}
 	for i := range c.tx.items {
 		if it := &c.tx.items[i]; it.ns != nil && runsScript(it.Spec) {
 			if problem := c.prepareScript(it.ns, it.Spec, it.Args); problem != "" {

@@ -19,6 +19,7 @@ type session struct {
 	born     time.Time
 	ns       *Namespace // the namespace mu.bound as of this round; nil if it doesn't exist
 	home     *Namespace // the namespace mu.home, likewise
+	standIn  *Namespace // for ns, if it is a database that didn't exist in this round
 	strict   bool       // the client has yet to give a password
 	refusal  string     // why the client needs a password even where a namespace has none; "" if it doesn't
 	readonly bool       // READONLY
@@ -78,7 +79,7 @@ func (s *session) bind(home string, number int, authed bool) {
 
 // lookUp refreshes the bound namespaces.
 func (s *session) lookUp() {
-	s.home = nil
+	s.home, s.standIn = nil, nil
 	if s.mu.home != "" {
 		s.home, _ = s.srv.backend.Namespace(s.mu.home)
 	}

@@ -1,0 +1,211 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// Empty answers requests for partitions of databases that don't exist yet, as an empty partition
+// would. Its methods may be called concurrently.
+type Empty struct {
+	Limits *command.Limits
+
+	mu struct {
+		sync.Mutex        // held while a function runs
+		of         string // database and digest of libraries
+		libraries  script.Libraries
+	}
+}
+
+// EmptyPartition names a partition that doesn't exist yet.
+type EmptyPartition struct {
+	Namespace string
+	Database  int
+	Cut       store.Partitioning
+	Number    uint32
+}
+
+// errNeedsPartition ends an evaluation that only a real partition can finish.
+var errNeedsPartition = errors.New("partition: the request needs a real partition")
+
+// Answer evaluates a request at the time now, in ms since 1970. A blocking command doesn't wait. If the
+// request changes something, or needs more than keys, Answer returns false and leaves it as it was.
+func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool {
+	run := &emptyRun{Empty: e, at: at, req: req, now: now}
+	before := len(req.Reply.Buf)
+	err := run.request()
+	if err != nil {
+		req.Reply.Buf = req.Reply.Buf[:before]
+	}
+	return err == nil
+}
+
+// emptyRun is one evaluation. It is the command.View, command.Tx, command.Scripts and script.Host.
+type emptyRun struct {
+	*Empty
+	at  EmptyPartition
+	req *command.Request
+	now int64
+	err error // errNeedsPartition after the first mutation
+}
+
+func (r *emptyRun) request() error {
+	req := r.req
+	switch {
+	case len(req.Watched) > 0 || req.Scripting.Mode&(command.TraceCommands|command.TraceReads) != 0:
+		return errNeedsPartition
+	case !isTransaction(req):
+		return r.evaluate(req.Spec, req.Args, &req.Reply)
+	}
+	req.Reply.Array(len(req.Queue))
+	for _, q := range req.Queue {
+		part := command.Reply{RESP3: req.Reply.RESP3}
+		if err := r.evaluate(q.Spec, q.Args, &part); err != nil {
+			return err
+		}
+		req.Reply.Buf = append(req.Reply.Buf, part.Buf...)
+	}
+	return nil
+}
+
+func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Reply) error {
+	if spec.Run == nil || spec.Flags&command.OnFeed != 0 {
+		return errNeedsPartition
+	}
+	c := &command.Context{
+		Spec: spec, Args: args, Reply: reply, Now: r.now, Random: rand.Uint64(), View: r, Tx: r, Scripts: r,
+		Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,
+		SinglePartition: r.at.Cut.Partitions == 1, HashTags: r.at.Cut.Hash == store.HashCRC16,
+	}
+	if err := spec.Run(c); err != nil {
+		return err
+	}
+	if c.More != nil {
+		return errNeedsPartition
+	}
+	return r.err
+}
+
+// The view has no keys. It fails after a mutation, which it can't show.
+
+func (r *emptyRun) Emit(*event.Mutation)                                     { r.err = errNeedsPartition }
+func (r *emptyRun) Meta([]byte) (event.Meta, bool, error)                    { return event.Meta{}, false, r.err }
+func (r *emptyRun) Keys([]byte, func([]byte, *event.Meta) bool) error        { return r.err }
+func (r *emptyRun) KeysReverse([]byte, func([]byte, *event.Meta) bool) error { return r.err }
+func (r *emptyRun) Len() int64                                               { return 0 }
+
+func (r *emptyRun) Element([]byte, *event.Meta, []byte) (command.Element, bool, error) {
+	return command.Element{}, false, r.err
+}
+
+func (r *emptyRun) Elements([]byte, *event.Meta, command.Range, func([]byte, *command.Element) bool) error {
+	return r.err
+}
+
+func (r *emptyRun) Scores([]byte, *event.Meta, command.ScoreRange, func(float64, []byte) bool) error {
+	return r.err
+}
+
+func (r *emptyRun) CountScores([]byte, *event.Meta, command.ScoreRange) (int64, error) {
+	return 0, r.err
+}
+
+// Eval implements command.Scripts. No script is stored here.
+func (r *emptyRun) Eval(c *command.Context, byName bool, keys, args [][]byte) error {
+	if byName {
+		c.Reply.Error(command.ErrNoScript)
+		return nil
+	}
+	run, problem := script.Compile(c.Args[1])
+	if problem != "" {
+		c.Reply.Error(problem)
+		return nil
+	}
+	return limited(c.Reply, script.Eval(c, run, keys, args, r))
+}
+
+// Call implements command.Scripts. It keeps the libraries of the last database that has called one.
+func (r *emptyRun) Call(c *command.Context) error {
+	shared := r.req.Scripting.Shared
+	if shared == nil {
+		return errNeedsPartition
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if of := r.at.Namespace + " " + shared.Digest; of != r.mu.of {
+		codes, err := rdb.Functions(shared.Dump, r.Limits.Event)
+		if err != nil {
+			return err
+		}
+		r.mu.of, r.mu.libraries = of, script.Libraries{}
+		for _, code := range codes {
+			l := r.mu.libraries.Stored(code)
+			r.mu.libraries[l.Name] = l
+		}
+	}
+	return limited(c.Reply, r.mu.libraries.Call(c, r))
+}
+
+// limited turns the error of a script that has exceeded its limits into the reply.
+func limited(reply *command.Reply, err error) error {
+	if !errors.Is(err, script.ErrLimit) {
+		return err
+	}
+	reply.Error(err.Error())
+	return nil
+}
+
+func (r *emptyRun) Load(*command.Context, []byte) error        { return errNeedsPartition }
+func (r *emptyRun) Exists([]byte) (bool, error)                { return false, errNeedsPartition }
+func (r *emptyRun) Flush(*command.Context) error               { return errNeedsPartition }
+func (r *emptyRun) Function(*command.Context) error            { return errNeedsPartition }
+func (r *emptyRun) Publish(command.Publication) (int64, error) { return 0, errNeedsPartition }
+func (r *emptyRun) Trace([][]byte)                             {}
+func (r *emptyRun) Log(int, string)                            { r.err = errNeedsPartition }
+
+// Run implements script.Host.
+func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) error {
+	local, feed := true, false
+	eachKeyOf(spec, args, func(key []byte) bool {
+		feed = feed || command.IsFeedKey(key)
+		local = r.at.Cut.Partitions < 2 || r.at.Cut.PartitionOf(key) == r.at.Number
+		return local
+	})
+	switch at := cursorArgument(spec); {
+	case feed || spec.Run == nil || at > 0 && string(args[at]) != "0":
+		return errNeedsPartition
+	case spec.Scope == command.ScopeNamespace && r.at.Cut.Partitions > 1:
+		reply.Error(fmt.Sprintf(wholeInScript, spec.Name))
+	case !local:
+		reply.Error(notLocal)
+	case at > 0:
+		return r.scan(spec, args, at, reply)
+	default:
+		return r.evaluate(spec, args, reply)
+	}
+	return nil
+}
+
+// scan answers a script's scan from cursor 0, which has no further page.
+func (r *emptyRun) scan(spec *command.Spec, args [][]byte, at int, reply *command.Reply) error {
+	args = slices.Clone(args)
+	args[at] = nil // the beginning
+	page := command.Reply{RESP3: reply.RESP3}
+	if err := r.evaluate(spec, args, &page); err != nil || page.IsError() {
+		reply.Buf = append(reply.Buf, page.Buf...)
+		return err
+	}
+	reply.Array(2)
+	reply.BulkString("0")
+	reply.Array(0)
+	return nil
+}
