@@ -37,7 +37,8 @@ For each namespace the source gets a changefeed, sync-NAMESPACE-to-CLUSTER. It s
 log as far as the nodes' limits allow. Watch, pause and resume it with zankv-cdc changefeed, and check it with doctor. Processes with the same source and
 target share the work. If one ends, the others take over its part within seconds: run two.
 
-A namespace includes its databases, also those first used later. Each gets a changefeed, such as sync-default_db1-to-dc-b, and is created in the target.
+A namespace includes its databases, also those first used later. Each gets a changefeed, such as
+sync-default_db1-to-dc-b, and is created in the target.
 
 Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source", "target" and "namespace" may be lists:
    {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"], "bandwidth": "50MiB", "http": ":12390"}

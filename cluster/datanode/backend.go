@@ -31,7 +31,8 @@ func (b backend) Executor(c *resp.Namespace, number int) resp.Executor {
 	if ns == nil { // the configuration has changed since the front end looked it up
 		ns = b.n.table.lookup(c.Name)
 		// A later namespace of the name may have the key in another partition.
-		if ns == nil || ns.config.Partitions != c.Partitions || ns.config.Hash != c.Hash || ns.config.Database != c.Database {
+		if ns == nil || ns.config.Partitions != c.Partitions || ns.config.Hash != c.Hash ||
+			ns.config.Database != c.Database {
 			return nil
 		}
 	}

@@ -105,7 +105,9 @@ func TestDatabaseUnknownToANode(t *testing.T) {
 		lagging := laggingStore{c.store, make(chan struct{}, 1)}
 		c.tune = func(o *Options) { o.Meta = lagging }
 		late := c.start(t.TempDir(), false)
-		testkit.Eventually(t, "the late node serves", func() bool { return ask(t, late, "SET", "default:t:k", "v") == "+OK" })
+		testkit.Eventually(t, "the late node serves", func() bool {
+			return ask(t, late, "SET", "default:t:k", "v") == "+OK"
+		})
 
 		lagging.lock()
 		must(t, c.database(1).Set(t.Context(), "k", "v", 0).Err())

@@ -15,7 +15,7 @@ import (
 // readsOfAllKinds returns command lines for each command that only reads.
 func readsOfAllKinds() (lines [][]any) {
 	for _, spec := range command.All() {
-		if spec.Flags&command.ReadOnly == 0 || spec.Flags&command.Blocking != 0 || spec.Scope == command.ScopeConnection {
+		if spec.Flags&(command.ReadOnly|command.Blocking) != command.ReadOnly || spec.Scope == command.ScopeConnection {
 			continue
 		}
 		for _, word := range []string{"0", "1"} {
@@ -52,7 +52,10 @@ func TestUnusedDatabase(t *testing.T) {
 						continue
 					}
 					var queued *redis.Cmd
-					_, err := db.TxPipelined(ctx, func(p redis.Pipeliner) error { queued = p.Do(ctx, line...); return nil })
+					_, err := db.TxPipelined(ctx, func(p redis.Pipeliner) error {
+						queued = p.Do(ctx, line...)
+						return nil
+					})
 					got[i] += fmt.Sprint(" in MULTI: ", queued, err)
 				}
 				if got[0] != got[1] && line[0] != "scan" || exists(2) {
@@ -61,11 +64,13 @@ func TestUnusedDatabase(t *testing.T) {
 			}
 		}
 		harmless := [][]any{
-			{"del", "a", "b"}, {"flushdb"}, {"lpop", "a"}, {"expire", "a", 5}, {"set", "a", "v", "xx"}, {"rename", "a", "a"},
-			{"mget", "a", "b"}, {"xread", "streams", "a", "0"}, {"object", "encoding", "a"}, {"keys", "*"},
-			{"eval", reads, 1, "a"}, {"evalsha", readSHA, 1, "a"}, {"evalsha_ro", readSHA, 1, "a"}, {"eval_ro", writes, 1, "a"},
+			{"del", "a", "b"}, {"flushdb"}, {"lpop", "a"}, {"expire", "a", 5}, {"set", "a", "v", "xx"},
+			{"rename", "a", "a"}, {"mget", "a", "b"}, {"xread", "streams", "a", "0"}, {"object", "encoding", "a"}, {"keys", "*"},
+			{"eval", reads, 1, "a"}, {"evalsha", readSHA, 1, "a"}, {"evalsha_ro", readSHA, 1, "a"},
+			{"eval_ro", writes, 1, "a"},
 			{"evalsha", strings.Repeat("0", 40), 0}, {"fcall", "f", 1, "a"}, {"fcall_ro", "f", 1, "a"},
-			{"eval_ro", "return redis.call('get', 'b')", 1, "a"}, {"eval_ro", "return redis.call('hscan', 'a', 0)", 1, "a"},
+			{"eval_ro", "return redis.call('get', 'b')", 1, "a"},
+			{"eval_ro", "return redis.call('hscan', 'a', 0)", 1, "a"},
 			{"function", "list"},
 		}
 		same(readsOfAllKinds()...)
@@ -76,7 +81,8 @@ func TestUnusedDatabase(t *testing.T) {
 
 		c.synceronly(c.nodes[0], "POST", "?enable=true", 200)
 		same(harmless...)
-		same([]any{"set", "a", "v"}, []any{"mset", "a", 1, "b", 2}, []any{"blpop", "a", 1}, []any{"eval", writes, 1, "a"})
+		same([]any{"set", "a", "v"}, []any{"mset", "a", 1, "b", 2})
+		same([]any{"blpop", "a", 1}, []any{"eval", writes, 1, "a"})
 		c.synceronly(c.nodes[0], "POST", "?enable=false", 200)
 
 		// The first change creates the database, and the commands around it keep their order.

@@ -57,7 +57,8 @@ func (s *Syncer) openDatabase(ctx context.Context, name string) error {
 // other one. An operator who names it wants it replicated anyway. Earlier releases don't tell.
 func (s *Syncer) sameKind(source, target *replaypb.TopologyResponse, name string) error {
 	from, to := client.DatabaseOf(source, name), client.DatabaseOf(target, name)
-	if from == to || !source.GetNamesDatabases() || !target.GetNamesDatabases() || slices.Contains(s.o.Namespaces, name) {
+	told := source.GetNamesDatabases() && target.GetNamesDatabases()
+	if from == to || !told || slices.Contains(s.o.Namespaces, name) {
 		return nil
 	}
 	db, has, lacks := from, s.sourceID, s.targetID

@@ -11,7 +11,8 @@ import (
 
 // A namespace includes its databases, but no namespace that only has such a name.
 func TestDefinesDatabases(t *testing.T) {
-	a, b := newSide(t, "dc-a", "jobs", "jobs_db1", "jobs_db2", "other", "gone"), newSide(t, "dc-b", "jobs", "other", "gone")
+	a := newSide(t, "dc-a", "jobs", "jobs_db1", "jobs_db2", "other", "gone")
+	b := newSide(t, "dc-b", "jobs", "other", "gone")
 	a.databases.Store(&map[string]uint32{"jobs_db1": 1, "jobs_db3": 3})
 	first, _ := mustOpen(t, a, b, func(o *Options) { o.Namespaces, o.Bandwidth = []string{"jobs"}, new(int64(5000)) })
 	if first.names() != "jobs,jobs_db1" {
