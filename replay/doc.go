@@ -28,6 +28,9 @@
 // deletes the covered keys that the source lacks. A lane that was interrupted continues after the
 // last key that the target confirmed.
 //
+// The writer of the first partition also carries the libraries of functions, in a goroutine of its
+// own (cluster/peer/libraries).
+//
 // Goroutines: one for each writer does the periodic work (positions without changes,
 // confirmations), and each request in flight has its own. A sink has at most gateSlots requests in
 // flight to one target partition, so a partition that doesn't answer holds up no other one. A pair

@@ -181,6 +181,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	s.mu.writers = append(s.mu.writers, w)
 	s.mu.Unlock()
 	w.start(ctx)
+	w.startLibraries(cut.Partitions)
 	return w, nil
 }
 

@@ -361,6 +361,10 @@ const (
 	// OwnGroup is a row of a consumer group that reads the partition's events. ID and Value are those
 	// of a stream's row (stream.go).
 	OwnGroup OwnKind = 13
+	// OwnLibraryVersion is the time of a library's last change, and OwnLibraryChange an entry in the list
+	// of recent changes. cluster/store (library.go) draws both.
+	OwnLibraryVersion OwnKind = 14
+	OwnLibraryChange  OwnKind = 15
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

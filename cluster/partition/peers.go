@@ -38,6 +38,9 @@ func (c receiverCore) Run(ctx context.Context, t *intake.Task) error {
 			before = len(b.ev.Mutations)
 		}
 		ending, err := t.Run()
+		if t.Kind == intake.Barrier && ending == intake.Written && err == nil {
+			c.r.evaluator.memo.noteLibraries(c.r.proposer.open)
+		}
 		c.end(l, req, ending, err, before)
 	}})
 }

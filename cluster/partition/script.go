@@ -235,18 +235,18 @@ func (s *scripts) Load(c *command.Context, body []byte) error {
 		return err
 	}
 	if !stored {
-		s.change(event.OwnScript, run.SHA, run.Body)
+		s.change(run.SHA, run.Body)
 	}
 	s.remember(run)
 	c.Reply.BulkString(run.SHA)
 	return nil
 }
 
-// change writes the row of a script or of a library, or removes it if there is no code. The
-// client's answer then waits for the batch.
-func (s *scripts) change(kind event.OwnKind, name, code string) {
+// change writes the row of a script, or removes it if there is no code. The client's answer then
+// waits for the batch.
+func (s *scripts) change(name, code string) {
 	b := s.eval.proposer.open
-	b.ev.Own = append(b.ev.Own, event.OwnChange{Kind: kind, ID: []byte(name), Value: []byte(code)})
+	b.ev.Own = append(b.ev.Own, event.OwnChange{Kind: event.OwnScript, ID: []byte(name), Value: []byte(code)})
 	b.Bytes += mutationOverhead + len(name) + len(code)
 	s.eval.view.dirty = true
 }
@@ -266,7 +266,7 @@ func (s *scripts) Exists(name []byte) (bool, error) {
 func (s *scripts) Flush(c *command.Context) error {
 	clear(s.eval.memo.scripts)
 	err := s.eval.applier.store.Own(event.OwnScript, func(id, _ []byte) bool {
-		s.change(event.OwnScript, string(id), "")
+		s.change(string(id), "")
 		return true
 	})
 	if err == nil {

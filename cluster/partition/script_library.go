@@ -4,6 +4,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/library"
 )
 
 // The libraries of functions are rows of each partition: event.OwnLibrary, with the name as id
@@ -57,14 +58,32 @@ func (s *scripts) Function(c *command.Context) error {
 		c.Reply.Error(problem)
 		return nil
 	}
+	var changes []library.Library
 	all.Answer(c, func(name, code string) {
 		if mode&command.Yield != 0 {
 			code = ""
 		}
-		s.change(event.OwnLibrary, name, code)
+		changes = append(changes, library.Library{Name: name, Code: []byte(code)})
 		s.eval.memo.changed = append(s.eval.memo.changed, name)
 	})
-	return nil
+	if len(changes) == 0 {
+		return nil
+	}
+	s.eval.view.dirty = true
+	return s.eval.peers.ChangeLibraries(&s.eval.proposer.open.Batch, changes)
+}
+
+// noteLibraries records the libraries that another cluster's barrier changes. Those whose code stays
+// keep their variables.
+func (m *memo) noteLibraries(b *batch) {
+	for _, row := range b.ev.Own {
+		if row.Kind != event.OwnLibrary {
+			continue
+		}
+		if l := m.libraries[string(row.ID)]; l == nil || l.Code != string(row.Value) {
+			m.changed = append(m.changed, string(row.ID))
+		}
+	}
 }
 
 // forgetLibraries has the next command read the libraries again. Those that haven't changed keep their

@@ -33,7 +33,7 @@ var rows = [][]string{
 	{"cluster/command/script"},
 	{"cluster/command"},
 	{"cluster/store"},
-	{"cluster/engine", "cluster/store/rowcache"},
+	{"cluster/engine", "cluster/store/rowcache", "cluster/library"},
 	{"cluster/transport"},
 	// placement uses the types of meta, and meta/admin asks placement where replicas go.
 	{"cluster/meta", "cluster/placement"},
@@ -90,7 +90,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/library", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}

@@ -20,20 +20,24 @@ const (
 )
 
 // find returns a function and its library. Names ignore case. If stored functions differ only in
-// case, each is found by its own spelling.
-func (all Libraries) find(name string) (*Library, *Function) {
+// case, each is found by its own spelling. Two clusters may have put a function into different
+// libraries at once. Then the first library by name has it, in every partition.
+func (all Libraries) find(name string) (first *Library, f *Function) {
 	for _, l := range all {
-		if i, ok := l.exact[name]; ok {
-			return l, &l.Functions[i]
+		if i, ok := l.exact[name]; ok && (first == nil || l.Name < first.Name) {
+			first, f = l, &l.Functions[i]
 		}
+	}
+	if first != nil {
+		return first, f
 	}
 	folded := lowerCase([]byte(name))
 	for _, l := range all {
-		if i, ok := l.folded[string(folded)]; ok {
-			return l, &l.Functions[i]
+		if i, ok := l.folded[string(folded)]; ok && (first == nil || l.Name < first.Name) {
+			first, f = l, &l.Functions[i]
 		}
 	}
-	return nil, nil
+	return first, f
 }
 
 // Call runs a function for FCALL or FCALL_RO, like Eval.

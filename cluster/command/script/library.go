@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cluster/library"
 )
 
 // Library is a set of functions for FCALL. Its code registers them. The first call runs that code in
@@ -121,17 +123,12 @@ func (l *Library) readName() (problem string) {
 	switch {
 	case !named:
 		return noName
-	case !goodName(l.Name):
+	case !library.ValidName(l.Name):
 		return badName
 	case !strings.EqualFold(engine, "lua"):
 		return "ERR Engine '" + engine + "' not found"
 	}
 	return ""
-}
-
-func goodName(name string) bool {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
-	return name != "" && strings.Trim(name, allowed) == ""
 }
 
 // load runs the code of a library in a new Lua state. The functions are then in m.functions.
@@ -164,7 +161,7 @@ func (m *machine) register(args []value) (problem string) {
 		f.Flags = append(f.Flags, flag)
 	}
 	all := &m.functions
-	if !goodName(f.Name) {
+	if !library.ValidName(f.Name) {
 		return badName
 	}
 	if _, taken := all.exact[f.Name]; taken {

@@ -79,6 +79,7 @@ func NewServer(dir Directory, o Options) *Server {
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterReplayServer(g, s)
 	replaypb.RegisterConflictsServer(g, s)
+	replaypb.RegisterLibrariesServer(g, libraryServer{server: s})
 }
 
 // Wait waits for the server's goroutines. Call it after the gRPC server has stopped.

@@ -1,0 +1,171 @@
+// Package libraries carries a namespace's libraries of functions to another cluster.
+//
+// Every partition has all libraries, each with a version (cluster/library). A client's command gives
+// each partition another time. So a cluster's version of a library is the latest in any of its
+// partitions.
+//
+// Invariants:
+//
+//  1. A partition takes a version only if it is later than its own. So rounds may be repeated,
+//     interrupted, and run by several processes at once.
+//  2. A round writes nothing if the target knows the source's versions, and its partitions agree.
+//  3. After two rounds without clients' changes, all partitions of the target have the code of the
+//     latest version in either cluster.
+package libraries
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cdc/feed/feedpb"
+	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// atOnce is how many partitions are called at the same time.
+const atOnce = 32
+
+var large = grpc.MaxCallRecvMsgSize(limits.Message)
+
+// Namespace is a namespace of a running cluster. Its methods may be called from any goroutine.
+type Namespace struct {
+	Name       string
+	Partitions uint32
+	// AtLeader calls do with a connection to a partition's leader. It may repeat the call.
+	AtLeader func(ctx context.Context, partition uint32, do func(context.Context, *grpc.ClientConn) error) error
+}
+
+// Partition is the state of a partition's libraries.
+type Partition struct {
+	Versions library.Set
+	Codes    map[string][]byte // those that were requested
+	// Older says that the leader runs an earlier release. Then the versions have no times, deleted
+	// libraries aren't known, and there are no changes.
+	Older bool
+	// Changes are the changes after the requested time, in order. The partition's list has all changes
+	// after Forgotten, up to Until.
+	Changes          []library.Change
+	Forgotten, Until int64
+
+	maxEventBytes int
+}
+
+// Read returns the versions in a partition, with the codes of the named libraries.
+func (n *Namespace) Read(ctx context.Context, partition uint32, names ...string) (*Partition, error) {
+	return n.read(ctx, &replaypb.ReadLibrariesRequest{Partition: partition, Codes: names})
+}
+
+// Changes returns the versions in the first partition, with its changes after a time.
+func (n *Namespace) Changes(ctx context.Context, after int64) (*Partition, error) {
+	return n.read(ctx, &replaypb.ReadLibrariesRequest{ChangesAfter: &after})
+}
+
+func (n *Namespace) read(ctx context.Context, req *replaypb.ReadLibrariesRequest) (p *Partition, err error) {
+	req.Namespace = n.Name
+	err = n.AtLeader(ctx, req.Partition, func(ctx context.Context, conn *grpc.ClientConn) error {
+		resp, err := replaypb.NewLibrariesClient(conn).Read(ctx, req, large)
+		switch {
+		case status.Code(err) != codes.Unimplemented:
+			p = partitionOf(resp)
+		case req.ChangesAfter != nil:
+			p, err = &Partition{Older: true}, nil
+		default:
+			p, err = n.readOlder(ctx, conn, req.Partition)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reading the libraries of %s-%d: %w", n.Name, req.Partition, err)
+	}
+	return p, nil
+}
+
+func partitionOf(resp *replaypb.ReadLibrariesResponse) *Partition {
+	p := &Partition{
+		Versions: library.Set{}, Codes: map[string][]byte{}, Forgotten: resp.GetForgotten(), Until: resp.GetUntil(),
+		maxEventBytes: int(min(resp.GetMaxEventBytes(), limits.MaxEvent)),
+	}
+	for _, l := range resp.GetVersions() {
+		v := library.Version{Time: l.GetTime()}
+		copy(v.Digest[:], l.GetDigest())
+		p.Versions[l.GetName()] = v
+	}
+	for _, l := range resp.GetCodes() {
+		p.Codes[l.GetName()] = l.GetCode()
+	}
+	for _, l := range resp.GetChanges() {
+		changed := library.Library{Name: l.GetName(), Time: l.GetTime(), Code: l.GetCode()}
+		p.Changes = append(p.Changes, library.Change{Library: changed, After: l.GetAfter()})
+	}
+	return p
+}
+
+// readOlder takes the libraries from the first message of a snapshot, as a backup does.
+func (n *Namespace) readOlder(ctx context.Context, conn *grpc.ClientConn, partition uint32) (*Partition, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	req := &feedpb.SnapshotRequest{Namespace: n.Name, Partition: partition, BeforeKey: []byte{0}, Libraries: true}
+	stream, err := feedpb.NewFeedClient(conn).Snapshot(ctx, req, large)
+	if err != nil {
+		return nil, err
+	}
+	first, err := stream.Recv()
+	if err != nil && status.Code(err) != codes.Unimplemented { // a node without snapshots has no libraries
+		return nil, err
+	}
+	all := first.GetBase().GetLibraries()
+	p := &Partition{Versions: library.SetOf(all), Codes: map[string][]byte{}, Older: true}
+	for _, code := range all {
+		p.Codes[library.NameOf(code)] = code
+	}
+	return p, nil
+}
+
+// State is the state of a namespace's libraries.
+type State struct {
+	Partitions []library.Set // by number
+	// Latest has the latest version of each library in any partition.
+	Latest library.Set
+	// Older says that a leader runs an earlier release.
+	Older bool
+
+	of            *Namespace
+	maxEventBytes int
+}
+
+// ReadAll returns the versions in all partitions.
+func (n *Namespace) ReadAll(ctx context.Context) (*State, error) {
+	all := make([]*Partition, n.Partitions)
+	err := n.each(ctx, func(ctx context.Context, number uint32) (err error) {
+		all[number], err = n.Read(ctx, number)
+		if err == nil {
+			all[number].Codes = nil
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := &State{of: n, maxEventBytes: limits.MaxEvent}
+	for _, p := range all {
+		s.Partitions, s.Older = append(s.Partitions, p.Versions), s.Older || p.Older
+		s.maxEventBytes = min(s.maxEventBytes, p.maxEventBytes)
+	}
+	s.Latest = library.Join(s.Partitions...)
+	return s, nil
+}
+
+func (n *Namespace) each(ctx context.Context, do func(context.Context, uint32) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for number := range n.Partitions {
+		group.Go(func() error { return do(ctx, number) })
+	}
+	return group.Wait()
+}
