@@ -51,6 +51,7 @@ XACKDEL q h ACKED IDS 1 3|XACKDEL q g DELREF IDS 2 1 6`
 // checkChanges lets redis-server follow the namespace. It must have the keys from before, and get every
 // later change.
 func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port string) {
+	loadLibrary(t, ours, "copied", "moves", 1)
 	replica := restoretest.Redis(t, t.TempDir(),
 		"--masteruser", local.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
 	testkit.Eventually(t, "the full sync", func() bool {
@@ -69,6 +70,7 @@ func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port str
 		}
 	}
 	removeLargeGroup(t, ours)
+	changeLibraries(t, ours, replica)
 	want := restoretest.Describe(t, ours)
 	defer func() { restoretest.Same(t, "the replica", restoretest.Describe(t, replica), want) }() // names differences
 	testkit.Eventually(t, "the changes", func() bool { return maps.Equal(restoretest.Describe(t, replica), want) })

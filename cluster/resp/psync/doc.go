@@ -11,7 +11,8 @@
 //	feed events    ─────────────▶ MULTI … EXEC           ─▶
 //
 // Order. A namespace orders the changes of a partition, and not those of several ones. So the client gets
-// each partition's changes in order, and those of different partitions in any order.
+// each partition's changes in order, and those of different partitions in any order. Changes of
+// libraries of functions aren't events. The first partition is asked for them twice a second.
 //
 // Starting anew. The client can't continue after a break: PSYNC always leads to a full copy. The
 // connection is also closed, so that a replica copies again, after a change that commands can't express

@@ -28,6 +28,7 @@ func (s *Source) follow(ctx context.Context, l *link, namespace string, parts []
 		})
 	}
 	group.Go(func() error { return l.ping(ctx) })
+	group.Go(func() error { return s.followLibraries(ctx, l, namespace, parts[0]) })
 	return group.Wait()
 }
 

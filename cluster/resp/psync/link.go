@@ -4,12 +4,16 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cluster/library"
 )
 
 // link writes to a client. After an error it writes nothing more.
 type link struct {
 	conn net.Conn
-	mu   struct {
+	// libraries are those in the file that the client gets.
+	libraries library.Set
+	mu        struct {
 		sync.Mutex
 		err  error
 		last time.Time

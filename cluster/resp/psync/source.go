@@ -18,6 +18,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/library"
 )
 
 const (
@@ -122,7 +123,7 @@ func (s *Source) state(ctx context.Context, l *link, namespace string, parts []f
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		from, err = s.save(ctx, namespace, parts, file)
+		from, err = s.save(ctx, l, namespace, parts, file)
 	}()
 	t := time.NewTicker(keepAlive)
 	defer t.Stop()
@@ -136,7 +137,7 @@ func (s *Source) state(ctx context.Context, l *link, namespace string, parts []f
 	}
 }
 
-func (s *Source) save(ctx context.Context, namespace string, parts []feed.Partition, file *os.File) (from []feed.From, err error) {
+func (s *Source) save(ctx context.Context, l *link, namespace string, parts []feed.Partition, file *os.File) (from []feed.From, err error) {
 	w := &writer{file: file, out: rdb.NewFile(file), room: s.room}
 	for _, p := range parts {
 		if len(p.Replicas) == 0 {
@@ -148,6 +149,7 @@ func (s *Source) save(ctx context.Context, namespace string, parts []feed.Partit
 		}
 		from = append(from, at)
 	}
+	l.libraries = library.SetOf(w.libraries)
 	return from, w.out.Close()
 }
 
@@ -172,6 +174,7 @@ func (s *Source) partition(ctx context.Context, namespace string, p feed.Partiti
 	defer in.Close()
 	for _, code := range in.Base().Libraries {
 		w.out.Function(code)
+		w.libraries = append(w.libraries, code)
 	}
 	for {
 		ev, _, err := in.Next()

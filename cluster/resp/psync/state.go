@@ -19,6 +19,8 @@ type writer struct {
 	out  *rdb.File
 	room func() bool
 
+	libraries [][]byte // the codes in the file
+
 	// The current key:
 	key    []byte
 	kind   event.Type // TypeNone: there is none
