@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
+	"github.com/zankv/zankv/cluster/client"
 )
 
 // Options are the options of a Sink.
@@ -19,6 +21,10 @@ type Options struct {
 	// Logger logs damage found at a takeover, and failures to pack or remove segments; nil discards
 	// the messages.
 	Logger *slog.Logger
+	// Nodes are gRPC addresses of the source's nodes, which are asked for changes of libraries of
+	// functions. Without them, those aren't archived. Dial are further options for the connections.
+	Nodes []string
+	Dial  []grpc.DialOption
 }
 
 // Sink archives one changefeed, as the package comment describes. Its methods may be called from
@@ -32,6 +38,7 @@ type Sink struct {
 	packing chan struct{}
 	// packer packs what goes to a bucket.
 	packer *zstd.Encoder
+	source client.Options
 }
 
 // New returns the sink of a definition without any I/O. Errors are *changefeed.Error.
@@ -54,6 +61,7 @@ func New(spec *changefeed.Spec, o Options) (*Sink, error) {
 
 func newSink(cfg Config, o Options, fs fileSystem, clock func() time.Time) *Sink {
 	s := &Sink{cfg: cfg, log: o.Logger, fs: fs, clock: clock, packing: make(chan struct{}, 1)}
+	s.source = client.Options{Nodes: o.Nodes, AskWithin: librariesWithin, GRPC: o.Dial}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -105,7 +113,11 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: last, Linger: message.DefaultLinger})
+	all, err := s.withLibraries(ctx, &t, a, place)
+	if err != nil {
+		return nil, err
+	}
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: all, Tail: last, Linger: message.DefaultLinger})
 }
 
 // openBucket is Open for an archive in a bucket.
@@ -134,7 +146,11 @@ func (s *Sink) openBucket(ctx context.Context, t changefeed.Target, at string) (
 	u.meter = t.Meter
 	u.gaps = !t.Spec.Filter.IsZero() && !t.Spec.Digests
 	batch := int(min(uploadBytes, s.cfg.SegmentBytes))
-	return message.NewWriter(ctx, message.Options{Target: t, Appender: u, Tail: last, Linger: s.cfg.UploadEvery, BatchBytes: batch})
+	all, err := s.withLibraries(ctx, &t, u, at)
+	if err != nil {
+		return nil, err
+	}
+	return message.NewWriter(ctx, message.Options{Target: t, Appender: all, Tail: last, Linger: s.cfg.UploadEvery, BatchBytes: batch})
 }
 
 func (d *folder) tailMessage(end *tail) (message.Tail, error) {

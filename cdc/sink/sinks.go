@@ -10,6 +10,8 @@ import (
 	"maps"
 	"sync"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
@@ -27,6 +29,8 @@ type Options struct {
 	Cluster string
 	Nodes   []string
 	Logger  *slog.Logger
+	// Dial are further options for an archive's connections to Nodes.
+	Dial []grpc.DialOption
 }
 
 // Driver has the functions of one kind of sink within a process.
@@ -69,7 +73,7 @@ func kafkaDriver(o Options) Driver {
 
 func archiveDriver(o Options) Driver {
 	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-		return Opened(archive.New(s, archive.Options{Logger: o.Logger}))
+		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Nodes: o.Nodes, Dial: o.Dial}))
 	}}
 }
 

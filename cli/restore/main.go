@@ -281,6 +281,9 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string
 	if o.Archive != nil {
 		say(told(&result))
 	}
+	if why := result.LibrariesUnknown; why != "" {
+		say("changes of libraries of functions since the backup may be missing, because " + why)
+	}
 	return backupdir.Open(result.Manifest)
 }
 

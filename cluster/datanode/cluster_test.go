@@ -103,7 +103,7 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 	c.t.Helper()
 	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen()}
 	l.Namespace = map[string]net.Listener{"default": c.listen()}
-	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}})
+	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}, Dial: c.dialOptions()})
 	known.Open["record"] = func(*changefeed.Spec) (changefeed.Sink, error) { return c.sink, nil }
 	known.Check["record"] = func(context.Context, *changefeed.Spec) error { return nil }
 	opts := Options{

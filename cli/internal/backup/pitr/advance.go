@@ -46,6 +46,8 @@ type Result struct {
 	Last time.Time
 	// Streams is the number of streams at that moment, if the base was made without streams.
 	Streams int
+	// LibrariesUnknown says why changes of libraries of functions may be missing, or is "".
+	LibrariesUnknown string
 }
 
 type run struct {
@@ -79,6 +81,9 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	next.Clusters = slices.Clone(m.Clusters)
 	if o.Only.some {
 		next.Libraries = nil
+	}
+	if err := r.libraries(ctx, &next); err != nil {
+		return Result{}, err
 	}
 	r.maker = backupdir.NewMaker(o.Dir, next)
 	r.keys = make([]int64, r.cut.Partitions)

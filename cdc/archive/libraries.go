@@ -1,0 +1,233 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/library"
+)
+
+// Changes of libraries of functions aren't events of the feed, so segments don't have them. The first
+// partition's folder has them in a folder of its own, in files of one JSON object each:
+//
+//	.libraries/000000000007-000003.json    the owner's epoch, and the number of the file in the folder
+//
+// An owner writes a file when it begins, and before each batch that follows a change. So the files have
+// every change up to the stream's end, unless the newest one is blind or of an earlier owner. Readers
+// of earlier releases ignore the folder. Retention leaves it alone.
+const (
+	librariesFolder = ".libraries"
+	librariesFormat = 1
+)
+
+// libraryRecord is the content of such a file. Times are on the partition's hybrid clock, in ns.
+type libraryRecord struct {
+	Format int `json:"format"`
+	// Blind says that the partition's leader didn't name its libraries. The other fields are empty then.
+	Blind bool `json:"blind,omitempty"`
+	// Changes are all changes after From, up to Until. Sum is library.Set.Sum at Until.
+	From    int64           `json:"from,string"`
+	Until   int64           `json:"until,string"`
+	Changes []libraryChange `json:"changes,omitempty"`
+	Sum     []byte          `json:"sum,omitempty"`
+}
+
+// libraryChange is a library.Change.
+type libraryChange struct {
+	Name  string `json:"name"`
+	Time  int64  `json:"time,string"`
+	After uint64 `json:"after"`
+	Code  []byte `json:"code,omitempty"`
+}
+
+// libraryFiles is the folder with the records.
+type libraryFiles struct{ folder }
+
+func librariesIn(ctx context.Context, partition string) (libraryFiles, error) {
+	d, err := folderAt(ctx, below(partition, librariesFolder))
+	return libraryFiles{d}, err
+}
+
+func libraryFileName(epoch uint64, number int) string {
+	return fmt.Sprintf("%012d-%06d.json", epoch, number)
+}
+
+// list returns the keys of the records, oldest first.
+func (d *libraryFiles) list() ([]key, error) {
+	entries, err := d.fs.List(d.path)
+	if err != nil && !notExist(err) {
+		return nil, err
+	}
+	var all []key
+	for _, e := range entries {
+		var k key
+		if _, err := fmt.Sscanf(e.name, "%d-%d.json", &k.epoch, &k.number); err == nil && strings.HasSuffix(e.name, ".json") {
+			all = append(all, k)
+		}
+	}
+	slices.SortFunc(all, key.compare)
+	return all, nil
+}
+
+func (d *libraryFiles) read(k key) (r libraryRecord, err error) {
+	name := d.file(libraryFileName(k.epoch, int(k.number)))
+	f, err := d.fs.Open(name)
+	if err != nil {
+		return r, err
+	}
+	defer f.Close()
+	if err := json.NewDecoder(f).Decode(&r); err != nil {
+		return r, fmt.Errorf("%s: %w", name, err)
+	}
+	if r.Format != librariesFormat {
+		return r, fmt.Errorf("%s has format %d, which needs a newer release", name, r.Format)
+	}
+	return r, nil
+}
+
+// write makes a record durable. Readers see all of it or nothing.
+func (d *libraryFiles) write(ctx context.Context, name string, r *libraryRecord) error {
+	content, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	content = append(content, '\n')
+	if o, ok := d.fs.(objects); ok {
+		return o.bucket.Put(ctx, name, bytes.NewReader(content), int64(len(content)))
+	}
+	var fs osFiles
+	if err := fs.MakeFolder(d.path); err != nil {
+		return err
+	}
+	temporary := d.file(name + ".tmp")
+	if err := fs.Remove(temporary); err != nil && !notExist(err) {
+		return err
+	}
+	f, err := fs.Create(temporary)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := fs.Rename(temporary, d.file(name)); err != nil {
+		return err
+	}
+	return fs.SyncFolder(d.path)
+}
+
+// Libraries are the libraries of functions at one moment.
+type Libraries struct {
+	// Codes are in the order of the libraries' names.
+	Codes [][]byte
+	// Unknown says why changes before the moment may be missing, or is "".
+	Unknown string
+}
+
+// LibrariesAt adds the archived changes of libraries to the codes that a backup has. r must read a
+// namespace's first partition, and clock is the hybrid clock of its backup (ns). The result is of the
+// given time (ns) or position. If both are zero, it is of the archive's end.
+func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time int64, position event.Position,
+) (Libraries, error) {
+	d, err := librariesIn(ctx, r.folder.at())
+	var keys []key
+	if err == nil {
+		keys, err = d.list()
+	}
+	if err != nil {
+		return Libraries{}, unread(err, "the archive's libraries of functions can't be listed")
+	}
+	f := libraryFold{codes: map[string][]byte{}, known: clock, time: time, position: position}
+	for _, code := range codes {
+		f.codes[library.NameOf(code)] = code
+	}
+	tail := "an earlier release wrote the archive"
+	for _, k := range keys {
+		rec, err := d.read(k)
+		if err != nil {
+			return Libraries{}, unread(err, "the archive's libraries of functions can't be read")
+		}
+		if f.add(&rec) {
+			return f.result(""), nil
+		}
+		switch tail = ""; {
+		case k.epoch < r.parts[len(r.parts)-1].epoch:
+			tail = "an earlier release wrote the archive's end"
+		case rec.Blind:
+			tail = "the first partition had no leader of this release when the archive's end was written"
+		}
+	}
+	return f.result(tail), nil
+}
+
+// at returns the folder as folderAt takes it.
+func (d *folder) at() string {
+	if o, ok := d.fs.(objects); ok {
+		return o.bucket.Location().String()
+	}
+	return d.path
+}
+
+// libraryFold applies records to the libraries of a backup.
+type libraryFold struct {
+	time     int64
+	position event.Position
+	// codes are the libraries at the time known. Changes after the moment are applied too, because only
+	// the end of a record can be checked. moment has the codes before the first such change.
+	codes   map[string][]byte
+	known   int64
+	moment  [][]byte
+	passed  bool
+	unknown string
+}
+
+// add applies a record. It reports whether later records are after the moment.
+func (f *libraryFold) add(r *libraryRecord) (done bool) {
+	if r.Blind || r.Until <= f.known {
+		return false
+	}
+	if r.From > f.known {
+		f.unknown = "the cluster had dropped some of their changes before they were archived"
+	}
+	for _, c := range r.Changes {
+		after := f.time != 0 && c.Time > f.time || !f.position.IsZero() && c.After >= f.position.Index
+		if c.Time <= f.known {
+			continue
+		}
+		if after && !f.passed {
+			f.moment, f.passed = f.sorted(), true
+		}
+		if f.codes[c.Name] = c.Code; len(c.Code) == 0 {
+			delete(f.codes, c.Name)
+		}
+	}
+	f.known = r.Until
+	if sum := library.SetOf(f.sorted()).Sum(); !bytes.Equal(sum[:], r.Sum) && f.unknown == "" {
+		f.unknown = "a node of an earlier release changed them"
+	}
+	return f.passed || f.time != 0 && f.known >= f.time
+}
+
+func (f *libraryFold) sorted() (codes [][]byte) {
+	for _, name := range slices.Sorted(maps.Keys(f.codes)) {
+		codes = append(codes, f.codes[name])
+	}
+	return codes
+}
+
+// result returns the libraries at the moment. tail says why the last record may lack changes.
+func (f *libraryFold) result(tail string) Libraries {
+	if !f.passed {
+		f.moment = f.sorted()
+	}
+	return Libraries{Codes: f.moment, Unknown: cmp.Or(f.unknown, tail)}
+}
