@@ -43,7 +43,7 @@ Examples:
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			jsonFlag(), timeoutFlag(0),
 		},
-		Action: continuing(runApply),
+		Action: continuing(refusingLibraries(runApply)),
 	}
 }
 

@@ -36,7 +36,9 @@ Examples:
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --since last-switch
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --plan plan.txt --prefer newest
 
-Exit codes: 0 no key differs, 1 keys differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early.`,
+Libraries of functions are compared too, unless --table is given.
+
+Exit codes: 0 nothing differs, 1 keys or libraries differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early.`,
 		Flags: []cli.Flag{
 			nodesFlag("a", "`HOST:GRPC[,…]` of the first cluster, or the path of a backup"),
 			nodesFlag("b", "`HOST:GRPC[,…]` of the second cluster, or the path of a backup"),
@@ -155,7 +157,11 @@ func compareSides(c *cli.Context, o diff.Options, rules *plan.Rules) error {
 		defer out.Close()
 		o.From = out.From(o.From)
 	}
-	found := uint64(0)
+	libraries, err := diffLibraries(c, &o, out)
+	if err != nil {
+		return err
+	}
+	found := libraries
 	show := term.ShowProgress(c.App.ErrWriter, func() string { return fmt.Sprintf("%s found so far", term.Count(found, "difference")) })
 	defer show.End()
 	o.Found = func(d *diff.Difference) error {
@@ -180,6 +186,7 @@ func compareSides(c *cli.Context, o diff.Options, rules *plan.Rules) error {
 	if err != nil {
 		return err
 	}
+	r.Differences += libraries
 	return sumUp(c, r, out)
 }
 

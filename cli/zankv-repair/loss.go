@@ -46,7 +46,7 @@ that cluster, 5 a cluster didn't answer, or the file lacks a database.`,
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			jsonFlag(), timeoutFlag(0),
 		},
-		Action: whole(runLoss),
+		Action: whole(withLostLibraries(runLoss)),
 	}
 }
 
@@ -211,7 +211,7 @@ Examples:
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			jsonFlag(), timeoutFlag(0),
 		},
-		Action: continuing(runExport),
+		Action: continuing(withLostLibraries(runExport)),
 	}
 }
 

@@ -36,8 +36,8 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Store
 	if err == nil {
 		b, err = together(ctx, b, filepath.Join(dir, "together"))
 	}
+	var made pitr.Result
 	if err == nil && changes != "" {
-		var made pitr.Result
 		made, err = pitr.Make(ctx, pitr.Options{Base: b, Archive: &backupfmt.Archive{URI: changes}, Dir: filepath.Join(dir, "made")})
 		if err == nil {
 			b, err = backupdir.Open(made.Manifest)
@@ -46,7 +46,10 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Store
 	if err != nil {
 		return nil, err
 	}
-	return OpenBackup(ctx, b, namespace, "")
+	if s, err = OpenBackup(ctx, b, namespace, ""); err == nil && made.LibrariesUnknown != "" {
+		s.libraries.Unknown = made.LibrariesUnknown
+	}
+	return s, err
 }
 
 // together returns a backup in which the elements of each key follow each other. Files of the original

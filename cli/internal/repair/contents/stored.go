@@ -29,6 +29,7 @@ type Stored struct {
 	partitions    int
 	keys          *sorted.File
 	dir           string
+	libraries     Libraries
 }
 
 // previewed is the size of the content that the index keeps for people.
@@ -37,7 +38,7 @@ const previewed = 64
 // OpenBackup reads a whole backup, and checks it. The index is in a folder that it makes in dir.
 // Close removes it.
 func OpenBackup(ctx context.Context, b *backupdir.Backup, namespace, dir string) (*Stored, error) {
-	s := &Stored{name: filepath.Base(b.Dir), partitions: 1}
+	s := &Stored{name: filepath.Base(b.Dir), partitions: 1, libraries: librariesIn(b.Manifest)}
 	if m := b.Manifest; m != nil {
 		s.cluster, s.partitions, s.name = m.Cluster, max(m.Partitions, 1), fmt.Sprintf("backup of %s from %s", m.Cluster, m.Date)
 	}

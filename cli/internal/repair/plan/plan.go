@@ -128,6 +128,8 @@ const maxLine = 128 << 20
 
 // Reader reads a plan line by line.
 type Reader struct {
+	libraries []string
+
 	Head Head
 	// Through is the key in the last through line that was read, and Ended tells of an end line.
 	Through []byte
@@ -238,6 +240,9 @@ func (p *Reader) Next() (*Entry, error) {
 			continue
 		case len(words) == 2 && words[0] == "through":
 			p.Through = []byte(words[1])
+			continue
+		}
+		if p.noteLibrary(words) {
 			continue
 		}
 		e, err := entry(words)

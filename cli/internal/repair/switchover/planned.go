@@ -30,7 +30,7 @@ func PlannedSteps() []Step {
 		{Name: stepCatchUp, Title: "the second cluster gets all that was written to the first", Do: catchUp, Plan: func(r *Run) string {
 			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
 		}},
-		{Name: stepVerify, Title: "both clusters hold the same", Do: verify, Plan: planVerify},
+		{Name: stepVerify, Title: "both clusters hold the same", Do: verifyAll, Plan: planVerify},
 		{Name: stepFeed, Title: "what carries changes from the first to the second is paused", Changes: true, Do: stopFeeds, Plan: func(r *Run) string {
 			return fmt.Sprintf("pause the changefeeds of %s that lead to %s", r.state.From.Cluster, r.state.To.Cluster)
 		}, Undo: restartFeeds},

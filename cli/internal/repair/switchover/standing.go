@@ -175,7 +175,8 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	if l.entries > 0 && l.time > 0 {
 		way.Seconds = max(0, time.Since(time.Unix(0, l.time)).Seconds())
 	}
-	return way, nil
+	err = r.addLibraries(ctx, &way)
+	return way, err
 }
 
 // feedState returns the best state of the changefeeds from From to To.

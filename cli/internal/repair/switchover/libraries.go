@@ -1,0 +1,95 @@
+package switchover
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cluster/peer/libraries"
+)
+
+// verifyAll is verify for keys and for libraries of functions.
+func verifyAll(ctx context.Context, r *Run) (string, error) {
+	same := true
+	for _, ns := range r.state.Namespaces {
+		names, err := r.carryLibraries(ctx, ns)
+		if err != nil {
+			return "", err
+		}
+		if len(names) == 0 {
+			continue
+		}
+		same = false
+		problem := failure.New(failure.Refused,
+			"run FUNCTION LOAD REPLACE or FUNCTION DELETE in "+r.state.From.Cluster+" again; while a node runs an "+
+				"earlier release, run them in both clusters. --force switches over all the same",
+			"namespace %s differs between %s and %s: %s", ns, r.state.From.Cluster, r.state.To.Cluster, libraries.Named(names))
+		if r.Verify == VerifyNone {
+			r.warn("%s", problem.Message)
+		} else if err := r.refuseUnlessForced(problem); err != nil {
+			return "", err
+		}
+	}
+	found, err := verify(ctx, r)
+	if err == nil && !same && r.Verify != VerifyNone {
+		found = "the clusters differ, and --force goes on"
+	}
+	return found, err
+}
+
+// carryLibraries does the syncer's work for the libraries of a namespace, because no checkpoint tells
+// when that is done. It returns the libraries that still differ.
+func (r *Run) carryLibraries(ctx context.Context, namespace string) (names []string, err error) {
+	from, to, err := r.sides(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	carrier := libraries.Carrier{From: from.Libraries(), To: to.Libraries()}
+	for {
+		again, err := carrier.Round(ctx)
+		if err != nil && !errors.Is(err, libraries.ErrOlder) {
+			return nil, client.Wrong("replicating libraries to "+to.Cluster(), err)
+		}
+		if !again {
+			break
+		}
+		if err := wait.For(ctx, poll); err != nil {
+			return nil, err
+		}
+	}
+	differing, err := diff.Libraries(ctx, from, to, 0)
+	for _, l := range differing {
+		names = append(names, l.Name)
+	}
+	return names, err
+}
+
+func (r *Run) sides(ctx context.Context, namespace string) (from, to *contents.Live, err error) {
+	if from, err = contents.Open(ctx, r.From, namespace); err == nil {
+		to, err = contents.Open(ctx, r.To, namespace)
+	}
+	return from, to, err
+}
+
+// addLibraries adds the changes of libraries that To lacks to a way's lag, as one entry each.
+func (r *Run) addLibraries(ctx context.Context, way *Way) error {
+	from, to, err := r.sides(ctx, way.Namespace)
+	if err != nil {
+		return err
+	}
+	differing, err := diff.Libraries(ctx, from, to, 0)
+	for _, l := range differing {
+		if !l.Unreplicated() {
+			continue
+		}
+		if way.Entries++; l.Time() != 0 {
+			way.Seconds = max(way.Seconds, time.Since(time.Unix(0, l.Time())).Seconds())
+		}
+	}
+	return err
+}
