@@ -19,7 +19,7 @@ func loadLibrary(t *testing.T, c *redis.Client, name, function string, result in
 }
 
 // changeLibraries deletes the library that the replica got with its file, and moves that one's function
-// to a library whose name is before it.
+// to a library whose name is before it. It deletes that one too, and the caller compares what is left.
 func changeLibraries(t *testing.T, ours, replica *redis.Client) {
 	if err := ours.FunctionDelete(t.Context(), "copied").Err(); err != nil {
 		t.Fatal(err)
@@ -32,4 +32,7 @@ func changeLibraries(t *testing.T, ours, replica *redis.Client) {
 		}
 		return err
 	})
+	if err := ours.FunctionDelete(t.Context(), "added").Err(); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
-// libraryLook is how often the first partition is asked for its libraries. Their changes aren't in the feed.
+// libraryLook is how often the first partition is asked for its libraries.
 const libraryLook = 500 * time.Millisecond
 
 // followLibraries sends the changes of libraries of functions. l.libraries are those in the file.
