@@ -16,8 +16,8 @@ import (
 // too, because a partition that has lost its majority may never have a leader again.
 const librariesWithin = 5 * time.Second
 
-// libraryAppender is the Appender of a first partition. It archives the changes of libraries before each
-// batch.
+// libraryAppender is the Appender of a first partition. It archives the changes of libraries before
+// each batch.
 type libraryAppender struct {
 	message.Appender
 	cluster *client.Client

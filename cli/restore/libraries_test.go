@@ -19,7 +19,7 @@ import (
 	"github.com/zankv/zankv/cli/test/restoretest"
 )
 
-// restore --to gives the libraries of that moment, even if they were changed while the archive was paused.
+// restore --to gives the libraries of that moment, even those of a time when the archive was paused.
 func TestLibrariesAtMoment(t *testing.T) {
 	s, target := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 1)
 	ctx := t.Context()

@@ -24,7 +24,9 @@ func libraryStore(t *testing.T) (*Store, func(...event.OwnChange)) {
 // A leader of an earlier release writes only the row with the code.
 func TestLibrariesOfEarlierRelease(t *testing.T) {
 	s, apply := libraryStore(t)
-	older := func(code string) { apply(event.OwnChange{Kind: event.OwnLibrary, ID: []byte("l"), Value: []byte(code)}) }
+	older := func(code string) {
+		apply(event.OwnChange{Kind: event.OwnLibrary, ID: []byte("l"), Value: []byte(code)})
+	}
 	check := func(what string, time int64, code string) {
 		t.Helper()
 		all, err := s.LibraryVersions()
