@@ -140,7 +140,8 @@ func TestLibrariesInTools(t *testing.T) {
 	}
 	pairtest.Carry(t, w.A, w.B)
 	pairtest.AllArrives(t, w.A, w.B)
-	if r := command(t, "apply --no-confirm "+plan); r.code != 3 || !strings.Contains(r.stderr, "leaves out library orders") {
+	r := command(t, "apply --no-confirm "+plan)
+	if r.code != 3 || !strings.Contains(r.stderr, "leaves out library orders") {
 		t.Errorf("apply: %+v", r)
 	}
 
@@ -149,7 +150,8 @@ func TestLibrariesInTools(t *testing.T) {
 	loadLibrary(t, w.B, "orders", 2)
 	w.B.SetClosed(t, true)
 	switchover := "switchover --no-reverse --from " + w.A.GRPC + " --to " + w.B.GRPC + " --state " + plan + ".json"
-	if r := command(t, switchover); r.code != 3 || !strings.Contains(r.stderr, "dc-a and dc-b: library orders") {
+	r = command(t, switchover, "--dry-run")
+	if r.code != 3 || !strings.Contains(r.stderr, "dc-a and dc-b: library orders") {
 		t.Errorf("switchover: %+v", r)
 	}
 	loadLibrary(t, w.A, "orders", 3)

@@ -13,6 +13,48 @@ import (
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
+// checkAll is check, and also refuses libraries of functions whose difference the switch can't remove.
+// So clients aren't shut out in vain.
+func checkAll(ctx context.Context, r *Run) (string, error) {
+	found, err := check(ctx, r)
+	if err != nil || r.Verify == VerifyNone || r.Force { // verifyAll warns
+		return found, err
+	}
+	for _, ns := range r.state.Namespaces {
+		from, to, err := r.sides(ctx, ns)
+		if err != nil {
+			return "", err
+		}
+		differing, err := diff.Libraries(ctx, from, to, 0)
+		if err != nil {
+			return "", err
+		}
+		var names []string
+		for _, l := range differing {
+			if l.A.Undated || l.B.Undated || !l.Unreplicated() {
+				names = append(names, l.Name)
+			}
+		}
+		if len(names) > 0 {
+			return "", r.refuseLibraries(ns, names)
+		}
+	}
+	return found, nil
+}
+
+func (r *Run) refuseLibraries(namespace string, names []string) error {
+	from, to := r.state.From.Cluster, r.state.To.Cluster
+	problem := failure.New(failure.Refused,
+		"run FUNCTION LOAD REPLACE or FUNCTION DELETE in "+from+" again; while a node runs an earlier release, "+
+			"run them in both clusters. --force switches over all the same",
+		"namespace %s differs between %s and %s: %s", namespace, from, to, libraries.Named(names))
+	if r.Verify == VerifyNone {
+		r.warn("%s", problem.Message)
+		return nil
+	}
+	return r.refuseUnlessForced(problem)
+}
+
 // verifyAll is verify for keys and for libraries of functions.
 func verifyAll(ctx context.Context, r *Run) (string, error) {
 	same := true
@@ -25,13 +67,7 @@ func verifyAll(ctx context.Context, r *Run) (string, error) {
 			continue
 		}
 		same = false
-		problem := failure.New(failure.Refused,
-			"run FUNCTION LOAD REPLACE or FUNCTION DELETE in "+r.state.From.Cluster+" again; while a node runs an "+
-				"earlier release, run them in both clusters. --force switches over all the same",
-			"namespace %s differs between %s and %s: %s", ns, r.state.From.Cluster, r.state.To.Cluster, libraries.Named(names))
-		if r.Verify == VerifyNone {
-			r.warn("%s", problem.Message)
-		} else if err := r.refuseUnlessForced(problem); err != nil {
+		if err := r.refuseLibraries(ns, names); err != nil {
 			return "", err
 		}
 	}

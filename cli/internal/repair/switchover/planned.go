@@ -25,7 +25,7 @@ const (
 // PlannedSteps returns the steps of a planned switch.
 func PlannedSteps() []Step {
 	return []Step{
-		{Name: stepCheck, Title: "both clusters are well, and changes go from the one to the other", Do: check},
+		{Name: stepCheck, Title: "both clusters are well, and changes go from the one to the other", Do: checkAll},
 		{Name: stepStop, Title: "clients may no longer write to the first cluster", Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
 		{Name: stepCatchUp, Title: "the second cluster gets all that was written to the first", Do: catchUp, Plan: func(r *Run) string {
 			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
