@@ -21,10 +21,14 @@ type Options struct {
 	// Logger logs damage found at a takeover, and failures to pack or remove segments; nil discards
 	// the messages.
 	Logger *slog.Logger
-	// Nodes are gRPC addresses of the source's nodes, which are asked for changes of libraries of
-	// functions. Without them, those aren't archived. Dial are further options for the connections.
-	Nodes []string
-	Dial  []grpc.DialOption
+	// Source is asked for changes of libraries of functions. Without it, those aren't archived.
+	Source *Source
+}
+
+// Source is the cluster whose changes are archived.
+type Source struct {
+	Nodes []string          // gRPC addresses of some of its nodes
+	Dial  []grpc.DialOption // further options for the connections
 }
 
 // Sink archives one changefeed, as the package comment describes. Its methods may be called from
@@ -61,7 +65,9 @@ func New(spec *changefeed.Spec, o Options) (*Sink, error) {
 
 func newSink(cfg Config, o Options, fs fileSystem, clock func() time.Time) *Sink {
 	s := &Sink{cfg: cfg, log: o.Logger, fs: fs, clock: clock, packing: make(chan struct{}, 1)}
-	s.source = client.Options{Nodes: o.Nodes, AskWithin: librariesWithin, GRPC: o.Dial}
+	if from := o.Source; from != nil {
+		s.source = client.Options{Nodes: from.Nodes, AskWithin: librariesWithin, GRPC: from.Dial}
+	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}

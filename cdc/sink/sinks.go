@@ -73,7 +73,8 @@ func kafkaDriver(o Options) Driver {
 
 func archiveDriver(o Options) Driver {
 	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Nodes: o.Nodes, Dial: o.Dial}))
+		source := &archive.Source{Nodes: o.Nodes, Dial: o.Dial}
+		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Source: source}))
 	}}
 }
 
