@@ -20,10 +20,11 @@ func Decode(payload []byte, limit int) (Value, error) {
 	if got, want := checksum(payload[:len(payload)-8]), binary.LittleEndian.Uint64(payload[len(payload)-8:]); got != want {
 		return Value{}, fmt.Errorf("rdb: checksum %016x, want %016x: %w", got, want, ErrChecksum)
 	}
-	r := reader{p: body[1:], limit: limit}
+	version := binary.LittleEndian.Uint16(payload[len(body):])
+	r := reader{p: body[1:], limit: limit, valkey: version >= valkeyVersion}
 	v := r.value(body[0])
-	if r.unknown {
-		return Value{}, fmt.Errorf("rdb: %w", &TypeError{Type: body[0], Version: binary.LittleEndian.Uint16(payload[len(body):])})
+	if r.unknown || r.foreign != "" {
+		return Value{}, fmt.Errorf("rdb: %w", &TypeError{Type: body[0], Version: version, What: r.foreign})
 	}
 	if r.problem == "" && len(r.p) > 0 {
 		r.fail(strconv.Itoa(len(r.p)) + " bytes after the value")
@@ -45,8 +46,10 @@ type reader struct {
 	p       []byte
 	limit   int
 	problem string
-	unknown bool // the value's type is unknown
-	large   bool // the content is larger than the limit
+	valkey  bool   // types have the meanings of Valkey 9
+	unknown bool   // the value's type is unknown, so its end is, too
+	foreign string // describes a value that no key can have here
+	large   bool   // the content is larger than the limit
 }
 
 func (r *reader) fail(problem string) {
@@ -164,6 +167,13 @@ func (r *reader) compressed() []byte {
 
 // value reads a value of type t.
 func (r *reader) value(t byte) Value {
+	if r.valkey && t > typeStreamActive {
+		if t == typeFieldsValkey {
+			return Value{Type: event.TypeHash, Items: r.items(r.count(10), (*reader).valkeyField)}
+		}
+		r.unknown = true
+		return Value{}
+	}
 	switch t {
 	case typeString:
 		return Value{Type: event.TypeString, String: r.string()}
@@ -179,7 +189,14 @@ func (r *reader) value(t byte) Value {
 		return Value{Type: event.TypeList, Items: r.quicklist(t == typeListQuick2)}
 	case typeModule:
 		return r.document()
-	case typeStream, typeStreamCounts, typeStreamActive:
+	case typeModuleEarly:
+		r.unknown, r.foreign = true, "a module's value"
+		return Value{}
+	case typeArray:
+		r.foreign = "an array"
+		r.skipArray()
+		return Value{}
+	case typeStream, typeStreamCounts, typeStreamActive, typeStreamProducers, typeStreamReleased:
 		return r.stream(t)
 	case typeRows:
 		return r.rows()

@@ -15,11 +15,13 @@
 // Source: Redis 7.2 and 8.0, cluster.c (createDumpPayload, verifyDumpPayload), rdb.c, ziplist.c,
 // listpack.c, intset.c, zipmap.c, lzf_d.c.
 //
-// Decode reads strings, hashes, lists, sets, sorted sets and streams in every encoding up to RDB version 12, and
-// documents of the JSON module.
-// It accepts payloads of any version, because a new version adds encodings and leaves the old ones
-// as they are. Writer writes the plain encodings of version 9, which Redis 5 and later accept. Only hashes with
-// fields that expire need Redis 7.4.
+// Decode reads strings, hashes, lists, sets, sorted sets and streams in every encoding of Redis up to
+// 8.8 (RDB version 14) and of Valkey 9 (version 80), and documents of the JSON module. The two servers
+// give different meanings to the types above 21, so the version decides. The newest forms were read
+// from the servers' output, see testdata/make.sh.
+// Decode accepts payloads of any version, because a new version adds encodings and leaves the old ones
+// as they are. Writer writes the plain encodings of version 9, which Redis 5 and later accept. Server
+// says which servers load hashes with fields that expire, and JSON documents.
 // Redis converts them to the encodings that suit its settings.
 //
 // # Invariants
@@ -58,15 +60,13 @@ const (
 	typeSetListpack  = 20
 )
 
-// unsupported describes the types that no key can have here.
-var unsupported = map[byte]string{
-	6: "a module's value", 7: "a module's value",
-}
-
 const (
 	// Version is the RDB version of the payloads that Writer writes, except those of BeginFields.
 	Version = 9
 	footer  = 10
+	// The latest versions of files that Each reads. Valkey's numbers begin at valkeyVersion.
+	redisVersion  = 14
+	valkeyVersion = 80
 )
 
 var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strconv"
+	"strings"
 )
 
 // Key is a key of an RDB file. Its slices point into the file or into new memory.
@@ -12,6 +13,10 @@ type Key struct {
 	Name     []byte
 	ExpireAt int64 // ms since 1970; 0: never
 	Value
+	// Foreign describes a value that no key can have here, such as "an array". Value is empty then.
+	Foreign string
+	// Keyless is set for a module's data that belongs to no key. Only Foreign is valid then.
+	Keyless bool
 }
 
 // FileError is a problem with an RDB file.
@@ -27,6 +32,7 @@ func (e *FileError) Unwrap() error { return e.Err }
 
 // The opcodes that File doesn't write.
 const (
+	opExtension = 0xf3 // Redis: a key's metadata; Valkey: slots that are being imported
 	opSlotInfo  = 0xf4 // slot, keys, keys that expire
 	opFunction  = 0xf5 // a library of functions
 	opModule    = 0xf7 // a module's data
@@ -37,23 +43,19 @@ const (
 	opExpire    = 0xfd // in seconds, 4 bytes
 )
 
-// Each calls visit for each key of an RDB file. It reads files up to version 12, in every encoding
-// that Decode supports. limit bounds the decompressed parts of one value. library gets the code of each
-// library of functions. An error of visit ends it, and is returned as it is; all others are FileErrors.
+// Each calls visit for each key of an RDB file of Redis or Valkey, in every encoding that Decode
+// supports. limit bounds the decompressed parts of one value. library gets the code of each library of
+// functions. An error of visit ends it, and is returned as it is; all others are FileErrors.
 func Each(file []byte, limit int, visit func(k *Key) error, library func(code []byte)) error {
-	const head = len("REDIS0009")
-	if len(file) < head || string(file[:5]) != "REDIS" {
-		return &FileError{Err: fmt.Errorf("%w: it isn't an RDB file", ErrFormat)}
+	version, err := fileVersion(file)
+	if err != nil {
+		return err
 	}
-	version, err := strconv.Atoi(string(file[5:head]))
-	if err != nil || version < 1 || version > 12 {
-		return &FileError{Offset: 5, Err: fmt.Errorf("%w: version %q isn't known", ErrFormat, file[5:head])}
-	}
-	r := reader{p: file[head:]}
+	r := reader{p: file[headBytes:], valkey: version >= valkeyVersion}
 	var k Key
 	for {
 		at, rest := int64(len(file)-len(r.p)), r.p
-		r.limit = limit
+		r.limit, r.foreign = limit, ""
 		switch op := r.byte(); op {
 		case opEnd:
 			if end := int64(len(file)) - int64(len(r.p)); r.problem == "" {
@@ -88,15 +90,27 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 		case opFrequency:
 			r.byte()
 		case opModule:
-			r.fail("it has a module's data")
+			id, _ := r.length()
+			if r.skipModule(); r.problem != "" {
+				break
+			}
+			if err := visit(&Key{Foreign: "data of the module type " + moduleName(id), Keyless: true}); err != nil {
+				return err
+			}
+		case opExtension:
+			if r.valkey {
+				r.fail("it was saved during an import of slots")
+			}
+			r.fail("a key has a module's metadata, which isn't supported")
 		default:
 			k.Name = r.string()
 			k.Value = r.value(op)
 			if r.unknown || k.Rows != nil {
-				return &FileError{Offset: at, Err: fmt.Errorf("key %.60q: %w", k.Name, &TypeError{Type: op, Version: uint16(version)})}
+				unknown := &TypeError{Type: op, Version: uint16(version), What: r.foreign}
+				return &FileError{Offset: at, Err: fmt.Errorf("key %.60q: %w", k.Name, unknown)}
 			}
 			left := r.p
-			if r.problem == "" {
+			if k.Foreign = r.foreign; r.problem == "" && k.Foreign == "" {
 				r.check(&k.Value)
 			}
 			if r.problem != "" {
@@ -115,6 +129,28 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 			return &FileError{Offset: at, Err: fmt.Errorf("%w: %s", ErrFormat, r.problem)}
 		}
 	}
+}
+
+const headBytes = len("REDIS0009")
+
+// fileVersion returns the version in a file's head, which is like REDIS0014 or VALKEY080.
+func fileVersion(file []byte) (int, error) {
+	head := string(file[:min(len(file), headBytes)])
+	least, most := 1, redisVersion
+	digits, ok := strings.CutPrefix(head, "REDIS")
+	if !ok {
+		least, most = valkeyVersion, valkeyVersion
+		digits, ok = strings.CutPrefix(head, "VALKEY")
+	}
+	if !ok || len(head) < headBytes {
+		return 0, &FileError{Err: fmt.Errorf("%w: it isn't an RDB file", ErrFormat)}
+	}
+	version, err := strconv.Atoi(digits)
+	if err != nil || version < least || version > most {
+		err := fmt.Errorf("%w: version %q isn't known", ErrFormat, digits)
+		return 0, &FileError{Offset: int64(headBytes - len(digits)), Err: err}
+	}
+	return version, nil
 }
 
 // checkEnd compares the checksum at the end of a file. 0 means that the writer computed none.

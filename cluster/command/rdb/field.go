@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -16,7 +17,13 @@ import (
 // The expiry is 0 for a field that stays, and else counts from the first one, which has 1. In the packed form a
 // listpack has the fields, each with its value and its expiry as a number of ms since 1970, or 0. The forms of
 // Redis's release candidates lack the first expiry, and all are ms since 1970.
+//
+// Valkey 9 has a form of its own:
+//
+//	length   number of fields
+//	         for each field: string field, string value, 8 bytes expiry, little-endian, -1 for none
 const (
+	typeFieldsValkey    = 22
 	typeFieldsEarly     = 22
 	typeFieldsPackEarly = 23
 	typeFields          = 24
@@ -44,15 +51,24 @@ func (w *Writer) beginFields() {
 
 // KeyFields is Key for a hash with fields that expire.
 func (f *File) KeyFields(key []byte, expireAt int64, items uint64) {
+	f.keyFields(key, expireAt)
+	f.length(items)
+}
+
+func (f *File) keyFields(key []byte, expireAt int64) {
+	if f.valkey {
+		f.key(key, expireAt, typeFieldsValkey)
+		f.expiring = true
+		return
+	}
 	f.key(key, expireAt, typeFields)
 	f.beginFields()
-	f.length(items)
 }
 
 // Item writes an element of a key of type t as announced: a field with its value and its expiry, a member with its
 // score, or name alone.
 func (w *Writer) Item(t event.Type, name, value []byte, score float64) {
-	if w.expiring {
+	if w.expiring && !w.valkey {
 		w.length(uint64(max(0, int64(score)-firstExpiry+1)))
 	}
 	w.String(name)
@@ -62,6 +78,19 @@ func (w *Writer) Item(t event.Type, name, value []byte, score float64) {
 	case event.TypeZSet:
 		w.Score(score)
 	}
+	if w.expiring && w.valkey {
+		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(cmp.Or(int64(score), valkeyNever)))
+	}
+}
+
+const valkeyNever = -1
+
+func (r *reader) valkeyField() Item {
+	item := r.pair()
+	if at := r.time(); at != valkeyNever {
+		r.expire(&item, at)
+	}
+	return item
 }
 
 // fields reads a hash with fields that expire.

@@ -8,9 +8,10 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// File writes an RDB file, which redis-server loads when it starts. The keys go to database 0.
+// File writes an RDB file, which redis-server loads when it starts. The keys go to database 0,
+// until Select names another one.
 //
-//	"REDIS0009"
+//	"REDIS0009"                                      "VALKEY080" for Valkey 9
 //	FE 00                                            database 0
 //	FC, expiry in 8 bytes, little-endian             only if the key has one
 //	type, key, value                                 as in a payload
@@ -18,11 +19,12 @@ import (
 //
 // File buffers the bytes since the last Flush. After an error, all further calls return it.
 type File struct {
-	Writer  // writes the value of the key that was begun last
-	out     io.Writer
-	flushed int64
-	sum     Checksum
-	err     error
+	Writer   // writes the value of the key that was begun last
+	out      io.Writer
+	database int
+	flushed  int64
+	sum      Checksum
+	err      error
 }
 
 // Checksum computes the checksum at the end of a file. Write never fails.
@@ -48,6 +50,23 @@ func NewFile(out io.Writer) *File {
 	return &File{out: out, Writer: Writer{buf: append([]byte("REDIS0009"), opDatabase, 0)}}
 }
 
+// For gives a new file the forms that a server wants, and returns it. The caller writes only what the
+// server loads.
+func (f *File) For(s Server) *File {
+	if f.valkey = s.Valkey; f.valkey {
+		copy(f.buf, "VALKEY080")
+	}
+	return f
+}
+
+// Select makes the following keys those of a database. Call it between two keys.
+func (f *File) Select(database int) {
+	if database != f.database {
+		f.buf, f.database = append(f.buf, opDatabase), database
+		f.length(uint64(database))
+	}
+}
+
 // Key begins a key. The caller then writes its value, as described for Begin. expireAt is in ms
 // since 1970, and 0 means never.
 func (f *File) Key(key []byte, expireAt int64, t event.Type, items uint64) {
@@ -69,8 +88,7 @@ func (f *File) key(key []byte, expireAt int64, t byte) {
 // last item. expires says that it is a hash with fields that may expire.
 func (f *File) Open(key []byte, expireAt int64, t event.Type, expires bool) (count int64) {
 	if expires {
-		f.key(key, expireAt, typeFields)
-		f.beginFields()
+		f.keyFields(key, expireAt)
 	} else {
 		f.key(key, expireAt, plainTypes[t])
 	}

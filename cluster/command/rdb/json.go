@@ -18,9 +18,8 @@ const (
 
 // jsonType is the number of "ReJSON-RL": 6 bits for each letter.
 var jsonType = func() (id uint64) {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	for _, c := range "ReJSON-RL" {
-		for i, letter := range letters {
+		for i, letter := range moduleLetters {
 			if c == letter {
 				id = id<<6 | uint64(i)
 			}
@@ -46,7 +45,8 @@ func (r *reader) document() (v Value) {
 	id, _ := r.length()
 	version := id & (1<<jsonVersionBits - 1)
 	if id>>jsonVersionBits != jsonType || version != jsonVersion && version != 2 {
-		r.unknown = true
+		r.foreign = "a value of the module type " + moduleName(id)
+		r.skipModule()
 		return v
 	}
 	v.Type = event.TypeJSON

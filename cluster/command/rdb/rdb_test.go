@@ -131,7 +131,7 @@ func TestLaterVersions(t *testing.T) {
 		t.Errorf("a hash of version 80: %q, %v", show(&v), err)
 	}
 	for body, want := range map[string]string{
-		"\x07rest": "a module's value isn't supported",
+		"\x06rest": "a module's value isn't supported",
 		"\xf0rest": "type 240 of RDB version 80 isn't known",
 	} {
 		_, err := Decode(sealAs(body, 80), 1<<20)

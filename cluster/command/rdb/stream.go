@@ -3,6 +3,7 @@ package rdb
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -14,6 +15,8 @@ type Stream struct {
 	Last, First, MaxDeleted event.StreamID
 	Added                   uint64
 	Groups                  []StreamGroup
+	// Producers is the number of producers whose ids Redis remembered for XADD IDMP. The ids are dropped.
+	Producers uint64
 }
 
 // StreamEntry is an entry, with fields and values in turn.
@@ -50,17 +53,21 @@ type StreamConsumer struct {
 //	entries    number of packs; each has the id that its entries count from (16 bytes), and a listpack
 //	state      number of entries; last id; from type 19 on: first id, highest deleted id, entries added
 //	groups     number; each has name, last id, from type 19 on the entries read, its pending entries,
-//	           and its consumers
+//	           its consumers, and from type 27 on the number and ids of the entries that XNACK released
 //	pending    number; each has id (16 bytes), time (8 bytes) and number of deliveries
 //	consumers  number; each has name, time seen, from type 21 on the time active, and the number and ids
 //	           of its pending entries
+//	producers  from type 26 on: two settings; number; each has name, and the number of its messages, each
+//	           with name and id; two counters
 //
 // Numbers and both parts of an id are lengths. A listpack begins with the numbers of entries and of
 // deleted ones, and with fields that entries may share.
 const (
-	typeStream       = 15
-	typeStreamCounts = 19
-	typeStreamActive = 21
+	typeStream          = 15
+	typeStreamCounts    = 19
+	typeStreamActive    = 21
+	typeStreamProducers = 26
+	typeStreamReleased  = 27
 
 	entryDeleted = 1
 	entryShares  = 2 // the entry has the fields that are at the front of the listpack
@@ -167,8 +174,28 @@ func (r *reader) stream(t byte) Value {
 	for range r.count(4) {
 		s.Groups = append(s.Groups, r.group(t))
 	}
+	if t >= typeStreamProducers {
+		s.Producers = r.producers()
+	}
 	r.checkStream(s)
 	return Value{Type: event.TypeStream, Stream: s}
+}
+
+// producers passes over the state of XADD IDMP, and returns the number of producers.
+func (r *reader) producers() uint64 {
+	r.length()
+	r.length()
+	n := r.count(2)
+	for range n {
+		r.skipString()
+		for range r.count(3) {
+			r.skipString()
+			r.id()
+		}
+	}
+	r.length()
+	r.length()
+	return n
 }
 
 // checkStream refuses ids that aren't in order.
@@ -287,18 +314,41 @@ func (r *reader) group(t byte) StreamGroup {
 		if t >= typeStreamActive {
 			one.Active = r.time()
 		}
-		for range r.count(16) {
-			id := r.rawID(r.take(16))
-			if !known[id] {
-				r.fail("a consumer has an entry that isn't pending, or that another one has too")
-			}
-			delete(known, id)
-			one.Pending = append(one.Pending, id)
-		}
+		one.Pending = r.owned(known)
 		g.Consumers = append(g.Consumers, one)
+	}
+	if t >= typeStreamReleased {
+		g.adopt(r.owned(known))
 	}
 	if len(known) > 0 {
 		r.fail("a pending entry without a consumer")
 	}
 	return g
+}
+
+// owned reads ids of pending entries, and removes them from those that have no owner yet.
+func (r *reader) owned(unowned map[event.StreamID]bool) (ids []event.StreamID) {
+	for range r.count(16) {
+		id := r.rawID(r.take(16))
+		if !unowned[id] {
+			r.fail("a consumer has an entry that isn't pending, or that another one has too")
+		}
+		delete(unowned, id)
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// adopt gives the entries that XNACK released to the consumer with the empty name, because every
+// pending entry has a consumer here. XPENDING of Redis shows them under that name, too. Their time of
+// delivery is 0, so any consumer can claim them at once.
+func (g *StreamGroup) adopt(released []event.StreamID) {
+	if len(released) == 0 {
+		return
+	}
+	i := slices.IndexFunc(g.Consumers, func(c StreamConsumer) bool { return len(c.Name) == 0 })
+	if i < 0 {
+		i, g.Consumers = len(g.Consumers), append(g.Consumers, StreamConsumer{Active: -1})
+	}
+	g.Consumers[i].Pending = append(g.Consumers[i].Pending, released...)
 }

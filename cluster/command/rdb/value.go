@@ -24,11 +24,12 @@ var (
 type TypeError struct {
 	Type    byte
 	Version uint16 // RDB version
+	What    string // describes the value; "" if the type is unknown
 }
 
 func (e *TypeError) Error() string {
-	if what := unsupported[e.Type]; what != "" {
-		return what + " isn't supported"
+	if e.What != "" {
+		return e.What + " isn't supported"
 	}
 	return fmt.Sprintf("type %d of RDB version %d isn't known", e.Type, e.Version)
 }
@@ -63,6 +64,7 @@ type Value struct {
 type Writer struct {
 	buf      []byte
 	expiring bool // the value is a hash with fields that expire
+	valkey   bool // such hashes get Valkey's form
 }
 
 // plainTypes are the encodings that Writer writes.
