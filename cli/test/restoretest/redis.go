@@ -55,7 +55,9 @@ func Redis(t *testing.T, dir string, args ...string) *redis.Client {
 func Describe(t *testing.T, c *redis.Client) map[string]string {
 	t.Helper()
 	all, ctx := map[string]string{}, t.Context()
-	all["functions"] = fmt.Sprint(c.FunctionList(ctx, redis.FunctionListQuery{WithCode: true}).Val())
+	libraries := c.FunctionList(ctx, redis.FunctionListQuery{WithCode: true}).Val()
+	slices.SortFunc(libraries, func(a, b redis.Library) int { return strings.Compare(a.Name, b.Name) })
+	all["functions"] = fmt.Sprint(libraries)
 	for key := range Content(t, c) {
 		kind := c.Type(ctx, key).Val()
 		var got any
