@@ -3,6 +3,7 @@ package datanode
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/zankv/zankv/cluster/database"
@@ -162,13 +163,13 @@ func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 	if led == 0 && followed > 0 {
 		role = "slave"
 	}
-	return append([]resp.InfoField{
-		{Name: "role", Value: role}, {Name: "connected_slaves", Value: "0"},
+	replicas := n.copies.Info(context.Background(), nameOf(c))
+	return slices.Concat([]resp.InfoField{{Name: "role", Value: role}}, replicas, []resp.InfoField{
 		{Name: "partitions_led", Value: strconv.Itoa(led)}, {Name: "partitions_followed", Value: strconv.Itoa(followed)},
 		// 1 if clients can't write to any partition of this node
 		{Name: "syncer_write_only", Value: strconv.Itoa(int(number(closed > 0 && closed == led+followed)))},
 		{Name: "partitions_syncer_only", Value: strconv.Itoa(closed)},
-	}, n.clusters.info(c)...)
+	}, n.clusters.info(c))
 }
 
 // askedForTTL bounds the partitions that are asked for their keys' average TTL. A hash spreads the keys, so

@@ -150,6 +150,7 @@ type Node struct {
 	transport *transport.Transport
 	raft      *multiraft.Node
 	front     *resp.Server
+	copies    *psync.Source
 	http      *http.Server
 	grpc      *grpc.Server
 	feed      *feed.Server
@@ -238,10 +239,11 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	}
 	may := opts.connections()
 	n.opts.Listeners.HTTP, n.opts.Listeners.GRPC = may.bounded(opts.Listeners.HTTP), may.bounded(opts.Listeners.GRPC)
+	n.copies = psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option())
 	n.front, err = resp.New(resp.Options{
 		MaxClients: may.redis, MostClients: may.redis,
 		Backend: backend{n}, Feed: streams{n}, Guard: n.access, NodeID: uint64(n.id), Version: opts.Version,
-		Source: psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option()),
+		Source: n.copies,
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,

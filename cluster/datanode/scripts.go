@@ -13,7 +13,8 @@ import (
 func (n *Node) glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
 	switch section {
 	case "replication": // a script runs at a leader
-		return []resp.InfoField{{Name: "role", Value: "master"}, {Name: "connected_slaves", Value: "0"}}
+		replicas := strconv.Itoa(n.copies.Replicas(nameOf(home)))
+		return []resp.InfoField{{Name: "role", Value: "master"}, {Name: "connected_slaves", Value: replicas}}
 	case "keyspace":
 		var databases [database.Count]struct{ keys, expires int64 }
 		n.table.eachOf(home, func(r *partition.Replica) {

@@ -29,7 +29,7 @@ type conn struct {
 	gone      atomic.Bool            // the connection is closed
 	monitor   atomic.Bool            // MONITOR
 	tracking  tracking
-	stateOnly bool                 // REPLCONF rdb-only
+	described *Replica             // REPLCONF
 	copying   atomic.Bool          // PSYNC
 	closing   bool                 // the connection ends after this round
 	until     time.Time            // when the client of a closing server must have sent its command

@@ -10,10 +10,24 @@ import (
 
 // Source copies namespaces to clients that speak Redis's replication protocol.
 type Source interface {
-	// Copy sends a namespace and then, unless stateOnly, its changes, until the client or ctx ends.
-	// It owns the connection meanwhile. partial says that the command was PSYNC, and not SYNC. An error
-	// means that nothing was sent.
-	Copy(ctx context.Context, to net.Conn, namespace string, partial, stateOnly bool) error
+	// Copy sends a namespace with its databases and then, unless StateOnly, its changes, until the
+	// client or ctx ends. It owns the connection meanwhile. An error means that nothing was sent.
+	Copy(ctx context.Context, to net.Conn, r Replica) error
+}
+
+// Replica describes a client that asks for a copy.
+type Replica struct {
+	// Namespace is the one to copy. Home differs from it if the client has selected a database.
+	Namespace, Home string
+	// IP is the client's address, and Port the one on which it says that it listens.
+	IP   string
+	Port int64
+	// Partial says that the command was PSYNC, and not SYNC. StateOnly asks for no changes.
+	Partial, StateOnly bool
+	// Announced is the setting replica-announce-ip. Version is sent only by Valkey, since 8.0.
+	Announced, Version string
+	// Server is the capability psync2, which tools lack. Channel is rdb-channel-repl, of Redis 8.
+	Server, Channel bool
 }
 
 const (
@@ -22,13 +36,23 @@ const (
 	replicaAlone  = "ERR a copy needs a connection of its own"
 )
 
-// replconf answers REPLCONF, with which a replica describes itself. Only rdb-only matters here.
+// describedReplica returns what the client has said about itself.
+func (c *conn) describedReplica() *Replica {
+	if c.described == nil {
+		c.described = &Replica{}
+	}
+	return c.described
+}
+
+// replconf answers REPLCONF, with which a replica describes itself.
 func replconf(c *conn, r *command.Reply, args [][]byte) {
 	if len(args)%2 == 0 {
 		r.Error(command.ErrSyntax)
 		return
 	}
+	replica := c.describedReplica()
 	for i := 1; i < len(args); i += 2 {
+		value := string(args[i+1][:min(len(args[i+1]), 64)])
 		switch option := strings.ToLower(string(args[i])); option {
 		case "rdb-only":
 			n, ok := parseInt(args[i+1])
@@ -36,8 +60,17 @@ func replconf(c *conn, r *command.Reply, args [][]byte) {
 				r.Error("ERR value is out of range, value must between 0 and 1")
 				return
 			}
-			c.stateOnly = n == 1
-		case "listening-port", "ip-address", "capa", "version", "ack", "fack", "getack", "rdb-filter-only":
+			replica.StateOnly = n == 1
+		case "listening-port":
+			replica.Port, _ = parseInt(args[i+1])
+		case "ip-address":
+			replica.Announced = value
+		case "version":
+			replica.Version = value
+		case "capa":
+			replica.Server = replica.Server || value == "psync2"
+			replica.Channel = replica.Channel || value == "rdb-channel-repl"
+		case "ack", "fack", "getack", "rdb-filter-only":
 		default:
 			r.Error("ERR Unrecognized REPLCONF option: " + string(args[i]))
 			return
@@ -66,7 +99,12 @@ func copyNamespace(partial bool) func(c *conn, args [][]byte) (problem string) {
 		c.flush()
 		c.copying.Store(true)
 		defer c.copying.Store(false)
-		if err := who.srv.opt.Source.Copy(context.Background(), c.nc, who.mu.bound, partial, c.stateOnly); err != nil {
+		replica := *c.describedReplica()
+		replica.Namespace, replica.Home, replica.Partial = who.mu.bound, who.mu.home, partial
+		replica.IP, _, _ = net.SplitHostPort(c.nc.RemoteAddr().String())
+		if err := who.srv.opt.Source.Copy(context.Background(), c.nc, replica); err != nil {
+			// A replica would go on with SYNC, after which it never reports its offset.
+			c.closing = replica.Server
 			return "ERR " + err.Error()
 		}
 		c.closing = true

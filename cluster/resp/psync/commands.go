@@ -139,7 +139,7 @@ func elements(dst []byte, m *event.Mutation, begins bool) ([]byte, error) {
 	return dst, fmt.Errorf("%w: %s", errAnew, m.Op)
 }
 
-// expiries sets when fields expire. HSET has taken their expiry away. The client must know Redis 7.4's commands.
+// expiries sets when fields expire. HSET has taken their expiry away.
 func expiries(dst []byte, m *event.Mutation) []byte {
 	for i := range m.Elements {
 		if e := &m.Elements[i]; e.Score != 0 {

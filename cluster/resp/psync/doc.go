@@ -10,9 +10,16 @@
 //	feed snapshots ─▶ RDB file ─▶ "$length" and the file ─▶ client
 //	feed events    ─────────────▶ MULTI … EXEC           ─▶
 //
+// Databases and libraries. The file has all databases. A database that is first used later is followed
+// from its first event. Changes of libraries of functions aren't events. The first partition is asked
+// for them twice a second.
+//
+// Types. A server gets expiring fields and JSON documents only if it is known to load them (serverOf).
+// Otherwise it gets an error that names the key in place of the file. If such a key comes later, the
+// connection is closed, and the replica gets the error when it asks again.
+//
 // Order. A namespace orders the changes of a partition, and not those of several ones. So the client gets
-// each partition's changes in order, and those of different partitions in any order. Changes of
-// libraries of functions aren't events. The first partition is asked for them twice a second.
+// each partition's changes in order, and those of different partitions in any order.
 //
 // Starting anew. The client can't continue after a break: PSYNC always leads to a full copy. The
 // connection is also closed, so that a replica copies again, after a change that commands can't express

@@ -10,39 +10,53 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/library"
 )
 
 // errAnew ends a connection whose client has to copy the namespace again.
 var errAnew = errors.New("the client begins anew: no command expresses this change")
 
-// follow sends the changes of all partitions.
-func (s *Source) follow(ctx context.Context, l *link, namespace string, parts []feed.Partition, from []feed.From) error {
-	l.write(command(nil, "SELECT", []byte("0")))
+// follow sends the changes of all partitions, also of those that later databases bring, and of the
+// libraries. sent are the libraries in the file.
+func (s *Source) follow(ctx context.Context, l *link, parts []*part, sent library.Set) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for i, p := range parts {
-		group.Go(func() error {
-			if err := s.changes(ctx, l, namespace, p, from[i], len(parts) == 1); err != nil {
-				return fmt.Errorf("partition %d: %w", p.Number, err)
+	followed := map[int]bool{}
+	start := func(parts []*part) {
+		for _, p := range parts {
+			followed[p.database] = true
+			group.Go(func() error {
+				return fmt.Errorf("%s: %w", p, s.changes(ctx, l, p))
+			})
+		}
+	}
+	start(parts)
+	group.Go(func() error { return every(ctx, l.ping) })
+	group.Go(func() error {
+		return every(ctx, func() error {
+			for _, number := range s.directory.Databases(l.replica.Namespace) {
+				if followed[number] {
+					continue
+				}
+				if more, err := s.parts(ctx, l.replica.Namespace, number); err == nil { // else they aren't placed yet
+					start(more)
+				}
 			}
 			return nil
 		})
-	}
-	group.Go(func() error { return l.ping(ctx) })
-	group.Go(func() error { return s.followLibraries(ctx, l, namespace, parts[0]) })
+	})
+	group.Go(func() error { return s.followLibraries(ctx, l, parts[0], sent) })
 	return group.Wait()
 }
 
-// ping sends a command now and then, because replicas give up a silent master.
-func (l *link) ping(ctx context.Context) error {
-	t := time.NewTicker(idle / 2)
+// every calls do once a tick, until it fails or ctx ends.
+func every(ctx context.Context, do func() error) error {
+	t := time.NewTicker(tick)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			if l.silent(idle / 2) {
-				l.write(command(nil, "PING"))
-			}
-			if err := l.failed(); err != nil {
+			if err := do(); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -51,8 +65,12 @@ func (l *link) ping(ctx context.Context) error {
 	}
 }
 
-func (s *Source) changes(ctx context.Context, l *link, namespace string, p feed.Partition, from feed.From, alone bool) error {
-	in, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: from, Follow: true, Dial: s.dial, Logger: s.logger})
+// changes sends a partition's changes. It always ends with an error.
+func (s *Source) changes(ctx context.Context, l *link, p *part) error {
+	in, err := feed.Open(ctx, feed.Config{
+		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, From: p.from, Follow: true,
+		Dial: s.dial, Logger: s.logger,
+	})
 	if err != nil {
 		return err
 	}
@@ -64,13 +82,13 @@ func (s *Source) changes(ctx context.Context, l *link, namespace string, p feed.
 			return err
 		}
 		if item.Event != nil {
-			if buf, err = transaction(buf, item.Event, alone); err != nil {
+			if buf, err = transaction(buf, item.Event, p.alone, l.server); err != nil {
 				return fmt.Errorf("event %s: %w", item.Stamp.Position, err)
 			}
 		}
-		if len(buf) >= flushBytes || !in.Buffered() {
-			l.write(buf)
-			if err := l.failed(); err != nil {
+		if len(buf) >= flushBytes || len(buf) > 0 && !in.Buffered() {
+			last, _ := in.Position()
+			if err := l.commands(p.database, buf, func() { l.progress.positions[p.partID] = last }); err != nil {
 				return err
 			}
 			if buf = buf[:0]; cap(buf) > 4*flushBytes {
@@ -81,12 +99,15 @@ func (s *Source) changes(ctx context.Context, l *link, namespace string, p feed.
 }
 
 // transaction appends the commands that have the effect of an event. alone says that its partition is
-// the whole namespace.
-func transaction(dst []byte, ev *event.Event, alone bool) ([]byte, error) {
+// the whole database.
+func transaction(dst []byte, ev *event.Event, alone bool, to rdb.Server) ([]byte, error) {
 	dst = command(dst, "MULTI")
 	for i := range ev.Mutations {
-		var err error
-		if dst, err = change(dst, &ev.Mutations[i], alone); err != nil {
+		err := takes(to, &ev.Mutations[i])
+		if err == nil {
+			dst, err = change(dst, &ev.Mutations[i], alone)
+		}
+		if err != nil {
 			return dst, err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
@@ -14,11 +13,11 @@ import (
 // libraryLook is how often the first partition is asked for its libraries.
 const libraryLook = 500 * time.Millisecond
 
-// followLibraries sends the changes of libraries of functions. l.libraries are those in the file.
-func (s *Source) followLibraries(ctx context.Context, l *link, namespace string, first feed.Partition) error {
-	c := client.New(client.Options{Nodes: first.Replicas, AskWithin: giveUp, GRPC: s.dial})
+// followLibraries sends the changes of libraries of functions. sent are those in the file.
+func (s *Source) followLibraries(ctx context.Context, l *link, first *part, sent library.Set) error {
+	c := client.New(client.Options{Nodes: first.nodes, AskWithin: giveUp, GRPC: s.dial})
 	defer c.Close()
-	source, sent := libraries.Through(c, namespace, 1, giveUp), l.libraries
+	source := libraries.Through(c, first.namespace, 1, giveUp)
 	for pause := libraryLook; ; {
 		if err := wait.For(ctx, pause); err != nil {
 			return err
@@ -34,10 +33,25 @@ func (s *Source) followLibraries(ctx context.Context, l *link, namespace string,
 		if len(names) == 0 {
 			continue
 		}
-		if p, err = source.Read(ctx, 0, names...); err == nil {
-			l.write(libraryCommands(sent, p, names))
+		if p, err = source.Read(ctx, 0, names...); err != nil {
+			continue
+		}
+		commands := libraryCommands(sent, p, names)
+		if err := l.commands(0, commands, func() { l.progress.libraries = sent.Sum() }); err != nil {
+			return err
 		}
 	}
+}
+
+// librarySum returns the digest of the libraries that the leader of the first partition has.
+func (s *Source) librarySum(ctx context.Context, first *part) (library.Digest, error) {
+	c := client.New(client.Options{Nodes: first.nodes, AskWithin: infoPatience, GRPC: s.dial})
+	defer c.Close()
+	p, err := libraries.Through(c, first.namespace, 1, infoPatience).Read(ctx, 0)
+	if err != nil {
+		return library.Digest{}, err
+	}
+	return p.Versions.Sum(), nil
 }
 
 // libraryCommands returns a transaction that gives some libraries the codes in p, and updates sent. All

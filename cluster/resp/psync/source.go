@@ -10,15 +10,19 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/resp"
 )
 
 const (
@@ -28,10 +32,11 @@ const (
 	patience = time.Minute
 	// giveUp is how long a partition may have no replica that serves it.
 	giveUp = 10 * time.Second
-	// keepAlive is the time between two signs of life before the file, and idle that between two
-	// commands after it.
-	keepAlive = time.Second
-	idle      = 10 * time.Second
+	// tick is the time between two signs of life before the file, and after it between two looks for new
+	// databases.
+	tick = time.Second
+	// idle is how long the client gets no command.
+	idle = 5 * time.Second
 )
 
 var (
@@ -41,24 +46,38 @@ var (
 
 // Source copies namespaces. Its methods may be called concurrently.
 type Source struct {
-	directory feed.Directory
+	directory Directory
 	dir       string
 	room      func() bool
 	logger    *slog.Logger
 	dial      []grpc.DialOption
 	slots     chan struct{}
+	mu        struct {
+		sync.Mutex
+		links   []*link
+		refused []refused
+	}
 }
 
 // New returns a Source that keeps its files in a folder while they are needed. room reports whether the
 // disk may take more of them. dial is for the connections to nodes.
-func New(directory feed.Directory, dir string, room func() bool, logger *slog.Logger, dial ...grpc.DialOption) *Source {
+func New(directory Directory, dir string, room func() bool, logger *slog.Logger, dial ...grpc.DialOption) *Source {
 	return &Source{directory: directory, dir: dir, room: room, logger: logger, dial: dial, slots: make(chan struct{}, copies)}
 }
 
-// Copy sends a namespace to a client, and then its changes, until the client or ctx ends. With
-// stateOnly there are no changes. partial is set for PSYNC, whose answer names a history. An error means
-// that nothing was sent.
-func (s *Source) Copy(ctx context.Context, to net.Conn, namespace string, partial, stateOnly bool) error {
+// Copy implements resp.Source.
+func (s *Source) Copy(ctx context.Context, to net.Conn, r resp.Replica) error {
+	err := s.serve(ctx, to, r)
+	if err != nil && r.Server { // Redis asks again at once, hundreds of times a second
+		_ = wait.For(ctx, tick)
+	}
+	return err
+}
+
+func (s *Source) serve(ctx context.Context, to net.Conn, r resp.Replica) error {
+	if err := s.stillRefused(r); err != nil {
+		return err
+	}
 	select {
 	case s.slots <- struct{}{}:
 	default:
@@ -69,7 +88,7 @@ func (s *Source) Copy(ctx context.Context, to net.Conn, namespace string, partia
 	if !s.room() {
 		return errFull
 	}
-	parts, err := s.directory.Partitions(ctx, namespace)
+	parts, err := s.parts(ctx, r.Namespace, s.directory.Databases(r.Namespace)...)
 	if err != nil {
 		return err
 	}
@@ -83,8 +102,9 @@ func (s *Source) Copy(ctx context.Context, to net.Conn, namespace string, partia
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &link{conn: to}
-	if partial {
+	l := newLink(to, r)
+	defer s.list(l)()
+	if r.Partial {
 		var id [20]byte
 		_, _ = rand.Read(id[:])
 		l.write([]byte("+FULLRESYNC " + hex.EncodeToString(id[:]) + " 0\r\n"))
@@ -99,94 +119,107 @@ func (s *Source) Copy(ctx context.Context, to net.Conn, namespace string, partia
 		_ = to.SetReadDeadline(time.Unix(1, 0))
 		<-ended
 	}()
-	from, err := s.state(ctx, l, namespace, parts, file)
-	if err == nil {
-		err = l.send(file)
-	}
+	sent, err := s.sendState(ctx, l, parts, file)
 	_ = file.Close() // frees its space
 	release()
 	switch {
 	case err != nil:
-	case stateOnly:
+	case r.StateOnly:
 		<-ctx.Done()
 	default:
-		err = s.follow(ctx, l, namespace, parts, from)
+		err = s.follow(ctx, l, parts, sent)
+		s.remember(r, err, 0)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.logger.Warn("a copy of a namespace ended", "namespace", namespace, "client", to.RemoteAddr().String(), "error", err)
+		s.logger.Warn("a copy of a namespace ended", "namespace", r.Namespace,
+			"client", to.RemoteAddr().String(), "error", err)
 	}
 	return nil
 }
 
-// state writes the state of all partitions to a file. It returns where each one's changes follow.
-func (s *Source) state(ctx context.Context, l *link, namespace string, parts []feed.Partition, file *os.File) (from []feed.From, err error) {
-	done := make(chan struct{})
+// list shows a replica in Info until the result is called. A client that wants only the file is none.
+func (s *Source) list(l *link) (remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !l.replica.StateOnly {
+		s.mu.links = append(s.mu.links, l)
+	}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mu.links = slices.DeleteFunc(s.mu.links, func(other *link) bool { return other == l })
+	}
+}
+
+// sendState sends the state of all partitions, by way of a file. If there is none, the client gets the
+// error in its place, and a replica keeps its data. sent are the libraries in the file.
+func (s *Source) sendState(ctx context.Context, l *link, parts []*part, file *os.File) (sent library.Set, err error) {
+	began := time.Now()
+	saving, saved := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
-		defer close(done)
-		from, err = s.save(ctx, l, namespace, parts, file)
+		defer saved()
+		sent, err = s.save(ctx, l, parts, file)
 	}()
-	t := time.NewTicker(keepAlive)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			l.write([]byte("\n"))
-		case <-done:
-			return from, err
-		}
+	_ = every(saving, func() error { // returns when the file is saved
+		l.write([]byte("\n"))
+		return nil
+	})
+	if err != nil {
+		s.remember(l.replica, err, max(time.Since(began), tick/rest))
+		l.write([]byte("-ERR " + strings.Join(strings.Fields(err.Error()), " ") + "\r\n"))
+		return nil, err
 	}
+	s.mu.Lock()
+	s.forgetLocked(l.replica)
+	s.mu.Unlock()
+	l.note(func() { l.progress.state = stateLoading })
+	return sent, l.send(file)
 }
 
-func (s *Source) save(ctx context.Context, l *link, namespace string, parts []feed.Partition, file *os.File) (from []feed.From, err error) {
-	w := &writer{file: file, out: rdb.NewFile(file), room: s.room}
+// save writes the file, and notes in each part where its changes follow.
+func (s *Source) save(ctx context.Context, l *link, parts []*part, file *os.File) (sent library.Set, err error) {
+	w := &writer{file: file, out: rdb.NewFile(file).For(l.server), server: l.server, room: s.room}
 	for _, p := range parts {
-		if len(p.Replicas) == 0 {
-			return nil, fmt.Errorf("partition %d has no replica that is alive", p.Number)
-		}
-		at, err := s.partition(ctx, namespace, p, w)
+		base, err := s.partition(ctx, p, w)
 		if err != nil {
-			return nil, fmt.Errorf("partition %d: %w", p.Number, err)
+			return nil, fmt.Errorf("%s: %w", p, err)
 		}
-		from = append(from, at)
+		p.from = base.After()
+		l.note(func() { l.progress.positions[p.partID] = base.Position })
 	}
-	l.libraries = library.SetOf(w.libraries)
-	return from, w.out.Close()
+	sent = library.SetOf(w.libraries)
+	l.note(func() { l.progress.libraries = sent.Sum() })
+	return sent, w.out.Close()
 }
 
-func (s *Source) partition(ctx context.Context, namespace string, p feed.Partition, w *writer) (from feed.From, err error) {
-	// The state must have everything that was acknowledged before. The leader's log ends with that.
-	end, err := feed.Open(ctx, feed.Config{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, From: feed.Latest(), GiveUp: giveUp, Dial: s.dial, Logger: s.logger})
+func (s *Source) partition(ctx context.Context, p *part, w *writer) (base feed.SnapshotBase, err error) {
+	least, err := s.end(ctx, p) // the state must have everything that was acknowledged before
 	if err != nil {
-		return from, err
+		return base, err
 	}
-	defer end.Close()
-	for err == nil {
-		_, err = end.Next()
-	}
-	if !errors.Is(err, io.EOF) {
-		return from, err
-	}
-	least, _ := end.Position()
-	in, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{Nodes: p.Replicas, Namespace: namespace, Partition: p.Number, AtLeast: least, Libraries: p.Number == 0, GiveUp: giveUp, Dial: s.dial, Logger: s.logger})
+	in, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{
+		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, AtLeast: least,
+		Libraries: p.partition == 0, GiveUp: giveUp, Dial: s.dial, Logger: s.logger,
+	})
 	if err != nil {
-		return from, err
+		return base, err
 	}
 	defer in.Close()
-	for _, code := range in.Base().Libraries {
-		w.out.Function(code)
-		w.libraries = append(w.libraries, code)
+	base = *in.Base()
+	if err := w.database(p.database, base.Libraries); err != nil {
+		return base, err
 	}
 	for {
 		ev, _, err := in.Next()
 		if errors.Is(err, io.EOF) {
-			return in.Base().After(), w.end()
+			return base, w.end()
 		}
 		if err != nil {
-			return from, err
+			return base, err
 		}
 		for i := range ev.Mutations {
 			if err := w.row(&ev.Mutations[i]); err != nil {
-				return from, err
+				return base, err
 			}
 		}
 	}

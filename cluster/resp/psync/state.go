@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command/rdb"
@@ -15,11 +16,11 @@ const flushBytes = 256 << 10
 
 // writer writes the rows of snapshots to an RDB file. Rows of one key follow each other.
 type writer struct {
-	file *os.File
-	out  *rdb.File
-	room func() bool
-
-	libraries [][]byte // the codes in the file
+	file      *os.File
+	out       *rdb.File
+	room      func() bool
+	server    rdb.Server
+	libraries [][]byte // of database 0
 
 	// The current key:
 	key    []byte
@@ -31,7 +32,27 @@ type writer struct {
 	written, length uint64
 }
 
+// database begins a partition of a database. Redis has one set of libraries, which is that of database 0.
+// Earlier releases stored libraries in other databases, too.
+func (w *writer) database(number int, libraries [][]byte) error {
+	w.out.Select(number)
+	for _, code := range libraries {
+		if number == 0 {
+			w.libraries = append(w.libraries, code)
+			w.out.Function(code)
+		} else if !slices.ContainsFunc(w.libraries, func(shared []byte) bool { return bytes.Equal(shared, code) }) {
+			head, _, _ := bytes.Cut(code, []byte{'\n'})
+			const text = "only this database has the library %.60q; load it again with FUNCTION LOAD REPLACE"
+			return refusal(fmt.Sprintf(text, head))
+		}
+	}
+	return nil
+}
+
 func (w *writer) row(m *event.Mutation) error {
+	if err := takes(w.server, m); err != nil {
+		return err
+	}
 	if w.kind == event.TypeNone || !bytes.Equal(w.key, m.Key) {
 		if err := w.end(); err != nil {
 			return err
@@ -75,7 +96,7 @@ func (w *writer) begin(m *event.Mutation) (err error) {
 	case event.TypeStream:
 		w.stream, err = w.out.Stream(m.Key, m.ExpireAt, m.Value)
 	case event.TypeHash, event.TypeList, event.TypeSet, event.TypeZSet:
-		w.at = w.out.Open(m.Key, m.ExpireAt, m.Type, m.Type == event.TypeHash && len(m.Value) > 0)
+		w.at = w.out.Open(m.Key, m.ExpireAt, m.Type, m.Type == event.TypeHash && len(m.Value) > 0 && w.server.Fields)
 	default:
 		err = fmt.Errorf("type %s has no form in RDB files", m.Type)
 	}

@@ -1,0 +1,78 @@
+package psync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/database"
+)
+
+// Directory finds the partitions and the databases of namespaces.
+type Directory interface {
+	Partitions(ctx context.Context, namespace string) ([]feed.Partition, error)
+	// Databases returns the numbers of a namespace's databases in order, 0 first. A namespace that is
+	// itself a database of another one has only 0.
+	Databases(namespace string) []int
+}
+
+type partID struct {
+	database  int
+	partition uint32
+}
+
+// part is a partition of a database.
+type part struct {
+	partID
+	namespace string   // the database's
+	nodes     []string // those with replicas
+	alone     bool     // it is the whole database
+	from      feed.From
+}
+
+func (p *part) String() string { return fmt.Sprintf("partition %s-%d", p.namespace, p.partition) }
+
+// parts returns the partitions of some databases. Their changes begin with their first event.
+func (s *Source) parts(ctx context.Context, namespace string, databases ...int) (all []*part, err error) {
+	for _, number := range databases {
+		name := database.Name(namespace, number)
+		partitions, err := s.directory.Partitions(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range partitions {
+			one := &part{
+				partID: partID{number, p.Number}, namespace: name, nodes: p.Replicas, alone: len(partitions) == 1,
+				from: feed.AfterPosition(event.Position{}),
+			}
+			if len(p.Replicas) == 0 {
+				return nil, fmt.Errorf("%s has no replica that is alive", one)
+			}
+			all = append(all, one)
+		}
+	}
+	return all, nil
+}
+
+// end returns the last event in the leader's log, which has every acknowledged write.
+func (s *Source) end(ctx context.Context, p *part) (event.Position, error) {
+	in, err := feed.Open(ctx, feed.Config{
+		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, From: feed.Latest(),
+		GiveUp: giveUp, Dial: s.dial, Logger: s.logger,
+	})
+	if err != nil {
+		return event.Position{}, err
+	}
+	defer in.Close()
+	for err == nil {
+		_, err = in.Next()
+	}
+	if !errors.Is(err, io.EOF) {
+		return event.Position{}, err
+	}
+	last, _ := in.Position()
+	return last, nil
+}
