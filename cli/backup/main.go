@@ -12,13 +12,13 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // version is set by the build.
@@ -57,6 +57,10 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.BoolFlag{Name: "stale", DisableDefaultText: true, Usage: "don't ask the leaders how far they are. It is for partitions that lost their majority; the latest writes may be missing"},
 			&cli.StringFlag{Name: "archive", Usage: "also archive all changes to this `URL`, so that restore --to can bring back any moment since the backup: file:///folder or s3://BUCKET/PREFIX, which the nodes and this machine must see"},
 			&cli.StringFlag{Name: "format", Value: "zankv", Usage: "`FORMAT` of the backup: zankv, or rdb for a dump.rdb of redis-server, too"},
+			&cli.StringFlag{Name: "rdb-server", Value: "redis7.0",
+				Usage: "`SERVER` that is to load the RDB file: " + rdb.ServerNames},
+			&cli.BoolFlag{Name: "rdb-skip", DisableDefaultText: true,
+				Usage: "leave out and list the keys that this server can't load"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
 		},
 	})
@@ -102,6 +106,10 @@ func run(c *cli.Context) error {
 	if format != "zankv" && format != "rdb" {
 		return failure.Misuse(fmt.Errorf("-format: %q is no format: want zankv or rdb", format))
 	}
+	server, err := rdbServer(c)
+	if err != nil {
+		return err
+	}
 	if c.Bool("stale") && c.IsSet("archive") {
 		return failure.Misuse(errors.New("--archive needs the leaders, and --stale does without them: choose one"))
 	}
@@ -128,7 +136,7 @@ func run(c *cli.Context) error {
 		return err
 	}
 	if format == "rdb" {
-		if err := toRDB(c, manifest); err != nil {
+		if err := toRDB(c, manifest, server); err != nil {
 			return err
 		}
 	}
@@ -198,18 +206,4 @@ type summary struct {
 func (s *summary) String() string {
 	return fmt.Sprintf("%s, %s in %s, from %s", term.Count(uint64(s.Keys), "key"), term.Bytes(s.Bytes),
 		term.Count(s.Files, "file"), term.Count(s.Partitions, "partition"))
-}
-
-// toRDB writes the RDB file beside the manifest.
-func toRDB(c *cli.Context, manifest string) error {
-	b, err := backupdir.Open(manifest)
-	if err != nil {
-		return err
-	}
-	path := backupdir.RDBName(manifest)
-	if err := backupdir.Make(c.Context, path, func(local string) error { return convert.ToRDB(b, local) }); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(c.App.ErrWriter, "for redis-server: "+path)
-	return err
 }

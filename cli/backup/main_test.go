@@ -31,6 +31,8 @@ func TestMisuse(t *testing.T) {
 		"-ns default -lookup x -qps -1":      "-qps: want a number from 0 on",
 		"-ns default -lookup x":              "missing port in address",
 		"-ns default -lookup x -format csv":  `-format: "csv" is no format: want zankv or rdb`,
+		"-format rdb --rdb-server redis6":    `unknown server "redis6"`,
+		"--rdb-skip":                         "need --format rdb",
 		"everything":                         `"everything" is neither an option nor a command`,
 		"print":                              "print: name one file",
 		"-nonsense":                          "nonsense",

@@ -67,6 +67,8 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.BoolFlag{Name: "skip-too-large", DisableDefaultText: true,
 				Usage: "skip and list the keys above a limit of the cluster; the exit code is then 1"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check the backup and the target"},
+			&cli.BoolFlag{Name: "rdb-skip", DisableDefaultText: true,
+				Usage: "leave out and list the data of an RDB file that ZanKV can't store"},
 			&cli.BoolFlag{Name: "anew", DisableDefaultText: true, Usage: "begin at the first key, even if an earlier run was interrupted"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
@@ -141,7 +143,9 @@ func (j *job) input() error {
 			return failure.Misuse(errors.New("-ns is missing: an RDB file doesn't name the namespace"))
 		}
 		dir := j.folder(filepath.Dir(path), "rdb", filepath.Base(path))
-		if err := convert.FromRDB(path, dir, c.String("ns")); err != nil {
+		j.temporary = append(j.temporary, filepath.Join(dir, backupdir.DatabasesFolder)) // it has journals, too
+		o := convert.FromOptions{Namespace: c.String("ns"), Databases: j.numbers, Skip: c.Bool("rdb-skip"), Say: j.say}
+		if err := convert.FromRDB(path, dir, o); err != nil {
 			return err
 		}
 		path = dir

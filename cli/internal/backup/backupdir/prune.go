@@ -83,6 +83,9 @@ func Remove(dir string, b *Listed) error {
 	return remove(b.Name)
 }
 
+// RemoveRDB removes the RDB file beside a manifest, if there is one.
+func RemoveRDB(manifest string) error { return removeFile(Split(RDBName(manifest))) }
+
 // RDBName returns the name of the RDB file that a backup may have, given that of its manifest.
 func RDBName(manifest string) string {
 	if s3.Is(manifest) {

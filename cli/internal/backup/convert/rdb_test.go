@@ -39,7 +39,7 @@ func TestRedisLoadsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := backupdir.RDBName(manifest)
-	if err := ToRDB(b, path); err != nil {
+	if err := ToRDB(b, path, ToOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	want := restoretest.Describe(t, s.Client)
@@ -53,7 +53,7 @@ func TestRedisLoadsIt(t *testing.T) {
 	}
 	again := filepath.Join(t.TempDir(), "again")
 	for range 2 {
-		if err := FromRDB(path, again, local.Namespace); err != nil {
+		if err := FromRDB(path, again, FromOptions{Namespace: local.Namespace}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,7 +66,7 @@ func TestRedisLoadsIt(t *testing.T) {
 		}
 	}
 	path = filepath.Join(t.TempDir(), "again.rdb")
-	if err := ToRDB(b, path); err != nil {
+	if err := ToRDB(b, path, ToOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	restoretest.Same(t, "read again", restoretest.Describe(t, restoretest.Redis(t, filepath.Dir(path), "--dbfilename", filepath.Base(path))), want)
@@ -76,15 +76,16 @@ func TestReadRefuses(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "dump.rdb")
 	for text, want := range map[string]string{
-		"":                                    "dump.rdb: at offset 0: bad data format: it isn't an RDB file",
-		"REDIS0099":                           "dump.rdb: at offset 5: bad data format: version \"0099\" isn't known",
-		"REDIS0009\x00\x01k":                  "dump.rdb: at offset 9: bad data format: it is cut short",
-		"REDIS0009\xfe\x01\x00\x01k\x01v\xff": "keys in database 1",
+		"":                   "dump.rdb: at offset 0: bad data format: it isn't an RDB file",
+		"REDIS0099":          "dump.rdb: at offset 5: bad data format: version \"0099\" isn't known",
+		"REDIS0009\x00\x01k": "dump.rdb: at offset 9: bad data format: it is cut short",
+		"REDIS0009\x63\x01k": `key "k": type 99 of RDB version 9 isn't known`,
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := FromRDB(path, filepath.Join(dir, "out"), "default"); err == nil || !strings.Contains(err.Error(), want) {
+		err := FromRDB(path, filepath.Join(dir, "out"), FromOptions{Namespace: "default"})
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -102,7 +103,7 @@ func TestRefusesScattered(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "dump.rdb")
-	if err := ToRDB(b, path); err == nil || !strings.Contains(err.Error(), "has no facts file") {
+	if err := ToRDB(b, path, ToOptions{}); err == nil || !strings.Contains(err.Error(), "has no facts file") {
 		t.Error(err)
 	}
 	if left, _ := filepath.Glob(path + "*"); len(left) > 0 {

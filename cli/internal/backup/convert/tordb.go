@@ -2,38 +2,56 @@ package convert
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // flushBytes is how much is collected before it is written.
 const flushBytes = 256 << 10
 
-// ToRDB writes a backup to a new file. The file appears when it is complete. Keys have no
-// namespace.
-func ToRDB(b *backupdir.Backup, path string) error {
+// ToOptions say for which server ToRDB writes.
+type ToOptions struct {
+	Server rdb.Server
+	// Skip leaves out what the server can't load, and lists it. Otherwise that is an error.
+	Skip bool
+	// Say gets lines for the operator.
+	Say func(line string)
+}
+
+// ToRDB writes a backup with all its databases to a new file. The file appears when it is complete.
+// Keys have no namespace.
+func ToRDB(b *backupdir.Backup, path string, o ToOptions) error {
+	all, err := b.Databases()
+	if err != nil {
+		return err
+	}
 	part := path + ".part"
 	f, err := os.Create(part)
 	if err != nil {
 		return err
 	}
 	buffered := bufio.NewWriterSize(f, flushBytes)
-	out := rdb.NewFile(buffered)
-	if b.Manifest != nil {
-		for _, code := range b.Manifest.Libraries {
-			out.Function(code)
+	out := rdb.NewFile(buffered).For(o.Server)
+	w := &writing{out: out, server: o.Server, left: leftOut{skip: o.Skip, say: o.Say}}
+	for _, d := range all {
+		if err == nil {
+			err = w.database(d)
 		}
 	}
-	for i := range b.Files {
-		if err == nil {
-			err = add(out, b, &b.Files[i])
-		}
+	if left := w.left.String(); err == nil && left != "" {
+		err = failure.New(failure.Invalid,
+			"repeat with another -data_dir, and with another --rdb-server, or --rdb-skip to leave these out",
+			"no RDB file was written, because %s can't load %s", o.Server.Name, left)
 	}
 	if err == nil {
 		err = out.Close()
@@ -50,8 +68,67 @@ func ToRDB(b *backupdir.Backup, path string) error {
 	return nil
 }
 
+type writing struct {
+	out       *rdb.File
+	server    rdb.Server
+	left      leftOut
+	libraries [][]byte // of database 0
+}
+
+// database writes a database. Redis has one set of libraries, which is that of database 0. Earlier
+// releases stored libraries in other databases, too.
+func (w *writing) database(d backupdir.Database) error {
+	if d.Number == 0 && d.Manifest != nil {
+		w.libraries = d.Manifest.Libraries
+		for _, code := range w.libraries {
+			w.out.Function(code)
+		}
+	}
+	if d.Number > 0 {
+		for _, code := range d.Manifest.Libraries {
+			if !slices.ContainsFunc(w.libraries, func(shared []byte) bool { return bytes.Equal(shared, code) }) {
+				head, _, _ := bytes.Cut(code, []byte{'\n'})
+				w.left.add(fmt.Sprintf("%q in database %d", head, d.Number), "a library of a single database")
+			}
+		}
+	}
+	for i := range d.Files {
+		w.out.Select(d.Number)
+		if err := w.add(d, &d.Files[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin begins a key that isn't a stream. It returns false if the server can't load the key.
+func (w *writing) begin(
+	d backupdir.Database, f *backupdir.File, key []byte, t event.Type, rec *backupfmt.Record,
+) (ok bool, err error) {
+	items, expire := uint64(len(rec.Elements)), rec.FieldsExpire()
+	if !rec.Ends {
+		if items, expire, err = count(d.Backup, f, rec); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case expire && !w.server.Fields:
+		w.left.add(keyName(uint64(d.Number), key), rdb.WhatFields)
+		return false, nil
+	case t == event.TypeJSON && !w.server.JSON:
+		w.left.add(keyName(uint64(d.Number), key), rdb.WhatJSON)
+		return false, nil
+	case expire:
+		w.out.KeyFields(key, rec.Facts.ExpireAt, items)
+	default:
+		w.out.Key(key, rec.Facts.ExpireAt, t, items)
+	}
+	return true, nil
+}
+
 // add writes the keys of a file.
-func add(out *rdb.File, b *backupdir.Backup, f *backupdir.File) error {
+func (w *writing) add(b backupdir.Database, f *backupdir.File) error {
+	out, written := w.out, true
 	in, err := b.Open(f)
 	if err != nil {
 		return err
@@ -79,19 +156,13 @@ func add(out *rdb.File, b *backupdir.Backup, f *backupdir.File) error {
 				return fmt.Errorf("%s: key %.60q: %w", f.Name, key, err)
 			}
 		case rec.Begins:
-			items, expire := uint64(len(rec.Elements)), rec.FieldsExpire()
-			if !rec.Ends {
-				if items, expire, err = count(b, f, rec); err != nil {
-					return err
-				}
-			}
-			if expire {
-				out.KeyFields(key, rec.Facts.ExpireAt, items)
-			} else {
-				out.Key(key, rec.Facts.ExpireAt, in.Header().Type.StoredWith(&rec.Facts), items)
+			if written, err = w.begin(b, f, key, in.Header().Type.StoredWith(&rec.Facts), rec); err != nil {
+				return err
 			}
 		}
-		value(out, in.Header().Type, rec)
+		if written {
+			value(out, in.Header().Type, rec)
+		}
 		if out.Len() >= flushBytes {
 			if err := out.Flush(); err != nil {
 				return err
