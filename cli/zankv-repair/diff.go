@@ -155,7 +155,7 @@ func compareSides(c *cli.Context, o diff.Options, rules *plan.Rules) error {
 			return err
 		}
 		defer out.Close()
-		o.From = out.From(o.From)
+		o.From, _ = out.From(0, o.From)
 	}
 	libraries, err := diffLibraries(c, &o, out)
 	if err != nil {

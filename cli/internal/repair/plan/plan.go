@@ -12,12 +12,18 @@
 //	take B "users:43" VERSION VERSION   both get the content of B
 //	leave "users:44" VERSION VERSION    nothing is done
 //	put "users:45" if=SUM at=MS dump=BASE64   both get this content; without dump they lose the key
+//	take A "users:46" db=1 VERSION VERSION    any line about a key may name a database after the key
 //	through "users:99"                  all keys below this one were compared
+//	through "users:99" db=1             the same in database 1, and all lower databases were compared
 //	end                                 all keys were compared
 //
 // The two versions are the latest of the key in A and in B, as TIME@CLUSTER, or "none" if there is no
 // such key. If a version has changed since, the line isn't carried out. A put line is in undo files: SUM is the digest of
 // the content that must be there, and MS is the expiry. A plan of put lines may name no nodes of B.
+//
+// A line without db= is about the plan's namespace itself. Each line names its own database, so people
+// can move and delete lines. A release without databases in plans fails on that word before it writes
+// any key. The word must follow the key: such a release reads the second word of a put line as the key.
 package plan
 
 import (
@@ -27,10 +33,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cluster/database"
 )
 
 const first = "zankv-plan 1"
@@ -58,7 +66,9 @@ type Party struct{ Cluster, Nodes string }
 type Entry struct {
 	Choice Choice
 	Key    []byte
-	A, B   contents.Version // not of Put
+	// Database is the number of the key's database in the plan's namespace; 0 is the namespace itself.
+	Database int
+	A, B     contents.Version // not of Put
 	// Sum, ExpireAt (ms) and Dump are of Put. Dump is nil if the key is to go.
 	Sum      string
 	ExpireAt int64
@@ -81,7 +91,7 @@ func AppendHead(dst []byte, h Head, notes ...string) []byte {
 // Append appends the line of an entry.
 func Append(dst []byte, e *Entry) []byte {
 	dst = append(append(dst, e.Choice...), ' ')
-	dst = strconv.AppendQuote(dst, string(e.Key))
+	dst = appendKey(dst, e.Database, e.Key)
 	if e.Choice == Put {
 		dst = fmt.Appendf(dst, " if=%s at=%d", e.Sum, e.ExpireAt)
 		if e.Dump != nil {
@@ -96,12 +106,26 @@ func Append(dst []byte, e *Entry) []byte {
 	return append(dst, '\n')
 }
 
-// AppendThrough appends the line that says how far the comparison is; nil is the end.
-func AppendThrough(dst, key []byte) []byte {
-	if key == nil {
-		return append(dst, "end\n"...)
+// Name returns the key and its database, as the entry's line has them.
+func (e *Entry) Name() string { return string(appendKey(nil, e.Database, e.Key)) }
+
+func appendKey(dst []byte, number int, key []byte) []byte {
+	if dst = strconv.AppendQuote(dst, string(key)); number == 0 {
+		return dst
 	}
-	return append(strconv.AppendQuote(append(dst, "through "...), string(key)), '\n')
+	return fmt.Appendf(dst, " db=%d", number)
+}
+
+// cutDatabase removes the word db=N that may follow the key in words[0], and returns N.
+func cutDatabase(words []string) (number int, rest []string, err error) {
+	if len(words) < 2 || !strings.HasPrefix(words[1], "db=") {
+		return 0, words, nil
+	}
+	number, err = strconv.Atoi(strings.TrimPrefix(words[1], "db="))
+	if err != nil || number < 0 || number >= database.Count {
+		return 0, nil, fmt.Errorf("%.40q is no database: want db=0 to db=%d", words[1], database.Count-1)
+	}
+	return number, slices.Concat(words[:1], words[2:]), nil
 }
 
 func versionText(v contents.Version) string {
@@ -128,14 +152,11 @@ const maxLine = 128 << 20
 
 // Reader reads a plan line by line.
 type Reader struct {
-	libraries []string
+	Head   Head
+	lines  *bufio.Scanner
+	number int
 
-	Head Head
-	// Through is the key in the last through line that was read, and Ended tells of an end line.
-	Through []byte
-	Ended   bool
-	lines   *bufio.Scanner
-	number  int
+	libraries []string
 }
 
 // NewReader reads the first lines of a plan.
@@ -234,12 +255,7 @@ func (p *Reader) Next() (*Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		switch {
-		case len(words) == 1 && words[0] == "end":
-			p.Ended = true
-			continue
-		case len(words) == 2 && words[0] == "through":
-			p.Through = []byte(words[1])
+		if len(words) == 1 && words[0] == "end" || len(words) > 1 && words[0] == "through" {
 			continue
 		}
 		if p.noteLibrary(words) {
@@ -259,6 +275,9 @@ func entry(words []string) (e *Entry, err error) {
 	rest := words[1:]
 	if words[0] == "take" && len(rest) > 0 {
 		e.Choice, rest = Choice("take "+rest[0]), rest[1:]
+	}
+	if e.Database, rest, err = cutDatabase(rest); err != nil {
+		return nil, err
 	}
 	switch e.Choice {
 	case TakeA, TakeB, Leave:

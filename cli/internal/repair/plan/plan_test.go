@@ -47,6 +47,7 @@ func TestEntries(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 2000 {
 		want := &Entry{Choice: []Choice{TakeA, TakeB, Leave, Put}[r.IntN(4)], Key: randomBytes(r), Line: 5}
+		want.Database = r.IntN(2) * r.IntN(16)
 		if want.Choice == Put {
 			want.Sum, want.ExpireAt = "0123", r.Int64N(3)
 			if r.IntN(2) == 0 {
@@ -115,7 +116,7 @@ func TestWriterContinues(t *testing.T) {
 			t.Fatal(err)
 		}
 		w = create("all")
-		if from := w.From(nil); string(from) != "b\n" || w.Entries() != 1 {
+		if from, _ := w.From(0, nil); string(from) != "b\n" || w.Entries() != 1 {
 			t.Fatalf("it continues from %q with %d entries", from, w.Entries())
 		}
 		w.Close()
@@ -135,6 +136,47 @@ func TestWriterContinues(t *testing.T) {
 	}
 	if left, err := filepath.Glob(path + "?*"); err != nil || len(left) > 0 {
 		t.Errorf("%q, %v", left, err)
+	}
+}
+
+// An interrupted plan skips the databases that were compared, and continues within the next one only.
+func TestWriterContinuesInDatabase(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "plan")
+	w, err := Create(path, head, "all")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.From(2, nil)
+	if err := errors.Join(w.Through([]byte("k")), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if w, err = Create(path, head, "all"); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	for number, want := range []string{"a true", "a true", "k false", "a false"} {
+		if from, done := w.From(number, []byte("a")); fmt.Sprintf("%s %t", from, done) != want {
+			t.Errorf("database %d: from %q, done %t; want %s", number, from, done, want)
+		}
+	}
+}
+
+// Only a line about a further database has the word that earlier releases refuse, and it follows the key.
+func TestDatabaseWord(t *testing.T) {
+	for line, want := range map[string]Entry{
+		`take A "db=1" none none`:   {Choice: TakeA, Key: []byte("db=1")},
+		`leave "k" db=15 none none`: {Choice: Leave, Key: []byte("k"), Database: 15},
+		`put "at=1" db=1 if=0 at=0`: {Choice: Put, Key: []byte("at=1"), Database: 1, Sum: "0"},
+	} {
+		got, err := Parse(line)
+		if err != nil || !reflect.DeepEqual(*got, want) || string(Append(nil, &want)) != line+"\n" {
+			t.Errorf("%s: read as %+v, %v; written as %s", line, got, err, Append(nil, &want))
+		}
+	}
+	for _, word := range []string{"db=16", "db=-1", "db=", "db=1 db=2"} {
+		if _, err := Parse(`take A "k" ` + word + " none none"); err == nil {
+			t.Errorf("%s is accepted", word)
+		}
 	}
 }
 

@@ -18,11 +18,15 @@ import (
 // Writer writes a plan while keys are compared. Until it is whole, the plan is in a file beside its
 // place, FILE.part. A Writer that finds such a file continues it.
 type Writer struct {
-	path    string
-	file    *os.File
-	out     *bufio.Writer
+	path string
+	file *os.File
+	out  *bufio.Writer
+	// An earlier run has compared all databases below resumed, and its keys below from.
+	resumed int
 	from    []byte
-	entries uint64
+	// database is the one that is being compared.
+	database int
+	entries  uint64
 }
 
 // Create begins a plan, or continues one of the same scope. It fails with failure.Exists if there is
@@ -110,20 +114,24 @@ func (w *Writer) resume(at int64) (end int64, err error) {
 			continue
 		}
 		words, err := split([]byte(strings.TrimSuffix(line, "\n")))
-		if err != nil || len(words) != 2 {
+		if err == nil {
+			w.resumed, words, err = cutDatabase(words[1:])
+		}
+		if err != nil || len(words) != 1 {
 			return 0, fmt.Errorf("%s is damaged: %.80q", w.file.Name(), line)
 		}
-		end, w.entries, w.from = at, entries, []byte(words[1])
+		end, w.entries, w.from = at, entries, []byte(words[0])
 	}
 }
 
-// From returns where the comparison has to go on: behind the keys that an earlier run has compared,
-// or else at from.
-func (w *Writer) From(from []byte) []byte {
-	if w.from != nil {
-		return w.from
+// From begins a database; call it with ascending numbers. It returns where the comparison has to go
+// on: behind the keys that an earlier run has compared, or else at from. done reports that an earlier
+// run has compared the whole database.
+func (w *Writer) From(database int, from []byte) (_ []byte, done bool) {
+	if w.database = database; database == w.resumed && w.from != nil {
+		from = w.from
 	}
-	return from
+	return from, database < w.resumed
 }
 
 // Entries returns the number of entries, those of earlier runs included.
@@ -136,11 +144,11 @@ func (w *Writer) Add(e *Entry) error {
 	return err
 }
 
-// Through records that all keys below key were compared. After nil, the plan is whole and gets its
-// name. A plan without entries is removed.
+// Through records that all keys below key were compared, in the database of the last call of From.
+// After nil, the plan is whole and gets its name. A plan without entries is removed.
 func (w *Writer) Through(key []byte) error {
 	if key != nil {
-		if _, err := w.out.Write(AppendThrough(nil, key)); err != nil {
+		if _, err := fmt.Fprintf(w.out, "through %s\n", appendKey(nil, w.database, key)); err != nil {
 			return err
 		}
 		return w.out.Flush()
