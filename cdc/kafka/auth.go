@@ -10,6 +10,7 @@ import (
 	"github.com/segmentio/kafka-go/sasl/plain"
 	"github.com/segmentio/kafka-go/sasl/scram"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
@@ -69,7 +70,7 @@ func (s SASL) password() (string, error) {
 	if info.Size() > maxSecretFile {
 		return "", fmt.Errorf("kafka: option password-file: %s has %d bytes: want at most %d", s.PasswordFile, info.Size(), maxSecretFile)
 	}
-	data, err := os.ReadFile(s.PasswordFile)
+	data, err := textfile.Read(s.PasswordFile)
 	if err != nil {
 		return "", fmt.Errorf("kafka: option password-file: %w", err)
 	}

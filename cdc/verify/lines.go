@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"io"
 	"time"
-)
 
-// byteOrderMark is what some editors and shells put in front of a text.
-const byteOrderMark = "\xef\xbb\xbf"
+	"github.com/zankv/zankv/cdc/base/textfile"
+)
 
 // maxLine limits the length of a line. It allows an event of 64 MiB in which every byte needs six
 // characters, and a reserve.
@@ -74,10 +73,11 @@ func (f *inFile) describe() (string, int64, int64) {
 func (r *run) lines(in io.Reader, name string) error {
 	at := inFile{name: name}
 	s := &splitter{in: bufio.NewReaderSize(in, 64<<10)}
-	if start, _ := s.in.Peek(len(byteOrderMark)); string(start) == byteOrderMark {
-		n, _ := s.in.Discard(len(byteOrderMark))
-		at.offset = int64(n)
+	n, err := textfile.Skip(s.in)
+	if err != nil {
+		return fmt.Errorf("verify: %s: %w", name, err)
 	}
+	at.offset = int64(n)
 	for {
 		line, err := s.next()
 		at.line++

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
@@ -322,8 +323,12 @@ func TestTouchedLines(t *testing.T) {
 	p := streamtest.NewPartition(1, 0)
 	p.Event()
 	line := string(p.Lines()[0])
-	if r, err := Lines(t.Context(), strings.NewReader(byteOrderMark+line), "marked", Options{}); err != nil || !r.OK() {
+	if r, err := Lines(t.Context(), strings.NewReader("\ufeff"+line), "marked", Options{}); err != nil || !r.OK() {
 		t.Errorf("with a byte-order mark: %+v, %v", r, err)
+	}
+	_, err := Lines(t.Context(), strings.NewReader("\xff\xfe{\x00"), "wide", Options{})
+	if !errors.Is(err, textfile.ErrEncoding) {
+		t.Errorf("in UTF-16: %v", err)
 	}
 	if r, err := Lines(t.Context(), strings.NewReader("\n"), "empty", Options{}); err != nil || r.Verdict != Incomplete || len(r.Notes) != 1 {
 		t.Errorf("without an event: %+v, %v", r, err)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay/syncer"
@@ -92,7 +93,7 @@ func (s *settings) read(path string) error {
 	if info.Size() > maxSettings {
 		return fmt.Errorf("%s has %d bytes: want at most %d", path, info.Size(), maxSettings)
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return err
 	}

@@ -102,6 +102,8 @@ func TestBadPlan(t *testing.T) {
 		"take C \"k\" none none": "line 5: \"take C\"",
 		"take A \"k none none":   "line 5: a quote isn't closed",
 		"take A \"k\" none":      "two versions",
+		"\ufeffzankv-plan 1\r\n": "unexpected EOF",
+		"\xff\xfez\x00":          "save it as UTF-8",
 	} {
 		plan := filepath.Join(t.TempDir(), "plan")
 		if strings.HasPrefix(text, "take") {

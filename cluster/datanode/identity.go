@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -34,7 +35,7 @@ func lockDir(dir string) (*os.File, error) {
 // The file myid holds "<id> <cluster id>\n".
 func identify(ctx context.Context, dir, cluster string, registry meta.Store, logger *slog.Logger) (meta.NodeID, error) {
 	path := filepath.Join(dir, "myid")
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	switch {
 	case err == nil:
 		return parseIdentity(path, string(data), cluster)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -71,7 +72,7 @@ func openKnownMeta(store meta.Store, dir, cluster string, logger *slog.Logger) (
 		return v.Revision + 1 // later than any saved view
 	})
 	path := filepath.Join(dir, placementFile)
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return k, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta"
@@ -71,7 +72,7 @@ const roleFile = "role"
 // checkRole refuses a data folder of a node with another role: one has keys, and the other
 // doesn't.
 func checkRole(dir, role string) error {
-	b, err := os.ReadFile(filepath.Join(dir, roleFile))
+	b, err := textfile.Read(filepath.Join(dir, roleFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

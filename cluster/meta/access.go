@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
 // PasswordEnv is the environment variable that holds the password of Access.User if no file is
@@ -61,7 +63,7 @@ func (a *Access) Password() (string, error) {
 		return "", fmt.Errorf("etcd user %s: no password: put it into a file and name that by etcd_password_file (--etcd-password-file), or into the environment variable %s",
 			a.User, PasswordEnv)
 	}
-	b, err := os.ReadFile(a.PasswordFile)
+	b, err := textfile.Read(a.PasswordFile)
 	if err != nil {
 		return "", fmt.Errorf("etcd user %s: password: %w", a.User, err)
 	}
@@ -76,7 +78,7 @@ func (a *Access) Password() (string, error) {
 func (a *Access) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if a.CAFile != "" {
-		pem, err := os.ReadFile(a.CAFile)
+		pem, err := textfile.Read(a.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("etcd_ca_file: %w", err)
 		}
@@ -89,7 +91,7 @@ func (a *Access) TLS() (*tls.Config, error) {
 		return c, nil
 	}
 	load := func() (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(a.CertFile, a.KeyFile)
+		pair, err := textfile.KeyPair(a.CertFile, a.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("etcd_cert_file %s with etcd_key_file %s: %w", a.CertFile, a.KeyFile, err)
 		}

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
 // bundleVariable names a file with the certificates of the authorities to trust, as for Amazon's
@@ -46,7 +48,7 @@ func transport(secure bool) (*http.Transport, error) {
 }
 
 func authorities(bundle string) (*x509.CertPool, error) {
-	content, err := os.ReadFile(bundle)
+	content, err := textfile.Read(bundle)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", bundleVariable, err)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
 // maxSecretFile bounds the size of a file with a secret.
@@ -46,7 +48,7 @@ func (s Secret) Read() (string, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxSecretFile {
 		return "", fmt.Errorf("%s: want a file of at most %d bytes", s.file, maxSecretFile)
 	}
-	content, err := os.ReadFile(s.file)
+	content, err := textfile.Read(s.file)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +86,7 @@ func (t TLS) Config() (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName}
 	if t.CA != "" {
-		pem, err := os.ReadFile(t.CA)
+		pem, err := textfile.Read(t.CA)
 		if err != nil {
 			return nil, fmt.Errorf("option ca: %w", err)
 		}
@@ -94,7 +96,7 @@ func (t TLS) Config() (*tls.Config, error) {
 		}
 	}
 	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+		pair, err := textfile.KeyPair(t.Cert, t.Key)
 		if err != nil {
 			return nil, fmt.Errorf("options cert and key: %w", err)
 		}

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -241,6 +242,9 @@ func Read(file string) ([]byte, error) {
 	}
 	if len(b) > maxFile {
 		return nil, fmt.Errorf("config: %s has over %d bytes: that is no configuration", file, maxFile)
+	}
+	if b, err = textfile.Clean(b); err != nil {
+		return nil, fmt.Errorf("config: %s: %w", file, err)
 	}
 	return b, nil
 }

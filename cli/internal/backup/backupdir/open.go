@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -184,6 +185,9 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 	data, err := io.ReadAll(f)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
+	}
+	if data, err = textfile.Clean(data); err != nil {
+		return nil, failure.New(failure.Invalid, "", "%s: %w", Join(dir, name), err)
 	}
 	m, err := backupfmt.ParseManifest(data, Join(dir, name))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -105,7 +106,9 @@ func (f file) Cluster() string { return f.cluster }
 func (f file) Database() string { return f.database }
 
 // Open implements Source.
-func (f file) Open(context.Context, *contents.Reach) (io.ReadCloser, error) { return os.Open(f.path) }
+func (f file) Open(context.Context, *contents.Reach) (io.ReadCloser, error) {
+	return textfile.Open(f.path)
+}
 
 // fileSet is a file and those of further databases beside it.
 type fileSet struct {
@@ -117,18 +120,21 @@ type fileSet struct {
 func readFiles(path string) (*fileSet, error) {
 	s := &fileSet{lines: map[string]file{}}
 	for number := range database.Count {
-		in, err := os.Open(pathOf(path, number))
+		in, err := textfile.Open(pathOf(path, number))
 		if number > 0 && errors.Is(err, fs.ErrNotExist) {
 			continue
+		}
+		if errors.Is(err, textfile.ErrEncoding) {
+			return nil, failure.New(failure.Invalid, "", "%w", err)
 		}
 		if err != nil {
 			return nil, failure.New(failure.NotFound, "", "%w", err)
 		}
-		err = s.read(in, number)
+		err = s.read(in, pathOf(path, number), number)
 		in.Close()
 		if err != nil {
 			return nil, failure.New(failure.Invalid, "name a file that zankv-repair export wrote",
-				"%s: %w", in.Name(), err)
+				"%s: %w", pathOf(path, number), err)
 		}
 	}
 	if len(s.lines) == 0 {
@@ -138,7 +144,7 @@ func readFiles(path string) (*fileSet, error) {
 }
 
 // read notes the databases of a file's lines. The output of other programs may have several.
-func (s *fileSet) read(in *os.File, number int) error {
+func (s *fileSet) read(in io.Reader, path string, number int) error {
 	var parser event.Parser
 	var l event.Line
 	for lines, first := bufio.NewReaderSize(in, 64<<10), true; ; first = false {
@@ -161,10 +167,10 @@ func (s *fileSet) read(in *os.File, number int) error {
 		if l.Stamp.Cluster != s.cluster {
 			return fmt.Errorf("a line is of cluster %s, and earlier ones are of %s", l.Stamp.Cluster, s.cluster)
 		}
-		if other, ok := s.lines[l.Stamp.Namespace]; ok && other.path != in.Name() {
+		if other, ok := s.lines[l.Stamp.Namespace]; ok && other.path != path {
 			return fmt.Errorf("%s has lines of %s, too", other.path, l.Stamp.Namespace)
 		}
-		s.lines[l.Stamp.Namespace] = file{in.Name(), s.cluster, l.Stamp.Namespace}
+		s.lines[l.Stamp.Namespace] = file{path, s.cluster, l.Stamp.Namespace}
 	}
 }
 

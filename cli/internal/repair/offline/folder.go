@@ -21,6 +21,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
@@ -56,7 +57,7 @@ type Partition struct {
 
 // Open locks a node's data folder. It fails if the node runs.
 func Open(dir string) (*Folder, error) {
-	id, err := os.ReadFile(filepath.Join(dir, "myid"))
+	id, err := textfile.Read(filepath.Join(dir, "myid"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s isn't a node's data folder: it has no file myid%s", dir, suggest(dir))
 	}

@@ -37,6 +37,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cluster/database"
 )
@@ -161,7 +162,11 @@ type Reader struct {
 
 // NewReader reads the first lines of a plan.
 func NewReader(r io.Reader) (*Reader, error) {
-	p := &Reader{lines: bufio.NewScanner(r)}
+	text := bufio.NewReader(r)
+	if _, err := textfile.Skip(text); err != nil {
+		return nil, err
+	}
+	p := &Reader{lines: bufio.NewScanner(text)}
 	p.lines.Buffer(nil, maxLine)
 	if !p.scan() || strings.TrimSpace(p.lines.Text()) != first {
 		return nil, errors.Join(p.lines.Err(), fmt.Errorf("it isn't a plan of this version: its first line isn't %q", first))

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -171,7 +172,7 @@ func (f *file) close() {
 }
 
 func (f *file) read() (*State, error) {
-	b, err := os.ReadFile(f.path)
+	b, err := textfile.Read(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
