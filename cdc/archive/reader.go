@@ -27,6 +27,7 @@ type Reader struct {
 	// end is the archive's last position. dropped is the number of bytes after it.
 	end     event.Position
 	dropped int64
+	damage  error
 	last    []byte // the last line; nil if there is none
 }
 
@@ -132,6 +133,7 @@ func openIn(d folder) (*Reader, error) {
 		return nil, unread(err, "the end of "+path+" can't be read")
 	}
 	r.parts, r.end, r.dropped, r.last = end.parts, end.position, end.dropped, end.line
+	r.damage = end.damage
 	return r, nil
 }
 
@@ -140,6 +142,10 @@ func openIn(d folder) (*Reader, error) {
 // part of the stream, and the next owner continues before them.
 func (r *Reader) Newest() event.Position { return r.end }
 func (r *Reader) Dropped() int64         { return r.dropped }
+
+// Damage returns an error if the dropped bytes are more than an unfinished write. Events that were
+// acknowledged may be among them, unless a power failure has hit before their sync.
+func (r *Reader) Damage() error { return r.damage }
 
 // Where locates a line: the file, the number of the line from 1, and the byte in the file's
 // unpacked content.

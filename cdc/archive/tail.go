@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +45,8 @@ type tail struct {
 	// dropped is the number of bytes after the end. They belong to an incomplete event or snapshot,
 	// or are damaged.
 	dropped int64
+	// damage describes the first of these bytes that no writer can have left so; nil if there is none.
+	damage error
 }
 
 // renew makes the readable end of the newest segment durable. Another process may have died before
@@ -67,6 +70,10 @@ func (d *folder) findTail(parts []part) (tail, error) {
 			return tail{}, err
 		}
 		t.dropped += found.size - found.bytes
+		if found.damaged {
+			t.damage = corrupt("%s is damaged at byte %d: %d bytes at the end of the archive can't be used",
+				d.file(t.parts[i].name()), found.damagedAt, t.dropped)
+		}
 		if found.line != nil {
 			t.parts = append(t.parts[:i:i], part{t.parts[i].segment, found.bytes})
 			t.line, t.position = found.line, found.position
@@ -88,6 +95,9 @@ type whole struct {
 	bytes    int64
 	position event.Position
 	size     int64 // bytes of the segment that were considered
+	// damaged is set if the line at damagedAt is invalid, and not merely unfinished.
+	damaged   bool
+	damagedAt int64
 }
 
 // lastWhole searches backwards from the segment's end, with growing windows. The first window
@@ -220,7 +230,12 @@ func (s *scan) run(in *splitter) error {
 		line, at, err := in.next()
 		s.found.size = in.offset
 		switch {
-		case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			if good && (s.sure || !unfinished(line)) {
+				s.found.damaged, s.found.damagedAt = true, at
+			}
+			return nil
+		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return err
@@ -228,8 +243,17 @@ func (s *scan) run(in *splitter) error {
 			s.aligned = true // skips the rest of a line
 		case good:
 			good = s.take(line, at, &l)
+			s.found.damaged, s.found.damagedAt = !good, at
 		}
 	}
+}
+
+// unfinished reports whether text can be the beginning of a line that is being written.
+func unfinished(text []byte) bool {
+	d := json.NewDecoder(bytes.NewReader(text))
+	err := d.Decode(&struct{}{})
+	return bytes.HasPrefix(text, []byte("{")) &&
+		(errors.Is(err, io.ErrUnexpectedEOF) || err == nil && d.InputOffset() == int64(len(text)))
 }
 
 // take reports whether a line is valid.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
 )
 
@@ -187,16 +188,18 @@ type inArchive struct{ archive.Where }
 func (w *inArchive) describe() (string, int64, int64) { return w.String(), w.Line, w.Offset }
 
 func (r *run) archive(in *archive.Reader) error {
-	if n := in.Dropped(); n > 0 {
+	if n := in.Dropped(); n > 0 && in.Damage() == nil {
 		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%s: %d bytes at the end of the newest segments don't count: they are being written, or were left unfinished; "+
 			"whoever goes on writing goes on before them, after %s", in.Path(), n, in.Newest()))
 	}
 	lines := in.Lines()
 	defer lines.Close()
 	var at inArchive
+	r.last = nil
 	for {
 		line, where, err := lines.Next()
 		if err == io.EOF {
+			r.damagedEnd(in)
 			return nil
 		}
 		if err != nil {
@@ -210,4 +213,18 @@ func (r *run) archive(in *archive.Reader) error {
 			return err
 		}
 	}
+}
+
+// damagedEnd records damage behind the last line that an archive has returned.
+func (r *run) damagedEnd(in *archive.Reader) {
+	err := in.Damage()
+	if err == nil {
+		return
+	}
+	problem := Problem{Promise: event.Reliable, Position: in.Newest(), What: err.Error()}
+	if r.last == nil {
+		r.stray(problem)
+		return
+	}
+	r.last.fail(problem)
 }
