@@ -138,7 +138,7 @@ func TestParseRefusesElements(t *testing.T) {
 		{"a member twice", OpSAdd, `["x","ü"],"version":"9@a","prev":{"x":"7@b","ü"`, `["x","x"],"version":"9@a","prev":{"x":"7@b","x"`},
 		{"prev lacks one", OpSAdd, `,"ü":"absent"`, ``},
 		{"prev of another", OpSAdd, `"ü":"absent"`, `"u":"absent"`},
-		{"prev in another order", OpSAdd, `{"x":"7@b","ü":"absent"}`, `{"ü":"absent","x":"7@b"}`},
+		{"prev names one twice", OpSAdd, `{"x":"7@b","ü":"absent"}`, `{"ü":"absent","ü":"7@b"}`},
 		{"one prev for all", OpSAdd, `{"x":"7@b","ü":"absent"}`, `"absent"`},
 		{"prevs of a list", OpLPush, `"prev":"8@a"`, `"prev":{"first":"8@a","second":"8@a"}`},
 		{"prevs of a whole key", OpSAdd, `"version"`, `"whole":true,"version"`},

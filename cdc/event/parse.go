@@ -108,8 +108,8 @@ var fieldBits = map[string]uint64{
 }
 
 // Parse reads one line of any kind, with or without its line feed, in the format of AppendJSON or
-// in Debezium's envelope. The fields may stand in any order, except in Debezium's envelope. Lines
-// of older programs have no history.
+// in Debezium's envelope. The fields may stand in any order. Lines of older programs have no
+// history.
 //
 // A missing, unknown or repeated field is an error, and so is a table that isn't the key's. So a
 // line has no content that escapes the chain or a digest, except the history and what a line
@@ -122,7 +122,7 @@ func (p *Parser) Parse(line []byte, l *Line) error {
 	p.reset()
 	line = bytes.TrimRight(line, "\r\n")
 	parse := p.parseLine
-	if bytes.HasPrefix(line, []byte(debeziumPrefix)) {
+	if isEnvelope(line) {
 		parse = p.parseDebezium
 	}
 	if err := parse(line, l); err != nil {

@@ -2,12 +2,23 @@ package event
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 )
 
 // debeziumPrefix distinguishes an envelope from a line of AppendJSON.
 const debeziumPrefix = `{"before":`
+
+// isEnvelope reports whether a line is in Debezium's envelope.
+func isEnvelope(line []byte) bool {
+	if !Reordered(line) {
+		return bytes.HasPrefix(line, []byte(debeziumPrefix))
+	}
+	var top struct{ Source *struct{} }
+	return json.Unmarshal(line, &top) == nil && top.Source != nil
+}
 
 // debeziumSource are the fields of source that carry information of their own. All other fields
 // follow from these, and are checked by comparison.
@@ -48,7 +59,8 @@ func (p *Parser) parseDebezium(line []byte, l *Line) error {
 	if cap(p.reencoded) > scratchKept {
 		defer func() { p.reencoded = nil }()
 	}
-	if !bytes.Equal(bytes.TrimSuffix(p.reencoded, []byte("\n")), line) {
+	same := bytes.Equal(bytes.TrimSuffix(p.reencoded, []byte("\n")), line)
+	if !same && (!Reordered(line) || !sameJSON(p.reencoded, line)) {
 		return errors.New("an envelope that isn't as it was written: its parts contradict each other, or it was written anew")
 	}
 	return nil
@@ -86,6 +98,24 @@ func (p *Parser) debeziumSource(s *lineScanner, l *Line, c *content) error {
 		}
 		return p.once(s, name, debeziumSource[string(name)], l, c)
 	})
+}
+
+// sameJSON reports whether two texts have the same value, and neither repeats a name that the other
+// has once.
+func sameJSON(a, b []byte) bool {
+	var values [2]any
+	var tokens [2]int
+	for i, text := range [][]byte{a, b} {
+		d := json.NewDecoder(bytes.NewReader(text))
+		if d.UseNumber(); !json.Valid(text) || d.Decode(&values[i]) != nil {
+			return false
+		}
+		d = json.NewDecoder(bytes.NewReader(text))
+		for _, err := d.Token(); err == nil; _, err = d.Token() {
+			tokens[i]++
+		}
+	}
+	return tokens[0] == tokens[1] && reflect.DeepEqual(values[0], values[1])
 }
 
 // acceptText consumes text if it comes next.

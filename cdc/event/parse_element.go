@@ -196,9 +196,35 @@ func (p *Parser) finishElements(m *Mutation, c *content) error {
 	if len(p.named) != len(m.Elements) {
 		return fmt.Errorf("%d elements, but prev has %d", len(m.Elements), len(p.named))
 	}
+	return p.finishPrevs(m, c)
+}
+
+// finishPrevs sets the Prev of each element. prev is an object, so its order may have been changed.
+func (p *Parser) finishPrevs(m *Mutation, c *content) (err error) {
+	inOrder := true
 	for i := range p.named {
-		if err := p.named[i].assignTo(&m.Elements[i], m.Op, c); err != nil {
+		n := &p.named[i]
+		if m.Op.shows(hasSegments) {
+			n.name, err = segmentSub(n.name)
+		} else {
+			err = c.decode(&n.name)
+		}
+		if err != nil {
 			return err
+		}
+		m.Elements[i].Prev, inOrder = n.prev, inOrder && bytes.Equal(n.name, m.Elements[i].Sub)
+	}
+	if inOrder {
+		return nil
+	}
+	byName := make(map[string]Version, len(p.named))
+	for _, n := range p.named {
+		byName[string(n.name)] = n.prev
+	}
+	for i := range m.Elements {
+		e, ok := &m.Elements[i], false
+		if e.Prev, ok = byName[string(e.Sub)]; !ok {
+			return fmt.Errorf("prev doesn't name %q", e.Sub)
 		}
 	}
 	return nil
@@ -225,20 +251,6 @@ func (p *Parser) finishExpiries(m *Mutation, c *content) error {
 		next++
 	}
 	return nil
-}
-
-// assignTo sets the element's Prev, after checking that the name is the element's.
-func (n *namedVersion) assignTo(e *Element, op Op, c *content) (err error) {
-	if op.shows(hasSegments) {
-		n.name, err = segmentSub(n.name)
-	} else {
-		err = c.decode(&n.name)
-	}
-	if err == nil && !bytes.Equal(n.name, e.Sub) {
-		err = fmt.Errorf("prev names %q where %q is due", n.name, e.Sub)
-	}
-	e.Prev = n.prev
-	return err
 }
 
 // repeats reports whether two elements have the same Sub.

@@ -46,6 +46,8 @@ type Validator struct {
 	// reconnects. An unbroken chain must lead from each run of repeated events to exactly the
 	// position and chain at which new events continue. That proves that they are the same events.
 	AllowReplays bool
+	// AnyOrder says that the next line is Reordered. Whoever sets it must look at Unproved.
+	AnyOrder bool
 
 	stamp    Stamp   // of the last event
 	history  History // the stream's history, once an event named it
@@ -62,6 +64,10 @@ type Validator struct {
 	time    int64
 	digests []Digest
 	tail    bool // a reconnect repeated only the last lines of the event
+	lost    lostOrders
+
+	unproved      int
+	firstUnproved Position
 
 	beat      int64 // time of the last heartbeat
 	snapshot  snapshotCheck

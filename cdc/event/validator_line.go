@@ -4,9 +4,9 @@ package event
 func (v *Validator) Line(l *Line, names Names) error {
 	switch l.Kind {
 	case LineChange:
-		return v.mutations(l, []Digest{l.Digest(names, &v.scratch)})
+		return v.mutations(l, []Digest{l.Digest(names, &v.scratch)}, names)
 	case LineFiltered:
-		return v.mutations(l, l.Digests)
+		return v.mutations(l, l.Digests, names)
 	}
 	if err := v.samePartition(&l.Stamp); err != nil {
 		return err
@@ -38,13 +38,14 @@ func (v *Validator) End() error {
 
 // mutations checks consecutive mutations of an event by their digests. l.Seq is the number of the
 // first one.
-func (v *Validator) mutations(l *Line, digests []Digest) error {
+func (v *Validator) mutations(l *Line, digests []Digest, names Names) error {
 	if err := v.leaveSnapshot(l.Stamp.Position, l); err != nil {
 		return err
 	}
 	if v.begins(l) {
 		v.line, v.of, v.time, v.digests = l.Stamp, l.Of, l.Time, v.digests[:0]
 		v.tail = v.repeats(l.Stamp.Position) && l.Seq > 0
+		v.lost = lostOrders{}
 	}
 	if l.Stamp.Position != v.line.Position {
 		return violation(Atomic, v.line.Position, "%d of %d mutations came before %s", len(v.digests), v.of, l.Stamp.Position)
@@ -55,10 +56,17 @@ func (v *Validator) mutations(l *Line, digests []Digest) error {
 	if v.tail {
 		return v.endOfTail(l, len(digests))
 	}
+	if v.AnyOrder {
+		v.lost.add(l, l.Seq, names, &v.scratch)
+	}
 	if err := v.add(l, digests); err != nil || len(v.digests) < int(v.of) {
 		return err
 	}
-	_, err := v.next(&v.line, func(prev Chain) Chain { return CloseChain(prev, &v.line, v.time, v.digests, &v.scratch) }, nil)
+	_, err := v.next(&v.line, func(prev Chain) Chain {
+		return v.chainInAnyOrder(&v.lost, v.digests, &v.line, func() Chain {
+			return CloseChain(prev, &v.line, v.time, v.digests, &v.scratch)
+		})
+	}, nil)
 	v.digests = v.digests[:0]
 	return err
 }

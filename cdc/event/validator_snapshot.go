@@ -94,7 +94,14 @@ func (v *Validator) row(l *Line, names Names) error {
 		s.rows, s.rolling = n+1, l.Stamp.Chain
 	default:
 		s.rows++
-		s.rolling = rowChain(s.rolling, l.Digest(names, &v.scratch), &v.scratch)
+		var lost lostOrders
+		if v.AnyOrder {
+			lost.add(l, 0, names, &v.scratch)
+		}
+		digest := []Digest{l.Digest(names, &v.scratch)}
+		s.rolling = v.chainInAnyOrder(&lost, digest, &l.Stamp, func() Chain {
+			return rowChain(s.rolling, digest[0], &v.scratch)
+		})
 	}
 	if s.rolling != l.Stamp.Chain {
 		return violation(Reliable, l.Stamp.Position, "row %d of a snapshot has chain %s, computed from the content %s: something was altered", l.Seq,

@@ -41,6 +41,8 @@ type partition struct {
 	snapshots int64
 	// recent has no mutations at or before forgotten.
 	forgotten event.Position
+	// firstUnproved is the position of the first event that found.Unproved counts.
+	firstUnproved event.Position
 }
 
 // where is the location of a line. The text is made only when it is needed.
@@ -66,6 +68,7 @@ func (c *checker) add(line []byte, at where) error {
 	if err != nil {
 		return err
 	}
+	p.check.AnyOrder = event.Reordered(line)
 	p.add(c, at)
 	return nil
 }
@@ -243,7 +246,8 @@ func (p *partition) checkHistory(l *event.Line, replays bool) error {
 	}
 	p.found.Histories++
 	p.snapshots += int64(p.check.Snapshots())
-	p.check, p.forgotten = event.Validator{AllowReplays: replays}, event.Position{}
+	p.countUnproved()
+	p.check, p.forgotten = event.Validator{AllowReplays: replays, AnyOrder: p.check.AnyOrder}, event.Position{}
 	p.found.Reached = event.Position{}
 	return nil
 }
@@ -352,7 +356,17 @@ func (c *checker) end() {
 	c.absent()
 }
 
+// countUnproved adds the validator's count to the report. Call it once for each validator.
+func (p *partition) countUnproved() {
+	n, first := p.check.Unproved()
+	if p.found.Unproved == 0 {
+		p.firstUnproved = first
+	}
+	p.found.Unproved += int64(n)
+}
+
 func (p *partition) end() {
+	p.countUnproved()
 	if p.found.Problem != nil {
 		return
 	}
@@ -368,6 +382,11 @@ func (p *partition) end() {
 		p.found.Verdict = Incomplete
 		p.found.Problem = &Problem{Position: p.found.Reached,
 			What: fmt.Sprintf("the stream ends in history %s, and should reach %s of history %s", p.history, until, p.expect.UntilHistory)}
+	} else if p.found.Unproved > 0 {
+		p.found.Verdict = Incomplete
+		p.found.Problem = &Problem{Position: p.firstUnproved, What: fmt.Sprintf("the content of %d events from here on "+
+			"can't be proved: the chain covers the order of their fields, which sorting the JSON keys has lost. "+
+			"All else is right; verify the lines as they were written", p.found.Unproved)}
 	}
 }
 

@@ -22,6 +22,10 @@
 //  5. An error of Run or Lines means that the source couldn't be read. Problems of the content are
 //     in the report.
 //
+// Lines may have been stored with sorted JSON keys. The chain covers the order of the fields that a
+// change writes, so the validator searches for it. An event with too many orders makes the verdict
+// Incomplete.
+//
 // Lines checks any reader and uses no disk or network besides it. The other sources have files of
 // their own.
 //

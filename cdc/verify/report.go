@@ -17,7 +17,7 @@ const (
 	// OK: the stream is correct and has everything expected.
 	OK Verdict = "ok"
 	// Incomplete: the stream is correct, but it ends within an event or before the expected
-	// position, or there was none.
+	// position, or there was none, or some of its events are Unproved.
 	Incomplete Verdict = "incomplete"
 	// Violated: a promise was broken.
 	Violated Verdict = "violated"
@@ -73,6 +73,8 @@ type Partition struct {
 	Histories int64 `json:"histories,omitempty"`
 	// Replays counts repeated events.
 	Replays int64 `json:"replays"`
+	// Unproved counts events and rows with sorted JSON keys whose original order couldn't be found.
+	Unproved int64 `json:"unproved,omitempty"`
 	// Unchecked counts the lines after the first problem.
 	Unchecked int64 `json:"unchecked,omitempty"`
 }
