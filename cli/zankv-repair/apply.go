@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -52,7 +53,7 @@ func runApply(c *cli.Context) error {
 		return failure.Misuse(errors.New("apply: name one plan, as diff --plan writes it"))
 	}
 	path := c.Args().First()
-	counts, err := countPlan(path)
+	counts, further, err := countPlan(path)
 	if err != nil {
 		return err
 	}
@@ -83,12 +84,25 @@ func runApply(c *cli.Context) error {
 	if o.Undo.Ended {
 		return failure.New(failure.Conflict, "run diff again to see what differs now", "the plan was carried out already; %s undoes it", undo)
 	}
+	o.Further = map[int]apply.Sides{}
+	for _, number := range further {
+		o.Further[number], err = o.Database(c.Context, number, o.Through)
+		for _, client := range o.Further[number].Redis {
+			if client != nil {
+				defer client.Close()
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
 	o.Left = func(e *plan.Entry, why string) {
 		if c.Bool("json") {
-			_ = feeds.JSONLine(c.App.Writer, named(e.Key, map[string]any{"line": e.Line, "left": why}))
+			object := inDatabase(e.Database, map[string]any{"line": e.Line, "left": why})
+			_ = feeds.JSONLine(c.App.Writer, named(e.Key, object))
 			return
 		}
-		fmt.Fprintf(c.App.Writer, "left alone: line %d, %q: %s\n", e.Line, e.Key, why)
+		fmt.Fprintf(c.App.Writer, "left alone: line %d, %s: %s\n", e.Line, e.Name(), why)
 	}
 	r, err := apply.Run(c.Context, o)
 	if err != nil {
@@ -101,25 +115,29 @@ func runApply(c *cli.Context) error {
 	return err
 }
 
-// countPlan reads a whole plan, so that a mistake in it is found before anything is written.
-func countPlan(path string) (map[plan.Choice]uint64, error) {
+// countPlan reads a whole plan, so that a mistake in it is found before anything is written. It also
+// returns the further databases in which keys are to be written.
+func countPlan(path string) (counts map[plan.Choice]uint64, further []int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, failure.New(failure.NotFound, "", "%w", err)
+		return nil, nil, failure.New(failure.NotFound, "", "%w", err)
 	}
 	defer f.Close()
-	counts := map[plan.Choice]uint64{}
+	counts = map[plan.Choice]uint64{}
 	r, err := plan.NewReader(f)
 	for err == nil {
 		var e *plan.Entry
 		if e, err = r.Next(); err == nil {
 			counts[e.Choice]++
+			if e.Database != 0 && e.Choice != plan.Leave && !slices.Contains(further, e.Database) {
+				further = append(further, e.Database)
+			}
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		return counts, nil
+		return counts, further, nil
 	}
-	return nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
+	return nil, nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
 }
 
 // applyOptions opens the plan and its clusters. A plan that has only put lines and names no nodes of B
@@ -193,6 +211,14 @@ func named(key []byte, object map[string]any) map[string]any {
 	return object
 }
 
+// inDatabase adds the number of a further database to an object for --json.
+func inDatabase(number int, object map[string]any) map[string]any {
+	if number != 0 {
+		object["db"] = number
+	}
+	return object
+}
+
 // through returns the index of the cluster that gets the writes.
 func through(c *cli.Context, sides [2]*contents.Live) (int, error) {
 	switch c.String("through") {
@@ -219,7 +245,7 @@ func showPlan(c *cli.Context, r *plan.Reader) error {
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(c.App.Writer, "%s %q\n", e.Choice, e.Key); err != nil {
+		if _, err := fmt.Fprintf(c.App.Writer, "%s %s\n", e.Choice, e.Name()); err != nil {
 			return err
 		}
 	}

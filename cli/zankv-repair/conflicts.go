@@ -15,11 +15,12 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
+	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other cluster didn't know. The receiving cluster logs it: "here" is the content
 that it had stored, "there" the incoming one. Each row shows the decision. A key that the two clusters can't make equal by themselves has diverged (--diverged), until it
-is settled or written as a whole.`
+is settled or written as a whole. The commands cover all databases of the namespace.`
 
 func conflictsCommand() *cli.Command {
 	return &cli.Command{
@@ -34,11 +35,12 @@ func logFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{
 		nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that has the conflict log"),
 		&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"}, jsonFlag(), timeoutFlag(timeout),
+		&cli.IntFlag{Name: "database", Usage: "only the database with this `NUMBER`", DefaultText: "all"},
 	}, more...)
 }
 
-// open calls f with the conflict log that the flags name, and with the id of its cluster.
-func open(c *cli.Context, f func(ctx context.Context, log *conflicts.Log, cluster string) error) error {
+// open calls f with the conflict logs that the flags name, and with the id of their cluster.
+func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluster string) error) error {
 	cluster, err := dial(c, "cluster")
 	if err != nil {
 		return err
@@ -48,11 +50,28 @@ func open(c *cli.Context, f func(ctx context.Context, log *conflicts.Log, cluste
 	if err != nil {
 		return err
 	}
-	log := &conflicts.Log{Cluster: cluster, Namespace: c.String("namespace")}
-	if log.Partitions, err = partitions(c, top.Partitions); err != nil {
-		return err
+	var logs conflicts.Logs
+	for i, d := range clusterclient.Databases(top, c.String("namespace")) {
+		log := &conflicts.Log{Cluster: cluster, Namespace: d.Name}
+		if c.IsSet("database") && c.Int("database") != d.Number {
+			continue
+		}
+		if i > 0 {
+			log.Database = d.Number
+			if top, err = cluster.Topology(c.Context, d.Name); err != nil {
+				return err
+			}
+		}
+		if log.Partitions, err = partitions(c, top.Partitions); err != nil {
+			return err
+		}
+		logs = append(logs, log)
 	}
-	return f(c.Context, log, top.Cluster)
+	if len(logs) == 0 {
+		return failure.New(failure.NotFound, "check --database", "namespace %s of cluster %s has no database %d",
+			c.String("namespace"), top.Cluster, c.Int("database"))
+	}
+	return f(c.Context, logs, top.Cluster)
 }
 
 // ids returns the ids in the arguments, sorted and without duplicates.
@@ -95,7 +114,7 @@ func listConflicts(c *cli.Context) error {
 	if limit < 0 {
 		return misused(c, "limit", errors.New("want a number from 0 on"))
 	}
-	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
+	return open(c, func(ctx context.Context, log conflicts.Logs, cluster string) error {
 		if c.Bool("json") {
 			return log.Each(ctx, f, limit, func(r *client.Row) error { return conflicts.JSON(c.App.Writer, r) })
 		}
@@ -107,12 +126,12 @@ func listConflicts(c *cli.Context) error {
 // so that it is never in memory as a whole.
 const tableRows = 1000
 
-func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each func(*client.Row) error) error) error {
+func listTable(c *cli.Context, log conflicts.Logs, cluster string, all func(each func(*client.Row) error) error) error {
 	var rows []*client.Row
 	total := 0
 	flush := func() error {
 		defer func() { rows = rows[:0] }()
-		return conflicts.Table(c.App.Writer, rows, c.Bool("diverged"))
+		return log.Table(c.App.Writer, rows, c.Bool("diverged"))
 	}
 	err := all(func(r *client.Row) error {
 		rows = append(rows, r)
@@ -131,7 +150,7 @@ func listTable(c *cli.Context, log *conflicts.Log, cluster string, all func(each
 	if c.Bool("diverged") {
 		noun = "diverged key"
 	}
-	text := fmt.Sprintf("%s in namespace %s of cluster %s", term.Count(total, noun), log.Namespace, cluster)
+	text := fmt.Sprintf("%s in namespace %s of cluster %s", term.Count(total, noun), log[0].Namespace, cluster)
 	if limit := c.Int("limit"); limit > 0 && total >= limit {
 		text += "; there may be more: --limit 0 shows all"
 	}
@@ -158,7 +177,7 @@ Example:
 			if err != nil {
 				return err
 			}
-			return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
+			return open(c, func(ctx context.Context, log conflicts.Logs, cluster string) error {
 				rows, err := log.Find(ctx, named)
 				if err != nil {
 					return err
@@ -219,7 +238,7 @@ func purge(c *cli.Context) error {
 	case len(named) == 0 && !c.Bool("all") && !chosen:
 		return failure.Misuse(errors.New("purge: which rows? Name ids, give a filter, or --all"))
 	}
-	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
+	return open(c, func(ctx context.Context, log conflicts.Logs, cluster string) error {
 		if len(named) > 0 {
 			rows, err := log.Find(ctx, named)
 			if err != nil {

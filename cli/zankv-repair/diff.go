@@ -8,12 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
-	"github.com/zankv/zankv/cli/internal/term"
 )
 
 func diffCommand() *cli.Command {
@@ -23,6 +20,8 @@ func diffCommand() *cli.Command {
 		UsageText: "zankv-repair diff --a HOST:GRPC[,…]|BACKUP --b HOST:GRPC[,…]|BACKUP [--namespace NAME] [--since TIME|TERM-INDEX|last-switch] [--plan FILE [--prefer newest|A|B]] [--json]",
 		Description: `Prints a line for each key whose content, expiry or version differs: both values, when and by whom they were written, and whether a conflict is recorded. Clients may write meanwhile: keys whose
 changes are still on their way are read again. A key counts as different if a syncer has carried all its changes, or has stood still for a while.
+
+A namespace is compared with all its databases. A database that only one side has counts as empty on the other.
 
 With --plan the differences are also written to a file that apply carries out. Look at it, and edit it if you like. If diff is interrupted, repeat it to continue. --prefer says whose content the plan
 chooses; the more exact of several rules counts:
@@ -38,7 +37,7 @@ Examples:
 
 Libraries of functions are compared too, unless --table is given.
 
-Exit codes: 0 nothing differs, 1 keys or libraries differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early.`,
+Exit codes: 0 nothing differs, 1 keys or libraries differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early, or left out keys that are written all the time.`,
 		Flags: []cli.Flag{
 			nodesFlag("a", "`HOST:GRPC[,…]` of the first cluster, or the path of a backup"),
 			nodesFlag("b", "`HOST:GRPC[,…]` of the second cluster, or the path of a backup"),
@@ -101,121 +100,87 @@ func runDiff(c *cli.Context) error {
 	if c.IsSet("prefer") && !c.IsSet("plan") {
 		return misused(c, "prefer", errors.New("it is for a plan: add --plan FILE"))
 	}
-	a, closeA, err := openSide(c, "a")
+	a, err := openSide(c, "a")
 	if err != nil {
 		return err
 	}
-	defer closeA()
-	b, closeB, err := openSide(c, "b")
+	defer a.close()
+	b, err := openSide(c, "b")
 	if err != nil {
 		return err
 	}
-	defer closeB()
-	liveA, running := a.(*contents.Live)
-	liveB, both := b.(*contents.Live)
-	both = both && running
-	switch {
-	case both && a.Cluster() == b.Cluster():
-		return failure.New(failure.Invalid, "name nodes of two clusters", "--a and --b are both cluster %s", a.Cluster())
+	defer b.close()
+	switch both := a.live != nil && b.live != nil; {
+	case both && a.of(0).Cluster() == b.of(0).Cluster():
+		return failure.New(failure.Invalid, "name nodes of two clusters", "--a and --b are both cluster %s", a.of(0).Cluster())
 	case !both && c.IsSet("plan"):
 		return misused(c, "plan", errors.New("a plan is for two running clusters; restore writes the keys of a backup"))
 	}
-	o := diff.Options{A: a, B: b, Details: true, Content: c.Bool("content")}
-	if c.IsSet("table") {
-		o.From, o.To = diff.TableRange(c.String("table"))
-	}
+	all := &comparison{c: c, a: a, b: b, names: [2]string{a.of(0).Name(), b.of(0).Name()}, rules: rules}
 	if c.IsSet("since") {
-		if o.Since, err = contents.Since(c.Context, c.String("since"), liveA, liveB); err != nil {
+		if all.since, err = contents.Since(c.Context, c.String("since"), a.live, b.live); err != nil {
 			return err
 		}
 	}
-	return compareSides(c, o, rules)
+	if c.IsSet("plan") {
+		if all.plan, err = plan.Create(c.String("plan"), headOf(c, all.names), scopeOf(c)); err != nil {
+			return err
+		}
+		defer all.plan.Close()
+	}
+	if err := all.run(); err != nil {
+		return err
+	}
+	return all.sumUp()
+}
+
+// databases has the databases of one side of a comparison, by number.
+type databases struct {
+	sides map[int]contents.Side
+	live  map[int]*contents.Live // nil for files
+	close func()
+}
+
+// of returns a database, which is empty if the side lacks it.
+func (d *databases) of(number int) contents.Side {
+	if s := d.sides[number]; s != nil {
+		return s
+	}
+	return contents.Empty{Side: d.sides[0]}
 }
 
 // openSide opens the running cluster or the files that a flag names.
-func openSide(c *cli.Context, flag string) (contents.Side, func(), error) {
+func openSide(c *cli.Context, flag string) (*databases, error) {
+	d := &databases{sides: map[int]contents.Side{}}
 	name, changes := c.String(flag), c.String(flag+"-archive")
 	if changes == "" && (name == "" || !contents.IsFile(name)) {
 		l, done, err := openCluster(c, flag)
-		return l, done, err
+		if err != nil {
+			return nil, err
+		}
+		if d.live, err = l.Databases(c.Context); err != nil {
+			done()
+			return nil, fmt.Errorf("--%s: %w", flag, err)
+		}
+		for number, l := range d.live {
+			d.sides[number] = l
+		}
+		d.close = done
+		return d, nil
 	}
-	s, err := contents.OpenFiles(c.Context, name, changes, c.String("namespace"))
+	stored, err := contents.OpenFiles(c.Context, name, changes, c.String("namespace"))
 	if err != nil {
-		return nil, nil, fmt.Errorf("--%s: %w", flag, err)
+		return nil, fmt.Errorf("--%s: %w", flag, err)
 	}
-	return s, func() { s.Close() }, nil
-}
-
-func compareSides(c *cli.Context, o diff.Options, rules *plan.Rules) error {
-	names := [2]string{o.A.Name(), o.B.Name()}
-	var out *plan.Writer
-	if c.IsSet("plan") {
-		var err error
-		if out, err = plan.Create(c.String("plan"), headOf(c, names), scopeOf(c, &o)); err != nil {
-			return err
-		}
-		defer out.Close()
-		o.From, _ = out.From(0, o.From)
+	for number, s := range stored {
+		d.sides[number] = s
 	}
-	libraries, err := diffLibraries(c, &o, out)
-	if err != nil {
-		return err
-	}
-	found := libraries
-	show := term.ShowProgress(c.App.ErrWriter, func() string { return fmt.Sprintf("%s found so far", term.Count(found, "difference")) })
-	defer show.End()
-	o.Found = func(d *diff.Difference) error {
-		found++
-		contents := d.Contents(names[0], names[1])
-		if out != nil {
-			if err := out.Add(&plan.Entry{Choice: rules.Choose(d.Key, &d.A, &d.B), Key: d.Key, A: d.A.Present(), B: d.B.Present(), Note: contents}); err != nil {
-				return err
-			}
-		}
-		if c.Bool("json") {
-			return feeds.JSONLine(c.App.Writer, d.JSON())
-		}
-		_, err := fmt.Fprintf(c.App.Writer, "%q  %s\n", d.Key, contents)
-		return err
-	}
-	if out != nil {
-		o.Through = out.Through
-	}
-	r, err := diff.Run(c.Context, o)
-	show.End()
-	if err != nil {
-		return err
-	}
-	r.Differences += libraries
-	return sumUp(c, r, out)
-}
-
-func sumUp(c *cli.Context, r *diff.Result, out *plan.Writer) error {
-	differences := r.Differences
-	if out != nil {
-		differences = out.Entries()
-	}
-	say := func(format string, args ...any) {
-		if !c.Bool("json") {
-			fmt.Fprintf(c.App.ErrWriter, format+"\n", args...)
-		}
-	}
-	if r.Busy > 0 {
-		say("%s written all the time and can't be compared exactly: repeat diff when they rest", term.Count(r.Busy, "key is"))
-	}
-	if differences == 0 {
-		say("no differences")
-		return nil
-	}
-	say("%s", term.Count(differences, "difference"))
-	if out != nil {
-		say("look at %s, and carry it out: zankv-repair apply %[1]s", c.String("plan"))
-	}
-	return &failure.Failure{Code: failure.Differ} // everything is printed
+	d.close = stored.Close
+	return d, nil
 }
 
 // scopeOf describes what is compared, so that only the same comparison continues a plan.
-func scopeOf(c *cli.Context, o *diff.Options) string {
+func scopeOf(c *cli.Context) string {
 	return fmt.Sprintf("table %q since %q", c.String("table"), c.String("since"))
 }
 

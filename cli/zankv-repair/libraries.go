@@ -6,19 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
@@ -50,27 +48,11 @@ func (l *differingLibrary) show(c *cli.Context, a, b string) error {
 	return feeds.JSONLine(c.App.Writer, object)
 }
 
-// differingLibraries compares the libraries of two sides. Of two running clusters, it compares all
-// databases.
-func differingLibraries(ctx context.Context, a, b contents.Side, patience time.Duration,
+// differingLibraries compares the libraries of two sides, in all databases.
+func differingLibraries(ctx context.Context, a, b *databases, patience time.Duration,
 ) (all []differingLibrary, err error) {
-	sides := [database.Count][2]contents.Side{{a, b}}
-	liveA, running := a.(*contents.Live)
-	if liveB, both := b.(*contents.Live); running && both {
-		for i, home := range []*contents.Live{liveA, liveB} {
-			top, err := home.Peer.Topology(ctx, home.Namespace)
-			if err != nil {
-				return nil, err
-			}
-			for _, d := range client.Databases(top, home.Namespace)[1:] {
-				if sides[d.Number][i], err = contents.Open(ctx, home.Peer, d.Name); err != nil {
-					return nil, err
-				}
-			}
-		}
-	}
-	for number, pair := range sides {
-		found, err := diff.Libraries(ctx, pair[0], pair[1], patience)
+	for number := range database.Count {
+		found, err := diff.Libraries(ctx, a.sides[number], b.sides[number], patience)
 		if err != nil {
 			return nil, err
 		}
@@ -81,27 +63,29 @@ func differingLibraries(ctx context.Context, a, b contents.Side, patience time.D
 	return all, nil
 }
 
-// diffLibraries prints the libraries that differ, adds them to a new plan, and returns their number.
-// out may be nil. A table has no libraries.
-func diffLibraries(c *cli.Context, o *diff.Options, out *plan.Writer) (uint64, error) {
-	if c.IsSet("table") {
-		return 0, nil
+// compareLibraries prints the libraries that differ, and adds them to a new plan. A table has none.
+func (m *comparison) compareLibraries() error {
+	if m.c.IsSet("table") {
+		return nil
 	}
-	all, err := differingLibraries(c.Context, o.A, o.B, diff.LibraryPatience)
+	all, err := differingLibraries(m.c.Context, m.a, m.b, diff.LibraryPatience)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	all = slices.DeleteFunc(all, func(l differingLibrary) bool { return l.Time() != 0 && l.Time() <= o.Since })
-	planned := out == nil || out.Entries() > 0 // a plan that is continued has them already
+	planned := m.plan == nil || m.plan.Entries() > 0 // a plan that is continued has them already
 	for _, l := range all {
-		if !planned {
-			err = out.AddLibrary(l.label(), l.Contents(o.A.Name(), o.B.Name()))
+		if l.Time() != 0 && l.Time() <= m.since[l.database] {
+			continue
 		}
-		if err := errors.Join(err, l.show(c, o.A.Name(), o.B.Name())); err != nil {
-			return 0, err
+		m.found.Add(1)
+		if !planned {
+			err = m.plan.AddLibrary(l.label(), l.Contents(m.names[0], m.names[1]))
+		}
+		if err := errors.Join(err, l.show(m.c, m.names[0], m.names[1])); err != nil {
+			return err
 		}
 	}
-	return uint64(len(all)), nil
+	return nil
 }
 
 const repeatLibraries = "run FUNCTION LOAD REPLACE or FUNCTION DELETE in the cluster that clients can write to"
@@ -112,7 +96,7 @@ func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
 		if err := apply(c); err != nil {
 			return err
 		}
-		f, err := os.Open(c.Args().First())
+		f, err := textfile.Open(c.Args().First())
 		if err != nil {
 			return err
 		}
@@ -134,14 +118,18 @@ func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
 
 // lostLibraries returns the libraries whose latest change is in --cluster and not in --survivor.
 func lostLibraries(c *cli.Context) (all []differingLibrary, names [2]string, err error) {
-	var sides [2]contents.Side
+	var sides [2]*databases
 	for i, flag := range []string{"cluster", "survivor"} {
-		side, done, err := openCluster(c, flag)
+		side, err := openSide(c, flag)
+		if err != nil && i == 1 && failure.Of(err).Code == failure.NotFound { // a database that never arrived
+			sides[i], names[i] = &databases{}, c.String(flag)
+			continue
+		}
 		if err != nil {
 			return nil, names, err
 		}
-		defer done()
-		sides[i], names[i] = side, side.Cluster()
+		defer side.close()
+		sides[i], names[i] = side, side.of(0).Cluster()
 	}
 	all, err = differingLibraries(c.Context, sides[0], sides[1], 0)
 	return slices.DeleteFunc(all, func(l differingLibrary) bool { return !l.Unreplicated() }), names, err

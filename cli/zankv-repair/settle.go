@@ -74,11 +74,12 @@ func settle(c *cli.Context) error {
 	if !ok {
 		return misused(c, "side", fmt.Errorf("%q is no side: want here or there", c.String("side")))
 	}
-	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
-		rows, err := log.Find(ctx, named)
+	return open(c, func(ctx context.Context, logs conflicts.Logs, cluster string) error {
+		rows, err := logs.Find(ctx, named)
 		if err != nil {
 			return err
 		}
+		log := logs.Of(rows[0])
 		return withUndo(c, log, cluster, source(rows[0]), func(undo *apply.Undo) error {
 			return settleRow(ctx, c, log, rows[0], side, undo)
 		})
@@ -92,7 +93,7 @@ func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func
 	if !c.IsSet("undo") || c.Bool("dry-run") {
 		return write(nil)
 	}
-	head := plan.Head{Namespace: log.Namespace}
+	head := plan.Head{Namespace: c.String("namespace")}
 	head.A, head.B = plan.Party{Cluster: here, Nodes: c.String("cluster")}, plan.Party{Cluster: there}
 	if c.IsSet("other") {
 		roles, err := log.Cluster.Roles(c.Context, log.Namespace)
@@ -108,6 +109,7 @@ func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func
 		return err
 	}
 	defer undo.Close()
+	undo.Database = log.Database
 	err = write(undo)
 	if !undo.Empty() && !c.Bool("json") {
 		fmt.Fprintf(c.App.ErrWriter, "to undo it: zankv-repair apply %s\n", path)

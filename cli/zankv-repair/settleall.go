@@ -41,17 +41,30 @@ func settleMany(c *cli.Context) error {
 		return err
 	}
 	f.Diverged = true
-	return open(c, func(ctx context.Context, log *conflicts.Log, cluster string) error {
-		m := &settlingMany{c: c, log: log, cluster: cluster, side: side, filter: f, since: time.Now()}
-		if err := m.dial(ctx); err != nil {
-			return err
+	return open(c, func(ctx context.Context, logs conflicts.Logs, cluster string) error {
+		var all []*settlingMany
+		for i, log := range logs {
+			needed := i == 0 // the other cluster may lack a database without diverged keys
+			if !needed {
+				if err := log.Each(ctx, f, 1, func(*client.Row) error { needed = true; return nil }); err != nil {
+					return err
+				}
+			}
+			if !needed {
+				continue
+			}
+			m := &settlingMany{c: c, log: log, cluster: cluster, side: side, filter: f, since: time.Now()}
+			if err := m.dial(ctx); err != nil {
+				return err
+			}
+			defer m.close()
+			all = append(all, m)
 		}
-		defer m.close()
-		return m.run(ctx)
+		return all[0].run(ctx, all)
 	})
 }
 
-// settlingMany is the state of one settleMany.
+// settlingMany is the state of one settleMany in one database.
 type settlingMany struct {
 	c       *cli.Context
 	log     *conflicts.Log
@@ -107,9 +120,9 @@ func (m *settlingMany) close() {
 	m.otherLog.Cluster.Close()
 }
 
-// run shows the plan, asks, and carries it out.
-func (m *settlingMany) run(ctx context.Context) error {
-	planned, _, err := m.each(ctx, true)
+// run shows the plan for all databases, asks, and carries it out. m is the first of them.
+func (m *settlingMany) run(ctx context.Context, all []*settlingMany) error {
+	planned, _, err := inDatabases(ctx, all, nil, true)
 	switch {
 	case err != nil:
 		return err
@@ -124,8 +137,7 @@ func (m *settlingMany) run(ctx context.Context) error {
 	}
 	var settled, left int
 	err = withUndo(m.c, m.log, m.cluster, m.other, func(undo *apply.Undo) (err error) {
-		m.undo = undo
-		settled, left, err = m.each(ctx, false)
+		settled, left, err = inDatabases(ctx, all, undo, false)
 		return err
 	})
 	if err == nil {
@@ -138,6 +150,20 @@ func (m *settlingMany) run(ctx context.Context) error {
 		return failure.New(failure.Conflict, "run it again: it shows them first", "%s left, because clients wrote to them meanwhile", term.Count(left, "key"))
 	}
 	return nil
+}
+
+// inDatabases calls each for all databases, and adds up the results.
+func inDatabases(ctx context.Context, all []*settlingMany, undo *apply.Undo, plan bool) (done, left int, err error) {
+	for _, m := range all {
+		if m.undo = undo; undo != nil {
+			undo.Database = m.log.Database
+		}
+		n, over, err := m.each(ctx, plan)
+		if done, left = done+n, left+over; err != nil {
+			return done, left, err
+		}
+	}
+	return done, left, nil
 }
 
 func (m *settlingMany) tell(done, left int, words string) error {
@@ -191,15 +217,22 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 		done++
 		settled = append(settled, r.Key())
 		of := map[conflicts.Side]string{conflicts.Here: m.cluster, conflicts.There: m.other}[side]
+		name := conflicts.Text(r.Key())
+		if m.log.Database != 0 {
+			name += fmt.Sprintf(" db=%d", m.log.Database)
+		}
 		switch {
 		case m.c.Bool("json"):
 			if !plan || m.c.Bool("dry-run") {
-				err = feeds.JSONLine(m.c.App.Writer, map[string]any{"id": r.ID().String(), "side": side.String(), "cluster": of, "commands": commands(result), "written": result.Written})
+				err = feeds.JSONLine(m.c.App.Writer, inDatabase(m.log.Database, map[string]any{
+					"id": r.ID().String(), "side": side.String(), "cluster": of,
+					"commands": commands(result), "written": result.Written,
+				}))
 			}
 		case result.Command == nil:
-			t.Row(conflicts.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same")
+			t.Row(name, r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same")
 		default:
-			t.Row(conflicts.Text(r.Key()), r.Diverged.Type.String(), side.String()+", "+of, written(result))
+			t.Row(name, r.Diverged.Type.String(), side.String()+", "+of, written(result))
 		}
 		if err != nil {
 			return done, left, err

@@ -23,6 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/redis/go-redis/v9"
@@ -43,13 +44,20 @@ const (
 	passes = 3
 )
 
+// Sides is a database in the two clusters of a plan.
+type Sides struct {
+	// A and B are the clusters, and Redis their clients. Run closes neither. For a plan that has only
+	// put lines, B may be nil. Then Run writes into A, and doesn't wait for the syncer.
+	A, B  *contents.Live
+	Redis [2]*redis.Client
+}
+
 // Options say what to carry out, and where.
 type Options struct {
 	Plan *plan.Reader
-	// A and B are the clusters of the plan, and Redis their clients. Run closes neither. For a plan
-	// that has only put lines, B may be nil. Then Run writes into A, and doesn't wait for the syncer.
-	A, B  *contents.Live
-	Redis [2]*redis.Client
+	// Sides has the plan's namespace, and Further those of its databases that the plan names.
+	Sides
+	Further map[int]Sides
 	// Through is the index of the cluster that gets the writes: 0 for A, 1 for B.
 	Through int
 	Undo    *Undo
@@ -65,19 +73,19 @@ type Result struct {
 type run struct {
 	Options
 	result Result
-	sides  [2]*contents.Live
-	keys   *diff.Keys // nil without B
+	// ahead is an entry that was read, and belongs to the next group.
+	ahead *plan.Entry
+	// The other fields belong to the database of the present group.
+	sides   [2]*contents.Live
+	clients [2]*redis.Client
+	keys    *diff.Keys // nil without B
+	// busy has the keys of the last comparison that clients wrote all the time.
+	busy map[string]bool
 }
 
 // Run carries out the rest of a plan.
 func Run(ctx context.Context, o Options) (*Result, error) {
-	r := &run{Options: o, sides: [2]*contents.Live{o.A, o.B}}
-	if o.B != nil {
-		var err error
-		if r.keys, err = diff.NewKeys(ctx, diff.Options{A: o.A, B: o.B}); err != nil {
-			return &r.result, err
-		}
-	}
+	r := &run{Options: o, busy: map[string]bool{}}
 	for {
 		entries, err := r.next()
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -94,16 +102,44 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	}
 }
 
-// next returns the next entries that aren't done.
+// use makes a database the present one.
+func (r *run) use(ctx context.Context, number int) (err error) {
+	s, ok := r.Sides, number == 0
+	if !ok {
+		s, ok = r.Further[number]
+	}
+	switch {
+	case !ok:
+		return fmt.Errorf("the plan was edited meanwhile: it didn't name database %d", number)
+	case s.A == r.sides[0]:
+		return nil
+	}
+	r.sides, r.clients, r.Undo.Database = [2]*contents.Live{s.A, s.B}, s.Redis, number
+	if s.B != nil {
+		r.keys, err = diff.NewKeys(ctx, diff.Options{A: s.A, B: s.B, Busy: func(key []byte) error {
+			r.busy[string(key)] = true
+			return nil
+		}})
+	}
+	return err
+}
+
+// next returns the next entries that aren't done. They belong to one database.
 func (r *run) next() (entries []*plan.Entry, err error) {
 	size := 0
 	for len(entries) < group && size < 16<<20 {
-		e, err := r.Plan.Next()
-		if err != nil {
-			return entries, err
+		e := r.ahead
+		if r.ahead = nil; e == nil {
+			if e, err = r.Plan.Next(); err != nil {
+				return entries, err
+			}
 		}
 		if e.Line <= r.Undo.Done || e.Choice == plan.Leave {
 			continue
+		}
+		if len(entries) > 0 && e.Database != entries[0].Database {
+			r.ahead = e
+			break
 		}
 		entries = append(entries, e)
 		size += len(e.Dump)
@@ -113,6 +149,9 @@ func (r *run) next() (entries []*plan.Entry, err error) {
 
 // group carries out some entries, and waits until both clusters have them.
 func (r *run) group(ctx context.Context, entries []*plan.Entry) error {
+	if err := r.use(ctx, entries[0].Database); err != nil {
+		return err
+	}
 	last := entries[len(entries)-1].Line
 	entries, err := r.differing(ctx, entries)
 	if err != nil {
@@ -138,10 +177,12 @@ func (r *run) differing(ctx context.Context, entries []*plan.Entry) ([]*plan.Ent
 		return entries, nil
 	}
 	differ := map[string]bool{}
+	clear(r.busy)
 	err := r.keys.Compare(ctx, keysOf(entries), func(d *diff.Difference) error {
 		differ[string(d.Key)] = true
 		return nil
 	})
+	maps.Copy(differ, r.busy) // they aren't known to be equal
 	left := slices.DeleteFunc(slices.Clone(entries), func(e *plan.Entry) bool { return e.Choice != plan.Put && !differ[string(e.Key)] })
 	r.result.Equal += uint64(len(entries) - len(left))
 	return left, err
@@ -193,7 +234,7 @@ func (r *run) stuck() error {
 
 // again writes a key as it is, with a new version.
 func (r *run) again(ctx context.Context, key []byte) error {
-	err := One(ctx, r.Redis[r.Through], nil, key, func(ctx context.Context, tx *redis.Tx) (*Change, error) {
+	err := One(ctx, r.clients[r.Through], nil, key, func(ctx context.Context, tx *redis.Tx) (*Change, error) {
 		now, err := Read(ctx, tx, key)
 		return now.Replace(key, now), err
 	})

@@ -31,7 +31,7 @@ func (r *run) write(ctx context.Context, entries []*plan.Entry) (written []*plan
 		j.entry, j.key, lines[i] = e, e.Key, &j.line
 		j.decide = func(ctx context.Context, tx *redis.Tx) (*Change, error) { return r.check(ctx, tx, j) }
 	}
-	if err := rewrite(ctx, r.Redis[r.Through], r.Undo, lines); err != nil {
+	if err := rewrite(ctx, r.clients[r.Through], r.Undo, lines); err != nil {
 		return nil, err
 	}
 	for _, j := range jobs {
@@ -62,7 +62,7 @@ func (r *run) check(ctx context.Context, tx *redis.Tx, j *job) (_ *Change, err e
 	if e.Choice == plan.Put {
 		return j.checkPut(old), nil
 	}
-	if has[1-r.Through], err = Read(ctx, r.Redis[1-r.Through], j.key); err != nil {
+	if has[1-r.Through], err = Read(ctx, r.clients[1-r.Through], j.key); err != nil {
 		return nil, err
 	}
 	var now [2]contents.State

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
@@ -28,8 +29,10 @@ type Undo struct {
 	Done int
 	// Ended: the whole plan was carried out.
 	Ended bool
-	file  *os.File
-	// wrote has the digests of what was written since the last done line, by key.
+	// Database is the database of the keys that are written next.
+	Database int
+	file     *os.File
+	// wrote has the digests of what was written since the last done line, by plan.Entry.Name.
 	wrote map[string]string
 	// last is the offset of the lines that were saved last.
 	last int64
@@ -85,7 +88,7 @@ func OpenUndo(path, planFile string, head plan.Head) (*Undo, error) {
 }
 
 func sumOf(path string) (string, error) {
-	f, err := os.Open(path)
+	f, err := textfile.Open(path)
 	if err != nil {
 		return "", err
 	}
@@ -142,7 +145,7 @@ func (u *Undo) line(line string) error {
 	}
 	e, err := plan.Parse(line)
 	if err == nil {
-		u.wrote[string(e.Key)] = e.Sum
+		u.wrote[e.Name()] = e.Sum
 	}
 	return err
 }
@@ -165,6 +168,7 @@ func (u *Undo) save(lines []*plan.Entry) (err error) {
 	}
 	var text []byte
 	for _, e := range lines {
+		e.Database = u.Database
 		text = plan.Append(text, e)
 	}
 	return u.write(text, "")
@@ -173,7 +177,7 @@ func (u *Undo) save(lines []*plan.Entry) (err error) {
 // completeLast writes the line that was saved last once more, with its digest in place of unknownSum.
 // All other bytes stay as they are, so a crash can't damage the content in it.
 func (u *Undo) completeLast(e *plan.Entry) error {
-	e.Sum = fmt.Sprintf("%-*s", len(unknownSum), e.Sum)
+	e.Database, e.Sum = u.Database, fmt.Sprintf("%-*s", len(unknownSum), e.Sum)
 	if _, err := u.file.WriteAt(plan.Append(nil, e), u.last); err != nil {
 		return err
 	}
@@ -193,7 +197,10 @@ func (u *Undo) Empty() bool {
 }
 
 // Wrote reports whether an earlier run that was ended wrote this content of a key.
-func (u *Undo) Wrote(key []byte, sum string) bool { return u.wrote[string(key)] == sum }
+func (u *Undo) Wrote(key []byte, sum string) bool {
+	e := plan.Entry{Key: key, Database: u.Database}
+	return u.wrote[e.Name()] == sum
+}
 
 // Through records that the plan is done up to a line.
 func (u *Undo) Through(line int) error {

@@ -10,10 +10,12 @@ import (
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
-// Log is the conflict log of a namespace.
+// Log is the conflict log of one database.
 type Log struct {
-	Cluster    *client.Cluster
-	Namespace  string
+	Cluster   *client.Cluster
+	Namespace string
+	// Database is the number that Namespace has in the namespace which the user named.
+	Database   int
 	Partitions []uint32 // those to read
 }
 
@@ -55,7 +57,7 @@ func CheckID(id string) error {
 
 // Find returns the rows with the given ids or prefixes of ids, in their order. It fails with
 // failure.NotFound if no row matches one of them, and with failure.Invalid if several do.
-func (l *Log) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
+func (l Logs) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
 	found := make([][]*client.Row, len(ids))
 	err := l.Each(ctx, &replaypb.Filter{Ids: ids}, 0, func(r *client.Row) error {
 		for i, id := range ids {
@@ -63,7 +65,7 @@ func (l *Log) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
 				found[i] = append(found[i], r)
 			}
 			if len(found[i]) > maxNamed {
-				return ambiguous(id, found[i])
+				return l.ambiguous(id, found[i])
 			}
 		}
 		return nil
@@ -76,11 +78,11 @@ func (l *Log) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
 		switch len(found[i]) {
 		case 0:
 			return nil, failure.New(failure.NotFound, "it was settled, purged or has expired; conflicts list shows what there is, and with --diverged the keys that have diverged",
-				"no row of the conflict log of namespace %s has the id %s", l.Namespace, id)
+				"no row of the conflict log of namespace %s has the id %s", l[0].Namespace, id)
 		case 1:
 			rows[i] = found[i][0]
 		default:
-			return nil, ambiguous(id, found[i])
+			return nil, l.ambiguous(id, found[i])
 		}
 	}
 	return rows, nil
@@ -89,7 +91,11 @@ func (l *Log) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
 // maxNamed bounds the rows that are collected for one prefix.
 const maxNamed = 8
 
-func ambiguous(id string, rows []*client.Row) error {
+func (l Logs) ambiguous(id string, rows []*client.Row) error {
+	if first, second := rows[0], rows[1]; first.ID() == second.ID() { // the same key has diverged twice
+		return failure.New(failure.Invalid, "name one of them with --database",
+			"%s is in database %d and in database %d", id, l.Of(first).Database, l.Of(second).Database)
+	}
 	var all []string
 	for _, r := range rows {
 		all = append(all, r.ID().String())

@@ -32,20 +32,29 @@ func JSON(w io.Writer, r *client.Row) error {
 	return err
 }
 
-// Table writes a table of rows of one kind.
-func Table(w io.Writer, rows []*client.Row, diverged bool) error {
-	t := term.NewTable("ID", "KEY", "REGISTER", "DECIDED", "ACTION", "REASON", "HERE", "THERE", "SOURCE")
+// Table writes a table of rows of one kind. If there are several logs, its last column is the database.
+func (l Logs) Table(w io.Writer, rows []*client.Row, diverged bool) error {
+	head := []string{"ID", "KEY", "REGISTER", "DECIDED", "ACTION", "REASON", "HERE", "THERE", "SOURCE"}
 	if diverged {
-		t = term.NewTable("ID", "KEY", "TYPE", "REASON", ">EVENTS", "FIRST", "LAST", "SOURCE")
+		head = []string{"ID", "KEY", "TYPE", "REASON", ">EVENTS", "FIRST", "LAST", "SOURCE"}
 	}
+	if len(l) > 1 {
+		head = append(head, "DB")
+	}
+	t := term.NewTable(head...)
 	for _, r := range rows {
-		id := r.ID().String()[:shortID]
+		cells := []string{r.ID().String()[:shortID], short(r.Key())}
 		if d := r.Diverged; d != nil {
-			t.Row(id, short(d.Key), d.Type.String(), d.Reason.String(), strconv.FormatUint(d.Count, 10), term.Time(d.FirstAt), term.Time(d.LastAt), place(&d.Last))
+			cells = append(cells, d.Type.String(), d.Reason.String(), strconv.FormatUint(d.Count, 10),
+				term.Time(d.FirstAt), term.Time(d.LastAt), place(&d.Last))
 		} else if rec := r.Record; rec != nil {
-			t.Row(id, short(rec.Key), register(rec, short), term.Time(rec.DecidedAt), rec.Action.String(), rec.Reason.String(),
-				brief(&rec.Here, rec), brief(&rec.There, rec), place(&rec.Source))
+			cells = append(cells, register(rec, short), term.Time(rec.DecidedAt), rec.Action.String(),
+				rec.Reason.String(), brief(&rec.Here, rec), brief(&rec.There, rec), place(&rec.Source))
 		}
+		if len(l) > 1 {
+			cells = append(cells, strconv.Itoa(l.Of(r).Database))
+		}
+		t.Row(cells...)
 	}
 	_, err := t.WriteTo(w)
 	return err

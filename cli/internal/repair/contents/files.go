@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,25 +17,83 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/database"
 )
 
+// Files has the stored databases of a namespace, by number.
+type Files map[int]*Stored
+
+// Close removes the indexes.
+func (f Files) Close() {
+	for _, s := range f {
+		_ = s.Close() // they are in a temporary directory
+	}
+}
+
 // OpenFiles opens the content of a backup (a folder, a manifest or a file), of the archive of a
-// file:// changefeed, or of both: then the archive's changes are added to the backup. Without a
-// backup the archive must have all changes from the first on.
-func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Stored, err error) {
+// file:// changefeed, or of both: then the archive's changes are added to the backup. For a database
+// without a backup, the archive must have all changes from the first on.
+func OpenFiles(ctx context.Context, backup, changes, namespace string) (_ Files, err error) {
+	var backups map[int]*backupdir.Backup
+	if backup != "" {
+		if backups, err = openBackups(backup, namespace); err != nil {
+			return nil, err
+		}
+	}
+	all := Files{}
+	for number := range database.Count {
+		name, b := database.Name(namespace, number), backups[number]
+		if b == nil && changes != "" {
+			b, err = nothing(changes, name)
+		}
+		if err == nil && b == nil && number == 0 {
+			err = failure.New(failure.NotFound, "name the folder of a file:// changefeed, and check --namespace",
+				"%s has no archive of namespace %s", changes, namespace)
+		}
+		if err == nil && b != nil {
+			var s *Stored
+			if s, err = openStored(ctx, b, changes, name); err == nil {
+				all[number] = s
+			}
+		}
+		if err != nil {
+			all.Close()
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// openBackups returns the backups of a namespace's databases, by number.
+func openBackups(path, namespace string) (map[int]*backupdir.Backup, error) {
+	home, err := backupdir.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	databases, err := home.Databases()
+	if err != nil {
+		return nil, err
+	}
+	all := map[int]*backupdir.Backup{}
+	for _, d := range databases {
+		if d.Number > 0 && d.Manifest.Namespace == namespace { // only this database is meant
+			return map[int]*backupdir.Backup{0: d.Backup}, nil
+		}
+		all[d.Number] = d.Backup
+	}
+	return all, nil
+}
+
+// openStored opens one database.
+func openStored(ctx context.Context, b *backupdir.Backup, changes, namespace string) (s *Stored, err error) {
 	dir, err := os.MkdirTemp("", "zankv-diff-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	var b *backupdir.Backup
-	if backup != "" {
-		b, err = backupdir.Open(backup)
-	} else {
-		b, err = nothing(changes, namespace)
-	}
-	if err == nil {
-		b, err = together(ctx, b, filepath.Join(dir, "together"))
+	b, err = together(ctx, b, filepath.Join(dir, "together"))
+	if err == nil && changes != "" && b.Manifest != nil {
+		err = intact(changes, b.Manifest)
 	}
 	var made pitr.Result
 	if err == nil && changes != "" {
@@ -52,6 +111,18 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (s *Store
 	return s, err
 }
 
+// intact returns an error if the end of a partition's archive is damaged. Readers take the damage for
+// the archive's end, so the changes behind it wouldn't be compared.
+func intact(changes string, m *backupfmt.Manifest) error {
+	for _, cut := range m.Cuts {
+		in, err := archive.Open(changes, m.Namespace, cut.Partition, archive.ReadOptions{Cluster: m.Cluster})
+		if err == nil && in.Damage() != nil { // pitr.Make explains other errors
+			return in.Damage()
+		}
+	}
+	return nil
+}
+
 // together returns a backup in which the elements of each key follow each other. Files of the original
 // tool may have them in several places.
 func together(ctx context.Context, b *backupdir.Backup, dir string) (*backupdir.Backup, error) {
@@ -62,13 +133,17 @@ func together(ctx context.Context, b *backupdir.Backup, dir string) (*backupdir.
 	return convert.FromOriginal(ctx, b, dir, func(string) {})
 }
 
-// nothing returns the backup of an empty namespace, to which an archive can be added.
+// nothing returns the backup of an empty namespace, to which an archive can be added. It is nil if
+// the archive has nothing of the namespace.
 func nothing(changes, namespace string) (*backupdir.Backup, error) {
 	folder, err := archive.Folder(changes, archive.Names{Namespace: namespace})
 	if err != nil {
 		return nil, failure.New(failure.Invalid, "", "%w", err)
 	}
 	all, err := archive.Partitions(folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, failure.New(failure.NotFound, "", "%w", err)
 	}
@@ -87,7 +162,7 @@ func nothing(changes, namespace string) (*backupdir.Backup, error) {
 		m.Cuts = append(m.Cuts, backupfmt.Cut{Partition: p.Number})
 	}
 	if m.Partitions == 0 {
-		return nil, failure.New(failure.NotFound, "name the folder of a file:// changefeed, and check --namespace", "%s has no archive of namespace %s", folder, namespace)
+		return nil, nil
 	}
 	return &backupdir.Backup{Dir: folder, Manifest: m}, nil
 }

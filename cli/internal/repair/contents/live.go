@@ -93,7 +93,7 @@ func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, c
 }
 
 func (l *Live) scope(of *Scope, number uint32) *comparepb.Scope {
-	return &comparepb.Scope{Namespace: l.Namespace, Partition: number, From: of.From, To: of.To, Watermark: of.Watermark, Wall: of.Wall, Since: of.Since, Content: of.Content}
+	return &comparepb.Scope{Namespace: l.Namespace, Partition: number, From: of.From, To: of.To, Watermark: of.Watermark, Wall: of.Wall, Content: of.Content}
 }
 
 // count adds an answer to Read, and checks that its partition still has the tombstones in question.

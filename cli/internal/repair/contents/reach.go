@@ -2,6 +2,8 @@ package contents
 
 import (
 	"context"
+	"fmt"
+	"math"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -24,6 +26,7 @@ type Reach struct {
 	Replicates bool
 	cut        store.Partitioning
 	cuts       map[string]store.Partitioning
+	forgotten  []int64 // by partition
 }
 
 // Reach returns how far the cluster has the changes of others.
@@ -32,9 +35,17 @@ func (l *Live) Reach(ctx context.Context) (*Reach, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(places) != l.Partitions() {
+		return nil, fmt.Errorf("namespace %s of cluster %s was recreated meanwhile", l.Namespace, l.cluster)
+	}
 	r := &Reach{Times: map[Stream]int64{}, Places: map[Stream]Place{}, Replicates: true, cut: l.cut, cuts: map[string]store.Partitioning{}}
 	for number, place := range places {
 		r.Replicates = r.Replicates && place.Replicates
+		forgotten := place.Watermark
+		if !place.Replicates {
+			forgotten = math.MaxInt64
+		}
+		r.forgotten = append(r.forgotten, forgotten)
 		for _, s := range place.Senders {
 			r.add(uint32(number), s)
 		}
@@ -83,6 +94,9 @@ func (r *Reach) Of(key []byte, cluster string) (Stream, bool) {
 	_, ok := r.Times[s]
 	return s, ok
 }
+
+// Forgotten returns the time (ns) up to which a removal of the key may have left no tombstone.
+func (r *Reach) Forgotten(key []byte) int64 { return r.forgotten[r.cut.PartitionOf(key)] }
 
 // Knows reports whether changes of a cluster ever came.
 func (r *Reach) Knows(cluster string) bool { return r.cuts[cluster].Partitions > 0 }

@@ -20,7 +20,6 @@ type Scope struct {
 	From, To  []byte // From ≤ key < To; a nil To is above all keys
 	Watermark int64  // ns
 	Wall      int64  // ms
-	Since     int64  // ns
 	Content   bool   // compare only what clients see
 }
 

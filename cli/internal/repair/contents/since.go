@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/database"
 )
 
 // LastSwitch stands for the last time that clients were let into, or shut out of, a cluster.
@@ -22,57 +24,75 @@ const LastSwitch = "last-switch"
 // dies, its last changes are missing in the other one, and they are older than the switch.
 const beforeSwitch = time.Hour
 
-// Since returns a time (ns) such that everything after a point in the past is later. The point is a
-// time, an age, LastSwitch, or positions in the log of a: one, if it has one partition, or a list as
-// "0=2-1041,1=2-99". a or b may be nil; then only some of these are known.
-func Since(ctx context.Context, text string, a, b *Live) (int64, error) {
+// Times has a time (ns) for each database. 0 is before all changes.
+type Times [database.Count]int64
+
+// Since returns times such that everything after a point in the past is later. The point is a time,
+// an age, LastSwitch, or positions in the logs of a: one, if it has one partition, or a list as
+// "0=2-1041,1=2-99,jobs_db1-0=2-7". A database without a position or a switch gets 0. a and b have
+// the databases of running clusters, and are empty for other sides.
+func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, err error) {
 	if text == LastSwitch {
 		return lastSwitch(ctx, a, b)
 	}
 	if at, ok := moment(text, time.Now()); ok {
-		return at, nil
+		for number := range since {
+			since[number] = at
+		}
+		return since, nil
 	}
-	if a == nil {
-		return 0, failure.New(failure.Invalid, "give a time", "--since: %.80q: a position is of a running cluster in --a", text)
+	if len(a) == 0 {
+		return since, failure.New(failure.Invalid, "give a time",
+			"--since: %.80q: a position is of a running cluster in --a", text)
 	}
-	places, err := positions(text, a.Partitions())
+	places, err := positions(text, a)
 	if err != nil {
-		return 0, failure.Misuse(err)
+		return since, failure.Misuse(err)
 	}
-	var all earliest
-	for number, p := range places {
-		if err := all.add(ctx, a, number, p.Position, p.History); err != nil {
+	for number, cut := range places {
+		if since[number], err = a[number].before(ctx, cut); err != nil {
+			return since, err
+		}
+	}
+	return since, nil
+}
+
+// before returns a time (ns) before all events from some positions on, and before the moment at which
+// these positions were taken. The other cluster's writes may begin at that moment. In an idle
+// partition it can be long before the next event, but it is after the last event of every partition.
+func (l *Live) before(ctx context.Context, cut map[uint32]Place) (int64, error) {
+	latest, earliest := int64(0), int64(math.MaxInt64)
+	for number, p := range cut {
+		last, next, err := l.around(ctx, number, p)
+		if err != nil {
 			return 0, err
 		}
+		latest, earliest = max(latest, last), min(earliest, next)
 	}
-	return all.time(), nil
+	return max(min(latest, earliest)-1, 0), nil
 }
 
-// earliest finds the earliest time of the events that follow some positions.
-type earliest struct {
-	next int64 // earliest event that follows a position
-	last int64 // latest event before a position that no event follows
-}
-
-func (e *earliest) add(ctx context.Context, l *Live, number uint32, p event.Position, history event.History) error {
-	at, before, err := l.eventAt(ctx, number, feed.At(p).Of(history))
-	if errors.Is(err, io.EOF) {
-		if before.IsZero() {
-			return nil
-		}
-		at, _, err = l.eventAt(ctx, number, feed.At(before))
-		e.last = max(e.last, at)
-		return err
+// around returns the times of the last event up to a position, and of the first event from there on.
+// last is 0 if the log has no such event, and next is above all times.
+func (l *Live) around(ctx context.Context, number uint32, p Place) (last, next int64, err error) {
+	next, stamp, err := l.eventAt(ctx, number, feed.At(p.Position).Of(p.History))
+	switch {
+	case errors.Is(err, io.EOF):
+		next = math.MaxInt64
+	case err != nil:
+		return 0, 0, err
+	case stamp.Position == p.Position:
+		return next, next, nil
 	}
-	if err == nil && (e.next == 0 || at < e.next) {
-		e.next = at
+	if stamp.Prev.IsZero() {
+		return 0, next, nil
 	}
-	return err
+	last, _, err = l.eventAt(ctx, number, feed.At(stamp.Prev))
+	if gone, ok := errors.AsType[*feed.Error](err); ok && gone.Kind == feed.Compacted {
+		return 0, next, nil
+	}
+	return last, next, err
 }
-
-// time returns a time (ns) before all events that follow. Partitions without such an event don't
-// count, unless none has one.
-func (e *earliest) time() int64 { return max(cmp.Or(e.next, e.last)-1, 0) }
 
 func moment(s string, now time.Time) (int64, bool) {
 	if age, err := time.ParseDuration(s); err == nil && age >= 0 {
@@ -86,77 +106,111 @@ func moment(s string, now time.Time) (int64, bool) {
 	return 0, false
 }
 
-// positions parses positions by partition.
-func positions(text string, partitions int) (map[uint32]Place, error) {
-	all := map[uint32]Place{}
+// positions parses positions, and returns them by database and partition.
+func positions(text string, databases map[int]*Live) (map[int]map[uint32]Place, error) {
+	all := map[int]map[uint32]Place{}
 	for pair := range strings.SplitSeq(text, ",") {
-		number, position, named := strings.Cut(pair, "=")
+		name, position, named := strings.Cut(pair, "=")
 		if !named {
-			number, position = "0", pair
+			name, position = "0", pair
 		}
 		p, history, err := event.ParsePositionOf(strings.TrimSpace(position))
 		if err != nil {
 			return nil, fmt.Errorf("--since: %.80q is no time, age or position, nor %s", text, LastSwitch)
 		}
-		numbers, err := tail.ParseNumbers(number)
-		switch {
-		case err != nil:
-			return nil, fmt.Errorf("--since: %w", err)
-		case !named && partitions > 1:
-			return nil, fmt.Errorf("--since: position %s is of one partition: name one for each of the %d, as 0=%[1]s,1=%[1]s, or a time", position, partitions)
-		case len(numbers) != 1 || int64(numbers[0]) >= int64(partitions):
-			return nil, fmt.Errorf("--since: there is no partition %s: the cluster has %d, from 0", number, partitions)
+		if n := databases[0].Partitions(); !named && n > 1 {
+			return nil, fmt.Errorf("--since: position %s is of one partition: name one for each of the %d, as 0=%[1]s,1=%[1]s, or a time", position, n)
 		}
-		all[numbers[0]] = Place{Position: p, History: history}
+		db, number, err := partition(strings.TrimSpace(name), databases)
+		if err != nil {
+			return nil, fmt.Errorf("--since: %w", err)
+		}
+		if all[db] == nil {
+			all[db] = map[uint32]Place{}
+		}
+		all[db][number] = Place{Position: p, History: history}
 	}
 	return all, nil
 }
 
-// eventAt returns the time of the first event from a place on. io.EOF means that there is none;
-// before is the position of the one before it then.
-func (l *Live) eventAt(ctx context.Context, number uint32, from feed.From) (at int64, before event.Position, err error) {
+// partition parses the number of a partition of database 0, or the name of any partition: jobs_db1-0.
+func partition(name string, databases map[int]*Live) (db int, number uint32, err error) {
+	digits := name
+	for n, l := range databases {
+		if rest, ok := strings.CutPrefix(name, l.Namespace+"-"); ok {
+			db, digits = n, rest
+		}
+	}
+	n, err := strconv.ParseUint(digits, 10, 32)
+	if l := databases[db]; err != nil || n >= uint64(l.Partitions()) {
+		return 0, 0, fmt.Errorf("there is no partition %.80s: %s has %d, from 0", name, l.Namespace, l.Partitions())
+	}
+	return db, uint32(n), nil
+}
+
+// eventAt returns the time and the stamp of the first event from a place on. io.EOF means that there
+// is none; the stamp has only Prev then.
+func (l *Live) eventAt(ctx context.Context, number uint32, from feed.From) (at int64, stamp event.Stamp, err error) {
 	r, err := feed.Open(ctx, feed.Config{Nodes: l.Peer.Nodes(), Namespace: l.Namespace, Partition: number, From: from, GiveUp: 15 * time.Second})
 	if err != nil {
-		return 0, before, err
+		return 0, stamp, err
 	}
 	defer r.Close()
 	for {
 		item, err := r.Next()
 		if err != nil {
-			before, _ = r.Position()
-			return 0, before, err
+			stamp.Prev, _ = r.Position()
+			return 0, stamp, err
 		}
 		if item.Event != nil {
-			return item.Event.Time, before, nil
+			return item.Event.Time, *item.Stamp, nil
 		}
 	}
 }
 
-// lastSwitch returns a time before the earliest of the partitions' last switches.
-func lastSwitch(ctx context.Context, a, b *Live) (int64, error) {
-	var all earliest
-	for _, l := range []*Live{a, b} {
-		if l == nil {
-			continue
-		}
-		roles, err := l.Peer.Roles(ctx, l.Namespace)
-		if err != nil {
-			return 0, err
-		}
-		for _, role := range roles.Partitions {
-			p, err := event.ParsePosition(role.Position)
-			number, known := strings.CutPrefix(role.Partition, l.Namespace+"-")
-			numbers, wrong := tail.ParseNumbers(number)
-			if err != nil || !known || wrong != nil || len(numbers) != 1 {
-				continue // it never had a switch
+// lastSwitch returns for each database a time before the earlier of the two clusters' last switches.
+func lastSwitch(ctx context.Context, a, b map[int]*Live) (since Times, err error) {
+	for _, side := range []map[int]*Live{a, b} {
+		for number, l := range side {
+			cut, err := l.switched(ctx)
+			if err != nil {
+				return since, err
 			}
-			if err := all.add(ctx, l, numbers[0], p, 0); err != nil {
-				return 0, fmt.Errorf("cluster %s: the last switch: %w", l.Cluster(), err)
+			if len(cut) == 0 {
+				continue
 			}
+			at, err := l.before(ctx, cut)
+			if err != nil {
+				return since, fmt.Errorf("cluster %s: the last switch: %w", l.Cluster(), err)
+			}
+			at = max(at-int64(beforeSwitch), 1)
+			since[number] = min(cmp.Or(since[number], at), at)
 		}
 	}
-	if all == (earliest{}) {
-		return 0, failure.New(failure.NotFound, "give a time", "clients were never let into or shut out of these clusters, or nothing was written since")
+	if since == (Times{}) {
+		return since, failure.New(failure.NotFound, "give a time",
+			"clients were never let into or shut out of these clusters")
 	}
-	return max(all.time()-int64(beforeSwitch), 1), nil
+	return since, nil
+}
+
+// switched returns the positions of the partitions' last switches.
+func (l *Live) switched(ctx context.Context) (map[uint32]Place, error) {
+	roles, err := l.Peer.Roles(ctx, l.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	cut := map[uint32]Place{}
+	for _, role := range roles.Partitions {
+		_, number, wrong := partition(role.Partition, map[int]*Live{0: l})
+		switch p, err := event.ParsePosition(role.Position); {
+		case wrong != nil: // it belongs to another database
+		case role.Error != "":
+			return nil, failure.New(failure.Unavailable, "repeat it, or give a time",
+				"cluster %s: the last switch of %s: %s", l.cluster, role.Partition, role.Error)
+		case err == nil:
+			cut[number] = Place{Position: p}
+		}
+	}
+	return cut, nil
 }

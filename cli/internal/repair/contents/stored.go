@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -27,6 +28,7 @@ import (
 type Stored struct {
 	name, cluster string
 	partitions    int
+	until         int64
 	keys          *sorted.File
 	dir           string
 	libraries     Libraries
@@ -38,9 +40,15 @@ const previewed = 64
 // OpenBackup reads a whole backup, and checks it. The index is in a folder that it makes in dir.
 // Close removes it.
 func OpenBackup(ctx context.Context, b *backupdir.Backup, namespace, dir string) (*Stored, error) {
-	s := &Stored{name: filepath.Base(b.Dir), partitions: 1, libraries: librariesIn(b.Manifest)}
+	s := &Stored{name: filepath.Base(b.Dir), partitions: 1, until: math.MaxInt64, libraries: librariesIn(b.Manifest)}
 	if m := b.Manifest; m != nil {
 		s.cluster, s.partitions, s.name = m.Cluster, max(m.Partitions, 1), fmt.Sprintf("backup of %s from %s", m.Cluster, m.Date)
+		if !m.Finished.IsZero() {
+			s.until = m.Finished.UnixNano()
+		}
+		for _, cut := range m.Cuts {
+			s.until = max(s.until, cut.Clock)
+		}
 	}
 	var err error
 	if s.dir, err = os.MkdirTemp(dir, "zankv-diff-"); err != nil {
@@ -65,6 +73,9 @@ func OpenBackup(ctx context.Context, b *backupdir.Backup, namespace, dir string)
 	}
 	return s, nil
 }
+
+// Until returns a time (ns) after all changes that the backup has, removals included.
+func (s *Stored) Until() int64 { return s.until }
 
 // Close removes the index.
 func (s *Stored) Close() error { return errors.Join(s.keys.Close(), os.RemoveAll(s.dir)) }
@@ -174,14 +185,14 @@ func (x *indexer) elements(t backupfmt.Type, all []backupfmt.Element) {
 	x.state.Count += uint64(len(all))
 }
 
-// A record of the index has the digest (16 bytes, little-endian), the expiry (8), the version's time
-// (8), and the state as JSON.
-const recordHead = 32
+// A record of the index has the digest (16 bytes, little-endian), the expiry (8), and the state as
+// JSON.
+const recordHead = 24
 
 func (x *indexer) end() error {
 	x.state.Digest = x.hash.Sum()
 	b := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, x.state.Digest.Lo), x.state.Digest.Hi)
-	b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(x.state.ExpireAt)), uint64(x.state.Version.Time))
+	b = binary.LittleEndian.AppendUint64(b, uint64(x.state.ExpireAt))
 	text, err := json.Marshal(&x.state)
 	if err != nil {
 		return err
@@ -218,8 +229,7 @@ func (s *Stored) Ahead(_ context.Context, from []byte, count uint32) (ahead []by
 // visit calls f with the digests of the keys in a scope.
 func (s *Stored) visit(ctx context.Context, of *Scope, f func(key []byte, sum store.Sum)) error {
 	return s.keys.Range(of.From, of.To, func(key, value []byte) (bool, error) {
-		expireAt, version := int64(binary.LittleEndian.Uint64(value[16:])), int64(binary.LittleEndian.Uint64(value[24:]))
-		if (expireAt == 0 || expireAt > of.Wall) && (of.Since == 0 || version > of.Since) {
+		if expireAt := int64(binary.LittleEndian.Uint64(value[16:])); expireAt == 0 || expireAt > of.Wall {
 			f(key, sumAt(value, 0))
 		}
 		return true, ctx.Err()

@@ -68,9 +68,11 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 			case open:
 				again = append(again, key)
 			case differs:
-				found[string(key)] = &Difference{Key: key, A: now[0], B: now[1], Unsent: s.unsent}
+				found[string(key)] = &Difference{Key: key, Database: r.Database, A: now[0], B: now[1], Unsent: s.unsent}
 			case busy:
-				r.result.Busy++
+				if err := r.busy(key); err != nil {
+					return err
+				}
 			}
 		}
 		if left = again; len(left) > 0 {
@@ -86,6 +88,13 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 		}
 	}
 	return r.report(ctx, all)
+}
+
+func (r *run) busy(key []byte) error {
+	if r.result.Busy++; r.Busy == nil {
+		return nil
+	}
+	return r.Busy(key)
 }
 
 // annotated is how many differences are looked up at once in logs and conflict logs.
@@ -127,7 +136,7 @@ func (r *run) judge(s *suspect, now *[2]contents.State) verdict {
 	waits := false
 	s.unsent = [2]bool{}
 	for i := range now {
-		for _, v := range []contents.Version{now[i].Version, now[i].Floor, now[i].Expiry} {
+		for _, v := range versions(&now[i]) {
 			arrived, stuck := r.ways.arrived(s.key, v)
 			waits = waits || !arrived && !stuck
 			if stuck {
@@ -155,17 +164,30 @@ func (r *run) judge(s *suspect, now *[2]contents.State) verdict {
 	if !r.arrivedFirst(s) {
 		return open
 	}
-	if s.was[0].Version.Later(now[1].Version) || s.was[1].Version.Later(now[0].Version) {
+	if behind(&now[1], &s.was[0]) || behind(&now[0], &s.was[1]) {
 		return differs // a side doesn't follow
 	}
 	return busy
 }
 
+// versions returns the versions of all writes that a state results from. A change of the expiry
+// leaves the key's own version as it is.
+func versions(s *contents.State) [3]contents.Version {
+	return [...]contents.Version{s.Version, s.Floor, s.Expiry}
+}
+
+// behind reports whether a side lacks a write that the other side had earlier.
+func behind(now, other *contents.State) bool {
+	return other.Version.Later(now.Version) || other.Newest().Later(now.Newest())
+}
+
 // arrivedFirst reports whether the writes that were there when the key was read first have arrived.
 func (r *run) arrivedFirst(s *suspect) bool {
 	for i := range s.was {
-		if arrived, _ := r.ways.arrived(s.key, s.was[i].Version); !arrived {
-			return false
+		for _, v := range versions(&s.was[i]) {
+			if arrived, _ := r.ways.arrived(s.key, v); !arrived {
+				return false
+			}
 		}
 	}
 	return true

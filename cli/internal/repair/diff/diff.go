@@ -7,7 +7,8 @@
 //
 // Invariants:
 //
-//  1. A key that differs from before the comparison until its end is reported once.
+//  1. A key that differs from before the comparison until its end is reported once, as a difference
+//     or as busy. A key that both sides lose by expiry within seconds counts as absent.
 //  2. A key whose changes are still on their way isn't reported, unless they stand still.
 //  3. Keys are reported in byte order, and Options.Through comes after all keys below it.
 //
@@ -33,6 +34,8 @@ import (
 // Options say what to compare.
 type Options struct {
 	A, B contents.Side
+	// Database is the number that differences get.
+	Database int
 	// From and To bound the keys: From ≤ key < To. A nil To is above all keys.
 	From, To []byte
 	// Since (ns) compares only keys that were changed later on either side; 0 compares all.
@@ -48,6 +51,8 @@ type Options struct {
 	Details bool
 	// Found gets each difference. An error ends the comparison.
 	Found func(*Difference) error
+	// Busy, if it isn't nil, gets each key that Result.Busy counts.
+	Busy func(key []byte) error
 	// Unequal, if it isn't nil, gets the keys that were unequal when Run read them, instead of Found.
 	// The changes of most of them are on their way.
 	Unequal func(keys [][]byte) error
@@ -57,8 +62,9 @@ type Options struct {
 
 // Difference is a key that differs.
 type Difference struct {
-	Key  []byte
-	A, B contents.State
+	Key      []byte
+	Database int
+	A, B     contents.State
 	// Unsent tells for A and B whether its last write hasn't reached the other side, and nothing has
 	// come from there for a while.
 	Unsent [2]bool
@@ -99,7 +105,7 @@ func newRun(ctx context.Context, o Options) (r *run, err error) {
 	if o.Patience == 0 {
 		o.Patience = patience
 	}
-	r = &run{Options: o, count: cmp.Or(o.Keys, rangeOf(o.A.Partitions(), o.B.Partitions())), scope: contents.Scope{Since: o.Since}}
+	r = &run{Options: o, count: cmp.Or(o.Keys, rangeOf(o.A.Partitions(), o.B.Partitions()))}
 	if r.ways, err = findWays(ctx, o.A, o.B, o.Patience); err != nil {
 		return nil, err
 	}
@@ -114,7 +120,7 @@ func newRun(ctx context.Context, o Options) (r *run, err error) {
 // once for them. It is for one goroutine.
 type Keys struct{ run *run }
 
-// NewKeys returns a Keys. Of the options, it uses the sides, Content, Patience and Details.
+// NewKeys returns a Keys. Of the options, it uses the sides, Content, Patience, Details and Busy.
 func NewKeys(ctx context.Context, o Options) (*Keys, error) {
 	r, err := newRun(ctx, o)
 	return &Keys{r}, err
@@ -224,6 +230,9 @@ func (r *run) window(ctx context.Context) ([]byte, error) {
 		return next, nil
 	}
 	keys, err := r.list(ctx, buckets, differ)
+	if err == nil && r.Since > 0 {
+		keys, err = r.changed(ctx, keys)
+	}
 	if err != nil || len(keys) == 0 {
 		return next, err
 	}

@@ -231,3 +231,31 @@ func TestBusyKeys(t *testing.T) {
 	}
 	t.Logf("%+v", r)
 }
+
+// Keys that differ only in their expiry are differences while the syncer's stop is too recent to be
+// noticed, and not keys that are written all the time.
+func TestExpiryOnly(t *testing.T) {
+	t.Parallel()
+	w := &pairtest.Pair{A: pairtest.NewSide(t, "dc-a", 1), B: pairtest.NewSide(t, "dc-b", 1)}
+	pairtest.Adopt(t, w.A, w.B)
+	stop := pairtest.Carry(t, w.A, w.B)
+	ctx, c := t.Context(), w.A.Client
+	err := errors.Join(c.HSet(ctx, "hash", "f", 1).Err(), c.Set(ctx, "k", 1, 0).Err(),
+		c.Set(ctx, "p", 1, time.Hour).Err())
+	pairtest.AllArrives(t, w.A, w.B)
+	stop()
+	err = errors.Join(err, c.Expire(ctx, "hash", time.Hour).Err(), c.Expire(ctx, "k", time.Hour).Err(),
+		c.Persist(ctx, "p").Err())
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := sides(t, w)
+	var got []string
+	r, err := Run(ctx, Options{A: a, B: b, Patience: busyAfter + time.Second, Found: func(d *Difference) error {
+		got = append(got, string(d.Key))
+		return nil
+	}})
+	if err != nil || r.Busy > 0 || !slices.Equal(got, []string{"hash", "k", "p"}) {
+		t.Errorf("%q, %+v, %v", got, r, err)
+	}
+}

@@ -112,9 +112,10 @@ func (d *Difference) JSON() any {
 	return struct {
 		Encoding string   `json:"enc,omitempty"`
 		Key      string   `json:"key"`
+		Database int      `json:"db,omitempty"`
 		A        sideJSON `json:"a"`
 		B        sideJSON `json:"b"`
 		Unsent   bool     `json:"unsent,omitempty"`
 		Conflict string   `json:"conflict,omitempty"`
-	}{encoding, show(d.Key), of(&d.A), of(&d.B), d.Unsent[0] || d.Unsent[1], d.Conflict}
+	}{encoding, show(d.Key), d.Database, of(&d.A), of(&d.B), d.Unsent[0] || d.Unsent[1], d.Conflict}
 }
