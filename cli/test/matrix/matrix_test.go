@@ -1,0 +1,147 @@
+package matrix
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cli/test/processes"
+	_ "github.com/zankv/zankv/replay" // registers its sink
+)
+
+// path is a column of the matrix.
+type path struct {
+	name string
+	// run sends the trip's kinds along the path, and returns a function that reads the far end.
+	run func(*trip) end
+	// shares says that the path only reads from its source, so others can use the same one.
+	shares bool
+	// keysOnly says that the path is the change stream, whose lines are about keys. It has no libraries.
+	keysOnly bool
+	// schemes are those of the sink that the path stands for.
+	schemes []string
+	// refuses has, for each kind that isn't carried, a part of the message that says so.
+	refuses map[string]string
+}
+
+// end reads the far end of a path. It is repeated until it gives the source's content, since many
+// paths are asynchronous.
+type end func() (content, error)
+
+// carried returns the kinds that the path doesn't refuse.
+func (p *path) carried() []kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return p.refuses[k.name] != "" })
+}
+
+// pathsAtOnce bounds the paths with clusters of their own that run at the same time.
+const pathsAtOnce = 3
+
+func TestMatrix(t *testing.T) {
+	testkit.NeedsProcess(t)
+	built, err := processes.Build(processes.Race)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{Binaries: built, bucket: s3test.Start(t)}
+	var all sync.WaitGroup
+	shared := w.newStory(t, w.cluster(t, "dc-a", 2), kinds)
+	turns := make(chan struct{}, pathsAtOnce)
+	shared.pending.Add(1) // until all paths have begun
+	for _, p := range paths {
+		shares := p.shares && len(p.refuses) == 0
+		ready := func() {}
+		if shares {
+			shared.pending.Add(1)
+			ready = sync.OnceFunc(shared.pending.Done)
+		}
+		all.Go(func() {
+			defer ready() // the path may fail, or -run may leave it out
+			t.Run(p.name, func(t *testing.T) {
+				tr := &trip{T: t, world: w, kinds: p.carried(), ready: ready, keysOnly: p.keysOnly}
+				if shares {
+					tr.story = shared
+				} else {
+					turns <- struct{}{}
+					defer func() { <-turns }()
+				}
+				far := p.run(tr)
+				tr.reaches(far, tr.story.after)
+				for _, k := range kinds {
+					if text := p.refuses[k.name]; text != "" {
+						t.Run(k.name, func(t *testing.T) {
+							(&trip{T: t, world: w, kinds: []kind{k}, ready: ready, refusal: text}).checkRefused(&p)
+						})
+					}
+				}
+			})
+		})
+	}
+	shared.pending.Done()
+	all.Wait()
+}
+
+// checkRefused runs a path that has to refuse the trip's only kind.
+func (tr *trip) checkRefused(p *path) {
+	defer func() {
+		if r := recover(); r != nil && r != errRefused {
+			panic(r)
+		}
+	}()
+	p.run(tr)
+	tr.Errorf("no program has failed and said %q", tr.refusal)
+}
+
+// A new type or sink needs its row or column.
+func TestMatrixIsComplete(t *testing.T) {
+	for number := range 256 {
+		stored := event.Type(number)
+		if stored.WriteOp() != 0 || stored.OneValue() {
+			if !slices.ContainsFunc(kinds, func(k kind) bool { return k.stored == stored }) {
+				t.Errorf("no kind stands for the type %s", stored)
+			}
+		}
+	}
+	sinks := sink.All(sink.Options{})
+	defer sinks.Close()
+	for scheme := range sinks.Open {
+		if !slices.ContainsFunc(paths, func(p path) bool { return slices.Contains(p.schemes, scheme) }) {
+			t.Errorf("no path stands for the sink %s://", scheme)
+		}
+	}
+}
+
+// The manual has a line for each path, which names the kinds that it refuses and no others.
+func TestManualShowsRefusals(t *testing.T) {
+	root, err := testkit.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(root, "deployments/manual/coverage.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range paths {
+		var refused []string
+		for _, k := range kinds {
+			if p.refuses[k.name] != "" {
+				refused = append(refused, k.name)
+			}
+		}
+		if p.keysOnly {
+			refused = append(refused, "nothing, but it has only keys")
+		}
+		row := fmt.Sprintf("\n| %s | %s |", p.name, cmp.Or(strings.Join(refused, "; "), "nothing"))
+		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
+			t.Errorf("coverage.md lacks a row that begins with%s", row)
+		}
+	}
+}

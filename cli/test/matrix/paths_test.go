@@ -1,0 +1,32 @@
+package matrix
+
+// paths are the columns of the matrix. deployments/manual/coverage.md has the same names.
+var paths = []path{
+	{name: "a replica's snapshot", run: bySnapshot},
+	{name: "backup and restore", run: byBackup, shares: true},
+	{name: "restore to a moment", run: toMoment, shares: true},
+	{name: "an RDB file for redis8+json, and restore", run: byRDBFile, shares: true},
+	{name: "redis-cli --rdb, and restore", run: byRedisCLI, shares: true},
+	{name: "an RDB file for Redis 7.0", run: intoRedisFile,
+		refuses: map[string]string{documents: `"j:`, expiringFields: `"f:`}},
+	{name: "a replica of Redis 7.0", run: intoRedisReplica,
+		refuses: map[string]string{documents: `key "j:1"`, expiringFields: `key "f:1"`}},
+
+	{name: "the syncer, live", run: bySyncer, shares: true},
+	{name: "the syncer, by full sync", run: byFullSync, shares: true},
+	{name: "a changefeed to another cluster", run: intoCluster, shares: true, schemes: []string{"zankv"}},
+	{name: "switchover", run: bySwitchover},
+	{name: "failover", run: byFailover},
+	{name: "diff and apply", run: byApply, refuses: map[string]string{libraries: "apply writes only keys"}},
+	{name: "loss --replay", run: byLoss, refuses: map[string]string{libraries: "library new"}},
+
+	{name: "tail", run: byTail, shares: true, keysOnly: true},
+	{name: "tail --snapshot", run: byTailSnapshot, shares: true, keysOnly: true},
+	{name: "Kafka", run: intoKafka, shares: true, keysOnly: true, schemes: []string{"kafka"}},
+	{name: "an archive in a directory", run: intoDirectory, shares: true, keysOnly: true, schemes: []string{"file"}},
+	{name: "an archive in S3", run: intoBucket, shares: true, keysOnly: true, schemes: []string{"s3"}},
+	{name: "Parquet", run: intoParquet, shares: true, keysOnly: true, schemes: []string{"s3"}},
+	{name: "a Redis stream", run: intoRedisStream, shares: true, keysOnly: true, schemes: []string{"redis", "rediss"}},
+	{name: "NATS", run: intoNATS, shares: true, keysOnly: true, schemes: []string{"nats"}},
+	{name: "a webhook", run: intoWebhook, shares: true, keysOnly: true, schemes: []string{"http", "https"}},
+}
