@@ -1,7 +1,6 @@
 package message
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -48,7 +47,7 @@ func (s *masks) drops(key []byte) bool {
 		return false
 	}
 	for i := range s.rules {
-		if r := &s.rules[i]; r.Drop && glob.Match(r.path, key) {
+		if r := &s.rules[i]; r.Drop && glob.Selects(r.path, key) {
 			return true
 		}
 	}
@@ -62,21 +61,17 @@ func (s *masks) hide(m *event.Mutation) *event.Mutation {
 	}
 	for i := range s.rules {
 		switch r := &s.rules[i]; {
-		case glob.Match(r.path, m.Key):
+		case glob.Selects(r.path, m.Key):
 			m = s.hideAll(r, m)
-		case glob.Match(r.key, m.Key):
+		case glob.Selects(r.key, m.Key):
 			m = s.hideFields(r, m)
 		}
 	}
 	return m
 }
 
-// anything is the pattern of all fields. By the rules of KEYS it wouldn't match an empty name.
+// anything is the pattern of all fields.
 var anything = []byte("*")
-
-func matches(pattern, field []byte) bool {
-	return bytes.Equal(pattern, anything) || glob.Match(pattern, field)
-}
 
 // hidden returns what stands for a value.
 func (s *masks) hidden(r *maskRule, value []byte) []byte {
@@ -123,7 +118,7 @@ func (s *masks) hideFields(r *maskRule, m *event.Mutation) *event.Mutation {
 		out := *m
 		out.Elements = make([]event.Element, 0, len(m.Elements))
 		for _, e := range m.Elements {
-			match := matches(r.field, e.Sub)
+			match := glob.Selects(r.field, e.Sub)
 			if match && !r.Drop {
 				e.Value = s.hidden(r, e.Value)
 			}
@@ -148,7 +143,7 @@ func (s *masks) hideEntries(r *maskRule, m *event.Mutation, field []byte) *event
 			_, texts := event.StreamRow(e.Sub, e.Value)
 			e.Value = nil
 			for ; len(texts) >= 2; texts = texts[2:] {
-				value, match := texts[1], matches(field, texts[0])
+				value, match := texts[1], glob.Selects(field, texts[0])
 				if match && r.Drop {
 					continue
 				}
@@ -171,7 +166,7 @@ func (s *masks) hideMembers(r *maskRule, m *event.Mutation) *event.Mutation {
 	}
 	for name, value := range members {
 		switch {
-		case !matches(r.field, []byte(name)):
+		case !glob.Selects(r.field, []byte(name)):
 		case r.Drop:
 			delete(members, name)
 		default:

@@ -112,7 +112,7 @@ func (f *Matcher) table(key []byte) bool {
 
 func (f *Matcher) key(key []byte) bool {
 	for i := range f.patterns {
-		if glob.Match(f.patterns[i].glob, key) {
+		if glob.Selects(f.patterns[i].glob, key) {
 			return true
 		}
 	}

@@ -34,6 +34,7 @@ func TestMatcher(t *testing.T) {
 		{patterns, set("users:1", 0), true},
 		{patterns, set("users:3", 0), false},
 		{patterns, set("abc", 0), true},
+		{changefeed.Filter{Keys: []string{"*"}}, set("", 0), true},
 		{changefeed.Filter{Tables: []string{"users"}, Keys: []string{"*2"}}, set("users:1", 0), false},
 		{changefeed.Filter{Ops: []string{"hset", "del"}}, hset, true},
 		{changefeed.Filter{Ops: []string{"hset", "del"}}, set("x", 0), false},

@@ -153,7 +153,7 @@ func runKeys(c *Context) error {
 		if looked++; looked > limit || size > c.limits().Event {
 			return false
 		}
-		if !m.Expired(c.Now) && glob.Match(pattern, key) {
+		if !m.Expired(c.Now) && glob.Selects(pattern, key) {
 			found = append(found, c.hold(key))
 			size += len(key)
 		}

@@ -1,6 +1,10 @@
 // Package glob matches byte strings with Redis's glob-style patterns. It is pure.
 package glob
 
+// Selects is Match for the names of keys and elements, as in KEYS and SCAN: the pattern * stands for
+// all names, also the empty one.
+func Selects(pattern, name []byte) bool { return string(pattern) == "*" || Match(pattern, name) }
+
 // Match reports whether s matches a glob-style pattern, by the rules of Redis (util.c,
 // stringmatchlen). * matches any bytes and ? any one byte. [abc] and [a-z] match one byte of a
 // class, and [^abc] one byte outside it. \ makes the next byte literal. All other bytes match

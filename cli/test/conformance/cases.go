@@ -6,7 +6,7 @@ package conformance
 var cases = map[string][]string{
 	"get and set": {
 		`get k`, `set k v`, `GET k`, `gEt k`, `get`, `get a b`, `set k`, `set`, `set k "" `, `get k`, `set "" v`, `get ""`,
-		`set "a\x00b\r\n" "\x00\xff\r\n"`, `get "a\x00b\r\n"`, `strlen "a\x00b\r\n"`, `exists ""`,
+		`set "a\x00b\r\n" "\x00\xff\r\n"`, `get "a\x00b\r\n"`, `strlen "a\x00b\r\n"`, `exists ""`, `keys *`, `keys **`, `keys ""`,
 		`set k v nx`, `set n v nx`, `set n w xx`, `set m w xx`, `get n`, `get m`, `set m v nx get`, `get m`, `set m w nx get`, `get m`,
 		`set z v xx get`, `get z`, `set m v2 xx get`, `get m`, `set m v EX 100 ex 200`, `ttl m`, `set m v nx nx get GET`, `set m v xx xx`,
 	},

@@ -86,7 +86,7 @@ func (f *filter) passesKey(key []byte) bool {
 			return false
 		}
 	}
-	return len(f.keys) == 0 || slices.ContainsFunc(f.keys, func(pattern []byte) bool { return glob.Match(pattern, key) })
+	return len(f.keys) == 0 || slices.ContainsFunc(f.keys, func(pattern []byte) bool { return glob.Selects(pattern, key) })
 }
 
 func (f *filter) passesID(id conflict.ID) bool {

@@ -38,5 +38,5 @@ func (o *Only) has(key []byte) bool {
 		return true
 	}
 	table, rest := split(key)
-	return table == o.table && (o.pattern == nil || glob.Match(o.pattern, rest))
+	return table == o.table && (o.pattern == nil || glob.Selects(o.pattern, rest))
 }
