@@ -181,11 +181,7 @@ func (j *job) restore() (err error) {
 			if len(p.Files) == 0 && len(p.Manifest.Libraries) == 0 {
 				continue
 			}
-			home := p.options
-			home.Namespace = j.namespace
-			if err := restore.CreateDatabase(j.c.Context, home, p.Number, j.top); err != nil {
-				return err
-			}
+			p.options.NewDatabase = p.Number
 		}
 		if p.counts, err = restore.Run(j.c.Context, p.options, p.contents, j.top, j.progress); err != nil {
 			return p.named(err)

@@ -3,6 +3,7 @@ package restore
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cluster/database"
 )
 
 const (
@@ -67,17 +70,18 @@ type conn struct {
 var errPassword = errors.New("wrong password")
 
 // dial connects to a node and binds the connection to the namespace, so that keys have no prefix.
-func dial(address, namespace, password string) (*conn, error) {
-	if password == "" {
-		password = "none" // a namespace without a password accepts any
-	}
+func dial(address string, o *Options) (*conn, error) {
+	password := cmp.Or(o.Password, "none") // a namespace without a password accepts any
 	socket, err := net.DialTimeout("tcp", address, dialWithin)
 	if err != nil {
 		return nil, &passing{err}
 	}
 	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
 	go c.read()
-	c.command("AUTH", nil, []byte(namespace), []byte(password))
+	c.command("AUTH", nil, []byte(database.Home(o.Namespace, o.NewDatabase)), []byte(password))
+	if o.NewDatabase != 0 {
+		c.command("SELECT", nil, []byte(strconv.Itoa(o.NewDatabase)))
+	}
 	if err := c.wait(); err != nil {
 		c.close()
 		if strings.Contains(err.Error(), "WRONGPASS") {

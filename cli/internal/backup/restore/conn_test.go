@@ -39,7 +39,7 @@ func TestJudge(t *testing.T) {
 
 func TestConn(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 2)
-	c, err := dial(s.Client.Options().Addr, local.Namespace, "")
+	c, err := dial(s.Client.Options().Addr, &Options{Namespace: local.Namespace})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestConn(t *testing.T) {
 	if err := c.wait(); err == nil {
 		t.Error("the error was forgotten")
 	}
-	if _, err := dial(s.Client.Options().Addr, "nope", ""); !errors.Is(err, errPassword) {
+	if _, err := dial(s.Client.Options().Addr, &Options{Namespace: "nope"}); !errors.Is(err, errPassword) {
 		t.Error(err)
 	}
 }

@@ -104,7 +104,7 @@ func (r *run) connectOne(i int) error {
 	var failed error
 	refused := 0
 	for j := range r.nodes {
-		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Namespace, r.Password)
+		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Options)
 		if err == nil {
 			r.conns = append(r.conns, c)
 			return nil

@@ -44,6 +44,9 @@ type Options struct {
 	// Namespace is the target. Table is the table that all keys go to; if it is empty, each key
 	// keeps its own.
 	Namespace, Table string
+	// NewDatabase is the number of the target if it is a database that doesn't exist yet. The first
+	// write creates it.
+	NewDatabase int
 	// Password is the namespace's, if it has one.
 	Password string
 	// IfAbsent leaves existing keys alone. Otherwise they are replaced.

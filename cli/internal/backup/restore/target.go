@@ -42,7 +42,7 @@ func AskLimits(o Options, top *replaypb.TopologyResponse) (l Limits, err error) 
 
 // ask lowers the limits to those of a node.
 func (l *Limits) ask(address string, o *Options) error {
-	c, err := dial(address, o.Namespace, o.Password)
+	c, err := dial(address, o)
 	if err != nil {
 		return err
 	}
