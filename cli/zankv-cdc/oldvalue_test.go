@@ -22,7 +22,7 @@ import (
 // last one has the content. All of it comes from the log.
 func TestOldValuesFollowEachOther(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 1)
-	spec := changefeed.Spec{ID: "f", Namespace: "default", Records: changefeed.States, OldValue: true}
+	spec := changefeed.Spec{ID: "f", Namespace: "default", SinkURI: "kafka://b:9092/t", Records: changefeed.States, OldValue: true}
 	c.register(spec.Consumer(), event.LogStart)
 	writeAll(t, c, rand.New(rand.NewPCG(testkit.Seed(t), 1)), 3000)
 
@@ -81,7 +81,7 @@ func TestOldValuesInTheLog(t *testing.T) {
 // Masks hide the same in both values.
 func TestOldValuesAreMasked(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 1)
-	spec := changefeed.Spec{ID: "f", Namespace: "default", Records: changefeed.States, OldValue: true, Format: changefeed.Debezium,
+	spec := changefeed.Spec{ID: "f", Namespace: "default", SinkURI: "kafka://b:9092/t", Records: changefeed.States, OldValue: true, Format: changefeed.Debezium,
 		Masks: []changefeed.Mask{{Path: "u:*:mail", Text: "-"}}, MaskKey: []byte("secret")}
 	c.register(spec.Consumer(), event.LogStart)
 	for _, line := range []string{"hset u:1 mail a age 1", "hincrby u:1 age 1", "del u:1"} {
