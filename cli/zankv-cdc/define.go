@@ -111,6 +111,7 @@ func create(c *cli.Context) error {
 			return err
 		}
 		databases := newCoverage(c, client).afterChange(c.Context, &s)
+		warnOfLibraries(c, &s.Spec)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}

@@ -98,6 +98,11 @@ func runTail(c *cli.Context) error {
 		cfg.Feed.Logger.Warn("these databases are left out; --database chooses one",
 			"databases", strings.Join(leftOut, ","))
 	}
+	if len(p.Numbers) == 0 && !p.Alone { // the user means the whole namespace
+		if warning := librariesLeftOut(c.Context, p.Cluster, p.Namespace); warning != "" {
+			cfg.Feed.Logger.Warn(warning)
+		}
+	}
 	if p.Follow && p.Grows() {
 		cfg.More = p.More
 	}
