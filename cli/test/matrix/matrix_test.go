@@ -25,7 +25,7 @@ type path struct {
 	run func(*trip) end
 	// shares says that the path only reads from its source, so others can use the same one.
 	shares bool
-	// keysOnly says that the path is the change stream, whose lines are about keys. It has no libraries.
+	// keysOnly says that the path is the change stream, whose lines are about keys. It warns of libraries.
 	keysOnly bool
 	// schemes are those of the sink that the path stands for.
 	schemes []string

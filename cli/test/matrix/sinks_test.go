@@ -24,6 +24,9 @@ import (
 
 // The paths that end in lines of JSON.
 
+// withoutLibraries is a part of the warning that names a namespace's libraries.
+const withoutLibraries = "has only keys, and leaves out the libraries "
+
 // folded is the end of a path whose lines a function collects.
 func folded(collect func(lines *bytes.Buffer) error) end {
 	return func() (content, error) {
@@ -36,7 +39,8 @@ func folded(collect func(lines *bytes.Buffer) error) end {
 }
 
 func (tr *trip) tail(flags ...string) end {
-	p := tr.background(tr.CDC, append([]string{"tail", "--nodes", tr.source().grpc}, flags...)...)
+	p := tr.background(tr.CDC, append([]string{"tail", "--nodes", tr.source().grpc, "--follow"}, flags...)...)
+	must(tr.T, p.AwaitOutput(tr.Context(), withoutLibraries))
 	return folded(func(lines *bytes.Buffer) error {
 		output, err := p.Output()
 		for line := range strings.Lines(output) {
@@ -62,7 +66,11 @@ func byTailSnapshot(tr *trip) end {
 
 // feed creates a changefeed between the two phases.
 func (tr *trip) feed(id, uri string) {
-	tr.do(tr.CDC, "changefeed", "create", "--nodes", tr.source().grpc, "-c", id, "--all-databases", "--sink-uri", uri)
+	done := tr.try(tr.CDC, "changefeed", "create", "--nodes", tr.source().grpc, "-c", id, "--all-databases", "--sink-uri", uri)
+	must(tr.T, done.Err())
+	if strings.Contains(done.Stderr, withoutLibraries+"gone, kept;") != tr.keysOnly {
+		tr.Errorf("warnings: %q", done.Stderr)
+	}
 	tr.change()
 }
 
