@@ -31,6 +31,7 @@ func (n *Node) routes() http.Handler {
 		reply(w, n.raftStats(r.URL.Query().Get("namespace"), leaderOnly(r)))
 	})
 	mux.HandleFunc("GET /cluster/checksum/{partition}", n.checksum)
+	mux.HandleFunc("GET /cluster/databases/{namespace}", n.tellDatabases)
 	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
 	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)
 	mux.HandleFunc("POST /rsynclimit", n.snapshotLimit)

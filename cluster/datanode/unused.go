@@ -3,9 +3,11 @@ package datanode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/database"
@@ -35,12 +37,19 @@ type absence struct {
 	// answered is the number of the latest question with an answer.
 	answered uint64
 	absent   bool
+	// away is when the metadata store last failed to answer in time.
+	away time.Time
 }
 
-// Absent implements resp.Unused. The node's view may be behind, so it asks the metadata store.
+// awayFor is how long the other nodes are asked first after that.
+const awayFor = 10 * time.Second
+
+// Absent implements resp.Unused. The node's view may be behind, so it asks the metadata store, or
+// the other nodes if the store is away.
 func (u *unused) Absent(ctx context.Context, home string, number int) (bool, error) {
 	name, view := database.Name(home, number), u.n.opts.Meta.View()
-	if ns := view.Namespaces[home]; ns == nil || ns.Deleted() || view.Namespaces[name] != nil || isLost(view, name) {
+	ns := view.Namespaces[home]
+	if ns == nil || ns.Deleted() || view.Namespaces[name] != nil || isLost(view, name) {
 		return false, nil
 	}
 	stored, _ := u.absences.LoadOrStore(name, &absence{turn: make(chan struct{}, 1)})
@@ -54,13 +63,47 @@ func (u *unused) Absent(ctx context.Context, home string, number int) (bool, err
 	}
 	if a.answered <= earlier {
 		question := a.begun.Add(1)
-		_, err := storedNamespace(ctx, u.n.opts.Meta, name)
-		if err != nil && !errors.Is(err, meta.ErrNotFound) {
+		absent, err := u.ask(ctx, a, &ns.Namespace, number)
+		if err != nil {
 			return false, err
 		}
-		a.answered, a.absent = question, err != nil
+		a.answered, a.absent = question, absent
 	}
 	return a.absent, nil
+}
+
+// ask asks one question. If the nodes can't tell, the store gets all of ctx's time.
+func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, number int) (absent bool, err error) {
+	inStore := func(ctx context.Context) (bool, error) {
+		_, err := storedNamespace(ctx, u.n.opts.Meta, database.Name(home.Name, number))
+		if errors.Is(err, meta.ErrNotFound) {
+			return true, nil
+		}
+		return false, err
+	}
+	if time.Since(a.away) > awayFor {
+		soon, cancel := context.WithTimeout(ctx, absenceWait)
+		defer cancel()
+		if absent, err = inStore(soon); err == nil {
+			return absent, nil
+		}
+		a.away = time.Now()
+	}
+	absent, silent := u.absentAtNodes(ctx, home, number)
+	if silent == nil {
+		return absent, nil
+	}
+	if absent, err = inStore(ctx); err != nil {
+		return false, fmt.Errorf("%w, and %w", err, silent)
+	}
+	a.away = time.Time{}
+	return absent, nil
+}
+
+// Await implements resp.Unused.
+func (u *unused) Await(ctx context.Context, home string, number int) error {
+	name, t := database.Name(home, number), &u.n.table
+	return t.await(ctx, func() bool { return t.lookup(name) != nil || t.lookup(home) == nil })
 }
 
 // isLost reports whether a node has data of a namespace that the metadata store has lost.

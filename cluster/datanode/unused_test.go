@@ -72,6 +72,9 @@ func TestUnusedDatabase(t *testing.T) {
 			{"eval_ro", "return redis.call('get', 'b')", 1, "a"},
 			{"eval_ro", "return redis.call('hscan', 'a', 0)", 1, "a"},
 			{"function", "list"},
+			{"blpop", "a", "b", 0.01}, {"blpop", "a", "x"}, {"blmove", "a", "a", "left", "left", 0.01},
+			{"bzmpop", 0.01, 1, "a", "min"}, {"xread", "block", 10, "streams", "a", "b", "$", "0"},
+			{"xreadgroup", "group", "g", "c", "block", 10, "streams", "a", ">"},
 		}
 		same(readsOfAllKinds()...)
 		same(harmless...)

@@ -37,21 +37,34 @@ type EmptyPartition struct {
 // errNeedsPartition ends an evaluation that only a real partition can finish.
 var errNeedsPartition = errors.New("partition: the request needs a real partition")
 
+// emptyToken is what WATCH gets from a partition that doesn't exist. It holds until the partition's first
+// mutation. A leader of an earlier release takes the key for changed.
+const emptyToken = "empty"
+
+func watchedEmpty(w command.Watch) bool { return string(w.Token) == emptyToken }
+
+// untouched reports whether the partition never had a mutation, not even one that is in flight.
+func (eval *evaluator) untouched() bool {
+	return !eval.memo.mutated && eval.applier.store.State().LastEvent.IsZero()
+}
+
 // Answer evaluates a request at the time now, in ms since 1970. A blocking command doesn't wait. If the
 // request changes something, or needs more than keys, Answer returns false and leaves it as it was.
 func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool {
 	run := &emptyRun{Empty: e, at: at, req: req, now: now}
+	run.tracer = tracer{of: &req.Scripting, used: new(traced)}
 	before := len(req.Reply.Buf)
 	err := run.request()
 	if err != nil {
-		req.Reply.Buf = req.Reply.Buf[:before]
+		req.Reply.Buf, req.Scripting.Trace = req.Reply.Buf[:before], nil
 	}
 	return err == nil
 }
 
-// emptyRun is one evaluation. It is the command.View, command.Tx, command.Scripts and script.Host.
+// emptyRun is one evaluation. It is the command.View, Tx, Feed and Scripts, and the script.Host.
 type emptyRun struct {
 	*Empty
+	tracer
 	at  EmptyPartition
 	req *command.Request
 	now int64
@@ -61,8 +74,15 @@ type emptyRun struct {
 func (r *emptyRun) request() error {
 	req := r.req
 	switch {
-	case len(req.Watched) > 0 || req.Scripting.Mode&(command.TraceCommands|command.TraceReads) != 0:
-		return errNeedsPartition
+	case slices.ContainsFunc(req.Watched, func(w command.Watch) bool { return !watchedEmpty(w) }):
+		req.Reply.NullArray() // the keys were watched in an earlier database of this name
+		return nil
+	case req.Spec == command.WatchRead:
+		req.Reply.Array(len(req.Args) - 1)
+		for range req.Args[1:] {
+			req.Reply.BulkString(emptyToken)
+		}
+		return nil
 	case !isTransaction(req):
 		return r.evaluate(req.Spec, req.Args, &req.Reply)
 	}
@@ -78,12 +98,12 @@ func (r *emptyRun) request() error {
 }
 
 func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Reply) error {
-	if spec.Run == nil || spec.Flags&command.OnFeed != 0 {
+	if spec.Run == nil {
 		return errNeedsPartition
 	}
 	c := &command.Context{
 		Spec: spec, Args: args, Reply: reply, Now: r.now, Random: rand.Uint64(), View: r, Tx: r, Scripts: r,
-		Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,
+		Feed: r, Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,
 		SinglePartition: r.at.Cut.Partitions == 1, HashTags: r.at.Cut.Hash == store.HashCRC16,
 	}
 	if err := spec.Run(c); err != nil {
@@ -119,12 +139,25 @@ func (r *emptyRun) CountScores([]byte, *event.Meta, command.ScoreRange) (int64, 
 	return 0, r.err
 }
 
+// The feed has no events and no groups.
+
+func (r *emptyRun) Ends() (before, last event.Position, err error)      { return before, last, nil }
+func (r *emptyRun) Has(event.Position) bool                             { return false }
+func (r *emptyRun) Events(uint64, func(event.Position) bool) error      { return nil }
+func (r *emptyRun) Row([]byte) ([]byte, bool, error)                    { return nil, false, nil }
+func (r *emptyRun) Rows(command.Range, func([]byte, []byte) bool) error { return nil }
+
+func (r *emptyRun) Save([]event.Element, string, event.Position) (string, error) {
+	return "", errNeedsPartition
+}
+
 // Eval implements command.Scripts. No script is stored here.
 func (r *emptyRun) Eval(c *command.Context, byName bool, keys, args [][]byte) error {
 	if byName {
 		c.Reply.Error(command.ErrNoScript)
 		return nil
 	}
+	r.declare(c.Spec, c.Args)
 	run, problem := script.Compile(c.Args[1])
 	if problem != "" {
 		c.Reply.Error(problem)
@@ -139,6 +172,7 @@ func (r *emptyRun) Call(c *command.Context) error {
 	if shared == nil {
 		return errNeedsPartition
 	}
+	r.declare(c.Spec, c.Args)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if of := r.at.Namespace + " " + shared.Digest; of != r.mu.of {
@@ -169,7 +203,6 @@ func (r *emptyRun) Exists([]byte) (bool, error)                { return false, e
 func (r *emptyRun) Flush(*command.Context) error               { return errNeedsPartition }
 func (r *emptyRun) Function(*command.Context) error            { return errNeedsPartition }
 func (r *emptyRun) Publish(command.Publication) (int64, error) { return 0, errNeedsPartition }
-func (r *emptyRun) Trace([][]byte)                             {}
 func (r *emptyRun) Log(int, string)                            { r.err = errNeedsPartition }
 
 // Run implements script.Host.
@@ -180,6 +213,7 @@ func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) 
 		local = r.at.Cut.Partitions < 2 || r.at.Cut.PartitionOf(key) == r.at.Number
 		return local
 	})
+	r.noteReads(spec, args)
 	switch at := cursorArgument(spec); {
 	case feed || spec.Run == nil || at > 0 && string(args[at]) != "0":
 		return errNeedsPartition

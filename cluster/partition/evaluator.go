@@ -30,6 +30,7 @@ type evaluator struct {
 // memo is what evaluations remember during one term. It is replaced as a whole when the term ends.
 type memo struct {
 	absent    absences
+	mutated   bool                      // this leader has evaluated a mutation
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
 	libraries script.Libraries          // of functions; nil if they have to be read

@@ -39,6 +39,9 @@ func (eval *evaluator) runQueue(req *command.Request, b *batch) error {
 func (eval *evaluator) watchesHold(req *command.Request, b *batch) (bool, error) {
 	c := eval.prepare(command.WatchRead, nil, nil, b)
 	for i := range req.Watched {
+		if watchedEmpty(req.Watched[i]) && eval.untouched() {
+			continue
+		}
 		if holds, err := c.WatchHolds(&req.Watched[i]); err != nil || !holds {
 			return false, err
 		}

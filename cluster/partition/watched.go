@@ -89,6 +89,7 @@ func (v *flightView) WatchOlder(key []byte) uint64 { return v.eval.older.number(
 // watched key counts as written all the same.
 func (ld *leader) noteChanges(b *batch, n int) {
 	ld.wake(b, n)
+	ld.evaluator.memo.mutated = ld.evaluator.memo.mutated || len(b.ev.Mutations) > n
 	if ld.evaluator.memo.absent.any() {
 		for i := n; i < len(b.ev.Mutations); i++ {
 			if m := &b.ev.Mutations[i]; m.Op != event.OpExpire && m.Op != event.OpRange {

@@ -86,10 +86,12 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	k.Spec, k.Args, k.prefixed = spec, args, t.prefixed
 	k.ns, k.partition = t.ns, t.partition
 	w := &wait{c: c, k: k, began: c.srv.now(), total: blockTime(spec, args), told: make(chan command.UnblockHow, 1)}
-	apart := t.spread == spreadMany || c.leadsElsewhere(t)
-	if !apart || !(&spreadWait{wait: w, t: *t}).run() {
-		c.round.send(k)
-		c.lanes.runBlocking(w)
+	if t.ns.standIn == nil || w.leaveUnused(t) {
+		apart := t.spread == spreadMany || c.leadsElsewhere(t)
+		if !apart || !(&spreadWait{wait: w, t: *t}).run() {
+			c.round.send(k)
+			c.lanes.runBlocking(w)
+		}
 	}
 	w.end()
 	c.replies.enqueue(k)

@@ -99,13 +99,8 @@ func (c *conn) openDatabase(spec *command.Spec, args [][]byte) (problem string) 
 		switch absent, err := c.useStandIn(); {
 		case err != nil:
 			return fmt.Sprintf(databaseFailed, who.mu.database, err)
-		case absent && !c.needsReal(spec, args):
+		case absent:
 			return ""
-		case absent && !c.tx.open():
-			k := &call{Request: command.Request{Spec: spec, Args: args}}
-			if problem := c.srv.refusesWrite(who.ns, k); problem != "" {
-				return problem
-			}
 		}
 	}
 	c.flush()

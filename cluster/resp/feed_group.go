@@ -165,7 +165,7 @@ func (e *feedEntries) complete(who *session, partition int, reply []byte) (probl
 			if in != nil {
 				in.Close()
 			}
-			in = who.srv.opt.Feed.OpenFeed(ctx, who.mu.bound, partition, command.FeedFrom{Position: at, Inclusive: true})
+			in = who.feed().OpenFeed(ctx, who.mu.bound, partition, command.FeedFrom{Position: at, Inclusive: true})
 		}
 		e.buf, done, last = append(e.buf, reply[done:match[0]]...), match[1], at
 		if problem = e.appendAt(ctx, who.srv, in, at); problem != "" {

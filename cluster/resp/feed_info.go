@@ -54,12 +54,12 @@ func readEnds(who *session, partition int, first, last *feedEntries) (ends FeedE
 	ctx, cancel := context.WithTimeout(context.Background(), who.srv.opt.ForwardTimeout)
 	defer cancel()
 	read := func(e *feedEntries, from command.FeedFrom) (problem string) {
-		in := who.srv.opt.Feed.OpenFeed(ctx, who.mu.bound, partition, from)
+		in := who.feed().OpenFeed(ctx, who.mu.bound, partition, from)
 		defer in.Close()
 		return e.fill(who.srv, in, maxPosition, 1, feedBytes)
 	}
 	for {
-		now, err := who.srv.opt.Feed.FeedEnds(ctx, who.mu.bound, partition)
+		now, err := who.feed().FeedEnds(ctx, who.mu.bound, partition)
 		if err != nil {
 			return ends, feedProblem(err)
 		}

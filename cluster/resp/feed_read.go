@@ -72,7 +72,7 @@ func xrange(c *conn, args [][]byte) (problem string) {
 func readRange(who *session, partition int, q *command.XRange, found *feedEntries) (problem string) {
 	ctx, cancel := context.WithTimeout(context.Background(), who.srv.opt.ForwardTimeout)
 	defer cancel()
-	in := who.srv.opt.Feed.OpenFeed(ctx, who.mu.bound, partition, q.From)
+	in := who.feed().OpenFeed(ctx, who.mu.bound, partition, q.From)
 	defer in.Close()
 	return found.fill(who.srv, in, q.To, countOr(q.Count, feedCount), feedBytes)
 }
@@ -175,7 +175,7 @@ func (f *feedReading) open(ctx context.Context) (problem string) {
 					return problem
 				}
 			}
-			s.in = f.c.srv.opt.Feed.OpenFeed(ctx, f.c.session.mu.bound, partition, from)
+			s.in = f.c.session.feed().OpenFeed(ctx, f.c.session.mu.bound, partition, from)
 		}
 		f.streams = append(f.streams, s)
 	}
@@ -187,7 +187,7 @@ func (f *feedReading) open(ctx context.Context) (problem string) {
 func lastEvent(who *session, partition int) (from command.FeedFrom, problem string) {
 	ctx, cancel := context.WithTimeout(context.Background(), who.srv.opt.ForwardTimeout)
 	defer cancel()
-	ends, err := who.srv.opt.Feed.FeedEnds(ctx, who.mu.bound, partition)
+	ends, err := who.feed().FeedEnds(ctx, who.mu.bound, partition)
 	switch {
 	case err != nil:
 		return from, feedProblem(err)

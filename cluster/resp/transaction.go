@@ -67,6 +67,7 @@ type queuedCommand struct {
 	problem   string  // an error that EXEC finds; it becomes the command's reply
 	reply     []byte  // the partitions' reply, once EXEC has it
 	apart     bool    // it concerns several databases, and gets its reply from runApart
+	unused    bool    // its database didn't exist when it was queued
 }
 
 func (tx *transaction) multi(r *command.Reply) {
@@ -128,6 +129,7 @@ func (tx *transaction) queue(r *command.Reply, spec *command.Spec, args [][]byte
 	}
 	if !tx.dirty {
 		it := queuedCommand{Queued: command.Queued{Spec: spec}, partition: unplaced, slot: unplaced}
+		it.unused = tx.standsIn(tx.session.ns)
 		problem := tx.route(&it, args)
 		if problem == "" {
 			problem = tx.copy(&it, args)

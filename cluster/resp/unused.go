@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -12,8 +13,8 @@ import (
 // A database is created by the first command that changes it. Until then a stand-in is the session's
 // namespace. Commands are routed and split as usual, and the lanes evaluate them on an empty state.
 //
-// Reads stay linearizable, because a stand-in lasts only for commands that had arrived when the metadata
-// store confirmed that the database doesn't exist. Each command on a stand-in ends its round, so that
+// Reads stay linearizable, because a stand-in lasts only for commands that had arrived when
+// Unused.Absent confirmed that the database doesn't exist. Each command on a stand-in ends its round, so that
 // the next one finds the database if it was created.
 
 // Unused is what the front end needs to answer for databases that don't exist yet. All methods may be
@@ -22,6 +23,9 @@ type Unused interface {
 	// Absent reports whether a database of a namespace didn't exist at some moment during the call, and
 	// could have been created.
 	Absent(ctx context.Context, home string, number int) (bool, error)
+	// Await returns nil when this node serves a database, or no longer serves its home. Otherwise it
+	// returns ctx's error.
+	Await(ctx context.Context, home string, number int) error
 	// Closed reports whether a new database of a namespace would refuse clients' writes.
 	Closed(ctx context.Context, home string) (bool, error)
 	// Answer evaluates a request as an empty partition does. It returns false and leaves the request as
@@ -60,37 +64,50 @@ func (c *conn) leaveStandIn() {
 	}
 }
 
-// needsReal reports whether a command needs a database even if it changes nothing, because it waits for
-// later changes or refers to them.
-func (c *conn) needsReal(spec *command.Spec, args [][]byte) bool {
-	keys := c.router.keysOf(spec, args)
-	return spec.Name == "watch" || spec.Flags&command.Blocking != 0 && !c.tx.open() ||
-		feedKey(args, &keys) != nil || c.tracking.mode.Load() != nil && keys.n > 0
-}
-
-// hasStandIn reports whether a queued command was routed to a stand-in.
+// hasStandIn reports whether a command was queued on a stand-in, or a key was watched on a stand-in of the
+// selected database.
 func (tx *transaction) hasStandIn() bool {
-	for i := range tx.items {
-		if ns := tx.items[i].ns; ns != nil && ns.standIn != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(tx.items, func(it queuedCommand) bool { return it.unused }) ||
+		slices.ContainsFunc(tx.watches.keys, func(w watchedKey) bool { return tx.standsIn(w.ns) })
 }
 
-// replaceStandIns gives the queued commands the session's present namespace. That is the database, or
-// a stand-in that was confirmed after EXEC had arrived.
+// standsIn reports whether ns is a stand-in for the selected database.
+func (tx *transaction) standsIn(ns *Namespace) bool {
+	return ns != nil && ns.standIn != nil && ns.Name == tx.session.mu.bound
+}
+
+// replaceStandIns gives the queued commands and the watched keys the session's present namespace. That is
+// the database, or a stand-in that was confirmed after EXEC had arrived.
 func (tx *transaction) replaceStandIns() (problem string) {
-	for i, now := 0, tx.session.ns; i < len(tx.items); i++ {
-		switch it := &tx.items[i]; {
-		case it.ns == nil || it.ns.standIn == nil:
-		case now == nil || now.Partitions != it.ns.Partitions || now.Hash != it.ns.Hash:
-			return noNamespace
+	replace := func(ns **Namespace) {
+		switch now := tx.session.ns; {
+		case !tx.standsIn(*ns):
+		case now == nil || !now.cutLike(*ns):
+			problem = noNamespace
 		default:
-			it.ns = now
+			*ns = now
 		}
 	}
-	return ""
+	for i := range tx.items {
+		replace(&tx.items[i].ns)
+	}
+	for i := range tx.watches.keys {
+		replace(&tx.watches.keys[i].ns)
+	}
+	return problem
+}
+
+// cutLike reports whether two namespaces have each key in the same partition.
+func (ns *Namespace) cutLike(other *Namespace) bool {
+	return ns.Partitions == other.Partitions && ns.Hash == other.Hash
+}
+
+// replaceStandIn is createDatabase for commands that were routed with a stand-in.
+func (s *Server) replaceStandIn(ns *Namespace) (db *Namespace, problem string) {
+	if db, problem = s.createDatabase(ns.home(), ns.Database); db != nil && !db.cutLike(ns) {
+		return nil, noNamespace
+	}
+	return db, problem
 }
 
 // refusesWrite returns the error for a command that a closed database would refuse, else "".
@@ -139,7 +156,7 @@ func (ls *lanes) runUnused(l *lane) {
 	if l.settled = len(l.calls) == 0; l.settled {
 		return
 	}
-	if db.Partitions != ns.Partitions || db.Hash != ns.Hash { // the home was replaced meanwhile
+	if !db.cutLike(ns) { // the home was replaced meanwhile
 		refuse(l, func(*call) string { return noNamespace })
 		l.settled = true
 		return
