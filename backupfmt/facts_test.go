@@ -113,11 +113,19 @@ func TestManifest(t *testing.T) {
 			t.Errorf("%s isn't in %s", text, data)
 		}
 	}
+	// Earlier releases read up to ManifestFormat, and would restore only database 0.
+	for n, refused := range []bool{false, true} {
+		m.Databases = make([]Database, n)
+		encoded, _ := m.Encode()
+		if got, err := ParseManifest(encoded, "x.json"); err != nil || got.Format > ManifestFormat != refused {
+			t.Errorf("%d further databases: %v\n%s", n, err, encoded)
+		}
+	}
 	var fields map[string]any
 	if err := json.Unmarshal(data, &fields); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]error{string(data[:len(data)/2]): ErrCorrupt, `{"format":4}`: ErrVersion, `{"name":"x"}`: ErrForeign, `[]`: ErrCorrupt} {
+	for text, want := range map[string]error{string(data[:len(data)/2]): ErrCorrupt, `{"format":5}`: ErrVersion, `{"name":"x"}`: ErrForeign, `[]`: ErrCorrupt} {
 		if _, err := ParseManifest([]byte(text), "x.json"); !errors.Is(err, want) || !strings.HasPrefix(err.Error(), "x.json: at offset ") {
 			t.Errorf("%.20s: %v", text, err)
 		}

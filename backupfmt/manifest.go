@@ -9,8 +9,11 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// ManifestFormat is the latest format of manifests that this program reads.
+// ManifestFormat is the latest format of manifests for one database.
 const ManifestFormat = 3
+
+// databasesFormat is that of a manifest with further databases, and the latest that this program reads.
+const databasesFormat = 4
 
 // Manifest describes a complete backup. New fields may be added; Format changes only if an old
 // reader would misunderstand the manifest or the files.
@@ -127,6 +130,9 @@ func (m *Manifest) Encode() ([]byte, error) {
 	if m.FieldExpiries {
 		m.Format = 3
 	}
+	if len(m.Databases) > 0 {
+		m.Format = databasesFormat
+	}
 	for i := range m.Files {
 		if name, ok := ParseName(m.Files[i].Name); ok {
 			m.Format = max(m.Format, types[name.Type].manifest)
@@ -149,8 +155,8 @@ func ParseManifest(data []byte, file string) (*Manifest, error) {
 	switch {
 	case m.Format == 0:
 		return nil, &Error{File: file, Err: fmt.Errorf("%w: it has no format", ErrForeign)}
-	case m.Format > ManifestFormat:
-		return nil, &Error{File: file, Err: fmt.Errorf("%w %d of the manifest; this program reads %d", ErrVersion, m.Format, ManifestFormat)}
+	case m.Format > databasesFormat:
+		return nil, &Error{File: file, Err: fmt.Errorf("%w %d of the manifest; this program reads %d", ErrVersion, m.Format, databasesFormat)}
 	}
 	return &m, nil
 }
