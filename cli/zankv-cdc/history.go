@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ Examples:
    Who removed it:
       zankv-cdc history users:42 --nodes 10.0.0.1:12382 --output json | jq -r 'select(.op == "del") | "\(.ts) \(.command)"'
 
-Exit codes: 0 done, even if there is no change, 1 an error, 2 a mistake in the command line, 4 there is no such namespace, 5 no node answered.`
+Exit codes: 0 done, even if there is no change, 1 an error or a damaged archive, 2 a mistake in the command line, 4 there is no such namespace, 5 no node answered.`
 
 // newestChanges is the number of changes that text shows without --limit.
 const newestChanges = 100
@@ -84,13 +85,15 @@ func runHistory(c *cli.Context) error {
 	}
 	cfg.Database = new(0)
 	err = history.Run(c.Context, c.App.Writer, cfg)
-	for i := 0; i < len(further) && err == nil; i++ {
+	var damage error // it doesn't keep the other databases from being printed
+	for i := 0; i < len(further) && (err == nil || errors.Is(err, history.ErrDamaged)); i++ {
+		damage = cmp.Or(damage, err)
 		cfg.Feed.Namespace, cfg.Database = further[i].Name, &further[i].Number
 		if err = locate(c.Context, cluster, &cfg); err == nil {
 			err = history.Run(c.Context, c.App.Writer, cfg)
 		}
 	}
-	return inOneLine(err)
+	return inOneLine(cmp.Or(err, damage))
 }
 
 func historyConfig(c *cli.Context) (cfg history.Config, err error) {

@@ -58,7 +58,11 @@ type run struct {
 	next    uint32
 	of      event.History
 	found   int
+	damage  error // at the archive's end
 }
+
+// ErrDamaged marks the error of a history that was printed, although its archive ends in damage.
+var ErrDamaged = errors.New("history: the archive may lack changes")
 
 // Run prints the history to out. A closed out is no error.
 func Run(ctx context.Context, out io.Writer, cfg Config) error {
@@ -86,6 +90,9 @@ func Run(ctx context.Context, out io.Writer, cfg Config) error {
 	}
 	if term.Closed(err) {
 		return nil
+	}
+	if err == nil && r.damage != nil {
+		return fmt.Errorf("%w: %w", ErrDamaged, r.damage)
 	}
 	return err
 }
@@ -184,7 +191,7 @@ func (r *run) archive(ctx context.Context) error {
 		}
 		text, where, err := lines.Next()
 		if errors.Is(err, io.EOF) {
-			r.reached = in.Newest()
+			r.reached, r.damage = in.Newest(), in.Damage()
 			return nil
 		}
 		if err != nil {

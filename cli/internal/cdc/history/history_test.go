@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -145,6 +146,13 @@ func TestArchive(t *testing.T) {
 		if !strings.HasPrefix(with, "The archive begins at 2026-11-21T10:00:01.000Z (2-1): that is the partition's first change.\n"+set) {
 			t.Errorf("%d lines archived:\n%s", c.lines, with)
 		}
+	}
+	whole[6] = "X" + whole[6]
+	var out bytes.Buffer
+	cfg := Config{Feed: feed.Config{Nodes: []string{n.Address}, Namespace: "default"}, Key: []byte("users:42")}
+	cfg.Archive = archived(10)
+	if err := Run(t.Context(), &out, cfg); !errors.Is(err, ErrDamaged) || !strings.HasSuffix(out.String(), latest) {
+		t.Errorf("with damage at the archive's end: %v\n%s", err, &out)
 	}
 	since := time.Unix(0, feedtest.StartTime+3e9)
 	if got, _ := printed(t, n, func(c *Config) { c.Archive, c.Since = archived(6), since }); !strings.HasSuffix(got, "\n"+later+latest) || strings.Contains(got, set) {
