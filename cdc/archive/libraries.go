@@ -131,6 +131,8 @@ type Libraries struct {
 	Codes [][]byte
 	// Unknown says why changes before the moment may be missing, or is "".
 	Unknown string
+	// Used says that the backup or the archive shows a library at some time.
+	Used bool
 }
 
 // LibrariesAt adds the archived changes of libraries to the codes that a backup has. r must read a
@@ -147,6 +149,7 @@ func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time in
 		return Libraries{}, unread(err, "the archive's libraries of functions can't be listed")
 	}
 	f := libraryFold{codes: map[string][]byte{}, known: clock, time: time, position: position}
+	f.used = len(codes) > 0
 	for _, code := range codes {
 		f.codes[library.NameOf(code)] = code
 	}
@@ -187,6 +190,7 @@ type libraryFold struct {
 	known   int64
 	moment  [][]byte
 	passed  bool
+	used    bool
 	unknown string
 }
 
@@ -199,6 +203,7 @@ func (f *libraryFold) add(r *libraryRecord) (done bool) {
 		f.unknown = "the cluster had dropped some of their changes before they were archived"
 	}
 	for _, c := range r.Changes {
+		f.used = true
 		after := f.time != 0 && c.Time > f.time || !f.position.IsZero() && c.After >= f.position.Index
 		if c.Time <= f.known {
 			continue
@@ -229,5 +234,5 @@ func (f *libraryFold) result(tail string) Libraries {
 	if !f.passed {
 		f.moment = f.sorted()
 	}
-	return Libraries{Codes: f.moment, Unknown: cmp.Or(f.unknown, tail)}
+	return Libraries{Codes: f.moment, Unknown: cmp.Or(f.unknown, tail), Used: f.used || f.unknown != ""}
 }

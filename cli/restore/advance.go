@@ -28,8 +28,7 @@ func (j *job) advance(to pitr.Moment) error {
 		if p.Number > 0 {
 			content += fmt.Sprint(" ", p.Number)
 		}
-		say := func(line string) { j.say(p.prefix() + line) }
-		b, err := atMoment(c, p.Backup, to, j.folder(j.home.Dir, "moment", content), say, j.progress)
+		b, err := j.atMoment(p, to, j.folder(j.home.Dir, "moment", content))
 		if err != nil {
 			return j.unreachable(p, err)
 		}

@@ -35,6 +35,7 @@ type job struct {
 	parts     []*part           // by number
 	temporary []string          // folders
 	tooLarge  int               // keys above a limit of the target
+	lacks     []string          // what the archives couldn't give
 }
 
 // part is a database to restore.

@@ -59,12 +59,12 @@ func TestLibrariesAtMoment(t *testing.T) {
 	must(s.Client.FunctionFlush(ctx).Result())
 	moments = append(moments, restoretest.Between(t))
 
-	restore := func(at time.Time) (libraries, stderr string) {
+	restore := func(at time.Time, want int) (libraries, stderr string) {
 		testkit.Await(t, "the archive to reach the moment", func() error {
 			must(target.Client.FunctionFlush(ctx).Result())
 			var code int
 			code, _, stderr = command(t, "-lookup", target.GRPC, "-data", data, "--to", at.Format(time.RFC3339Nano))
-			if code != 0 || strings.Contains(stderr, "ends before") {
+			if code != want || strings.Contains(stderr, "ends before") {
 				return fmt.Errorf("exit %d: %s", code, stderr)
 			}
 			return nil
@@ -77,7 +77,7 @@ func TestLibrariesAtMoment(t *testing.T) {
 		return strings.Join(all, " "), stderr
 	}
 	for i, want := range []string{"gone=1 kept=1", "added=1 kept=2", "added=1 kept=3", ""} {
-		if got, stderr := restore(moments[i]); got != want || strings.Contains(stderr, "libraries") {
+		if got, stderr := restore(moments[i], 0); got != want || strings.Contains(stderr, "libraries") {
 			t.Errorf("moment %d: %q, want %q: %s", i, got, want, stderr)
 		}
 	}
@@ -86,7 +86,7 @@ func TestLibrariesAtMoment(t *testing.T) {
 	must(client.Pause(ctx, spec.ID))
 	must(nil, os.RemoveAll(filepath.Join(folder, "default-0", ".libraries")))
 	const warning = "changes of libraries of functions since the backup may be missing"
-	if got, stderr := restore(moments[1]); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
+	if got, stderr := restore(moments[1], 1); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
 		t.Errorf("without the folder: %q: %s", got, stderr)
 	}
 }

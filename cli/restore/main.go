@@ -269,13 +269,15 @@ func source(c *cli.Context, base *backupdir.Backup) (*backupfmt.Archive, error) 
 }
 
 // atMoment makes the backup of a moment with the keys in --only, in a folder.
-func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string, say func(string), state *restore.Progress) (*backupdir.Backup, error) {
+func (j *job) atMoment(p *part, to pitr.Moment, dir string) (*backupdir.Backup, error) {
+	c, base := j.c, p.Backup
+	say := func(line string) { j.say(p.prefix() + line) }
 	archive, err := source(c, base)
 	if err != nil {
 		return nil, err
 	}
 	o := pitr.Options{Base: base, Archive: archive, To: to, Dir: dir, Only: pitr.ParseOnly(c.String("only"))}
-	if _, err := restore.Check(c.Context, base, say, state); err != nil {
+	if _, err := restore.Check(c.Context, base, say, j.progress); err != nil {
 		return nil, err
 	}
 	result, err := pitr.Make(c.Context, o)
@@ -285,8 +287,16 @@ func atMoment(c *cli.Context, base *backupdir.Backup, to pitr.Moment, dir string
 	if o.Archive != nil {
 		say(told(&result))
 	}
-	if why := result.LibrariesUnknown; why != "" {
-		say("changes of libraries of functions since the backup may be missing, because " + why)
+	for _, damage := range result.Damage {
+		j.lacks = append(j.lacks, p.prefix()+"the restore may lack the latest changes: "+damage.Error())
+	}
+	const unknown = "changes of libraries of functions since the backup may be missing, because "
+	switch why := result.LibrariesUnknown; {
+	case why == "":
+	case result.LibrariesUsed:
+		j.lacks = append(j.lacks, p.prefix()+unknown+why)
+	default: // no archive of an earlier release can prove that there never was a library
+		say("warning: " + unknown + why)
 	}
 	return backupdir.Open(result.Manifest)
 }

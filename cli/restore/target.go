@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cli/internal/backup/restore"
@@ -16,8 +17,8 @@ import (
 // listed is the number of keys that a refusal names. With --skip-too-large, all are named.
 const listed = 10
 
-// inspect returns an error if the target is closed, or can't take some keys and they may not be
-// skipped.
+// inspect returns an error if the target is closed, lacks a format, or can't take some keys and they may
+// not be skipped.
 func (j *job) inspect() error {
 	c := j.c
 	for _, p := range j.parts {
@@ -30,6 +31,9 @@ func (j *job) inspect() error {
 		}
 		limits, err := restore.AskLimits(o, j.top)
 		if err := j.unanswered(err); err != nil {
+			return err
+		}
+		if err := j.unanswered(restore.CheckFormats(o, p.contents, j.top)); err != nil {
 			return err
 		}
 		p.options.Limits = limits
@@ -92,11 +96,15 @@ func (j *job) open(namespace string) error {
 		"it wasn't checked whether %s is closed to clients: %w", namespace, err)
 }
 
-// incomplete returns the error for the end of a run that skips keys, or nil.
+// incomplete returns the error for the end of a run that lacks something, or nil.
 func (j *job) incomplete() error {
-	if j.tooLarge == 0 {
+	lacks := j.lacks
+	if j.tooLarge > 0 {
+		lacks = append(lacks, fmt.Sprintf("the restore lacks %s above the limits of cluster %s",
+			term.Count(j.tooLarge, "key"), j.top.Cluster))
+	}
+	if len(lacks) == 0 {
 		return nil
 	}
-	return failure.New(failure.Error, "", "the restore lacks %s above the limits of cluster %s",
-		term.Count(j.tooLarge, "key"), j.top.Cluster)
+	return failure.New(failure.Error, "", "%s", strings.Join(lacks, "; "))
 }

@@ -309,7 +309,8 @@ type Content struct {
 	Keys   int64 // of files without facts: the number of times that a record has another key than the one before
 	Bytes  int64
 
-	Largest Sizes
+	Largest   Sizes
+	Lifetimes Lifetimes
 }
 
 // Check reads a file of the backup to its end. It returns an error if the file is damaged. read
@@ -342,6 +343,7 @@ func (b *Backup) Check(f *File, read func(bytes int64)) (c Content, err error) {
 			break
 		}
 		c.Largest.Add(c.Header.Type, rec)
+		c.Lifetimes.Add(c.Header.Type, rec)
 		if rec.Begins {
 			c.Keys++
 		}

@@ -1,6 +1,11 @@
 package backupdir
 
-import "github.com/zankv/zankv/backupfmt"
+import (
+	"cmp"
+	"math"
+
+	"github.com/zankv/zankv/backupfmt"
+)
 
 // Sizes are the largest parts of some records, in bytes.
 type Sizes struct {
@@ -33,4 +38,20 @@ func (s *Sizes) Add(t backupfmt.Type, rec *backupfmt.Record) {
 		}
 	}
 	s.Piece = max(s.Piece, piece)
+}
+
+// Lifetimes say until when some records have a key of each kind, in ms since 1970; 0 if they have none.
+type Lifetimes struct{ Streams, JSON, ExpiringFields int64 }
+
+// Add includes a record.
+func (l *Lifetimes) Add(t backupfmt.Type, rec *backupfmt.Record) {
+	until := cmp.Or(rec.Facts.ExpireAt, math.MaxInt64)
+	switch {
+	case t == backupfmt.Stream:
+		l.Streams = max(l.Streams, until)
+	case rec.Facts.JSON:
+		l.JSON = max(l.JSON, until)
+	case rec.FieldsExpire():
+		l.ExpiringFields = max(l.ExpiringFields, until)
+	}
 }

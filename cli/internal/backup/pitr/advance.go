@@ -47,7 +47,11 @@ type Result struct {
 	// Streams is the number of streams at that moment, if the base was made without streams.
 	Streams int
 	// LibrariesUnknown says why changes of libraries of functions may be missing, or is "".
+	// LibrariesUsed says that the base or the archive shows a library at some time.
 	LibrariesUnknown string
+	LibrariesUsed    bool
+	// Damage has an error for each partition whose archive ends in damage before the moment.
+	Damage []error
 }
 
 type run struct {
@@ -152,6 +156,9 @@ func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
 	for {
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
+			if r.To.Latest() && in.Damage() != nil { // Reaches has found other moments before the damage
+				r.result.Damage = append(r.result.Damage, in.Damage())
+			}
 			return nil
 		}
 		if err != nil {

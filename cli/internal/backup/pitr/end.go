@@ -11,10 +11,21 @@ import (
 type TooLate struct {
 	// Latest is the last time that all partitions have reached.
 	Latest time.Time
+	// Damage is what makes a partition's archive end early, or nil.
+	Damage error
 }
 
 func (e *TooLate) Error() string {
-	return "the archive ends before that time: the latest possible one is " + e.Latest.UTC().Format(time.RFC3339Nano)
+	return "the archive ends before that time: the latest possible one is " +
+		e.Latest.UTC().Format(time.RFC3339Nano) + because(e.Damage)
+}
+
+// because returns the end of a message about an archive that ends too early.
+func because(damage error) string {
+	if damage == nil {
+		return ""
+	}
+	return " (" + damage.Error() + ")"
 }
 
 // Reaches returns an error unless a backup is from before the moment, and its archive ends at the
@@ -24,6 +35,7 @@ func (m *Moment) Reaches(base *backupfmt.Manifest, archive *backupfmt.Archive) e
 		return err
 	}
 	latest := m.Time
+	var damage error
 	for _, c := range base.Cuts {
 		r, err := Read(archive, base.Cluster, base.Namespace, c.Partition)
 		if err != nil {
@@ -31,19 +43,19 @@ func (m *Moment) Reaches(base *backupfmt.Manifest, archive *backupfmt.Archive) e
 		}
 		if to, ok := m.Positions[c.Partition]; ok && r.Newest().Compare(to) < 0 {
 			return failure.New(failure.Refused, tooLateAction,
-				"the archive of partition %d ends before %s: the latest possible position is %s",
-				c.Partition, to, r.Newest())
+				"the archive of partition %d ends before %s: the latest possible position is %s%s",
+				c.Partition, to, r.Newest(), because(r.Damage()))
 		}
 		until, _, err := r.End()
 		if err != nil {
 			return err
 		}
 		if until.Before(latest) {
-			latest = until
+			latest, damage = until, r.Damage()
 		}
 	}
 	if latest.Before(m.Time) {
-		return failure.New(failure.Refused, tooLateAction, "%w", &TooLate{latest})
+		return failure.New(failure.Refused, tooLateAction, "%w", &TooLate{latest, damage})
 	}
 	return nil
 }

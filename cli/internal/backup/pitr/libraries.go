@@ -25,7 +25,7 @@ func (r *run) libraries(ctx context.Context, next *backupfmt.Manifest) error {
 			time = r.To.Time.UnixNano()
 		}
 		at, err := in.LibrariesAt(ctx, next.Libraries, c.Clock, time, r.To.Positions[0])
-		next.Libraries, r.result.LibrariesUnknown = at.Codes, at.Unknown
+		next.Libraries, r.result.LibrariesUnknown, r.result.LibrariesUsed = at.Codes, at.Unknown, at.Used
 		return err
 	}
 	return nil

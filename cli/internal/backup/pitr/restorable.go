@@ -153,7 +153,7 @@ func follow(ctx context.Context, r *archive.Reader, cuts []*backupfmt.Cut) (pass
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
 			end, _, err := r.End()
-			return passed, end, err
+			return passed, end, cmp.Or(err, r.Damage())
 		}
 		if err != nil {
 			return passed, end, err

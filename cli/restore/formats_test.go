@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
+	"github.com/zankv/zankv/cluster/local"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/meta/etcdmeta"
+)
+
+// firstFormat creates namespaces as they are before `upgrade formats`.
+type firstFormat struct{ meta.Store }
+
+func (s firstFormat) CreateNamespace(ctx context.Context, ns meta.Namespace, at []meta.Placement,
+) (meta.Namespace, error) {
+	ns.EventFormat = 1
+	return s.Store.CreateNamespace(ctx, ns, at)
+}
+
+func TestTargetWithEarlierFormat(t *testing.T) {
+	ctx := t.Context()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := local.Start(ctx, local.Options{
+		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true,
+		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
+	})
+	must(nil, err)
+	defer c.Close()
+	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: []string{c.EtcdEndpoint()}, ClusterID: "dc-a"})
+	must(nil, err)
+	defer store.Close()
+	ns := meta.DefaultNamespace()
+	ns.Name, ns.Partitions, ns.Replicas = "old", 1, 1
+	must(admin.CreateNamespace(ctx, firstFormat{store}, admin.CreateOptions{Namespace: ns}))
+	must(nil, admin.WaitReady(ctx, store, ns.Name))
+
+	node, data := c.Addresses()[0], t.TempDir()
+	connect := func(namespace string) *redis.Client {
+		client := redis.NewClient(&redis.Options{Addr: node.Redis, Username: namespace, Password: "none"})
+		t.Cleanup(func() { client.Close() })
+		return client
+	}
+	source, target := connect("default"), connect("old")
+	for _, write := range [][]any{
+		{"SET", "plain:k", "v"}, {"XADD", "s", "1-1", "f", "v"}, {"JSON.SET", "j", "$", "{}"},
+		{"HSETEX", "h", "EX", 9000, "FIELDS", 1, "f", "v"},
+	} {
+		restoretest.Do(t, source, write...)
+	}
+	side := &pairtest.Side{ID: "dc-a", GRPC: node.GRPC, Peer: client.Dial([]string{node.GRPC})}
+	defer side.Peer.Close()
+	save(t, side, data, 0, nil)
+	args := []string{"-lookup", node.GRPC, "-data", data, "-ns", "old"}
+	dry := append([]string{"--dry-run"}, args...)
+	const refusal = "takes no streams, no JSON documents, no fields that expire; nothing was written"
+	testkit.Await(t, "the refusal", func() error { return try(t, dry, 3, refusal, "upgrade formats") })
+	expect(t, args, 3, refusal)
+	expect(t, append([]string{"--only", "plain"}, dry...), 0)
+
+	must(store.Update(ctx, "old", func(ns *meta.Namespace) error {
+		ns.EventFormat = event.Format
+		return nil
+	}))
+	testkit.Await(t, "the new format", func() error { return try(t, dry, 0) })
+	if keys, err := target.Keys(ctx, "*").Result(); err != nil || len(keys) > 0 {
+		t.Errorf("after refusals and dry runs: %q, %v", keys, err)
+	}
+	expect(t, args, 0, "4 keys restored")
+}
