@@ -103,7 +103,10 @@ func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, numb
 // Await implements resp.Unused.
 func (u *unused) Await(ctx context.Context, home string, number int) error {
 	name, t := database.Name(home, number), &u.n.table
-	return t.await(ctx, func() bool { return t.lookup(name) != nil || t.lookup(home) == nil })
+	return t.await(ctx, func() bool {
+		ns := t.lookup(home)
+		return ns == nil || ns.meta.Deleted() || t.lookup(name) != nil
+	})
 }
 
 // isLost reports whether a node has data of a namespace that the metadata store has lost.

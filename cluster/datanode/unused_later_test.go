@@ -35,7 +35,8 @@ func TestUnusedDatabaseAndLaterChanges(t *testing.T) {
 		reader := in(1)
 		reader.want("OK|OK|QUEUED|nil", "WATCH a", "MULTI", "GET a", "EXEC")
 		reader.want("OK|OK|QUEUED|PONG", "WATCH a", "MULTI", "PING", "EXEC")
-		reader.want("stream|||", "TYPE "+feed, "XRANGE "+feed+" - +", "XREAD BLOCK 5 STREAMS "+feed+" +", "XINFO GROUPS "+feed)
+		reader.want("stream||", "TYPE "+feed, "XRANGE "+feed+" - +", "XINFO GROUPS "+feed)
+		reader.want("", "XREAD BLOCK 5 STREAMS "+feed+" +")
 		reader.want("OK|QUEUED|", "MULTI", "XRANGE "+feed+" - +", "EXEC")
 		reader.wantPart("last-generated-id 0-0", "XINFO STREAM "+feed)
 		reader.wantPart("NOGROUP", "XREADGROUP GROUP g c BLOCK 0 STREAMS "+feed+" >")
@@ -148,5 +149,32 @@ func TestUnusedDatabaseWithoutMetadata(t *testing.T) {
 		reader.want("OK|nil", "SELECT 2", "GET a")
 		c.nodes[2].end(t)
 		talk(t, n, n.bound, "SELECT 2").wantPart("2 nodes don't answer", "GET a")
+	})
+}
+
+// A deleted database keeps no command from working in the others.
+func TestDeletedDatabase(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		n := c.nodes[0]
+		must(t, c.createDatabase(1))
+		_, err := c.store.Update(t.Context(), "default_db1", func(ns *meta.Namespace) error {
+			return ns.Delete(time.Now(), time.Hour)
+		})
+		must(t, err)
+		c.settle()
+		zero := talk(t, n, n.bound)
+		zero.want("f|OK|OK|OK", "FUNCTION LOAD REPLACE "+library("f", "1"), "FUNCTION FLUSH", "SCRIPT FLUSH", "FLUSHALL")
+		talk(t, n, n.bound, "SELECT 1").wantPart("DELETED", "GET a")
+
+		// A client that waits in an unused database learns that the namespace is deleted.
+		waiting := talk(t, n, n.bound, "SELECT 2")
+		fmt.Fprint(waiting.conn, "BLPOP a 0\r\n")
+		c.settle()
+		c.deleteNamespace(time.Hour)
+		if got := waiting.next(); !strings.Contains(got, "was deleted") {
+			t.Errorf("BLPOP: %s", got)
+		}
 	})
 }

@@ -37,8 +37,8 @@ type EmptyPartition struct {
 // errNeedsPartition ends an evaluation that only a real partition can finish.
 var errNeedsPartition = errors.New("partition: the request needs a real partition")
 
-// emptyToken is what WATCH gets from a partition that doesn't exist. It holds until the partition's first
-// mutation. A leader of an earlier release takes the key for changed.
+// emptyToken is what WATCH gets from a partition that doesn't exist. It holds until the
+// partition's first mutation. A leader of an earlier release takes the key for changed.
 const emptyToken = "empty"
 
 func watchedEmpty(w command.Watch) bool { return string(w.Token) == emptyToken }

@@ -69,6 +69,8 @@ type Namespace struct {
 	Unsynced bool
 	// Notify are the classes of keyspace notifications that its clients get.
 	Notify keyevent.Classes
+	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
+	Deleted bool
 	// Password is the password for AUTH. If it is empty, none is needed and any is accepted.
 	Password string
 

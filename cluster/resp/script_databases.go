@@ -53,12 +53,12 @@ type borrowed struct {
 	current bool
 }
 
-// allDatabases returns the existing databases of a namespace, database 0 first.
+// allDatabases returns ns and the other databases of its home that exist and aren't deleted, by number.
 func (s *Server) allDatabases(ns *Namespace) (all []*Namespace) {
 	for n := range database.Count {
 		if n == ns.Database {
 			all = append(all, ns)
-		} else if db := s.database(database.Name(ns.home(), n), n); db != nil {
+		} else if db := s.database(database.Name(ns.home(), n), n); db != nil && !db.Deleted {
 			all = append(all, db)
 		}
 	}

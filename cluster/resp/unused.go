@@ -14,8 +14,8 @@ import (
 // namespace. Commands are routed and split as usual, and the lanes evaluate them on an empty state.
 //
 // Reads stay linearizable, because a stand-in lasts only for commands that had arrived when
-// Unused.Absent confirmed that the database doesn't exist. Each command on a stand-in ends its round, so that
-// the next one finds the database if it was created.
+// Unused.Absent confirmed that the database doesn't exist. Each command on a stand-in ends its
+// round, so that the next one finds the database if it was created.
 
 // Unused is what the front end needs to answer for databases that don't exist yet. All methods may be
 // called concurrently.
@@ -23,7 +23,7 @@ type Unused interface {
 	// Absent reports whether a database of a namespace didn't exist at some moment during the call, and
 	// could have been created.
 	Absent(ctx context.Context, home string, number int) (bool, error)
-	// Await returns nil when this node serves a database, or no longer serves its home. Otherwise it
+	// Await returns nil when this node serves a database, or its home is deleted. Otherwise it
 	// returns ctx's error.
 	Await(ctx context.Context, home string, number int) error
 	// Closed reports whether a new database of a namespace would refuse clients' writes.
@@ -64,8 +64,8 @@ func (c *conn) leaveStandIn() {
 	}
 }
 
-// hasStandIn reports whether a command was queued on a stand-in, or a key was watched on a stand-in of the
-// selected database.
+// hasStandIn reports whether a command was queued on a stand-in, or a key was watched on a
+// stand-in of the selected database.
 func (tx *transaction) hasStandIn() bool {
 	return slices.ContainsFunc(tx.items, func(it queuedCommand) bool { return it.unused }) ||
 		slices.ContainsFunc(tx.watches.keys, func(w watchedKey) bool { return tx.standsIn(w.ns) })
@@ -76,8 +76,8 @@ func (tx *transaction) standsIn(ns *Namespace) bool {
 	return ns != nil && ns.standIn != nil && ns.Name == tx.session.mu.bound
 }
 
-// replaceStandIns gives the queued commands and the watched keys the session's present namespace. That is
-// the database, or a stand-in that was confirmed after EXEC had arrived.
+// replaceStandIns gives the queued commands and the watched keys the session's present
+// namespace. That is the database, or a stand-in that was confirmed after EXEC had arrived.
 func (tx *transaction) replaceStandIns() (problem string) {
 	replace := func(ns **Namespace) {
 		switch now := tx.session.ns; {
