@@ -59,7 +59,8 @@ func TestDamagedEnd(t *testing.T) {
 
 	b, err := backupdir.Open(data)
 	must(err)
-	if _, err := pitr.Restorable(t.Context(), []pitr.Set{{b.Manifest}}); err == nil || !strings.Contains(err.Error(), damage) {
+	_, err = pitr.Restorable(t.Context(), []pitr.Set{{b.Manifest}})
+	if err == nil || !strings.Contains(err.Error(), damage) {
 		t.Errorf("backup verify: %v", err)
 	}
 }

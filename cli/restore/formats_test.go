@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -27,7 +28,7 @@ func (s firstFormat) CreateNamespace(ctx context.Context, ns meta.Namespace, at 
 	return s.Store.CreateNamespace(ctx, ns, at)
 }
 
-func TestTargetWithEarlierFormat(t *testing.T) {
+func TestUnfitTarget(t *testing.T) {
 	ctx := t.Context()
 	must := func(_ any, err error) {
 		t.Helper()
@@ -81,4 +82,14 @@ func TestTargetWithEarlierFormat(t *testing.T) {
 		t.Errorf("after refusals and dry runs: %q, %v", keys, err)
 	}
 	expect(t, args, 0, "4 keys restored")
+
+	// A deleted database is neither missing nor usable.
+	restoretest.Do(t, restoretest.Select(t, source, 1), "SET", "k", "v")
+	both := t.TempDir()
+	_, run := allDatabases(t, side, both, t.TempDir())
+	must(nil, run(ctx))
+	must(store.Update(ctx, "default_db1", func(ns *meta.Namespace) error { return ns.Delete(time.Now(), time.Hour) }))
+	dry = []string{"-lookup", node.GRPC, "-data", both, "--dry-run"}
+	testkit.Await(t, "the refusal", func() error { return try(t, dry, 3, "default_db1 was deleted", "--database") })
+	expect(t, append(dry, "--database", "0"), 0)
 }

@@ -179,7 +179,7 @@ func (j *job) restore() (err error) {
 	}
 	for _, p := range j.parts {
 		if !j.has(p.options.Namespace) {
-			if len(p.Files) == 0 && len(p.Manifest.Libraries) == 0 {
+			if p.empty() {
 				continue
 			}
 			p.options.NewDatabase = p.Number
@@ -202,6 +202,8 @@ func (j *job) forget() error {
 	}
 	return nil
 }
+
+func (p *part) empty() bool { return len(p.Files) == 0 && len(p.Manifest.Libraries) == 0 }
 
 // prefix returns the beginning of messages about a further database.
 func (p *part) prefix() string {

@@ -24,6 +24,9 @@ func (j *job) inspect() error {
 	for _, p := range j.parts {
 		o := p.options
 		if !j.has(o.Namespace) {
+			if err := j.deleted(p); err != nil {
+				return err
+			}
 			o.Namespace = j.namespace // a new database gets its role
 		}
 		if err := j.unanswered(j.open(o.Namespace)); err != nil {
@@ -56,6 +59,20 @@ func (j *job) inspect() error {
 			j.top.Cluster, term.Count(j.tooLarge, "key"))
 	}
 	return nil
+}
+
+// deleted returns an error if a database that the cluster doesn't list still has its name there.
+func (j *job) deleted(p *part) error {
+	if p.empty() {
+		return nil
+	}
+	cluster := client.Dial(j.nodes)
+	defer cluster.Close()
+	_, err := cluster.Topology(j.c.Context, p.options.Namespace) // only its text tells deleted from unknown
+	if err == nil || !strings.Contains(err.Error(), " was deleted.") {
+		return nil
+	}
+	return j.without(p.Number, failure.New(failure.Refused, "", "nothing was written: %s", err.Error()))
 }
 
 // unanswered returns the error of a check, unless only an answer is missing and the run is real.

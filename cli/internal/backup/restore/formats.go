@@ -3,7 +3,6 @@ package restore
 import (
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -77,7 +76,7 @@ func CheckFormats(o Options, contents []backupdir.Content, top *replaypb.Topolog
 	if refused == nil {
 		return nil
 	}
-	what := fmt.Sprintf("namespace %s of cluster %s takes no %s", o.Namespace, top.Cluster, strings.Join(refused, ", no "))
 	return failure.New(failure.Refused, "upgrade the cluster and its formats, or restore other tables with --only",
-		"%s; nothing was written: %w", what, answer)
+		"namespace %s of cluster %s takes no %s; nothing was written: %w",
+		o.Namespace, top.Cluster, strings.Join(refused, ", no "), answer)
 }
