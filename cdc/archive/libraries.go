@@ -131,7 +131,8 @@ type Libraries struct {
 	Codes [][]byte
 	// Unknown says why changes before the moment may be missing, or is "".
 	Unknown string
-	// Used says that the backup or the archive shows a library at some time.
+	// Used says that the backup or the archive shows a library at some time. It is false if earlier
+	// releases wrote the whole archive.
 	Used bool
 }
 
@@ -149,7 +150,7 @@ func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time in
 		return Libraries{}, unread(err, "the archive's libraries of functions can't be listed")
 	}
 	f := libraryFold{codes: map[string][]byte{}, known: clock, time: time, position: position}
-	f.used = len(codes) > 0
+	f.used = len(codes) > 0 && len(keys) > 0
 	for _, code := range codes {
 		f.codes[library.NameOf(code)] = code
 	}

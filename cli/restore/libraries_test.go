@@ -47,6 +47,9 @@ func TestLibrariesAtMoment(t *testing.T) {
 	load("kept", 1)
 	load("gone", 1)
 	save(t, s, data, 0, &backupfmt.Archive{URI: spec.SinkURI, Changefeed: spec.ID})
+	current := t.TempDir() // save doesn't look for databases, like an earlier release
+	_, run := allDatabases(t, s, current, spec.SinkURI)
+	must(nil, run(ctx))
 	moments := []time.Time{restoretest.Between(t)}
 	must(client.Pause(ctx, spec.ID))
 	load("kept", 2)
@@ -86,7 +89,11 @@ func TestLibrariesAtMoment(t *testing.T) {
 	must(client.Pause(ctx, spec.ID))
 	must(nil, os.RemoveAll(filepath.Join(folder, "default-0", ".libraries")))
 	const warning = "changes of libraries of functions since the backup may be missing"
-	if got, stderr := restore(moments[1], 1); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
+	if got, stderr := restore(moments[1], 0); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
 		t.Errorf("without the folder: %q: %s", got, stderr)
+	}
+	data = current
+	if got, stderr := restore(moments[1], 1); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
+		t.Errorf("without the folder, and with a backup of this release: %q: %s", got, stderr)
 	}
 }

@@ -295,7 +295,7 @@ func (j *job) atMoment(p *part, to pitr.Moment, dir string) (*backupdir.Backup, 
 	case why == "":
 	case result.LibrariesUsed:
 		j.lacks = append(j.lacks, p.prefix()+unknown+why)
-	default: // no archive of an earlier release can prove that there never was a library
+	default: // what earlier releases have stored must stay restorable with exit code 0
 		say("warning: " + unknown + why)
 	}
 	return backupdir.Open(result.Manifest)

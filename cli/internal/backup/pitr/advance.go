@@ -47,9 +47,10 @@ type Result struct {
 	// Streams is the number of streams at that moment, if the base was made without streams.
 	Streams int
 	// LibrariesUnknown says why changes of libraries of functions may be missing, or is "".
-	// LibrariesUsed says that the base or the archive shows a library at some time.
 	LibrariesUnknown string
-	LibrariesUsed    bool
+	// LibrariesUsed says that the base or the archive shows a library at some time. It is false if both
+	// are of an earlier release, which promised only the base's libraries.
+	LibrariesUsed bool
 	// Damage has an error for each partition whose archive ends in damage before the moment.
 	Damage []error
 }

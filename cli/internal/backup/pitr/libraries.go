@@ -25,7 +25,8 @@ func (r *run) libraries(ctx context.Context, next *backupfmt.Manifest) error {
 			time = r.To.Time.UnixNano()
 		}
 		at, err := in.LibrariesAt(ctx, next.Libraries, c.Clock, time, r.To.Positions[0])
-		next.Libraries, r.result.LibrariesUnknown, r.result.LibrariesUsed = at.Codes, at.Unknown, at.Used
+		r.result.LibrariesUsed = at.Used || len(next.Libraries) > 0 && r.Base.Manifest.Databases != nil
+		next.Libraries, r.result.LibrariesUnknown = at.Codes, at.Unknown
 		return err
 	}
 	return nil
