@@ -264,6 +264,8 @@ func TestStartWithoutEtcd(t *testing.T) {
 	}
 	c.homes[1].stopNode(t)
 	answers(t, c.homes[0].testNode, "+OK", "SET", "orders:t:k", "one is away")
+	first := c.homes[0].testNode
+	talk(t, first, first.redis, "AUTH orders none").want("OK|nil", "SELECT 1", "GET unused")
 	c.startNode(c.homes[1])
 	answers(t, c.homes[1].testNode, "one is away", "GET", "orders:t:k")
 
