@@ -142,6 +142,9 @@ func hasLibraries(c *cli.Context) (bool, error) {
 		flag = "cluster"
 	}
 	side, done, err := openCluster(c, flag)
+	if err != nil && failure.Of(err).Code == failure.NotFound { // a database that never arrived
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}

@@ -100,21 +100,14 @@ func reachOf(ctx context.Context, survivor *contents.Live) (*contents.Reach, err
 	return survivor.Reach(ctx)
 }
 
-// create creates the database in the survivor if it lacks it. It uses a write that changes nothing,
-// because nodes of every release create a database at its first write.
+// create creates the database in the survivor if it lacks it.
 func (d *Database) create(ctx context.Context, password string) error {
 	if d.survivor != nil {
 		return nil
 	}
-	home, err := d.peer.Redis(ctx, d.Home, password)
-	if err != nil {
-		return err
-	}
-	defer home.Close()
-	conn := home.Conn()
-	defer conn.Close()
-	if err = conn.Select(ctx, d.Number).Err(); err == nil {
-		err = conn.SetRange(ctx, "zankv-repair", 0, "").Err()
+	err := d.peer.OpenDatabase(ctx, d.Home, d.Number)
+	if err != nil && failure.Of(err).Code == failure.NotSupported {
+		err = d.use(ctx, password)
 	}
 	if err != nil {
 		return fmt.Errorf("creating database %s: %w", d.Name, err)
@@ -128,4 +121,19 @@ func (d *Database) create(ctx context.Context, password string) error {
 			return err
 		}
 	}
+}
+
+// use reads the database. Nodes of an earlier release create it then.
+func (d *Database) use(ctx context.Context, password string) error {
+	home, err := d.peer.Redis(ctx, d.Home, password)
+	if err != nil {
+		return err
+	}
+	defer home.Close()
+	conn := home.Conn()
+	defer conn.Close()
+	if err := conn.Select(ctx, d.Number).Err(); err != nil {
+		return err
+	}
+	return conn.DBSize(ctx).Err()
 }
