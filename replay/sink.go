@@ -170,6 +170,10 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		w.share.Leave()
 		return nil, err
 	}
+	if err := w.expectWayBack(ctx, topo); err != nil {
+		w.share.Leave()
+		return nil, err
+	}
 	t.Meter.Trying.Store(nil)
 	if w.resume.InSnapshot {
 		s.log.Info("replay: a full sync follows", "sender", w.id.String(), "target", w.peer, "why", w.why)
