@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -60,6 +61,10 @@ func TestFailoverOfDatabases(t *testing.T) {
 		t.Errorf("without a syncer: %+v", r)
 	}
 	selected(t, w.A, 1, "set", "job", "new")
+	const library = "#!lua name=%s\nredis.register_function('%[1]s', function() return 1 end)"
+	if err := w.A.Client.FunctionLoad(t.Context(), fmt.Sprintf(library, "early")).Err(); err != nil {
+		t.Fatal(err)
+	}
 	stop := pairtest.Carry(t, w.A, w.B)
 	testkit.Eventually(t, "dc-b has everything", func() bool {
 		r := command(t, status)
@@ -96,7 +101,9 @@ func TestFailoverOfDatabases(t *testing.T) {
 	clusters := " --cluster " + w.A.GRPC + " --survivor " + w.B.GRPC
 	missing := []string{"default/zero", "default_db1/job", "default_db2/two", "default_db3/three"}
 	must(t, "export "+dir+"/unsent"+clusters)
-	must(t, "export "+dir+"/since --since 0=1-1 --cluster "+w.A.GRPC)
+	if r := command(t, "export "+dir+"/since --since 0=1-1 --cluster "+w.A.GRPC); r.code != 0 {
+		t.Fatalf("%+v", r)
+	}
 	file := " --survivor " + w.B.GRPC + " --file " + dir
 	for words, want := range map[string][]string{
 		clusters: missing, clusters + " --namespace default_db2": missing[2:3],
@@ -118,7 +125,14 @@ func TestFailoverOfDatabases(t *testing.T) {
 
 	failover := func(flags string) (report switchover.Report) {
 		t.Helper()
-		said := must(t, "failover --to "+w.B.GRPC+" --from-nodes "+w.A.GRPC+" --state "+dir+"/state"+flags)
+		words := "failover --to " + w.B.GRPC + " --from-nodes " + w.A.GRPC + " --state " + dir + "/state" + flags
+		r := command(t, words)
+		said := r.stdout
+		for _, r := range []result{r, command(t, words)} {
+			if r.code != 7 || !strings.Contains(r.stderr, "can write to dc-b, but it lacks data of dc-a: all writes") {
+				t.Errorf("%+v", r)
+			}
+		}
 		b, err := os.ReadFile(dir + "/state.report.json")
 		if err == nil {
 			err = json.Unmarshal(b, &report)
@@ -132,7 +146,17 @@ func TestFailoverOfDatabases(t *testing.T) {
 		}
 		return report
 	}
+	if err := w.A.Client.FunctionLoad(t.Context(), fmt.Sprintf(library, "late")).Err(); err != nil {
+		t.Fatal(err)
+	}
+	r = command(t, "failover --dry-run --force --to "+w.B.GRPC+" --from-nodes "+w.A.GRPC)
+	if r.code != 7 || !pairtest.ClosedTo(t, w.B) {
+		t.Errorf("dry run: %+v", r)
+	}
 	got := failover(" --force")
+	if len(got.Missing) != 2 || !strings.Contains(got.Missing[1], "late") || got.Libraries[0].Name != "early" {
+		t.Errorf("libraries: %+v", got)
+	}
 	if !slices.Equal(got.Unreplicated, []string{"default_db2", "default_db3"}) || got.Unknown != nil {
 		t.Errorf("while dc-a answers: %+v", got)
 	}
@@ -142,6 +166,9 @@ func TestFailoverOfDatabases(t *testing.T) {
 	unknown := got.Unknown["default"]
 	if !slices.Equal(got.Unreplicated, []string{"default_db3"}) || len(unknown) != 13 || unknown[0] != 2 {
 		t.Errorf("while dc-a is dead: %+v", got)
+	}
+	if !strings.Contains(strings.Join(got.Unchecked, ";"), "function libraries") {
+		t.Errorf("not checked: %q", got.Unchecked)
 	}
 
 	if r := command(t, "loss --replay --no-confirm"+file+"/unsent"); r.code != 0 {

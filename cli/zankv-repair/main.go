@@ -33,7 +33,8 @@ Exit codes, and the codes of errors:
    4  not-found    there is no such row, namespace or partition
    5  unavailable  no node answered in time; try again
    5  incomplete   diff or loss ended early, or diff left out keys; the message says why
-   6  conflict     somebody else changed it meanwhile, or another run is under way`
+   6  conflict     somebody else changed it meanwhile, or another run is under way
+   7  missing      failover opened the survivor, which is known to lack data`
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{

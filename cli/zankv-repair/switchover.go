@@ -115,7 +115,7 @@ Examples:
    zankv-repair failover --to 10.2.0.1:12382 --from dc-a
 
 Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: the cluster isn't dead, or --to doesn't work, 4 --to has no changes from such a cluster, 5 --to didn't answer, or not in time, 6 another
-run is under way.`,
+run is under way, 7 --to is open but known to lack a database, a library or the rest of a full sync.`,
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", Usage: "`ID` of the dead cluster (default: the only one from which --to has changes)"},
 			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),
@@ -186,7 +186,10 @@ func carryOut(c *cli.Context, o switchover.Options, plan planner, abort bool) er
 		return r.Abort(c.Context)
 	case done:
 		p.Say(switchover.Line{State: switchover.Finished, Message: "it was done at " + r.State().Finished + ", see " + r.Options.File})
-		return nil
+	default:
+		if err := r.Do(c.Context); err != nil {
+			return err
+		}
 	}
-	return r.Do(c.Context)
+	return r.Missing()
 }

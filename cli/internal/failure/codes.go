@@ -29,6 +29,7 @@ const (
 	Refused      Code = "refused"
 	Differ       Code = "differ"
 	Incomplete   Code = "incomplete"
+	Missing      Code = "missing"
 )
 
 // Exit codes.
@@ -40,6 +41,7 @@ const (
 	ExitNotFound    = 4
 	ExitUnavailable = 5
 	ExitConflict    = 6
+	ExitMissing     = 7
 )
 
 // Row is one line of the table of codes.
@@ -68,6 +70,7 @@ var Table = []Row{
 	{Incomplete, ExitUnavailable, "zankv-repair diff ended early; the message says why"},
 	{Exists, ExitConflict, "the id is already in use"},
 	{Conflict, ExitConflict, "the present state forbids it: not paused, owned, or changed meanwhile"},
+	{Missing, ExitMissing, "zankv-repair failover opened the survivor, which is known to lack data"},
 }
 
 // Exit returns the code's exit code.

@@ -34,6 +34,11 @@ type Report struct {
 	// Unknown has the numbers of the databases that To lacks, by namespace, if From couldn't be
 	// asked whether it uses them.
 	Unknown map[string][]int `json:"unknown_databases,omitempty"`
+	// Libraries are To's libraries of functions. No position covers them.
+	Libraries []Library `json:"libraries,omitempty"`
+	// Missing describes the data that To is known to lack, and Unchecked what it may lack unnoticed.
+	Missing   []string `json:"missing,omitempty"`
+	Unchecked []string `json:"unchecked"`
 	// Have lists To's checkpoints for From's partitions, and Own the positions of To's own
 	// partitions.
 	Have []Have `json:"have"`
@@ -111,6 +116,10 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 	}
 	report.Until = term.Time(least)
 	r.uncovered(report, to)
+	if err := r.assess(ctx, report); err != nil {
+		return nil, err
+	}
+	r.state.Missing = report.Missing
 	return report, nil
 }
 
@@ -215,6 +224,7 @@ func (report *Report) text() string {
 	}
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
 	report.gaps(&b)
+	report.verdict(&b)
 	fmt.Fprintf(&b, "\nThe partitions of %s itself were at, and clients could write there after:\n\n", report.To)
 	t = term.NewTable("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
 	for _, o := range report.Own {

@@ -38,6 +38,8 @@ type State struct {
 	Report   string              `json:"report,omitempty"`
 	Finished string              `json:"finished,omitempty"`
 	Aborted  string              `json:"aborted,omitempty"`
+	// Missing is that of the Report.
+	Missing []string `json:"missing,omitempty"`
 }
 
 const (

@@ -135,6 +135,11 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 	if err := r.checkSilent(ctx); err != nil {
 		return "", err
 	}
+	if r.DryRun { // for Missing
+		if _, err := r.report(ctx); err != nil {
+			return "", err
+		}
+	}
 	return fmt.Sprintf("%s is well, and nothing comes from %s", r.state.To.Cluster, r.state.From.Cluster), nil
 }
 
@@ -201,6 +206,7 @@ func record(ctx context.Context, r *Run) (string, error) {
 	}
 	r.state.Report = r.reportFile()
 	text := fmt.Sprintf("%s.json and .txt say what %s has of %s, up to %s", r.reportFile(), report.To, report.From, report.Until)
+	text += ". Not checked: " + strings.Join(report.Unchecked, "; ")
 	if report.Incomplete {
 		r.warn("a full sync of %s was under way: what %s holds of it isn't one state, see the report", report.From, report.To)
 	}
