@@ -101,7 +101,7 @@ func (s *Server) refuseShared(spec *changefeed.Spec) error {
 		}
 		for _, place := range slices.Sorted(maps.Keys(s.places(&other.Spec))) {
 			if own[place] {
-				return failure(Exists, "changefeed %s: changefeed %s writes to %s, and two can't share it: "+
+				return failure(Invalid, "changefeed %s: changefeed %s writes to %s, and two can't share it: "+
 					"name another one, or put {changefeed} into the name", spec.ID, id, place)
 			}
 		}
