@@ -41,6 +41,8 @@ type Takeover struct {
 	// Known are the times (ns) up to which all of a cluster's changes have come here. They show
 	// that the snapshot is behind, and removals whose tombstones are forgotten.
 	Known []int64
+	// Had, if set, reports further versions of the current key that have come here.
+	Had func(event.Version) bool
 	// Told: the snapshot's cluster gets the changes of this one. So it will get what it lacks.
 	Told bool
 	// Base is the version of removals: the snapshot's cluster and its clock at the snapshot.
@@ -147,7 +149,7 @@ func (t *Takeover) Begin(key []byte, st *Stored, head event.Meta) {
 // had reports whether a version of the snapshot was stored or decided here before.
 func (t *Takeover) had(v event.Version) bool {
 	known := v.Cluster == t.Env.Self || int64(v.Cluster) < int64(len(t.Known)) && v.Time <= t.Known[v.Cluster]
-	return known && v.Cluster != 0 && !inGap(t.Missing, v)
+	return known && v.Cluster != 0 && !inGap(t.Missing, v) || t.Had != nil && t.Had(v)
 }
 
 // behind reports whether the snapshot will catch up with what is here instead of this version.

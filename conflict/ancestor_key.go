@@ -132,7 +132,7 @@ func (t *Takeover) emit(op event.Op, kind event.Type, version event.Version) *ev
 	st := t.st
 	t.Emit = append(t.Emit, event.Mutation{
 		Op: op, Type: kind, Key: t.key, Version: version, Prev: st.Version, Floor: t.floor,
-		ExpireAt: t.expireAt, ExpiryVersion: t.expiryVersion, Command: takeoverName, Origin: &t.origin,
+		ExpireAt: t.expireAt, ExpiryVersion: t.expiryVersion, Command: TakeoverCommand, Origin: &t.origin,
 	})
 	out := &t.Emit[len(t.Emit)-1]
 	if st.Exists {
@@ -141,8 +141,8 @@ func (t *Takeover) emit(op event.Op, kind event.Type, version event.Version) *ev
 	return out
 }
 
-// takeoverName is the command name in mutations of a full sync.
-const takeoverName = "fullsync"
+// TakeoverCommand is the command name in mutations of a full sync.
+const TakeoverCommand = "fullsync"
 
 // generation returns a generation that the key never had.
 func (t *Takeover) generation() uint64 { return t.Env.Generation + uint64(len(t.Emit)) }
@@ -359,7 +359,7 @@ func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
 	if !o.Logged() {
 		return
 	}
-	m.Key, m.Origin, m.Command = t.key, &t.origin, takeoverName
+	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, All: all}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})
 }
@@ -370,7 +370,7 @@ func (t *Takeover) noteElement(o Outcome, m event.Mutation, e *Element) {
 		return
 	}
 	o.Register, o.Stored = RegisterElement, e.Version
-	m.Key, m.Origin, m.Command = t.key, &t.origin, takeoverName
+	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, Elements: []Element{*e}}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})
 }

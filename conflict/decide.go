@@ -266,7 +266,7 @@ func (r *decider) tooOld() bool {
 // old reports whether a register with this stored version may have been deleted after the mutation,
 // without a trace.
 func (r *decider) old(known event.Version) bool {
-	return known.IsZero() && r.m.Version.Time <= r.env.Watermark
+	return known.IsZero() && r.m.Version.Time <= r.env.Watermark && !r.env.Unseen
 }
 
 // key adds the outcome for the key's register, or for the mutation as a whole.

@@ -73,6 +73,9 @@ type Env struct {
 	// Watermark is the time (ns) at or below which tombstones don't exist. A full sync passes 0,
 	// because its rows may be older.
 	Watermark int64
+	// Unseen: the mutation isn't too old, even if it is below the watermark. Its cluster's changes
+	// of that time have never come here, so it is taken as a full sync would take it.
+	Unseen bool
 	// Reached returns the time (ns) up to which a cluster's changes have arrived. If nil, no
 	// mutation waits.
 	Reached func(event.ClusterNumber) int64

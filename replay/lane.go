@@ -172,7 +172,7 @@ func (l *lane) sealLocked() {
 		return
 	}
 	p.sealed, p.ready = true, true
-	p.to, p.time = l.to, l.w.mu.time
+	p.to, p.time, p.origins = l.to, l.w.mu.time, l.w.mu.origins
 	if p.chunk && !p.end {
 		if s := l.more(); bytes.Compare(s.covered, l.w.mu.complete) < 0 {
 			s.covered = l.w.mu.complete

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -19,6 +20,7 @@ type request struct {
 	// source's clock at to.
 	from, to store.MutationPosition
 	time     int64
+	origins  *replaypb.Origins // the source's, at to or earlier
 	// through is the last key that a chunk covers. end: the chunk covers all remaining keys.
 	through []byte
 	end     bool

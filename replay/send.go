@@ -131,7 +131,9 @@ func (w *Writer) resolve(l *lane, p *request) error {
 func (w *Writer) header(l *lane, p *request) *replaypb.Header {
 	h := &replaypb.Header{Namespace: w.sink.namespace, Partition: l.n, Sender: w.sender, Names: p.names}
 	if !p.chunk {
-		h.Covers = &replaypb.Header_Range{Range: &replaypb.RangeHeader{From: pbCursor(p.from), To: pbCursor(p.to), Time: p.time}}
+		h.Covers = &replaypb.Header_Range{Range: &replaypb.RangeHeader{
+			From: pbCursor(p.from), To: pbCursor(p.to), Time: p.time, Origins: p.origins,
+		}}
 		return h
 	}
 	h.Covers = &replaypb.Header_Chunk{Chunk: &replaypb.ChunkHeader{Base: pbPosition(w.snap.base), After: l.state.through, Through: p.through, End: p.end, Part: l.state.part}}

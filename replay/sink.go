@@ -27,6 +27,9 @@ type Moment struct {
 	// clock). Born is 0 if the history has everything that the partition ever wrote.
 	History event.History
 	Born    int64
+	// Origins says how far the partition had the changes of other clusters at Position. Nobody may
+	// change it. It is nil if the source runs an earlier release, and empty if it isn't known yet.
+	Origins *replaypb.Origins
 }
 
 // Confirmer calls the source cluster. A Client of the source is one.
@@ -184,7 +187,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	s.mu.Lock()
 	s.mu.writers = append(s.mu.writers, w)
 	s.mu.Unlock()
-	w.start(ctx)
+	w.start(ctx, at)
 	w.startLibraries(cut.Partitions)
 	return w, nil
 }

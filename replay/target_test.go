@@ -72,6 +72,7 @@ type room struct {
 
 // place is the checkpoint of a sender in a partition.
 type place struct {
+	origins *replaypb.Origins // of the last range
 	id      *replaypb.Sender
 	reached store.MutationPosition
 	time    int64
@@ -384,7 +385,7 @@ func (t *theTarget) apply(r *room, p *place, h *replaypb.Header, body []byte, sh
 	if to.Compare(p.reached) > 0 {
 		p.reached = to
 	}
-	p.time = max(p.time, h.GetRange().Time)
+	p.time, p.origins = max(p.time, h.GetRange().Time), h.GetRange().Origins
 	resp.Reached = pbCursor(p.reached)
 	return resp, nil
 }

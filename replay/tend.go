@@ -117,6 +117,12 @@ func (w *Writer) confirm(t *tending) {
 	w.confirmedLocked(t, least, err)
 	if err == nil && w.checkHistoryLocked(at.History) {
 		w.mu.moment = at
+		switch {
+		case at.Origins == nil:
+			w.mu.origins, w.mu.ahead = nil, Moment{}
+		case w.mu.ahead.Origins == nil: // a stream that lags would never reach the latest answer
+			w.mu.ahead = at
+		}
 		w.momentLocked()
 	}
 }

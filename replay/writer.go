@@ -70,6 +70,10 @@ type Writer struct {
 		// moment is the source's latest answer to Confirm. clocked: lanes have to be told its time.
 		moment  Moment
 		clocked bool
+		// origins are those of the last answer whose position the stream has reached. ahead is the
+		// oldest answer with origins that it hasn't reached.
+		origins *replaypb.Origins
+		ahead   Moment
 		trying  int // number of lanes that retry a call, plus one while confirmations fail
 		err     error
 		closed  bool
@@ -191,7 +195,11 @@ func lastComplete(c store.MutationPosition) event.Position {
 	return event.Position{Term: p.Term, Index: p.Index - 1}
 }
 
-func (w *Writer) start(ctx context.Context) {
+// start begins the periodic work. at is the source's first answer to Confirm.
+func (w *Writer) start(ctx context.Context, at Moment) {
+	if at.Origins != nil {
+		w.mu.origins, w.mu.ahead = &replaypb.Origins{}, at
+	}
 	w.ctx, w.stop = context.WithCancel(context.WithoutCancel(ctx))
 	w.work.Add(1)
 	go w.tend()
@@ -378,6 +386,7 @@ func (w *Writer) put(st *event.Stamp, ev *event.Event, names event.Names, big *l
 	}
 	w.mu.reached, w.mu.last = st.Position, st.Position
 	w.mu.time = max(w.mu.time, ev.Time+int64(max(len(ev.Mutations), 1))-1)
+	w.originsLocked()
 	w.mu.events++
 	w.mu.bytes += need
 	w.mu.marks.add(sample{position: st.Position, chain: st.Chain, time: ev.Time})
@@ -388,6 +397,15 @@ func (w *Writer) put(st *event.Stamp, ev *event.Event, names event.Names, big *l
 func (w *Writer) momentLocked() {
 	if m := w.mu.moment; m.Time > w.mu.time && m.Position.Compare(w.mu.reached) <= 0 {
 		w.mu.time, w.mu.clocked = m.Time, true
+	}
+	w.originsLocked()
+}
+
+// originsLocked takes the origins of an answer once the stream has come up to its position. Before
+// that they would vouch for changes that are still to be sent.
+func (w *Writer) originsLocked() {
+	if m := &w.mu.ahead; m.Origins != nil && m.Position.Compare(w.mu.reached) <= 0 {
+		w.mu.origins, *m = m.Origins, Moment{}
 	}
 }
 

@@ -365,6 +365,8 @@ const (
 	// of recent changes. cluster/store (library.go) draws both.
 	OwnLibraryVersion OwnKind = 14
 	OwnLibraryChange  OwnKind = 15
+	// OwnRelay describes the changes of third clusters that an OwnSender passes on.
+	OwnRelay OwnKind = 16
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

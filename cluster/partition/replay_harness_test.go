@@ -35,6 +35,7 @@ type stream struct {
 	from, to *cluster
 	id       store.SenderID
 	target   string // the target cluster's id
+	earlier  bool   // it sends no origins, like an earlier release
 }
 
 // flows starts a stream between two clusters that are taken to be equal.
@@ -106,8 +107,14 @@ func (s *stream) rangeFrom(from store.MutationPosition) *intake.Range {
 	if from.Done != store.AllDone && after.Index > 0 {
 		after.Index--
 	}
+	status, err := s.source().replica.ReplicationStatus()
+	must(s.t, err)
 	slices, names, last, clock := s.slices(after)
-	return &intake.Range{Sender: s.id, From: from, To: store.MutationPosition{Position: last, Done: store.AllDone}, Time: clock, Names: names, Slices: slices}
+	rng := &intake.Range{Sender: s.id, From: from, To: store.MutationPosition{Position: last, Done: store.AllDone}, Time: clock, Names: names, Slices: slices}
+	if !s.earlier {
+		rng.Origins = &status.Origins
+	}
+	return rng
 }
 
 func (s *stream) place() (at store.Sender) {
@@ -226,7 +233,7 @@ func countsIn(t *testing.T, row []byte) (c conflictCounts) {
 func (c *cluster) agreeOnRows() {
 	c.t.Helper()
 	own := func(m *member) (rows []string) {
-		for kind := event.OwnKind(1); kind < 16; kind++ {
+		for kind := event.OwnKind(1); kind <= event.OwnRelay; kind++ {
 			must(c.t, m.replica.store.Own(kind, func(id, value []byte) bool {
 				rows = append(rows, fmt.Sprintf("%d %x %x", kind, id, value))
 				return true

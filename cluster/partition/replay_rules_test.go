@@ -159,8 +159,10 @@ func TestReplayLeavesOut(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 		expect(t, "exists", b.do("exists", "mine", "another's", "its own", "k"), ":2\r\n")
+		_, err := b.leader().replica.Replay(t.Context(), third.next(third.place(), 100, nil))
+		must(t, err)
 		must(t, b.leader().replica.ForgetSender(t.Context(), third.id))
-		if got = s.sent(by(setBy("another's", "v", at(100, byC), event.Version{}), byC)); got.Applied != 1 {
+		if got = s.sent(by(setBy("another's", "v", at(101, byC), event.Version{}), byC)); got.Applied != 1 {
 			t.Errorf("when it comes no other way: %+v", got)
 		}
 	})

@@ -86,6 +86,9 @@ type Sender struct {
 	// Stream identifies one stream of a full sync's rows. It is the index of the last entry that
 	// was applied here when the stream began.
 	Stream uint64
+
+	// Relay is in a row of its own, of kind OwnRelay.
+	Relay Relay
 }
 
 // Partitioning returns how the sender's namespace is partitioned.

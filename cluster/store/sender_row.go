@@ -205,6 +205,9 @@ func visitSenders(r engine.Reader, visit func(SenderID, Sender) bool) error {
 		if err == nil {
 			err = readSenderHistory(r, key, &at)
 		}
+		if err == nil {
+			at.Relay, err = readRelay(r, key)
+		}
 		if err != nil {
 			return false, fmt.Errorf("sender %s: %w", id, err)
 		}
@@ -229,6 +232,9 @@ func readSender(r engine.Reader, id SenderID) (Sender, bool, error) {
 	at, err := decodeSender(row)
 	if err == nil {
 		err = readSenderHistory(r, SenderKey(id), &at)
+	}
+	if err == nil {
+		at.Relay, err = readRelay(r, SenderKey(id))
 	}
 	if err != nil {
 		return Sender{}, false, fmt.Errorf("sender %s: %w", id, err)

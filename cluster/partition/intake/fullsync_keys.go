@@ -86,7 +86,7 @@ func (c *chunkCall) open(b *Batch, at *store.Sender) (err error) {
 		}
 		c.take.Horizons, c.take.Known = append(c.take.Horizons, at.Sync.Watermarks[id]), append(c.take.Known, known)
 	}
-	if _, c.take.Told, err = r.peerAt(c.chunk.Sender.Cluster); err != nil {
+	if err := c.openWays(); err != nil {
 		return err
 	}
 	c.visited = 0
@@ -103,6 +103,18 @@ func (c *chunkCall) open(b *Batch, at *store.Sender) (err error) {
 		c.walk.Next() // the empty key is done
 	}
 	return nil
+}
+
+// openWays reads where this partition's changes go, and where those of others come from.
+func (c *chunkCall) openWays() (err error) {
+	c.take.Had, c.told, c.anyPeer = c.had, false, false
+	if c.origins, err = c.snap.Origins(c.r.opts.Cut); err != nil {
+		return err
+	}
+	return c.snap.Peers(func(cluster string, _ store.Peer) bool {
+		c.told, c.anyPeer = cluster == c.chunk.Sender.Cluster, true
+		return !c.told
+	})
 }
 
 // openGaps sets the spans of time from which clusters' changes may be missing, in the sender's
@@ -263,6 +275,7 @@ func (c *chunkCall) enter() error {
 	c.meta = append(c.meta[:0], m.Value...)
 	m.Value = c.meta
 	c.st = conflict.Stored{Meta: m, Exists: ok && m.Type != event.TypeNone, MadeAt: int64(m.Generation)}
+	c.take.Told = c.told || c.follows(m.Version)
 	if row := c.row(); row != nil {
 		c.take.CutText(row, &c.st)
 	}
@@ -362,6 +375,7 @@ func (c *chunkCall) move(b *Batch, at *store.Sender) {
 	if c.finished && c.chunk.End {
 		to = ended(&to)
 		to.RecoveredUntil = max(to.RecoveredUntil, r.pastOf(&sync))
+		to.Relay = r.relayAfterSync(c.chunk.Sender, &to, &sync)
 	} else {
 		c.moveThrough(&sync)
 		c.noteFirst(b, &sync)

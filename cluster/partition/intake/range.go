@@ -66,6 +66,8 @@ type Range struct {
 	// Time is the sender's hybrid clock at To (ns): all changes that it made up to then are in. 0
 	// if unknown.
 	Time int64
+	// Origins are the sender's, at To or earlier; nil if an earlier release sent the range.
+	Origins *Origins
 	// Names are the sender's cluster ids, by the numbers that the slices' versions use.
 	Names  event.Names
 	Slices []Slice

@@ -3,6 +3,7 @@ package intake
 import (
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -42,6 +43,11 @@ type term struct {
 	clusters   *Clusters
 	replicates bool                    // tombstones are kept
 	senders    map[string]*knownSender // as applied, by the key of their row
+	// sources indexes senders, and senderCounts counts them by cluster.
+	sources      sources
+	senderCounts map[string]int
+	forgotten    []store.Origin // as applied
+	recent       recentChanges
 	// moving holds the batches in flight, by the sender's or peer's row that they change.
 	moving   map[string]*Batch
 	patience map[string]patience
@@ -53,6 +59,7 @@ type term struct {
 func newTerm(c *Clusters) *term {
 	return &term{
 		clusters: c, senders: make(map[string]*knownSender), moving: make(map[string]*Batch),
+		sources: make(sources), senderCounts: make(map[string]int), recent: recentChanges{seed: maphash.MakeSeed()},
 		patience: make(map[string]patience), sending: make(map[string]bool),
 		conflicts: conflictLog{flying: make(map[string]flyingRow), keys: make(map[uint64]struct{}), sources: make(map[string]struct{})},
 	}
@@ -79,10 +86,16 @@ func (r Hooks) Begin(c *Clusters) error {
 }
 
 func (r *Receiver) readSenders() error {
-	return r.core.Store().Senders(func(id store.SenderID, at store.Sender) bool {
-		r.senders[senderRowKey(id)] = &knownSender{id: id, at: at}
+	err := r.core.Store().Senders(func(id store.SenderID, at store.Sender) bool {
+		r.updateSender(&move{rowKey: senderRowKey(id), to: &knownSender{id: id, at: at}})
 		return true
 	})
+	if err != nil {
+		return err
+	}
+	r.assumeSkips(r.sources)
+	r.forgotten, err = r.core.Store().Forgotten()
+	return err
 }
 
 // Wrote is called for each mutation that a client's command adds to the open batch. A write of the
@@ -110,6 +123,7 @@ func (r Hooks) Settle(b *Batch, applied bool) {
 // Tick does the periodic work. It is called while the replica serves as leader and writes may be
 // evaluated.
 func (r Hooks) Tick(now time.Time) error {
+	r.recent.age(now)
 	if err := r.trimConflicts(now); err != nil {
 		return err
 	}

@@ -58,6 +58,8 @@ type rangeCall struct {
 	brief bool
 	// again: a part of the range was written.
 	again bool
+	// skips notes the changes that were left to their origins.
+	skips []store.Skip
 	done  Replayed
 }
 
@@ -104,7 +106,7 @@ func (c *rangeCall) refusal(held *knownSender) error {
 	if c.rng.Life.follows(at) {
 		return refusal(RefusedHistory, at, "%s", anotherHistory(at, c.rng.Life))
 	}
-	if why := needsSync(at, r.core.Store().Watermark()); why != "" {
+	if why := r.sources.needsSync(at, r.core.Store().Watermark()); why != "" {
 		return refusal(RefusedNeedsSync, at, "%s", why)
 	}
 	if c.rng.From.Compare(at.Reached) > 0 {
@@ -157,6 +159,8 @@ type savepoint struct {
 	mutations, own int
 	decided        int                    // mutations of the range that are decided
 	reached        store.MutationPosition // the point up to which they are decided
+	time           int64                  // the sender's changes up to this time are decided; 0 if unknown
+	taken          int                    // length of replaying.taken
 	replayed       Replayed
 	counted        outcomes
 }
@@ -188,6 +192,6 @@ func (c *rangeCall) evaluate(b *Batch, at *store.Sender) (Ending, error) {
 func (p *replaying) savepoint(reached store.MutationPosition, decided int) savepoint {
 	return savepoint{
 		mutations: len(p.b.Event.Mutations), own: len(p.b.Event.Own), decided: decided,
-		reached: reached, replayed: p.replayed, counted: p.counted,
+		reached: reached, taken: len(p.taken), replayed: p.replayed, counted: p.counted,
 	}
 }

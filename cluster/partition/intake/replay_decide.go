@@ -43,7 +43,12 @@ func (c *rangeCall) decide(p *replaying, at *store.Sender, start savepoint) (end
 					return groups, false, nil
 				}
 			}
-			if err := c.one(p, at, s, m); err != nil {
+			if err := c.one(p, at, s, m); waits(err) && groups.decided > 0 {
+				// The change that it waits for may in turn wait for one of those before it.
+				c.r.rollbackTo(p.b, &groups)
+				groups.time = s.Event.Time - 1
+				return groups, false, nil
+			} else if err != nil {
 				return start, false, err
 			}
 			if p.b.Bytes > c.r.opts.MaxEventBytes {
@@ -73,40 +78,22 @@ func (c *rangeCall) one(p *replaying, at *store.Sender, s *Slice, m *event.Mutat
 	switch {
 	case m.Op == event.OpRange:
 		return refusal(RefusedNeedsSync, at, "%s removed a range of keys at %s, which isn't told key by key: its namespace didn't keep tombstones then", c.rng.Sender, s.Position)
-	case m.Expires(), c.r.otherWay(c.rng.Sender, m) && !c.r.recovered(c.rng.Sender, at, m):
+	case m.Expires():
 		p.replayed.Skipped++
 		return nil
 	}
-	if g, ok := at.RegionOf(m.Key); ok && s.Position.Compare(g.Base) <= 0 {
+	if g, ok := at.RegionOf(m.Key); ok && s.Position.Compare(g.Base) <= 0 || m.Origin != nil && c.otherWay(at, s, m) {
 		p.replayed.Skipped++
 		return nil
 	}
-	decided, err := p.one(m)
-	if err == nil && !decided {
-		err = c.r.wait(at, &p.d)
-	}
-	return err
-}
-
-// otherWay reports whether a mutation doesn't need this sender: it was made here, or by a cluster
-// that has senders of its own here. Each cluster's changes must arrive in one way only, or their
-// order would be lost.
-func (r *Receiver) otherWay(id store.SenderID, m *event.Mutation) bool {
-	if m.Origin == nil {
-		return false
-	}
-	if m.Origin.Cluster == r.clusters.Self {
-		return true
-	}
-	origin := r.clusters.names.ID(m.Origin.Cluster)
-	return origin != id.Cluster && r.sends(origin)
+	return c.decideOnce(p, at, m)
 }
 
 // recovered reports whether a mutation is a write from an earlier history of the sender's cluster,
 // which the cluster got back from a third one and which may never have arrived here. Only this
 // sender sends it, because all others regard it as the sender's own.
 func (r *Receiver) recovered(id store.SenderID, at *store.Sender, m *event.Mutation) bool {
-	return m.Origin.Cluster != r.clusters.Self && at.Gap.Has(m.Version.Time) && r.clusters.names.ID(m.Version.Cluster) == id.Cluster
+	return at.Gap.Has(m.Version.Time) && r.clusters.names.ID(m.Version.Cluster) == id.Cluster
 }
 
 // cut handles an event that is too large. If it had the event to itself, the range keeps the part
@@ -135,10 +122,16 @@ func (c *rangeCall) cut(b *Batch, start, end *savepoint) (Ending, error) {
 func (c *rangeCall) move(b *Batch, at *store.Sender, end *savepoint) {
 	r := c.r
 	to := asOfHistory(at, c.rng.Life, event.Gap{})
-	to.Reached = end.reached
+	to.Reached, to.Time = end.reached, max(to.Time, end.time)
+	to.Relay.Skips = r.sources.open(to.Relay.Skips)
+	for _, skip := range r.sources.open(c.skips) {
+		to.Relay.Skips = addSkip(to.Relay.Skips, skip)
+	}
 	if to.Reached == c.rng.To {
 		to.Time = max(to.Time, c.rng.Time)
+		r.learnOrigins(c.rng.Sender, &to.Relay, c.rng.Origins)
 	}
+	r.recent.add(r.replaying.taken[:end.taken], c.rng.Sender.Cluster)
 	past := true
 	for i := range to.Regions {
 		past = past && (store.MutationPosition{Position: to.Regions[i].Base, Done: store.AllDone}).Compare(to.Reached) <= 0

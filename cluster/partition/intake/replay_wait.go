@@ -1,6 +1,8 @@
 package intake
 
 import (
+	"bytes"
+	"errors"
 	"math"
 	"time"
 
@@ -12,26 +14,38 @@ import (
 // patience records that a change waits for an earlier change of another cluster.
 type patience struct {
 	since time.Time
-	upTo  int64 // time of the missing change
+	upTo  int64  // time of the missing change
+	key   []byte // its key
 }
 
-// reached returns the time up to which a cluster's changes are here: the minimum over its senders.
-// If the cluster has no senders here, or the wait for it has lasted long enough, that is the
-// maximum time, so that nothing waits for it.
+// reached returns the time up to which a cluster's changes of the current key are here. If they
+// don't come directly, relays bring them in order. Then, or if the wait for the cluster has lasted
+// long enough, that is the maximum time, so that nothing waits for it.
 func (p *replaying) reached(n event.ClusterNumber) int64 {
 	r := p.r
 	cluster := r.clusters.names.ID(n)
-	least, waited := r.reachedOf(cluster), r.patience[cluster]
-	switch {
+	switch waited := r.patience[cluster]; {
 	case waited.since.IsZero():
-	case least >= waited.upTo:
+	case r.reachedFor(cluster, waited.key) >= waited.upTo:
 		delete(r.patience, cluster)
 	case r.opts.Clock().Sub(waited.since) >= r.opts.Replication.Patience:
 		return math.MaxInt64
 	}
-	return least
+	return r.reachedFor(cluster, p.key)
 }
 
+// reachedFor returns the time of the cluster's sender that has a key. It returns the maximum time
+// if that sender has no checkpoint here.
+func (r *Receiver) reachedFor(cluster string, key []byte) int64 {
+	for _, held := range r.senders {
+		if held.id.Cluster == cluster && !held.at.Reached.Position.IsZero() && held.has(key) {
+			return held.at.Time
+		}
+	}
+	return math.MaxInt64
+}
+
+// reachedOf returns the minimum time of a cluster's senders that share keys with this partition.
 func (r *Receiver) reachedOf(cluster string) int64 {
 	least := int64(math.MaxInt64)
 	for _, held := range r.senders {
@@ -61,7 +75,7 @@ func (r *Receiver) sends(cluster string) bool {
 
 // wait refuses a range because a decision needs a change that isn't here, and starts to measure the
 // wait.
-func (r *Receiver) wait(at *store.Sender, d *conflict.Decision) error {
+func (r *Receiver) wait(at *store.Sender, d *conflict.Decision, key []byte) error {
 	for i := range d.Outcomes {
 		o := &d.Outcomes[i]
 		if o.Action != conflict.Wait {
@@ -72,9 +86,15 @@ func (r *Receiver) wait(at *store.Sender, d *conflict.Decision) error {
 			if r.patience == nil {
 				r.patience = make(map[string]patience)
 			}
-			r.patience[cluster] = patience{since: r.opts.Clock(), upTo: o.Prev.Time}
+			r.patience[cluster] = patience{since: r.opts.Clock(), upTo: o.Prev.Time, key: bytes.Clone(key)}
 		}
-		return refusal(RefusedWaits, at, "it builds upon a change that %s made at %d, of which the changes are here up to %d", cluster, o.Prev.Time, r.reachedOf(cluster))
+		return refusal(RefusedWaits, at, "it builds upon a change that %s made at %d, of which the changes are here up to %d", cluster, o.Prev.Time, r.reachedFor(cluster, key))
 	}
 	return nil
+}
+
+// waits reports whether an error is the refusal of wait.
+func waits(err error) bool {
+	refused, ok := errors.AsType[*ReplayError](err)
+	return ok && refused.Refusal == RefusedWaits
 }

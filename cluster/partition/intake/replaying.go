@@ -16,6 +16,7 @@ type replaying struct {
 	b        *Batch
 	env      conflict.Env
 	source   conflict.Place // of the current event
+	key      []byte         // of the current mutation
 	limit    int            // bytes of content that a record shows for each side of a conflict
 	d        conflict.Decision
 	st       conflict.Stored
@@ -29,12 +30,13 @@ type replaying struct {
 	grouped  bool   // the batch has a mutation of that group
 	counted  outcomes
 	replayed Replayed
+	taken    []uint64 // the relayed mutations that were decided, as recentChanges hashes them
 }
 
 // begin resets the state for a sender's mutations, which are decided into the batch.
 func (p *replaying) begin(r *Receiver, b *Batch, id store.SenderID) {
 	p.r, p.b, p.limit = r, b, r.opts.Replication.ContentLimit
-	p.counted, p.replayed = outcomes{}, Replayed{}
+	p.counted, p.replayed, p.taken = outcomes{}, Replayed{}, p.taken[:0]
 	p.source = conflict.Place{Cluster: id.Cluster, Partition: id.Partition}
 	p.env = conflict.Env{
 		Self: r.clusters.Self, Policy: r.opts.Replication.Policy, Watermark: r.core.Store().Watermark(), Reached: p.reached,
@@ -49,22 +51,18 @@ func (p *replaying) at(position event.Position) {
 	p.grouped = false
 }
 
-// one decides a mutation and writes the result. The mutation's versions must have this partition's
-// cluster numbers. If the decision has to wait, one returns false and has written nothing.
-func (p *replaying) one(m *event.Mutation) (bool, error) {
+// one decides a mutation, whose versions must have this partition's cluster numbers.
+func (p *replaying) one(m *event.Mutation) error {
 	if err := p.read(m); err != nil {
-		return false, fmt.Errorf("key %q: %w", clipKey(m.Key), err)
+		return fmt.Errorf("key %q: %w", clipKey(m.Key), err)
 	}
 	p.decide(m)
-	if p.d.Action == conflict.Wait {
-		return false, nil
-	}
-	return true, p.write(m)
+	return nil
 }
 
 // read reads the stored state, as far as the decision needs it.
 func (p *replaying) read(m *event.Mutation) error {
-	p.env.Names = p.r.clusters.names
+	p.env.Names, p.key = p.r.clusters.names, m.Key
 	p.parts.reuse()
 	p.st = conflict.Stored{}
 	meta, ok, err := p.r.core.Meta(m.Key)

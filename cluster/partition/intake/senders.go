@@ -33,6 +33,11 @@ type knownSender struct {
 	at store.Sender
 }
 
+// has reports whether a key belongs to the sender.
+func (s *knownSender) has(key []byte) bool {
+	return s.at.Partitions > 0 && s.at.Partitioning().PartitionOf(key) == s.id.Partition
+}
+
 // move is a batch's change of a shared row: a sender's, a peer's, or the conflict log's. No other
 // batch changes that row until this one is settled.
 type move struct {
@@ -42,6 +47,7 @@ type move struct {
 	// removed: the sender is forgotten. switches: the partition keeps tombstones from then on.
 	removed, switches bool
 	counted           outcomes
+	forgotten         []store.Origin // the new content, if the row is that of forgotten clusters
 }
 
 func senderRowKey(id store.SenderID) string { return "s" + string(store.SenderKey(id)) }
@@ -80,20 +86,28 @@ func (r *Receiver) AdoptSender(ctx context.Context, id store.SenderID, partition
 		}
 		at = asOfHistory(&at, life, event.Gap{})
 		at.Partitions, at.Hash, at.Reached, at.Time, at.Sync, at.Regions = partitions, hash, reached, time, nil, nil
+		at.Relay.Skips = nil
 		return at, nil
 	})
 }
 
 // ForgetSender removes a sender and its checkpoint, if it is known. Nothing waits for the sender
-// after that. If it comes back, it begins with a full sync. Errors are Replay's.
+// after that. If it comes back, it begins with a full sync. Other senders that have relayed changes
+// of it that never arrived need a full sync from then on. It is a barrier, because it changes their
+// rows. Errors are Replay's.
 func (r *Receiver) ForgetSender(ctx context.Context, id store.SenderID) error {
 	rowKey := senderRowKey(id)
-	return r.senderError(id, r.core.Run(ctx, r.task(Writes, rowKey, func() (Ending, error) {
+	return r.senderError(id, r.core.Run(ctx, r.task(Barrier, rowKey, func() (Ending, error) {
 		known := r.senders[rowKey]
 		if known == nil {
 			return Unchanged, nil
 		}
-		r.moveRow(r.core.Open(), move{rowKey: rowKey, to: known, removed: true}, store.SenderChange(id, nil))
+		b := r.core.Open()
+		if err := r.keepOrigins(b); err != nil {
+			return 0, err
+		}
+		r.closeSkips(b, id)
+		r.moveRow(b, move{rowKey: rowKey, to: known, removed: true}, store.SenderChange(id, nil))
 		return Written, nil
 	})))
 }
@@ -133,6 +147,9 @@ func (r *Receiver) writeSender(ctx context.Context, id store.SenderID, life Life
 		}
 		b := r.core.Open()
 		r.switchOn(b)
+		if held == nil {
+			r.dropForgotten(b, id.Cluster)
+		}
 		r.moveRow(b, move{rowKey: rowKey, to: &knownSender{id: id, at: to}, switches: true}, store.SenderChange(id, &to))
 		p = r.describeSender(&to, life)
 		return Written, nil
@@ -202,7 +219,7 @@ func refusal(why Refusal, at *store.Sender, format string, args ...any) *ReplayE
 // describeSender describes a sender's state as it counts for one history of the sender.
 func (r *Receiver) describeSender(at *store.Sender, life Life) SenderStatus {
 	watermark := r.core.Store().Watermark()
-	why, here := needsSync(at, watermark), *at
+	why, here := r.sources.needsSync(at, watermark), *at
 	if life.follows(at) {
 		why, here = anotherHistory(at, life), asOfHistory(at, life, event.Gap{})
 	}
@@ -212,7 +229,7 @@ func (r *Receiver) describeSender(at *store.Sender, life Life) SenderStatus {
 }
 
 // needsSync returns the reason why a sender can't continue from its checkpoint, or "" if it can.
-func needsSync(at *store.Sender, watermark int64) string {
+func (all sources) needsSync(at *store.Sender, watermark int64) string {
 	switch {
 	case at.Sync != nil:
 		return fmt.Sprintf("a full sync from %s is under way: rows are here up to key %q", at.Sync.Base, clipKey(at.Sync.Through))
@@ -221,7 +238,7 @@ func needsSync(at *store.Sender, watermark int64) string {
 	case at.Time < watermark:
 		return fmt.Sprintf("its place, %s at time %d, is from before the tombstone watermark, %d: what was deleted here since isn't known any more, and could come back", at.Reached, at.Time, watermark)
 	}
-	return ""
+	return all.lost(at)
 }
 
 func anotherHistory(at *store.Sender, life Life) string {
@@ -264,8 +281,13 @@ func (r *Receiver) moveRow(b *Batch, m move, row event.OwnChange) {
 	switch held := r.senders[m.rowKey]; {
 	case m.removed:
 		b.Put(store.SenderHistoryChange(m.to.id, nil))
+		b.Put(store.RelayChange(m.to.id, nil))
 	case m.to != nil && (held == nil || !held.at.SameHistory(&m.to.at)):
 		b.Put(store.SenderHistoryChange(m.to.id, &m.to.at))
+	}
+	if m.to != nil && !m.removed {
+		m.to.at.Relay.Checked = m.to.at.Time
+		b.Put(store.RelayChange(m.to.id, &m.to.at.Relay))
 	}
 	m.own = b.Put(row)
 	r.hold(b, m)
@@ -293,7 +315,11 @@ func (r *Receiver) settleMoves(b *Batch, applied bool) {
 			delete(r.moving, m.rowKey)
 		}
 		if !applied {
+			r.recent.old, r.recent.new = nil, nil // they may name changes of this batch
 			continue
+		}
+		if m.rowKey == forgottenRowKey {
+			r.forgotten = m.forgotten
 		}
 		r.outcomes.add(&m.counted)
 		r.replicates = r.replicates || m.switches
@@ -305,12 +331,20 @@ func (r *Receiver) settleMoves(b *Batch, applied bool) {
 
 // updateSender updates the leader's copy of a sender's state.
 func (r *Receiver) updateSender(m *move) {
-	if held := r.senders[m.rowKey]; m.removed || held == nil || held.at.Reached.Position.IsZero() {
+	id, held := m.to.id, r.senders[m.rowKey]
+	if m.removed || held == nil || held.at.Reached.Position.IsZero() || m.to.at.Reached.Position.IsZero() {
 		clear(r.sending)
 	}
 	if m.removed {
 		delete(r.senders, m.rowKey)
+		delete(r.sources, sourceOf(id))
+		if r.senderCounts[id.Cluster]--; r.senderCounts[id.Cluster] == 0 {
+			delete(r.senderCounts, id.Cluster)
+		}
 		return
 	}
-	r.senders[m.rowKey] = m.to
+	if held == nil {
+		r.senderCounts[id.Cluster]++
+	}
+	r.senders[m.rowKey], r.sources[sourceOf(id)] = m.to, m.to
 }

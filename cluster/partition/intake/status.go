@@ -2,6 +2,7 @@ package intake
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -16,6 +17,7 @@ type ReplicationStatus struct {
 	Watermark  int64
 	Senders    []SenderState // in order of id
 	Peers      []PeerState   // in order of id
+	Origins    Origins       // without those that are gone
 	// ConflictRows is the number of records in the conflict log, and ConflictBytes the size of all
 	// its rows. Diverged is the number of keys with an open record, counted once per source.
 	ConflictRows, ConflictBytes, Diverged uint64
@@ -30,6 +32,9 @@ type ReplicationStatus struct {
 type SenderState struct {
 	ID store.SenderID
 	store.Sender
+	Missing []Missing
+	// NeedsSync is the reason why the sender has to do a full sync, or empty.
+	NeedsSync string
 }
 
 // PeerState is a peer, and how far it has this partition's changes.
@@ -72,13 +77,14 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 		return p, err
 	}
 	p.Replicates = !since.IsZero()
-	err = snap.Senders(func(id store.SenderID, at store.Sender) bool {
-		p.Senders = append(p.Senders, SenderState{id, at})
-		return true
-	})
+	origins, err := snap.Origins(r.opts.Cut)
 	if err != nil {
 		return p, err
 	}
+	if p.Senders, err = r.senderStates(snap, origins, p.Watermark); err != nil {
+		return p, err
+	}
+	p.Origins = Origins{Time: state.Clock, Of: slices.DeleteFunc(origins, func(o store.Origin) bool { return o.Gone })}
 	err = snap.Peers(func(cluster string, at store.Peer) bool {
 		p.Peers = append(p.Peers, PeerState{cluster, at})
 		return true
@@ -89,6 +95,22 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	c, err := countsOf(s)
 	p.ConflictRows, p.ConflictBytes, p.Diverged = c.records, c.bytes(), c.diverged
 	return p, err
+}
+
+func (r *Receiver) senderStates(snap *store.Snapshot, origins []store.Origin, watermark int64) ([]SenderState, error) {
+	var states []SenderState
+	all := make(sources)
+	err := snap.Senders(func(id store.SenderID, at store.Sender) bool {
+		states, all[sourceOf(id)] = append(states, SenderState{ID: id, Sender: at}), &knownSender{id, at}
+		return true
+	})
+	r.assumeSkips(all)
+	for i := range states {
+		s := &states[i]
+		at := &all[sourceOf(s.ID)].at
+		s.Missing, s.NeedsSync = all.missing(at, origins), all.needsSync(at, watermark)
+	}
+	return states, err
 }
 
 // outcomes counts logged conflicts by conflict.Reason.

@@ -83,9 +83,9 @@ func (r *Receiver) remembers(now time.Time) bool {
 }
 
 // confirmedTime returns the time (ns) up to which the watermark may rise. Every peer has the
-// changes that were made here up to then, and the changes that every sender with keys of this
-// partition made up to then are here. A cluster that is further behind than TombstoneTTL needs a
-// full sync.
+// changes that were made here up to then. The changes up to then are here of every sender with keys
+// of this partition, and of every cluster that they relay. A cluster that is further behind than
+// TombstoneTTL needs a full sync.
 func (r *Receiver) confirmedTime(now time.Time) (int64, error) {
 	oldest := now.Add(-r.opts.Replication.TombstoneTTL).UnixNano()
 	least, met := int64(math.MaxInt64), false
@@ -95,7 +95,21 @@ func (r *Receiver) confirmedTime(now time.Time) (int64, error) {
 	}
 	err := r.core.Store().Peers(func(_ string, p store.Peer) bool { return take(p.Confirmed) })
 	if err == nil {
-		err = r.core.Store().Senders(func(id store.SenderID, s store.Sender) bool { return !r.shares(id, &s) || take(s.Time) })
+		err = r.core.Store().Senders(func(id store.SenderID, s store.Sender) bool {
+			if s.Relay.Reports { // since then it may have got origins that aren't known here
+				s.Time = min(s.Time, s.Relay.AsOf)
+			}
+			return !r.shares(id, &s) || take(s.Time)
+		})
+	}
+	if err != nil {
+		return 0, err
+	}
+	origins, err := r.origins()
+	for _, o := range origins {
+		if len(o.Via) > 0 && !o.Gone {
+			take(o.Time)
+		}
 	}
 	if !met {
 		least = now.Add(-watermarkAlone).UnixNano()

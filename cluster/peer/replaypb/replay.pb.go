@@ -149,7 +149,7 @@ func (x Problem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Kind.Descriptor instead.
 func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{36, 0}
+	return file_replay_proto_rawDescGZIP(), []int{39, 0}
 }
 
 type Position struct {
@@ -1118,10 +1118,12 @@ func (*Header_Chunk) isHeader_Covers() {}
 // RangeHeader: the range has every change in the sender's log after from, up to and including to,
 // that belongs to this partition.
 type RangeHeader struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          *Cursor                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            *Cursor                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Time          int64                  `protobuf:"fixed64,3,opt,name=time,proto3" json:"time,omitempty"` // every change up to this time (the sender's hybrid clock at to) is at or before to; 0 if unknown
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  *Cursor                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    *Cursor                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Time  int64                  `protobuf:"fixed64,3,opt,name=time,proto3" json:"time,omitempty"` // every change up to this time (the sender's hybrid clock at to) is at or before to; 0 if unknown
+	// The sender's origins at to, or earlier. Earlier releases send none.
+	Origins       *Origins `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1177,6 +1179,138 @@ func (x *RangeHeader) GetTime() int64 {
 	return 0
 }
 
+func (x *RangeHeader) GetOrigins() *Origins {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
+// Origins lists the other clusters whose changes a partition takes, directly or through relays.
+type Origins struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition's hybrid clock when the list was made. In a range, 0 means that the writer has no
+	// list yet.
+	Time          int64     `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`
+	Origins       []*Origin `protobuf:"bytes,2,rep,name=origins,proto3" json:"origins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origins) Reset() {
+	*x = Origins{}
+	mi := &file_replay_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origins) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origins) ProtoMessage() {}
+
+func (x *Origins) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origins.ProtoReflect.Descriptor instead.
+func (*Origins) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Origins) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Origins) GetOrigins() []*Origin {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
+type Origin struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The partition has all changes that the cluster made up to this time, except those in gap. 0
+	// until the first full sync is complete.
+	Time          int64    `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`
+	Gap           *Gap     `protobuf:"bytes,3,opt,name=gap,proto3" json:"gap,omitempty"`
+	Via           []string `protobuf:"bytes,4,rep,name=via,proto3" json:"via,omitempty"` // the relays on the shortest way, the nearest one last
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origin) Reset() {
+	*x = Origin{}
+	mi := &file_replay_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origin) ProtoMessage() {}
+
+func (x *Origin) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origin.ProtoReflect.Descriptor instead.
+func (*Origin) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Origin) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Origin) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Origin) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+func (x *Origin) GetVia() []string {
+	if x != nil {
+		return x.Via
+	}
+	return nil
+}
+
 // ChunkHeader: the chunk has the sender's keys after after, up to and including through, that
 // belong to this partition, from the snapshot at base.
 type ChunkHeader struct {
@@ -1194,7 +1328,7 @@ type ChunkHeader struct {
 
 func (x *ChunkHeader) Reset() {
 	*x = ChunkHeader{}
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1340,7 @@ func (x *ChunkHeader) String() string {
 func (*ChunkHeader) ProtoMessage() {}
 
 func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1353,7 @@ func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChunkHeader.ProtoReflect.Descriptor instead.
 func (*ChunkHeader) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{14}
+	return file_replay_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChunkHeader) GetBase() *Position {
@@ -1267,7 +1401,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1413,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1426,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{15}
+	return file_replay_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Range) GetSlices() []*Slice {
@@ -1315,7 +1449,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1461,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1474,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{16}
+	return file_replay_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Slice) GetTerm() uint64 {
@@ -1382,7 +1516,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1528,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1541,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{17}
+	return file_replay_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Chunk) GetEvents() [][]byte {
@@ -1431,7 +1565,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1577,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1590,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{18}
+	return file_replay_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ApplyResponse) GetReached() *Cursor {
@@ -1522,7 +1656,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1668,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1681,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{19}
+	return file_replay_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BeginRequest) GetNamespace() string {
@@ -1618,7 +1752,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1764,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1777,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{20}
+	return file_replay_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Gap) GetAfter() int64 {
@@ -1673,7 +1807,7 @@ type AdoptRequest struct {
 
 func (x *AdoptRequest) Reset() {
 	*x = AdoptRequest{}
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1819,7 @@ func (x *AdoptRequest) String() string {
 func (*AdoptRequest) ProtoMessage() {}
 
 func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1832,7 @@ func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRequest.ProtoReflect.Descriptor instead.
 func (*AdoptRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{21}
+	return file_replay_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AdoptRequest) GetNamespace() string {
@@ -1747,7 +1881,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1893,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1906,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{22}
+	return file_replay_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ForgetRequest) GetNamespace() string {
@@ -1804,7 +1938,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1950,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1963,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{23}
+	return file_replay_proto_rawDescGZIP(), []int{25}
 }
 
 type ConfirmRequest struct {
@@ -1845,7 +1979,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +1991,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +2004,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{24}
+	return file_replay_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ConfirmRequest) GetNamespace() string {
@@ -1917,13 +2051,14 @@ type ConfirmResponse struct {
 	Time          int64     `protobuf:"fixed64,3,opt,name=time,proto3" json:"time,omitempty"`
 	History       uint64    `protobuf:"fixed64,4,opt,name=history,proto3" json:"history,omitempty"` // the partition's own; see Sender
 	Born          int64     `protobuf:"fixed64,5,opt,name=born,proto3" json:"born,omitempty"`
+	Origins       *Origins  `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"` // at applied, or earlier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConfirmResponse) Reset() {
 	*x = ConfirmResponse{}
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2070,7 @@ func (x *ConfirmResponse) String() string {
 func (*ConfirmResponse) ProtoMessage() {}
 
 func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2083,7 @@ func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{25}
+	return file_replay_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ConfirmResponse) GetSince() *Position {
@@ -1986,6 +2121,13 @@ func (x *ConfirmResponse) GetBorn() int64 {
 	return 0
 }
 
+func (x *ConfirmResponse) GetOrigins() *Origins {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
 type PlacesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1996,7 +2138,7 @@ type PlacesRequest struct {
 
 func (x *PlacesRequest) Reset() {
 	*x = PlacesRequest{}
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2150,7 @@ func (x *PlacesRequest) String() string {
 func (*PlacesRequest) ProtoMessage() {}
 
 func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2163,7 @@ func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesRequest.ProtoReflect.Descriptor instead.
 func (*PlacesRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{26}
+	return file_replay_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PlacesRequest) GetNamespace() string {
@@ -2054,13 +2196,14 @@ type PlacesResponse struct {
 	LastEvent     *Position              `protobuf:"bytes,12,opt,name=last_event,json=lastEvent,proto3" json:"last_event,omitempty"`
 	History       uint64                 `protobuf:"fixed64,13,opt,name=history,proto3" json:"history,omitempty"` // the partition's own; see Sender
 	Born          int64                  `protobuf:"fixed64,14,opt,name=born,proto3" json:"born,omitempty"`
+	Origins       *Origins               `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlacesResponse) Reset() {
 	*x = PlacesResponse{}
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2215,7 @@ func (x *PlacesResponse) String() string {
 func (*PlacesResponse) ProtoMessage() {}
 
 func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2228,7 @@ func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesResponse.ProtoReflect.Descriptor instead.
 func (*PlacesResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{27}
+	return file_replay_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PlacesResponse) GetCluster() string {
@@ -2186,6 +2329,13 @@ func (x *PlacesResponse) GetBorn() int64 {
 	return 0
 }
 
+func (x *PlacesResponse) GetOrigins() *Origins {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
 type SenderPlace struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sender        *Sender                `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
@@ -2193,13 +2343,15 @@ type SenderPlace struct {
 	Time          int64                  `protobuf:"fixed64,3,opt,name=time,proto3" json:"time,omitempty"`
 	Base          *Position              `protobuf:"bytes,4,opt,name=base,proto3" json:"base,omitempty"` // of a full sync in progress
 	Through       []byte                 `protobuf:"bytes,5,opt,name=through,proto3" json:"through,omitempty"`
+	Missing       []*Missing             `protobuf:"bytes,70,rep,name=missing,proto3" json:"missing,omitempty"`
+	NeedsSync     string                 `protobuf:"bytes,71,opt,name=needs_sync,json=needsSync,proto3" json:"needs_sync,omitempty"` // why the sender has to do a full sync; empty if it doesn't
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SenderPlace) Reset() {
 	*x = SenderPlace{}
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2363,7 @@ func (x *SenderPlace) String() string {
 func (*SenderPlace) ProtoMessage() {}
 
 func (x *SenderPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2376,7 @@ func (x *SenderPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPlace.ProtoReflect.Descriptor instead.
 func (*SenderPlace) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{28}
+	return file_replay_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SenderPlace) GetSender() *Sender {
@@ -2262,6 +2414,83 @@ func (x *SenderPlace) GetThrough() []byte {
 	return nil
 }
 
+func (x *SenderPlace) GetMissing() []*Missing {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *SenderPlace) GetNeedsSync() string {
+	if x != nil {
+		return x.NeedsSync
+	}
+	return ""
+}
+
+// Missing describes changes that a sender has and the partition lacks. The partition skipped them,
+// because their origin sends its changes directly. If the origin is forgotten, the sender brings
+// them in a full sync.
+type Missing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // the origin
+	Latest        int64                  `protobuf:"fixed64,2,opt,name=latest,proto3" json:"latest,omitempty"` // the time of the last of them
+	Have          int64                  `protobuf:"fixed64,3,opt,name=have,proto3" json:"have,omitempty"`     // the origin's changes are here up to this time
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Missing) Reset() {
+	*x = Missing{}
+	mi := &file_replay_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Missing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Missing) ProtoMessage() {}
+
+func (x *Missing) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Missing.ProtoReflect.Descriptor instead.
+func (*Missing) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Missing) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Missing) GetLatest() int64 {
+	if x != nil {
+		return x.Latest
+	}
+	return 0
+}
+
+func (x *Missing) GetHave() int64 {
+	if x != nil {
+		return x.Have
+	}
+	return 0
+}
+
 type Peer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -2272,7 +2501,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2513,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2526,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{29}
+	return file_replay_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Peer) GetCluster() string {
@@ -2330,7 +2559,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2571,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2584,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{30}
+	return file_replay_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Filter) GetTables() []string {
@@ -2427,7 +2656,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2668,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2681,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{31}
+	return file_replay_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -2499,7 +2728,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2511,7 +2740,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2524,7 +2753,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{32}
+	return file_replay_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListResponse) GetRows() []*Row {
@@ -2545,7 +2774,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2786,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2799,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{33}
+	return file_replay_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Row) GetId() []byte {
@@ -2599,7 +2828,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2840,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2853,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{34}
+	return file_replay_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PurgeRequest) GetNamespace() string {
@@ -2664,7 +2893,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2905,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2918,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{35}
+	return file_replay_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PurgeResponse) GetRemoved() uint64 {
@@ -2712,7 +2941,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2724,7 +2953,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2737,7 +2966,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{36}
+	return file_replay_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Problem) GetKind() Problem_Kind {
@@ -2860,11 +3089,20 @@ const file_replay_proto_rawDesc = "" +
 	"\bEncoding\x12\t\n" +
 	"\x05PLAIN\x10\x00\x12\b\n" +
 	"\x04ZSTD\x10\x01B\b\n" +
-	"\x06covers\"w\n" +
+	"\x06covers\"\xab\x01\n" +
 	"\vRangeHeader\x12+\n" +
 	"\x04from\x18\x01 \x01(\v2\x17.zankv.replay.v1.CursorR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\x02to\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x10R\x04time\"\x92\x01\n" +
+	"\x04time\x18\x03 \x01(\x10R\x04time\x122\n" +
+	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"P\n" +
+	"\aOrigins\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x10R\x04time\x121\n" +
+	"\aorigins\x18\x02 \x03(\v2\x17.zankv.replay.v1.OriginR\aorigins\"p\n" +
+	"\x06Origin\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\x12&\n" +
+	"\x03gap\x18\x03 \x01(\v2\x14.zankv.replay.v1.GapR\x03gap\x12\x10\n" +
+	"\x03via\x18\x04 \x03(\tR\x03via\"\x92\x01\n" +
 	"\vChunkHeader\x12-\n" +
 	"\x04base\x18\x01 \x01(\v2\x19.zankv.replay.v1.PositionR\x04base\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\x12\x18\n" +
@@ -2921,16 +3159,17 @@ const file_replay_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
 	"\x04peer\x18\x03 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x16\n" +
-	"\x06remove\x18\x05 \x01(\bR\x06remove\"\xb9\x01\n" +
+	"\x06remove\x18\x05 \x01(\bR\x06remove\"\xed\x01\n" +
 	"\x0fConfirmResponse\x12/\n" +
 	"\x05since\x18\x01 \x01(\v2\x19.zankv.replay.v1.PositionR\x05since\x123\n" +
 	"\aapplied\x18\x02 \x01(\v2\x19.zankv.replay.v1.PositionR\aapplied\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x10R\x04time\x12\x18\n" +
 	"\ahistory\x18\x04 \x01(\x06R\ahistory\x12\x12\n" +
-	"\x04born\x18\x05 \x01(\x10R\x04born\"K\n" +
+	"\x04born\x18\x05 \x01(\x10R\x04born\x122\n" +
+	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"K\n" +
 	"\rPlacesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\rR\tpartition\"\xf4\x04\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\"\xa8\x05\n" +
 	"\x0ePlacesResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aleading\x18\x02 \x01(\bR\aleading\x12\x1e\n" +
@@ -2949,16 +3188,24 @@ const file_replay_proto_rawDesc = "" +
 	"\n" +
 	"last_event\x18\f \x01(\v2\x19.zankv.replay.v1.PositionR\tlastEvent\x12\x18\n" +
 	"\ahistory\x18\r \x01(\x06R\ahistory\x12\x12\n" +
-	"\x04born\x18\x0e \x01(\x10R\x04born\x1a;\n" +
+	"\x04born\x18\x0e \x01(\x10R\x04born\x122\n" +
+	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\x1a;\n" +
 	"\rOutcomesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xce\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x02\n" +
 	"\vSenderPlace\x12/\n" +
 	"\x06sender\x18\x01 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\x121\n" +
 	"\areached\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x10R\x04time\x12-\n" +
 	"\x04base\x18\x04 \x01(\v2\x19.zankv.replay.v1.PositionR\x04base\x12\x18\n" +
-	"\athrough\x18\x05 \x01(\fR\athrough\">\n" +
+	"\athrough\x18\x05 \x01(\fR\athrough\x122\n" +
+	"\amissing\x18F \x03(\v2\x18.zankv.replay.v1.MissingR\amissing\x12\x1d\n" +
+	"\n" +
+	"needs_sync\x18G \x01(\tR\tneedsSync\"O\n" +
+	"\aMissing\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
+	"\x06latest\x18\x02 \x01(\x10R\x06latest\x12\x12\n" +
+	"\x04have\x18\x03 \x01(\x10R\x04have\">\n" +
 	"\x04Peer\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tconfirmed\x18\x02 \x01(\x10R\tconfirmed\"\xc2\x01\n" +
@@ -3037,7 +3284,7 @@ func file_replay_proto_rawDescGZIP() []byte {
 }
 
 var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_replay_proto_goTypes = []any{
 	(Header_Encoding)(0),         // 0: zankv.replay.v1.Header.Encoding
 	(Problem_Kind)(0),            // 1: zankv.replay.v1.Problem.Kind
@@ -3055,104 +3302,113 @@ var file_replay_proto_goTypes = []any{
 	(*ApplyRequest)(nil),         // 13: zankv.replay.v1.ApplyRequest
 	(*Header)(nil),               // 14: zankv.replay.v1.Header
 	(*RangeHeader)(nil),          // 15: zankv.replay.v1.RangeHeader
-	(*ChunkHeader)(nil),          // 16: zankv.replay.v1.ChunkHeader
-	(*Range)(nil),                // 17: zankv.replay.v1.Range
-	(*Slice)(nil),                // 18: zankv.replay.v1.Slice
-	(*Chunk)(nil),                // 19: zankv.replay.v1.Chunk
-	(*ApplyResponse)(nil),        // 20: zankv.replay.v1.ApplyResponse
-	(*BeginRequest)(nil),         // 21: zankv.replay.v1.BeginRequest
-	(*Gap)(nil),                  // 22: zankv.replay.v1.Gap
-	(*AdoptRequest)(nil),         // 23: zankv.replay.v1.AdoptRequest
-	(*ForgetRequest)(nil),        // 24: zankv.replay.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 25: zankv.replay.v1.ForgetResponse
-	(*ConfirmRequest)(nil),       // 26: zankv.replay.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),      // 27: zankv.replay.v1.ConfirmResponse
-	(*PlacesRequest)(nil),        // 28: zankv.replay.v1.PlacesRequest
-	(*PlacesResponse)(nil),       // 29: zankv.replay.v1.PlacesResponse
-	(*SenderPlace)(nil),          // 30: zankv.replay.v1.SenderPlace
-	(*Peer)(nil),                 // 31: zankv.replay.v1.Peer
-	(*Filter)(nil),               // 32: zankv.replay.v1.Filter
-	(*ListRequest)(nil),          // 33: zankv.replay.v1.ListRequest
-	(*ListResponse)(nil),         // 34: zankv.replay.v1.ListResponse
-	(*Row)(nil),                  // 35: zankv.replay.v1.Row
-	(*PurgeRequest)(nil),         // 36: zankv.replay.v1.PurgeRequest
-	(*PurgeResponse)(nil),        // 37: zankv.replay.v1.PurgeResponse
-	(*Problem)(nil),              // 38: zankv.replay.v1.Problem
-	nil,                          // 39: zankv.replay.v1.TopologyResponse.DatabasesEntry
-	nil,                          // 40: zankv.replay.v1.Node.NamespacePortsEntry
-	nil,                          // 41: zankv.replay.v1.BeginRequest.HorizonsEntry
-	nil,                          // 42: zankv.replay.v1.BeginRequest.GapsEntry
-	nil,                          // 43: zankv.replay.v1.PlacesResponse.OutcomesEntry
+	(*Origins)(nil),              // 16: zankv.replay.v1.Origins
+	(*Origin)(nil),               // 17: zankv.replay.v1.Origin
+	(*ChunkHeader)(nil),          // 18: zankv.replay.v1.ChunkHeader
+	(*Range)(nil),                // 19: zankv.replay.v1.Range
+	(*Slice)(nil),                // 20: zankv.replay.v1.Slice
+	(*Chunk)(nil),                // 21: zankv.replay.v1.Chunk
+	(*ApplyResponse)(nil),        // 22: zankv.replay.v1.ApplyResponse
+	(*BeginRequest)(nil),         // 23: zankv.replay.v1.BeginRequest
+	(*Gap)(nil),                  // 24: zankv.replay.v1.Gap
+	(*AdoptRequest)(nil),         // 25: zankv.replay.v1.AdoptRequest
+	(*ForgetRequest)(nil),        // 26: zankv.replay.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 27: zankv.replay.v1.ForgetResponse
+	(*ConfirmRequest)(nil),       // 28: zankv.replay.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),      // 29: zankv.replay.v1.ConfirmResponse
+	(*PlacesRequest)(nil),        // 30: zankv.replay.v1.PlacesRequest
+	(*PlacesResponse)(nil),       // 31: zankv.replay.v1.PlacesResponse
+	(*SenderPlace)(nil),          // 32: zankv.replay.v1.SenderPlace
+	(*Missing)(nil),              // 33: zankv.replay.v1.Missing
+	(*Peer)(nil),                 // 34: zankv.replay.v1.Peer
+	(*Filter)(nil),               // 35: zankv.replay.v1.Filter
+	(*ListRequest)(nil),          // 36: zankv.replay.v1.ListRequest
+	(*ListResponse)(nil),         // 37: zankv.replay.v1.ListResponse
+	(*Row)(nil),                  // 38: zankv.replay.v1.Row
+	(*PurgeRequest)(nil),         // 39: zankv.replay.v1.PurgeRequest
+	(*PurgeResponse)(nil),        // 40: zankv.replay.v1.PurgeResponse
+	(*Problem)(nil),              // 41: zankv.replay.v1.Problem
+	nil,                          // 42: zankv.replay.v1.TopologyResponse.DatabasesEntry
+	nil,                          // 43: zankv.replay.v1.Node.NamespacePortsEntry
+	nil,                          // 44: zankv.replay.v1.BeginRequest.HorizonsEntry
+	nil,                          // 45: zankv.replay.v1.BeginRequest.GapsEntry
+	nil,                          // 46: zankv.replay.v1.PlacesResponse.OutcomesEntry
 }
 var file_replay_proto_depIdxs = []int32{
 	2,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
 	9,  // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
 	10, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
-	39, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
-	40, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
+	42, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
+	43, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
 	4,  // 5: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
 	3,  // 6: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
 	2,  // 7: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
 	14, // 8: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
 	4,  // 9: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
 	15, // 10: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
-	16, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
+	18, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
 	0,  // 12: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
 	3,  // 13: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
 	3,  // 14: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
-	2,  // 15: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
-	18, // 16: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
-	3,  // 17: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
-	4,  // 18: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 19: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
-	41, // 20: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
-	42, // 21: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
-	4,  // 22: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 23: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
-	4,  // 24: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 25: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
-	2,  // 26: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
-	30, // 27: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
-	31, // 28: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
-	43, // 29: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
-	2,  // 30: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
-	2,  // 31: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
-	4,  // 32: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 33: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 34: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	32, // 35: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	35, // 36: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	32, // 37: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
-	1,  // 38: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	12, // 39: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	22, // 40: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
-	5,  // 41: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	7,  // 42: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
-	11, // 43: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	13, // 44: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	21, // 45: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	23, // 46: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	24, // 47: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	26, // 48: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	28, // 49: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	33, // 50: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	36, // 51: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 52: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	8,  // 53: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
-	12, // 54: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	20, // 55: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	12, // 56: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	12, // 57: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	25, // 58: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	27, // 59: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	29, // 60: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	34, // 61: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	37, // 62: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	52, // [52:63] is the sub-list for method output_type
-	41, // [41:52] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	16, // 15: zankv.replay.v1.RangeHeader.origins:type_name -> zankv.replay.v1.Origins
+	17, // 16: zankv.replay.v1.Origins.origins:type_name -> zankv.replay.v1.Origin
+	24, // 17: zankv.replay.v1.Origin.gap:type_name -> zankv.replay.v1.Gap
+	2,  // 18: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
+	20, // 19: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
+	3,  // 20: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
+	4,  // 21: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 22: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
+	44, // 23: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
+	45, // 24: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
+	4,  // 25: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 26: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
+	4,  // 27: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 28: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
+	2,  // 29: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
+	16, // 30: zankv.replay.v1.ConfirmResponse.origins:type_name -> zankv.replay.v1.Origins
+	32, // 31: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
+	34, // 32: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
+	46, // 33: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
+	2,  // 34: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
+	2,  // 35: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
+	16, // 36: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
+	4,  // 37: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 38: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 39: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
+	33, // 40: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
+	35, // 41: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	38, // 42: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	35, // 43: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	1,  // 44: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
+	12, // 45: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	24, // 46: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	5,  // 47: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
+	7,  // 48: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
+	11, // 49: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	13, // 50: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	23, // 51: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	25, // 52: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	26, // 53: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	28, // 54: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	30, // 55: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	36, // 56: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	39, // 57: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 58: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	8,  // 59: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	12, // 60: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	22, // 61: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	12, // 62: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	12, // 63: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	27, // 64: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	29, // 65: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	31, // 66: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	37, // 67: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	40, // 68: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	58, // [58:69] is the sub-list for method output_type
+	47, // [47:58] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_replay_proto_init() }
@@ -3170,7 +3426,7 @@ func file_replay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_proto_rawDesc), len(file_replay_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

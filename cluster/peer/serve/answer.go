@@ -118,6 +118,7 @@ func (s *Server) placesPB(p *intake.ReplicationStatus) *replaypb.PlacesResponse 
 		Cluster: s.dir.Cluster(), Leading: p.Leading, Replicates: p.Replicates, Watermark: p.Watermark,
 		ConflictRows: p.ConflictRows, ConflictBytes: p.ConflictBytes, Diverged: p.Diverged, Outcomes: p.Outcomes,
 		Applied: positionPB(p.Applied), LastEvent: positionPB(p.LastEvent), History: uint64(p.Life.History), Born: p.Life.Born,
+		Origins: originsPB(&p.Origins),
 	}
 	for i := range p.Senders {
 		one := &p.Senders[i]
@@ -126,7 +127,10 @@ func (s *Server) placesPB(p *intake.ReplicationStatus) *replaypb.PlacesResponse 
 				Cluster: one.ID.Cluster, Namespace: one.ID.Namespace, Partition: one.ID.Partition, Partitions: one.Partitions, Hash: one.Hash,
 				History: uint64(one.History),
 			},
-			Reached: cursorPB(one.Reached), Time: one.Time,
+			Reached: cursorPB(one.Reached), Time: one.Time, NeedsSync: one.NeedsSync,
+		}
+		for _, m := range one.Missing {
+			pb.Missing = append(pb.Missing, &replaypb.Missing{Cluster: m.Cluster, Latest: m.Latest, Have: m.Have})
 		}
 		if one.Sync != nil {
 			pb.Base, pb.Through = positionPB(firstBase(&one.Sender)), one.Sync.Through

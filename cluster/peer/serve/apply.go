@@ -143,6 +143,7 @@ func (c *call) slices(h *replaypb.RangeHeader) (done intake.Replayed, err error)
 		return done, err
 	}
 	r := &intake.Range{Sender: c.sender, Life: lifeOf(c.header.Sender), From: cursorOf(h.From), To: cursorOf(h.To), Time: h.Time, Names: c.names()}
+	r.Origins = originsOf(h.Origins)
 	d := decoder{names: r.Names}
 	if r.Slices, err = d.slices(c.plain, &count); err != nil {
 		return done, err

@@ -18,7 +18,7 @@ const (
 	// maxKey limits the keys in a chunk's header. The longest possible key has 64 KiB; the rest is
 	// a reserve.
 	maxKey = 128 << 10
-	// maxHorizons limits the number of clusters in a Begin.
+	// maxHorizons limits the number of clusters in a Begin, and in a range's origins.
 	maxHorizons = 1024
 )
 
@@ -91,6 +91,7 @@ func checkCovers(h *replaypb.Header) error {
 		if to.Compare(from) < 0 || to.Position.IsZero() {
 			return malformed("a range from %s to %s", from, to)
 		}
+		return checkOrigins(c.Range.GetOrigins())
 	case *replaypb.Header_Chunk:
 		if len(c.Chunk.GetAfter()) > maxKey || len(c.Chunk.GetThrough()) > maxKey {
 			return malformed("a chunk between keys of %d and %d bytes", len(c.Chunk.GetAfter()), len(c.Chunk.GetThrough()))

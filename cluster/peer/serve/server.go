@@ -267,6 +267,11 @@ func (s *Server) Confirm(ctx context.Context, req *replaypb.ConfirmRequest) (*re
 	if err != nil {
 		return nil, s.answer(t.problem(err))
 	}
+	// The origins are read first, so that they hold at the applied position.
+	status, err := t.ReplicationStatus()
+	if err != nil {
+		return nil, s.answer(t.problem(err))
+	}
 	// Every change up to the state's clock is at its applied position or before it, whoever leads
 	// afterwards.
 	at, ok := t.State()
@@ -275,6 +280,7 @@ func (s *Server) Confirm(ctx context.Context, req *replaypb.ConfirmRequest) (*re
 	}
 	return &replaypb.ConfirmResponse{
 		Since: positionPB(since), Applied: positionPB(at.Applied), Time: at.Clock, History: uint64(at.History), Born: at.Born,
+		Origins: originsPB(&status.Origins),
 	}, nil
 }
 
