@@ -2,7 +2,6 @@ package intake
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -15,9 +14,10 @@ type ReplicationStatus struct {
 	Leading    bool
 	Replicates bool
 	Watermark  int64
-	Senders    []SenderState // in order of id
-	Peers      []PeerState   // in order of id
-	Origins    Origins       // without those that are gone
+	Senders    []SenderState  // in order of id
+	Peers      []PeerState    // in order of id
+	Origins    Origins        // without those that are gone
+	Forgotten  []store.Origin // those that are gone
 	// ConflictRows is the number of records in the conflict log, and ConflictBytes the size of all
 	// its rows. Diverged is the number of keys with an open record, counted once per source.
 	ConflictRows, ConflictBytes, Diverged uint64
@@ -84,7 +84,14 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	if p.Senders, err = r.senderStates(snap, origins, p.Watermark); err != nil {
 		return p, err
 	}
-	p.Origins = Origins{Time: state.Clock, Of: slices.DeleteFunc(origins, func(o store.Origin) bool { return o.Gone })}
+	p.Origins.Time = state.Clock
+	for _, o := range origins {
+		if o.Gone {
+			p.Forgotten = append(p.Forgotten, o)
+		} else {
+			p.Origins.Of = append(p.Origins.Of, o)
+		}
+	}
 	err = snap.Peers(func(cluster string, at store.Peer) bool {
 		p.Peers = append(p.Peers, PeerState{cluster, at})
 		return true

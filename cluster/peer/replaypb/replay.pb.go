@@ -2197,6 +2197,7 @@ type PlacesResponse struct {
 	History       uint64                 `protobuf:"fixed64,13,opt,name=history,proto3" json:"history,omitempty"` // the partition's own; see Sender
 	Born          int64                  `protobuf:"fixed64,14,opt,name=born,proto3" json:"born,omitempty"`
 	Origins       *Origins               `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"`
+	Forgotten     []*Origin              `protobuf:"bytes,71,rep,name=forgotten,proto3" json:"forgotten,omitempty"` // clusters of which no more changes are expected
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2332,6 +2333,13 @@ func (x *PlacesResponse) GetBorn() int64 {
 func (x *PlacesResponse) GetOrigins() *Origins {
 	if x != nil {
 		return x.Origins
+	}
+	return nil
+}
+
+func (x *PlacesResponse) GetForgotten() []*Origin {
+	if x != nil {
+		return x.Forgotten
 	}
 	return nil
 }
@@ -3169,7 +3177,7 @@ const file_replay_proto_rawDesc = "" +
 	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"K\n" +
 	"\rPlacesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\rR\tpartition\"\xa8\x05\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\"\xdf\x05\n" +
 	"\x0ePlacesResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aleading\x18\x02 \x01(\bR\aleading\x12\x1e\n" +
@@ -3189,7 +3197,8 @@ const file_replay_proto_rawDesc = "" +
 	"last_event\x18\f \x01(\v2\x19.zankv.replay.v1.PositionR\tlastEvent\x12\x18\n" +
 	"\ahistory\x18\r \x01(\x06R\ahistory\x12\x12\n" +
 	"\x04born\x18\x0e \x01(\x10R\x04born\x122\n" +
-	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\x1a;\n" +
+	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\x125\n" +
+	"\tforgotten\x18G \x03(\v2\x17.zankv.replay.v1.OriginR\tforgotten\x1a;\n" +
 	"\rOutcomesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x02\n" +
@@ -3372,43 +3381,44 @@ var file_replay_proto_depIdxs = []int32{
 	2,  // 34: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
 	2,  // 35: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
 	16, // 36: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
-	4,  // 37: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 38: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 39: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	33, // 40: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
-	35, // 41: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	38, // 42: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	35, // 43: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
-	1,  // 44: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	12, // 45: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	24, // 46: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
-	5,  // 47: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	7,  // 48: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
-	11, // 49: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	13, // 50: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	23, // 51: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	25, // 52: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	26, // 53: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	28, // 54: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	30, // 55: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	36, // 56: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	39, // 57: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 58: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	8,  // 59: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
-	12, // 60: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	22, // 61: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	12, // 62: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	12, // 63: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	27, // 64: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	29, // 65: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	31, // 66: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	37, // 67: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	40, // 68: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	58, // [58:69] is the sub-list for method output_type
-	47, // [47:58] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	17, // 37: zankv.replay.v1.PlacesResponse.forgotten:type_name -> zankv.replay.v1.Origin
+	4,  // 38: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 39: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 40: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
+	33, // 41: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
+	35, // 42: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	38, // 43: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	35, // 44: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	1,  // 45: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
+	12, // 46: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	24, // 47: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	5,  // 48: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
+	7,  // 49: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
+	11, // 50: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	13, // 51: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	23, // 52: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	25, // 53: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	26, // 54: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	28, // 55: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	30, // 56: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	36, // 57: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	39, // 58: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 59: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	8,  // 60: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	12, // 61: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	22, // 62: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	12, // 63: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	12, // 64: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	27, // 65: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	29, // 66: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	31, // 67: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	37, // 68: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	40, // 69: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	59, // [59:70] is the sub-list for method output_type
+	48, // [48:59] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_replay_proto_init() }

@@ -118,7 +118,7 @@ func (s *Server) placesPB(p *intake.ReplicationStatus) *replaypb.PlacesResponse 
 		Cluster: s.dir.Cluster(), Leading: p.Leading, Replicates: p.Replicates, Watermark: p.Watermark,
 		ConflictRows: p.ConflictRows, ConflictBytes: p.ConflictBytes, Diverged: p.Diverged, Outcomes: p.Outcomes,
 		Applied: positionPB(p.Applied), LastEvent: positionPB(p.LastEvent), History: uint64(p.Life.History), Born: p.Life.Born,
-		Origins: originsPB(&p.Origins),
+		Origins: originsPB(&p.Origins), Forgotten: originListPB(p.Forgotten),
 	}
 	for i := range p.Senders {
 		one := &p.Senders[i]

@@ -41,13 +41,16 @@ func originsPB(all *intake.Origins) *replaypb.Origins {
 	if all.Time == 0 {
 		return nil
 	}
-	pb := &replaypb.Origins{Time: all.Time}
-	for _, o := range all.Of {
+	return &replaypb.Origins{Time: all.Time, Origins: originListPB(all.Of)}
+}
+
+func originListPB(origins []store.Origin) (pb []*replaypb.Origin) {
+	for _, o := range origins {
 		one := &replaypb.Origin{Cluster: o.Cluster, Time: o.Time, Via: o.Via}
 		if o.Gap != (event.Gap{}) {
 			one.Gap = &replaypb.Gap{After: o.Gap.After, Before: o.Gap.Before}
 		}
-		pb.Origins = append(pb.Origins, one)
+		pb = append(pb, one)
 	}
 	return pb
 }
