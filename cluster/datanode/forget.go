@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
+	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/peer/equal"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -17,15 +20,17 @@ type forgetReply struct {
 	Namespace string `json:"namespace"`
 	// Senders counts the removed positions of the cluster's partitions. Peers counts the partitions
 	// here that kept tombstones for the cluster.
-	Senders int    `json:"senders"`
-	Peers   int    `json:"peers"`
-	Message string `json:"message,omitempty"`
+	Senders int `json:"senders"`
+	Peers   int `json:"peers"`
+	// FullSyncs lists the clusters that have changes of the forgotten one which never arrived here.
+	FullSyncs []string `json:"full_syncs,omitempty"`
+	Message   string   `json:"message,omitempty"`
 }
 
 // forget answers POST /syncer/forget/<cluster>?namespace=<name>, on any node. It is for another
-// cluster that no longer exists: nothing here waits for it any more. If it comes back, it needs a
-// full sync. Its syncers should have ended, because a running one registers itself again. The
-// request can be repeated.
+// cluster that no longer exists: nothing in the namespace and its databases waits for it any more.
+// If it comes back, it needs a full sync. Its syncers should have ended, because a running one
+// registers itself again. The request can be repeated.
 func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 	answer := forgetReply{Cluster: req.PathValue("cluster"), Namespace: req.URL.Query().Get("namespace")}
 	if err := errors.Join(meta.ValidateClusterID(answer.Cluster), meta.ValidateNamespaceName(answer.Namespace)); err != nil {
@@ -37,7 +42,12 @@ func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 		replyStatus(w, initStatus(err), answer)
 		return
 	}
-	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace, "senders", answer.Senders, "peers", answer.Peers)
+	if len(answer.FullSyncs) > 0 {
+		answer.Message = fmt.Sprintf("writes of %s are missing here; they come with a full sync from %s: keep those syncers running",
+			answer.Cluster, strings.Join(answer.FullSyncs, " and "))
+	}
+	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace,
+		"senders", answer.Senders, "peers", answer.Peers, "full_syncs", answer.FullSyncs)
 	reply(w, answer)
 }
 
@@ -47,21 +57,48 @@ func (c *clusters) forgetCluster(ctx context.Context, answer *forgetReply) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, here.Close()) }()
-	places, err := here.Places(ctx, answer.Namespace)
+	top, err := here.Topology(ctx, answer.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, d := range client.Databases(top, answer.Namespace) {
+		if err := answer.forgetIn(ctx, here, d.Name); err != nil {
+			return err
+		}
+	}
+	slices.Sort(answer.FullSyncs)
+	return nil
+}
+
+// forgetIn removes the cluster from one database, and notes the full syncs that follow.
+func (a *forgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespace string) error {
+	places, err := here.Places(ctx, namespace)
 	if err != nil {
 		return err
 	}
 	for number, p := range places {
-		if err := answer.forgetAt(ctx, here, uint32(number), p); err != nil {
-			return fmt.Errorf("partition %s: %w", partitionName(answer.Namespace, uint32(number)), err)
+		if err := a.forgetAt(ctx, here, namespace, uint32(number), p); err != nil {
+			return fmt.Errorf("partition %s: %w", partitionName(namespace, uint32(number)), err)
+		}
+	}
+	if places, err = here.Places(ctx, namespace); err != nil {
+		return err
+	}
+	forgotten := func(m *replaypb.Missing) bool { return m.Cluster == a.Cluster }
+	for _, p := range places {
+		for _, s := range p.Senders {
+			if relay := s.Sender.GetCluster(); slices.ContainsFunc(s.Missing, forgotten) && !slices.Contains(a.FullSyncs, relay) {
+				a.FullSyncs = append(a.FullSyncs, relay)
+			}
 		}
 	}
 	return nil
 }
 
 // forgetAt removes the cluster from one partition.
-func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, number uint32, p *replaypb.PlacesResponse) error {
-	client, _, err := here.Leader(ctx, a.Namespace, number)
+func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, namespace string, number uint32,
+	p *replaypb.PlacesResponse) error {
+	leader, _, err := here.Leader(ctx, namespace, number)
 	if err != nil {
 		return err
 	}
@@ -69,7 +106,7 @@ func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, number 
 		if s.Sender.GetCluster() != a.Cluster {
 			continue
 		}
-		if _, err := client.Forget(ctx, &replaypb.ForgetRequest{Namespace: a.Namespace, Partition: number, Sender: s.Sender}); err != nil {
+		if _, err := leader.Forget(ctx, &replaypb.ForgetRequest{Namespace: namespace, Partition: number, Sender: s.Sender}); err != nil {
 			return err
 		}
 		a.Senders++
@@ -78,7 +115,7 @@ func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, number 
 		if peer.Cluster != a.Cluster {
 			continue
 		}
-		if _, err := client.Confirm(ctx, &replaypb.ConfirmRequest{Namespace: a.Namespace, Partition: number, Peer: a.Cluster, Remove: true}); err != nil {
+		if _, err := leader.Confirm(ctx, &replaypb.ConfirmRequest{Namespace: namespace, Partition: number, Peer: a.Cluster, Remove: true}); err != nil {
 			return err
 		}
 		a.Peers++
