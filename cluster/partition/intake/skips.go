@@ -121,13 +121,18 @@ func (r *Receiver) assumeSkips(all sources) {
 		if held.at.Relay.Checked == held.at.Time || !r.shares(held.id, &held.at) {
 			continue
 		}
+		var skips []store.Skip
 		for _, other := range all {
 			if other.id.Cluster != held.id.Cluster && !other.at.Reached.Position.IsZero() &&
 				other.at.Time < held.at.Time && r.shares(other.id, &other.at) {
 				skip := store.Skip{Cluster: other.id.Cluster, Partition: other.id.Partition, Time: held.at.Time}
-				held.at.Relay.Skips = addSkip(held.at.Relay.Skips, skip)
+				skips = append(skips, skip)
 			}
 		}
+		for _, skip := range held.at.Relay.Skips {
+			skips = addSkip(skips, skip)
+		}
+		held.at.Relay.Skips = skips
 	}
 }
 
