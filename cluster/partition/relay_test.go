@@ -122,7 +122,7 @@ func TestDeadOrigin(t *testing.T) {
 				}
 				if order != "skipped, c forgets" {
 					s.forget("b", "a")
-					s.pass(2, "b", "bc")
+					s.pass(2, "b", "bc", "cb")
 				}
 				s.forget("c", "a")
 				if got := s.flows["bc"].needsSync(); got != skipped || got != (s.sender("bc").NeedsSync != "") {
@@ -204,5 +204,20 @@ func TestJoiningMesh(t *testing.T) {
 		s.watermarksRise("a")
 		expect(t, "the list", s.do("n", "llen both"), ":4\r\n")
 		s.agree("abcn")
+	})
+}
+
+// A cluster that only takes changes meets a snapshot that lacks a third cluster's latest writes.
+func TestSnapshotBehindThirdCluster(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newShape(t, "ab an")
+		s.do("a", firstWrites)
+		s.carry("ab")
+		s.do("a", laterWrites)
+		s.carry("an")
+		s.link("bn")
+		s.agree("an")
+		s.pass(1, "")
+		s.agree("abn")
 	})
 }
