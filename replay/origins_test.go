@@ -30,7 +30,8 @@ func TestOriginsFollowTheStream(t *testing.T) {
 			if err := s.give(t.Context(), w, last); err != nil {
 				t.Fatal(err)
 			}
-			testkit.Eventually(t, "the event is there", func() bool { return w.Durable().Position == s.stamps[last].Position })
+			at := s.stamps[last].Position
+			testkit.Eventually(t, "the event is there", func() bool { return w.Durable().Position == at })
 			room := target.partitions[0]
 			room.mu.Lock()
 			defer room.mu.Unlock()

@@ -43,8 +43,8 @@ func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	if len(answer.FullSyncs) > 0 {
-		answer.Message = fmt.Sprintf("writes of %s are missing here; they come with a full sync from %s: keep those syncers running",
-			answer.Cluster, strings.Join(answer.FullSyncs, " and "))
+		answer.Message = fmt.Sprintf("writes of %s are missing here; they come with a full sync from %s: "+
+			"keep those syncers running", answer.Cluster, strings.Join(answer.FullSyncs, " and "))
 	}
 	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace,
 		"senders", answer.Senders, "peers", answer.Peers, "full_syncs", answer.FullSyncs)
@@ -87,7 +87,8 @@ func (a *forgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespa
 	forgotten := func(m *replaypb.Missing) bool { return m.Cluster == a.Cluster }
 	for _, p := range places {
 		for _, s := range p.Senders {
-			if relay := s.Sender.GetCluster(); slices.ContainsFunc(s.Missing, forgotten) && !slices.Contains(a.FullSyncs, relay) {
+			relay := s.Sender.GetCluster()
+			if slices.ContainsFunc(s.Missing, forgotten) && !slices.Contains(a.FullSyncs, relay) {
 				a.FullSyncs = append(a.FullSyncs, relay)
 			}
 		}
@@ -106,7 +107,8 @@ func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, namespa
 		if s.Sender.GetCluster() != a.Cluster {
 			continue
 		}
-		if _, err := leader.Forget(ctx, &replaypb.ForgetRequest{Namespace: namespace, Partition: number, Sender: s.Sender}); err != nil {
+		req := &replaypb.ForgetRequest{Namespace: namespace, Partition: number, Sender: s.Sender}
+		if _, err := leader.Forget(ctx, req); err != nil {
 			return err
 		}
 		a.Senders++
@@ -115,7 +117,8 @@ func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, namespa
 		if peer.Cluster != a.Cluster {
 			continue
 		}
-		if _, err := leader.Confirm(ctx, &replaypb.ConfirmRequest{Namespace: namespace, Partition: number, Peer: a.Cluster, Remove: true}); err != nil {
+		req := &replaypb.ConfirmRequest{Namespace: namespace, Partition: number, Peer: a.Cluster, Remove: true}
+		if _, err := leader.Confirm(ctx, req); err != nil {
 			return err
 		}
 		a.Peers++

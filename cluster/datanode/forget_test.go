@@ -27,14 +27,15 @@ func (f *far) relay(namespace string, origins *replaypb.Origins) error {
 		Time: f.clock + 2, Origins: origins,
 	}
 	_, err = f.apply(&replaypb.Header{
-		Namespace: namespace, Sender: f.sender(), Names: []string{"", "dc-c"}, Covers: &replaypb.Header_Range{Range: covers},
-		Size: uint64(len(content)), PlainSize: uint64(len(content)),
+		Namespace: namespace, Sender: f.sender(), Names: []string{"", "dc-c"},
+		Covers: &replaypb.Header_Range{Range: covers},
+		Size:   uint64(len(content)), PlainSize: uint64(len(content)),
 	}, content)
 	return err
 }
 
-// TestForgetOrigin checks what a database reports about a relay, and that forgetting a cluster in the
-// namespace announces the full sync that the database needs.
+// TestForgetOrigin checks what a database reports about a relay, and that forgetting a cluster in
+// the namespace announces the full sync that the database needs.
 func TestForgetOrigin(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -48,7 +49,8 @@ func TestForgetOrigin(t *testing.T) {
 			_, err := f.replay.Adopt(f.context(), adopt)
 			must(t, err)
 		}
-		far := &replaypb.Origin{Cluster: "dc-e", Time: 77, Gap: &replaypb.Gap{After: 3, Before: 9}, Via: []string{"dc d"}}
+		far := &replaypb.Origin{Cluster: "dc-e", Time: 77, Gap: &replaypb.Gap{After: 3, Before: 9}}
+		far.Via = []string{"dc d"}
 		origins := &replaypb.Origins{Time: f.clock, Origins: []*replaypb.Origin{far}}
 		wantProblem(t, f.relay(database, origins), problem.Invalid)
 		far.Via = []string{"dc-d"}
@@ -72,7 +74,8 @@ func TestForgetOrigin(t *testing.T) {
 
 		var got forgetReply
 		askJSON(t, c.nodes[0], "POST", "/syncer/forget/dc-c?namespace=default", 200, &got)
-		if got.Senders != 1 || !slices.Equal(got.FullSyncs, []string{"dc-b"}) || !strings.Contains(got.Message, "full sync") {
+		if got.Senders != 1 || !slices.Equal(got.FullSyncs, []string{"dc-b"}) ||
+			!strings.Contains(got.Message, "full sync") {
 			t.Errorf("%+v", got)
 		}
 		p := places()

@@ -7,8 +7,8 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// TestOriginsOfRelays: a relay's time is the lowest of its partitions, and an origin's is the highest
-// of its ways.
+// TestOriginsOfRelays: a relay's time is the lowest of its partitions, and an origin's is the
+// highest of its ways.
 func TestOriginsOfRelays(t *testing.T) {
 	s := openStore(t, memEngine(t), nil)
 	a, w := s.NewApply(), newWorld()
@@ -22,7 +22,8 @@ func TestOriginsOfRelays(t *testing.T) {
 		t.Helper()
 		id := SenderID{cluster, "default", partition}
 		at := Sender{Partitions: 2, Hash: "crc16", Time: 100, Relay: Relay{
-			Checked: 100, Reports: true, AsOf: 99, Origins: origins, Skips: []Skip{{"x", 3, 98, true}, {"y", 0, 97, false}},
+			Checked: 100, Reports: true, AsOf: 99, Origins: origins,
+			Skips: []Skip{{"x", 3, 98, true}, {"y", 0, 97, false}},
 		}}
 		at.Reached.Position = event.Position{Term: 1, Index: 5}
 		write(SenderChange(id, &at), RelayChange(id, &at.Relay))
@@ -39,7 +40,8 @@ func TestOriginsOfRelays(t *testing.T) {
 		must(t, err)
 		horizons, gaps, err := snap.ClusterWatermarks(cut)
 		must(t, err)
-		if want.Cluster = "a"; !reflect.DeepEqual(origins[0], want) || horizons["a"] != want.Time || gaps["a"] != want.Gap {
+		want.Cluster = "a"
+		if !reflect.DeepEqual(origins[0], want) || horizons["a"] != want.Time || gaps["a"] != want.Gap {
 			t.Errorf("%s: %+v, in a snapshot %d and %v; want %+v", what, origins[0], horizons["a"], gaps["a"], want)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // This file skips relayed changes that their origin sends here itself, and keeps a record of them
 // until they have arrived.
 
-// Missing describes changes that a sender has and this partition lacks, because it waits for them to
-// come from their origin.
+// Missing describes changes that a sender has and this partition lacks, because it waits for them
+// to come from their origin.
 type Missing struct {
 	Cluster string // the origin
 	// Latest is the time of the last of them (ns). The origin's changes are here up to Have.
@@ -43,8 +43,8 @@ func (c *rangeCall) otherWay(at *store.Sender, s *Slice, m *event.Mutation) bool
 		r.recovered(c.rng.Sender, at, m) {
 		return false
 	}
-	skip := store.Skip{Cluster: origin.cluster, Partition: origin.partition, Time: m.Version.Time, Synced: fromFullSync(m)}
-	if skip.Synced {
+	skip := store.Skip{Cluster: origin.cluster, Partition: origin.partition, Time: m.Version.Time}
+	if skip.Synced = fromFullSync(m); skip.Synced {
 		if direct.at.Reached.Compare(store.MutationPosition{Position: m.Origin.Position, Done: store.AllDone}) >= 0 {
 			return true
 		}
@@ -87,7 +87,8 @@ func (all sources) lost(at *store.Sender) string {
 	for _, s := range at.Relay.Skips {
 		direct := all[source{s.Cluster, s.Partition}]
 		if direct == nil || direct.at.Reached.Position.IsZero() || direct.at.Gap.Has(s.Time) {
-			return fmt.Sprintf("it has changes of %s that are missing here, and that cluster was forgotten or rebuilt", s.Cluster)
+			return fmt.Sprintf("it has changes of %s that are missing here, and that cluster was forgotten or rebuilt",
+				s.Cluster)
 		}
 	}
 	return ""
