@@ -149,16 +149,20 @@ func (s *stream) encode(buf *buffers, messages []message.Message, size int) []by
 		b = s.encoder.append(b, &messages[i], first, at, i, i == len(messages)-1)
 	}
 	buf.encoded = b
-	c := CompressNone
-	if s.sink.config.Compression != CompressNone {
-		z, ok := appendCompressed(room(buf.compressed, 0), b[batchHeader:], s.sink.config.Compression)
-		buf.compressed = z
-		if ok {
-			b, c = z, s.sink.config.Compression
-		}
-	}
+	b, c := buf.compress(s.sink.config.Compression)
 	putHeader(b, &s.producer, c, len(messages), first, latest)
 	return b
+}
+
+// compress returns the encoded batch in the shorter of its two forms, and that form's compression.
+func (b *buffers) compress(c Compression) ([]byte, Compression) {
+	if c != CompressNone {
+		var ok bool
+		if b.compressed, ok = appendCompressed(room(b.compressed, 0), b.encoded[batchHeader:], c); ok {
+			return b.compressed, c
+		}
+	}
+	return b.encoded, CompressNone
 }
 
 // room returns a buffer for about size bytes that begins with room for the batch's header.

@@ -31,11 +31,14 @@ const (
 type cluster struct {
 	dialer    *dialer
 	bootstrap []string
+	// atOnce bounds the number of requests that with runs on one broker; 0 means no bound.
+	atOnce int
 
 	mu struct {
 		sync.Mutex
 		idle   map[string][]*conn
-		known  []string // the brokers' addresses in the latest metadata
+		slots  map[string]chan struct{} // a token for each running request, if atOnce is set
+		known  []string                 // the brokers' addresses in the latest metadata
 		closed bool
 	}
 }
@@ -46,7 +49,7 @@ func newCluster(c *Config) (*cluster, error) {
 		return nil, err
 	}
 	cl := &cluster{dialer: &dialer{network: new(net.Dialer).DialContext, tls: t, sasl: c.SASL}, bootstrap: c.Brokers}
-	cl.mu.idle = map[string][]*conn{}
+	cl.mu.idle, cl.mu.slots = map[string][]*conn{}, map[string]chan struct{}{}
 	return cl, nil
 }
 
@@ -64,10 +67,33 @@ func (cl *cluster) Close() error {
 	return nil
 }
 
-// with runs a request on a pooled or new connection to addr. The broker may have closed a pooled
+// with runs a request on a connection to addr, once fewer than atOnce others run there.
+func (cl *cluster) with(ctx context.Context, addr string, do func(*conn) error) error {
+	if cl.atOnce > 0 {
+		slots := cl.slots(addr)
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return fmt.Errorf("broker %s: waiting for a connection: %w", addr, ctx.Err())
+		}
+	}
+	return cl.run(ctx, addr, do)
+}
+
+func (cl *cluster) slots(addr string) chan struct{} {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if cl.mu.slots[addr] == nil {
+		cl.mu.slots[addr] = make(chan struct{}, cl.atOnce)
+	}
+	return cl.mu.slots[addr]
+}
+
+// run runs a request on a pooled or new connection to addr. The broker may have closed a pooled
 // connection. The request is then repeated once on a new one, which is allowed for every request
 // that we make.
-func (cl *cluster) with(ctx context.Context, addr string, do func(*conn) error) error {
+func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) error {
 	if c := cl.pooled(addr); c != nil {
 		err := do(c)
 		if !wasClosed(err) || ctx.Err() != nil {
@@ -192,7 +218,13 @@ func (cl *cluster) addresses() []string {
 
 // metadata asks for a topic. The answer may contain an error code for the topic.
 func (cl *cluster) metadata(ctx context.Context, topic string) (*metadata.Response, error) {
-	answer, err := cl.askAny(ctx, &metadata.Request{TopicNames: []string{topic}})
+	return cl.describe(ctx, topic, false)
+}
+
+// describe is metadata. If rights is set, the answer also has the user's rights to the topic.
+func (cl *cluster) describe(ctx context.Context, topic string, rights bool) (*metadata.Response, error) {
+	request := &metadata.Request{TopicNames: []string{topic}, IncludeTopicAuthorizedOperations: rights}
+	answer, err := cl.askAny(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -216,6 +248,11 @@ func (cl *cluster) leader(ctx context.Context, topic string, partition uint32) (
 	if err != nil {
 		return "", err
 	}
+	return leaderIn(m, topic, partition)
+}
+
+// leaderIn looks a partition's leader up in the metadata of its topic.
+func leaderIn(m *metadata.Response, topic string, partition uint32) (string, error) {
 	if err := code(m.Topics[0].ErrorCode); err != nil {
 		return "", fmt.Errorf("topic %s: %w", topic, err)
 	}

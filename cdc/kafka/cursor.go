@@ -54,7 +54,7 @@ func (c *batchReader) fetch(ctx context.Context, wait time.Duration) (bool, erro
 	var got fetched
 	err := c.persist(ctx, func(ctx context.Context) error {
 		return c.cluster.with(ctx, c.leader, func(n *conn) (err error) {
-			got, err = n.fetch(ctx, c.topic, c.partition, c.offset, wait, &c.buf)
+			got, err = n.fetch(ctx, wanted{source{c.topic, c.partition}, c.offset, fetchBytes}, wait, &c.buf)
 			return err
 		})
 	})
@@ -88,19 +88,25 @@ func (c *batchReader) end(ctx context.Context) (int64, error) { return c.ask(ctx
 
 // ask returns the offset for a special timestamp.
 func (c *batchReader) ask(ctx context.Context, place int64) (offset int64, err error) {
-	err = c.persist(ctx, func(ctx context.Context) error {
-		answer, err := c.cluster.ask(ctx, c.leader, &listoffsets.Request{ReplicaID: -1, Topics: []listoffsets.RequestTopic{{Topic: c.topic,
-			Partitions: []listoffsets.RequestPartition{{Partition: int32(c.partition), CurrentLeaderEpoch: -1, Timestamp: place}}}}})
-		if err != nil {
-			return err
-		}
-		r := answer.(*listoffsets.Response)
-		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-			return fmt.Errorf("offsets of one partition: %w", errNotKafka)
-		}
-		p := r.Topics[0].Partitions[0]
-		offset = p.Offset
-		return code(p.ErrorCode)
+	err = c.persist(ctx, func(ctx context.Context) (err error) {
+		offset, err = c.cluster.offsetAt(ctx, c.leader, c.topic, c.partition, place)
+		return err
 	})
 	return offset, err
+}
+
+// offsetAt asks a partition's leader for the offset at a special timestamp.
+func (cl *cluster) offsetAt(ctx context.Context, leader, topic string, partition uint32, place int64) (int64, error) {
+	asked := []listoffsets.RequestPartition{{Partition: int32(partition), CurrentLeaderEpoch: -1, Timestamp: place}}
+	answer, err := cl.ask(ctx, leader, &listoffsets.Request{ReplicaID: -1,
+		Topics: []listoffsets.RequestTopic{{Topic: topic, Partitions: asked}}})
+	if err != nil {
+		return 0, err
+	}
+	r := answer.(*listoffsets.Response)
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+		return 0, fmt.Errorf("offsets of one partition: %w", errNotKafka)
+	}
+	p := r.Topics[0].Partitions[0]
+	return p.Offset, code(p.ErrorCode)
 }

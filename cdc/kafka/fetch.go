@@ -18,33 +18,70 @@ const (
 	// fetchBytes is the size of one fetch, unless a single batch is larger.
 	fetchBytes = 1 << 20
 	// maxFetched bounds an answer: the largest possible batch and its surroundings.
-	maxFetched = maxBatchBytes + fetchBytes + 1<<16
+	maxFetched = maxBatchBytes + pollBytes + 1<<16
 )
 
 // errCorrupt says that a broker returned damaged data.
 var errCorrupt = errors.New("corrupt record batch")
 
+// source names a partition of a topic.
+type source struct {
+	topic     string
+	partition uint32
+}
+
+// wanted asks for the records of a partition from an offset on. The answer exceeds bytes only if
+// its first record batch does.
+type wanted struct {
+	source
+	offset int64
+	bytes  int
+}
+
 // fetched is the answer for one partition. Its batches lie in the caller's buffer.
 type fetched struct {
 	first, end int64 // the partition's offsets, half open
 	batches    []byte
+	err        error // the broker's refusal
 }
 
-// fetch asks for the records from an offset on, and waits up to wait for the first. The answer is
+// fetch asks for the records of one partition, and waits up to wait for the first. The answer is
 // stored in *buf, which grows as needed.
-func (c *conn) fetch(ctx context.Context, topic string, partition uint32, offset int64, wait time.Duration, buf *[]byte) (fetched, error) {
-	version, err := c.version(protocol.Fetch, leastFetch, mostFetch)
+func (c *conn) fetch(ctx context.Context, w wanted, wait time.Duration, buf *[]byte) (fetched, error) {
+	all, err := c.fetchAll(ctx, []wanted{w}, w.bytes, wait, buf)
 	if err != nil {
 		return fetched{}, err
 	}
-	request := &fetch.Request{ReplicaID: -1, MaxWaitTime: int32(wait.Milliseconds()), MinBytes: 1, MaxBytes: fetchBytes, SessionEpoch: -1,
-		Topics: []fetch.RequestTopic{{Topic: topic, Partitions: []fetch.RequestPartition{{
-			Partition: int32(partition), CurrentLeaderEpoch: -1, FetchOffset: offset, LogStartOffset: -1, PartitionMaxBytes: fetchBytes}}}}}
+	f, ok := all[w.source]
+	if !ok {
+		return f, fmt.Errorf("an answer without the partition: %w", errNotKafka)
+	}
+	return f, f.err
+}
+
+// fetchAll is fetch for several different partitions, with a limit of bytes for all together. The
+// broker serves them in the given order.
+func (c *conn) fetchAll(ctx context.Context, wants []wanted, bytes int, wait time.Duration,
+	buf *[]byte) (map[source]fetched, error) {
+	version, err := c.version(protocol.Fetch, leastFetch, mostFetch)
+	if err != nil {
+		return nil, err
+	}
+	request := &fetch.Request{ReplicaID: -1, MaxWaitTime: int32(wait.Milliseconds()), MinBytes: 1,
+		MaxBytes: int32(bytes), SessionEpoch: -1}
+	for i, w := range wants {
+		if i == 0 || w.topic != wants[i-1].topic {
+			request.Topics = append(request.Topics, fetch.RequestTopic{Topic: w.topic})
+		}
+		t := &request.Topics[len(request.Topics)-1]
+		t.Partitions = append(t.Partitions, fetch.RequestPartition{Partition: int32(w.partition),
+			CurrentLeaderEpoch: -1, FetchOffset: w.offset, LogStartOffset: -1, PartitionMaxBytes: int32(w.bytes)})
+	}
 	frame, err := c.exchange(ctx, *buf, maxFetched, func(id int32) error {
 		return protocol.WriteRequest(c, version, id, clientID, request)
 	})
 	if err != nil {
-		return fetched{}, err
+		return nil, err
 	}
 	*buf = frame
 	return parseFetched(frame, version)
@@ -52,7 +89,7 @@ func (c *conn) fetch(ctx context.Context, topic string, partition uint32, offset
 
 // parseFetched decodes an answer without its records. kafka-go would uncompress all of them into
 // memory, skip damaged batches that follow a whole one, and forget each batch's last offset.
-func parseFetched(frame []byte, version int16) (f fetched, err error) {
+func parseFetched(frame []byte, version int16) (map[source]fetched, error) {
 	w := wire{b: frame}
 	w.take(answerHeader)
 	w.int32() // throttled
@@ -62,13 +99,26 @@ func parseFetched(frame []byte, version int16) (f fetched, err error) {
 		w.int32() // session
 	}
 	if err := code(whole); err != nil {
-		return f, err
+		return nil, err
 	}
-	topics := w.count()
-	w.string()
-	partitions := w.count()
-	w.int32()
-	refused := w.int16()
+	all := map[source]fetched{}
+	for topics := w.count(); topics > 0 && !w.short; topics-- {
+		topic := w.string()
+		for n := w.count(); n > 0 && !w.short; n-- {
+			partition := uint32(w.int32())
+			all[source{topic, partition}] = parsePartition(&w, version)
+		}
+	}
+	if w.short {
+		return nil, fmt.Errorf("%w (%w)", errShort, errNotKafka)
+	}
+	return all, nil
+}
+
+func parsePartition(w *wire, version int16) (f fetched) {
+	if f.err = code(w.int16()); f.err == kafkago.OffsetOutOfRange {
+		f.err = errOffset
+	}
 	f.end = w.int64()
 	w.int64() // last stable offset
 	if version >= 5 {
@@ -81,13 +131,7 @@ func parseFetched(frame []byte, version int16) (f fetched, err error) {
 		w.int32() // preferred replica
 	}
 	f.batches = w.bytes()
-	if w.short || topics != 1 || partitions != 1 {
-		return f, fmt.Errorf("%w (%w)", errShort, errNotKafka)
-	}
-	if kafkago.Error(refused) == kafkago.OffsetOutOfRange {
-		return f, errOffset
-	}
-	return f, code(refused)
+	return f
 }
 
 // errOffset says that an offset doesn't exist yet, or no longer exists.

@@ -55,9 +55,14 @@ func (r *records) close() {
 	r.left = 0
 }
 
+// parser decodes a record of a batch, and may refer to b afterwards.
+type parser interface {
+	parse(b []byte, batch *batchInfo) error
+}
+
 // next reads a record. Its bytes are valid until the next call. It returns false after the last
 // record.
-func (r *records) next(rec *record) (bool, error) {
+func (r *records) next(rec parser) (bool, error) {
 	if r.left <= 0 {
 		r.close()
 		return false, nil

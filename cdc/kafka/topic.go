@@ -59,7 +59,7 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 					What:   fmt.Sprintf("topic %s doesn't exist, and the sink's URI says create=false", topic),
 					Action: fmt.Sprintf("Create it with %d partitions, or say create=true.", partitions)}
 			}
-			return cl.create(ctx, c, topic, partitions)
+			return cl.create(ctx, c, topic, partitions, false)
 		}
 		return refused
 	})
@@ -82,8 +82,9 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 }
 
 // create creates the topic. After a success it returns an error that leads to a retry, because some
-// brokers may not know the topic yet.
-func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitions uint32) error {
+// brokers may not know the topic yet. A dry run only asks whether it could be created, and returns
+// nil if so.
+func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitions uint32, dry bool) error {
 	request := createtopics.RequestTopic{Name: topic, NumPartitions: int32(partitions), ReplicationFactor: brokersDefault}
 	if c.Replication != 0 {
 		request.ReplicationFactor = int16(c.Replication)
@@ -91,7 +92,8 @@ func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitio
 	for _, name := range slices.Sorted(maps.Keys(c.TopicConfig)) {
 		request.Configs = append(request.Configs, createtopics.RequestConfig{Name: name, Value: c.TopicConfig[name]})
 	}
-	answer, err := cl.askAny(ctx, &createtopics.Request{Topics: []createtopics.RequestTopic{request}, TimeoutMs: int32(createTimeout.Milliseconds())})
+	answer, err := cl.askAny(ctx, &createtopics.Request{Topics: []createtopics.RequestTopic{request},
+		TimeoutMs: int32(createTimeout.Milliseconds()), ValidateOnly: dry})
 	if err != nil {
 		return err
 	}
@@ -101,6 +103,9 @@ func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitio
 	}
 	switch refused := code(r.Topics[0].ErrorCode); refused {
 	case nil, kafkago.TopicAlreadyExists:
+		if dry {
+			return nil
+		}
 		return kafkago.LeaderNotAvailable
 	default:
 		return fmt.Errorf("creating it with %d partitions: %w: %s", partitions, refused, r.Topics[0].ErrorMessage)

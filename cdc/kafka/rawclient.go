@@ -1,0 +1,160 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	kafkago "github.com/segmentio/kafka-go"
+
+	"github.com/zankv/zankv/cdc/sink/sinkuri"
+)
+
+const (
+	// rawRequests bounds a RawClient's requests to one broker, apart from its polls.
+	rawRequests = 16
+	// firstPatience replaces patience until a broker has answered, because a wrong address is
+	// likelier then than a restart.
+	firstPatience = 10 * time.Second
+)
+
+// RawClient writes and reads topics whose records the caller encodes. It has at most 24
+// connections to a broker, however many topics and partitions there are. Its methods may be called
+// from any goroutine.
+type RawClient struct {
+	config  *Config
+	cluster *cluster
+	poller  *poller
+	buffers sync.Pool   // *buffers
+	reached atomic.Bool // a broker has answered
+}
+
+// NewRawClient returns a client for kafka://BROKER[,BROKER…]/TOPIC[?OPTIONS]. The options are a
+// sink's, except those about changefeeds' messages. It reads the files that the URI names and
+// doesn't connect. The caller closes the client.
+func NewRawClient(uri string) (*RawClient, error) {
+	c, err := parseRawURI(uri)
+	if err != nil {
+		return nil, err
+	}
+	cl, err := newCluster(c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.SASL.mechanism(); err != nil {
+		return nil, err
+	}
+	cl.atOnce = rawRequests
+	return &RawClient{config: c, cluster: cl, poller: newPoller(cl)}, nil
+}
+
+func parseRawURI(uri string) (*Config, error) {
+	u, err := sinkuri.Parse(uri, "", Scheme)
+	if err != nil {
+		return nil, err
+	}
+	if u.Name == "" {
+		return nil, errors.New("kafka: the URI has no topic: want kafka://BROKER/TOPIC")
+	}
+	if err := validateTopic(u.Name); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"tombstones", "heartbeat-topic"} {
+		if u.Options.Has(name) {
+			return nil, fmt.Errorf("kafka: option %s is only for changefeeds: leave it out", name)
+		}
+	}
+	if u.Options.Has("password") {
+		return nil, errors.New("kafka: option password: everybody who lists processes would see it: " +
+			"use password-file=FILE or password-env=NAME")
+	}
+	c, err := ParseURI(uri)
+	if err == nil && hasCompact(c.TopicConfig[configCleanup]) {
+		return nil, errors.New("kafka: option topic-config.cleanup.policy: compaction removes records that " +
+			"readers need: leave the option out")
+	}
+	return c, err
+}
+
+// Topic returns the topic that the URI names.
+func (c *RawClient) Topic() string { return c.config.Template }
+
+// Close ends the polls and closes the connections.
+func (c *RawClient) Close() error {
+	c.poller.close()
+	return c.cluster.Close()
+}
+
+// RawNeeds says what a caller needs of a topic.
+type RawNeeds struct {
+	Topic string
+	// Partitions is the least number of partitions.
+	Partitions uint32
+	// Create asks to create a missing topic, unless the URI forbids it. The topic gets Settings,
+	// which the URI's override.
+	Create   bool
+	Settings map[string]string
+	// Read and Write are the rights to check.
+	Read, Write bool
+}
+
+// Open makes the checks of Check for one topic, and creates it if need says so. Otherwise a
+// missing topic is ErrNoTopic.
+func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) {
+	if err := c.Check(ctx, need); err != nil {
+		return nil, err
+	}
+	t := &RawTopic{client: c, name: need.Topic, asking: make(chan struct{}, 1)}
+	err := c.persist(ctx, func(ctx context.Context) error {
+		v, err := t.lookUp(ctx)
+		switch {
+		case errors.Is(err, kafkago.UnknownTopicOrPartition) && need.Create && c.config.Create:
+			return c.create(ctx, &need, false)
+		case errors.Is(err, kafkago.UnknownTopicOrPartition):
+			return unusable(ErrNoTopic, fmt.Sprintf("topic %s doesn't exist", need.Topic),
+				"check its name, and start the process that writes it")
+		case err != nil:
+			return err
+		}
+		t.id, t.partitions, t.opened = v.id, uint32(len(v.metadata.Topics[0].Partitions)), time.Now()
+		t.view.Store(v)
+		t.limit, err = c.checkShape(ctx, &need, t.partitions)
+		return err
+	})
+	if err != nil {
+		return nil, c.explain(err, "opening topic %s", need.Topic)
+	}
+	return t, nil
+}
+
+// create is cluster.create with the settings of need. The brokers' default policy may be
+// compaction, so the policy is always named.
+func (c *RawClient) create(ctx context.Context, need *RawNeeds, dry bool) error {
+	config := *c.config
+	config.TopicConfig = map[string]string{configCleanup: "delete"}
+	maps.Copy(config.TopicConfig, need.Settings)
+	maps.Copy(config.TopicConfig, c.config.TopicConfig)
+	return c.cluster.create(ctx, &config, need.Topic, cmp.Or(need.Partitions, 1), dry)
+}
+
+// persist repeats do while a retry can help. The package's persist takes a failed handshake as
+// final. After the first contact it is more likely a broker that is shutting down.
+func (c *RawClient) persist(ctx context.Context, do func(context.Context) error) error {
+	if !c.reached.Load() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, firstPatience)
+		defer cancel()
+	}
+	return persist(ctx, nil, func(ctx context.Context) error {
+		err := do(ctx)
+		if c.reached.Load() && brokenHandshake(err) {
+			return errors.New(err.Error()) // without the type that makes it final
+		}
+		return err
+	})
+}

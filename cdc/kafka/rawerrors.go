@@ -1,0 +1,143 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	kafkago "github.com/segmentio/kafka-go"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+)
+
+// The errors of a RawClient and of its topics, for errors.Is. Any other error is temporary. Each
+// error's text is one line that ends with the remedy. errors.As finds a *changefeed.Error in it,
+// which has the remedy apart.
+var (
+	// ErrNoTopic says that the topic is missing, was recreated, or lost acknowledged records.
+	ErrNoTopic = errors.New("kafka: the topic is gone")
+	// ErrOutOfRange says that an offset has expired or lies beyond the partition's end.
+	ErrOutOfRange = errors.New("kafka: the offset is out of range")
+	// ErrRefused says that somebody has to change the URI, the topic or the brokers' settings.
+	ErrRefused = errors.New("kafka: refused")
+)
+
+const remedyRights = "grant the missing rights with kafka-acls.sh --add"
+
+// rawError is an error of a RawClient.
+type rawError struct {
+	kind    error // for errors.Is; may be nil
+	problem *changefeed.Error
+}
+
+func (e *rawError) Error() string { return "kafka: " + e.problem.What + ": " + e.problem.Action }
+
+func (e *rawError) Is(target error) bool { return target == e.kind }
+func (e *rawError) Unwrap() error        { return e.problem }
+
+// unusable returns an error about a topic.
+func unusable(kind error, what, remedy string) error {
+	return &rawError{kind, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic,
+		What: what, Action: remedy}}
+}
+
+// denied returns the error for missing rights.
+func (c *RawClient) denied(rights string) error {
+	who := "this client"
+	if c.config.SASL.User != "" {
+		who = "user " + c.config.SASL.User
+	}
+	return &rawError{ErrRefused, &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerAuth,
+		What: who + " lacks " + rights, Action: remedyRights}}
+}
+
+// explain turns the error of a request into one line with a remedy.
+func (c *RawClient) explain(err error, format string, args ...any) error {
+	var already *rawError
+	if errors.As(err, &already) {
+		return already
+	}
+	kind, remedy := c.remedy(err)
+	if errors.Is(err, context.Canceled) {
+		kind = context.Canceled
+	}
+	// An error has a line for each broker, and a last one if the retries ran out of time.
+	var causes []string
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if len(causes) == 0 || !slices.Contains(causes, line) && !strings.Contains(line, "deadline exceeded") {
+			causes = append(causes, line)
+		}
+	}
+	text := strings.Join(causes, "; ")
+	var refused kafkago.Error
+	if errors.As(err, &refused) { // kafka-go's descriptions are long, and some are misleading
+		text = strings.ReplaceAll(text, refused.Error(), refused.Title())
+	}
+	p := problem(err, format, args...)
+	return &rawError{kind, &changefeed.Error{Stage: p.Stage, Code: p.Code, Action: remedy,
+		What: p.What + ": " + strings.TrimSuffix(text, ".")}}
+}
+
+// remedy returns the kind of a request's error, and what to do about it.
+func (c *RawClient) remedy(err error) (kind error, remedy string) {
+	var auth *authError
+	var untrusted *tls.CertificateVerificationError
+	var refused kafkago.Error
+	errors.As(err, &refused)
+	switch {
+	case errors.Is(err, errOffset):
+		return ErrOutOfRange, "if the records have expired, raise the topic's retention.ms and retention.bytes"
+	case refused == kafkago.TopicAuthorizationFailed || refused == kafkago.ClusterAuthorizationFailed:
+		return ErrRefused, remedyRights
+	case refused == kafkago.MessageSizeTooLarge || refused == kafkago.RecordListTooLarge:
+		return nil, "raise the topic's max.message.bytes, or lower max-message-bytes in the URI"
+	case refused == kafkago.InvalidReplicationFactor:
+		return ErrRefused, "set replication in the URI to at most the number of brokers"
+	case refused == kafkago.InvalidConfiguration:
+		return ErrRefused, "correct the topic-config options in the URI"
+	case refused == kafkago.PolicyViolation || refused == kafkago.InvalidPartitionNumber ||
+		refused == kafkago.InvalidTopic:
+		return ErrRefused, "create the topic by hand as the brokers require, or name another one"
+	case refused == kafkago.InvalidTimestamp:
+		return ErrRefused, "correct this machine's clock, or set the topic's message.timestamp.type=LogAppendTime"
+	case errors.As(err, &untrusted):
+		return ErrRefused, "name the brokers' certificate authority with ca=FILE, and check server-name"
+	case errors.As(err, &auth) && refused != 0:
+		return ErrRefused, "check sasl, user and the password against the settings of the brokers' listener"
+	case errors.Is(err, errNotKafka):
+		return ErrRefused, "correct the address or the option tls in the URI"
+	case auth != nil && !answerOverdue(err) || !c.reached.Load() && (wasClosed(err) || tlsAlert(err)):
+		if !c.reached.Load() {
+			kind = ErrRefused
+		}
+		return kind, "check that tls, cert, key, sasl and the password fit the brokers' listener"
+	case errors.Is(err, errCorrupt):
+		return ErrRefused, "compare the topic's replicas, and delete the topic if none is intact"
+	}
+	switch judge(err).code {
+	case changefeed.CodeBrokerSlow:
+		return nil, "look at the brokers' load and disks, and at the network"
+	case changefeed.CodeBrokerStorage:
+		return nil, "free the brokers' disks, and bring replicas back until min.insync.replicas are in sync"
+	case changefeed.CodeFenced, changefeed.CodeInternal:
+		return nil, "if this repeats, look at the broker's log"
+	}
+	return nil, "check that the brokers run and that this machine reaches their advertised.listeners"
+}
+
+// brokenHandshake reports whether the connection failed during TLS or SASL, without a refusal.
+func brokenHandshake(err error) bool {
+	var auth *authError
+	return errors.As(err, &auth) && (wasClosed(err) || errors.Is(err, io.ErrUnexpectedEOF) || answerOverdue(err))
+}
+
+// tlsAlert reports whether the broker ended a TLS connection. With TLS 1.3 it refuses a client's
+// certificate only after the handshake.
+func tlsAlert(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
+}

@@ -1,0 +1,152 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	kafkago "github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/protocol/metadata"
+)
+
+const (
+	// trustFor is how long a look at the topic's id counts. Produce and Fetch requests name a topic
+	// only by its name.
+	trustFor = time.Second
+	// spreadTime is how long a broker may not know yet of a topic that another one has shown.
+	spreadTime = 2 * time.Second
+)
+
+// RawTopic is a topic with one id. Once the topic is deleted or recreated, all its readers and
+// writers fail with ErrNoTopic. They notice that at any error, and otherwise within a second. Its
+// methods may be called from any goroutine.
+type RawTopic struct {
+	client     *RawClient
+	name, id   string
+	partitions uint32
+	limit      int // of a record batch, in bytes
+	opened     time.Time
+
+	view   atomic.Pointer[view]
+	asking chan struct{} // holds a token during a refresh
+}
+
+// view is the result of looking a topic up. It is immutable.
+type view struct {
+	asked    time.Time
+	metadata *metadata.Response
+	id       string
+	err      error
+}
+
+// ID tells the topic from earlier ones with its name. It is "" before Kafka 2.8.
+func (t *RawTopic) ID() string { return t.id }
+
+// Partitions returns the number of partitions that the topic had when it was opened.
+func (t *RawTopic) Partitions() uint32 { return t.partitions }
+
+// MaxBytes returns the size of the largest value of a record.
+func (t *RawTopic) MaxBytes() int { return t.limit - batchHeader - varRecord }
+
+// Range returns the offsets that a partition has.
+func (t *RawTopic) Range(ctx context.Context, partition uint32) (r Range, err error) {
+	cl := t.client.cluster
+	err = t.onLeader(ctx, partition, func(ctx context.Context, leader string) (err error) {
+		if r.First, err = cl.offsetAt(ctx, leader, t.name, partition, kafkago.FirstOffset); err == nil {
+			r.End, err = cl.offsetAt(ctx, leader, t.name, partition, kafkago.LastOffset)
+		}
+		return err
+	})
+	if err != nil {
+		return Range{}, t.explain(err, partition, "asking for its offsets")
+	}
+	return r, nil
+}
+
+func (t *RawTopic) explain(err error, partition uint32, doing string) error {
+	return t.client.explain(err, "topic %s, partition %d: %s", t.name, partition, doing)
+}
+
+// lookUp asks for the topic's leaders and id. The view is never nil.
+func (t *RawTopic) lookUp(ctx context.Context) (*view, error) {
+	v, cl := &view{asked: time.Now()}, t.client.cluster
+	if v.metadata, v.err = cl.metadata(ctx, t.name); v.err == nil {
+		v.err = code(v.metadata.Topics[0].ErrorCode)
+	}
+	if v.err == nil {
+		v.err = cl.withAny(ctx, func(c *conn) (err error) {
+			v.id, err = c.topicID(ctx, t.name)
+			return err
+		})
+	}
+	return v, v.err
+}
+
+// refresh returns a view that was asked for after since. All partitions share it, so a broker's
+// restart doesn't cost a request for each.
+func (t *RawTopic) refresh(ctx context.Context, since time.Time) (*view, error) {
+	fresh := func(v *view) bool { return v.asked.After(since) || errors.Is(v.err, ErrNoTopic) }
+	if v := t.view.Load(); fresh(v) {
+		return v, v.err
+	}
+	select {
+	case t.asking <- struct{}{}:
+		defer func() { <-t.asking }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if v := t.view.Load(); fresh(v) {
+		return v, v.err
+	}
+	v, err := t.lookUp(ctx)
+	switch {
+	case err != nil && ctx.Err() != nil: // says nothing to other callers
+		return nil, err
+	case errors.Is(err, kafkago.UnknownTopicOrPartition) && time.Since(t.opened) > spreadTime:
+		v.err = t.gone("was deleted")
+	case err == nil && v.id != t.id && v.id != "" && t.id != "":
+		v.err = t.gone("was deleted and created again")
+	}
+	t.view.Store(v)
+	return v, v.err
+}
+
+func (t *RawTopic) gone(how string) error {
+	return unusable(ErrNoTopic, "topic "+t.name+" "+how, "unless that was intended, look at the brokers' logs")
+}
+
+// current returns a view that is at most trustFor old.
+func (t *RawTopic) current(ctx context.Context) (*view, error) {
+	return t.refresh(ctx, time.Now().Add(-trustFor))
+}
+
+// onLeader repeats a request to a partition's leader. It looks at the topic's id after the answer,
+// so that a success isn't another topic's, and after a failure, which a new topic would explain.
+func (t *RawTopic) onLeader(ctx context.Context, partition uint32,
+	do func(ctx context.Context, leader string) error) error {
+	if partition >= t.partitions {
+		return unusable(ErrRefused, fmt.Sprintf("topic %s has no partition %d", t.name, partition),
+			"name the topic that belongs to this namespace")
+	}
+	done, since := false, time.Now().Add(-trustFor)
+	return t.client.persist(ctx, func(ctx context.Context) error {
+		v, err := t.refresh(ctx, since)
+		if err == nil && !done {
+			var leader string
+			if leader, err = leaderIn(v.metadata, t.name, partition); err == nil {
+				err = do(ctx, leader)
+			}
+			if done = err == nil; done {
+				_, err = t.current(ctx)
+			} else if !judge(err).retry {
+				if _, e := t.refresh(ctx, time.Now()); errors.Is(e, ErrNoTopic) {
+					return e
+				}
+			}
+		}
+		since = time.Now()
+		return err
+	})
+}
