@@ -21,6 +21,9 @@ const (
 	// firstPatience replaces patience until a broker has answered, because a wrong address is
 	// likelier then than a restart.
 	firstPatience = 10 * time.Second
+	// loginHangUps is how often a broker closes the connection at the first request before we believe
+	// that it wants a login.
+	loginHangUps = 3
 )
 
 // RawClient writes and reads topics whose records the caller encodes. It has at most 24
@@ -150,10 +153,16 @@ func (c *RawClient) persist(ctx context.Context, do func(context.Context) error)
 		ctx, cancel = context.WithTimeout(ctx, firstPatience)
 		defer cancel()
 	}
+	hangUps := 0
 	return persist(ctx, nil, func(ctx context.Context) error {
 		err := do(ctx)
-		if c.reached.Load() && brokenHandshake(err) {
+		switch reached := c.reached.Load(); {
+		case reached && brokenHandshake(err):
 			return errors.New(err.Error()) // without the type that makes it final
+		case !reached && errors.Is(err, errLogin):
+			if hangUps++; hangUps == loginHangUps {
+				return &authError{err}
+			}
 		}
 		return err
 	})
