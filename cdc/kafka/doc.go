@@ -68,9 +68,13 @@
 // Exactly-once delivery rests on Kafka's idempotent producer, without transactions. takeOver and
 // DESIGN.md explain how, and which broker settings it needs.
 //
-// Concurrency: only an Append of spread records starts goroutines, and it waits for them. A call
-// waits at most until its context ends, and none of its requests is under way after it returned.
-// Sink and Topic may be used from any goroutine, a stream and a Reader from one at a time.
+// Raw records. A RawClient serves callers with a format of their own, such as the replay between
+// clusters. It shares the URI, the connections and the record batches with the above, but it has no
+// keys, headers or fencing. Its polls run in goroutines, which Close waits for.
+//
+// Concurrency: otherwise only an Append of spread records starts goroutines, and it waits for them.
+// A call waits at most until its context ends, and none of its requests is under way after it
+// returned. Sink and Topic may be used from any goroutine, a stream and a Reader from one at a time.
 //
 // Why not kafka-go's Transport, which its Client uses: it decodes answers in goroutines of its own,
 // and allocates what the lengths in them say. A port that isn't a broker's costs it gigabytes, and
