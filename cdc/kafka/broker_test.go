@@ -44,7 +44,8 @@ func shared(t testing.TB) *broker {
 	t.Helper()
 	testkit.NeedsProcess(t)
 	common.Do(func() {
-		const properties = "log.cleaner.backoff.ms=100\nlog.retention.check.interval.ms=100\n"
+		const properties = "log.cleaner.backoff.ms=100\nlog.retention.check.interval.ms=100\n" +
+			"log.initial.task.delay.ms=100\n"
 		if common.broker, common.err = newBroker(common.dir, "", properties); common.err == nil {
 			common.err = common.broker.start()
 		}

@@ -54,6 +54,7 @@ func TestBrokerKilled(t *testing.T) {
 	want := changes(1, 30_000)
 	done := make(chan error, 1)
 	ctx := within(t, 20*time.Minute) // Java starts twice in this time, and slowly on a busy machine
+	rawGoesOn := rawAcross(t, b)
 	go func() { done <- feeder(ctx, s, want, 10) }()
 	for range 2 {
 		reaches(t, b, topic, done)
@@ -61,6 +62,7 @@ func TestBrokerKilled(t *testing.T) {
 		if err := b.start(); err != nil {
 			t.Fatal(err)
 		}
+		rawGoesOn()
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
