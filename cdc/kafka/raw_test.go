@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -217,6 +218,30 @@ func TestRawManyPartitions(t *testing.T) {
 	all.Wait()
 	if n := dials.Load(); n > 24 {
 		t.Errorf("%d connections", n)
+	}
+}
+
+// TestRawMemoryOfReaders stops many readers within a compressed batch, as a slow target does.
+func TestRawMemoryOfReaders(t *testing.T) {
+	const readers, records = 50, 300
+	ctx, c := within(t, testkit.Patience), rawClient(t, shared(t), topicOf(t), "compression=zstd")
+	topic, padding := rawTopic(t, c, allOf(c, 1)), randomValue(1000)
+	succeeds(t, writeNumbered(ctx, topic, 0, 0, records, padding))
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for range readers {
+		r := topic.Reader(0, 0, 0)
+		defer r.Close()
+		succeeds(t, readNumbered(ctx, r, 0, 1, padding))
+	}
+	if each := (heap() - before) / readers; each > 1<<20 {
+		t.Errorf("a reader holds %d bytes for a batch of %d", each, records*len(padding))
 	}
 }
 

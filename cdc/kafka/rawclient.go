@@ -18,6 +18,9 @@ import (
 const (
 	// rawRequests bounds a RawClient's requests to one broker, apart from its polls.
 	rawRequests = 16
+	// rawCodecs bounds the batches that a RawClient compresses or uncompresses at a time. zstd needs
+	// several MB for each.
+	rawCodecs = 4
 	// firstPatience replaces patience until a broker has answered, because a wrong address is
 	// likelier then than a restart.
 	firstPatience = 10 * time.Second
@@ -33,8 +36,9 @@ type RawClient struct {
 	config  *Config
 	cluster *cluster
 	poller  *poller
-	buffers sync.Pool   // *buffers
-	reached atomic.Bool // a broker has answered
+	buffers sync.Pool     // *buffers
+	codecs  chan struct{} // a token for each codec in use
+	reached atomic.Bool   // a broker has answered
 }
 
 // NewRawClient returns a client for kafka://BROKER[,BROKER…]/TOPIC[?OPTIONS]. The options are a
@@ -53,7 +57,7 @@ func NewRawClient(uri string) (*RawClient, error) {
 		return nil, err
 	}
 	cl.atOnce = rawRequests
-	return &RawClient{config: c, cluster: cl, poller: newPoller(cl)}, nil
+	return &RawClient{config: c, cluster: cl, poller: newPoller(cl), codecs: make(chan struct{}, rawCodecs)}, nil
 }
 
 func parseRawURI(uri string) (*Config, error) {

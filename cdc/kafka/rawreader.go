@@ -1,9 +1,11 @@
 package kafka
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"time"
 )
 
@@ -29,7 +31,7 @@ func (r *RawRecord) parse(b []byte, batch *batchInfo) error {
 }
 
 // RawReader reads the records of a partition that all in-sync replicas have. It holds one fetch's
-// answer and one uncompressed record, and nothing while it waits. It is for one goroutine.
+// answer and one uncompressed record batch, and nothing while it waits. It is for one goroutine.
 type RawReader struct {
 	topic *RawTopic
 	next  wanted // its offset follows the last record returned
@@ -38,15 +40,16 @@ type RawReader struct {
 	pending *poll  // outlives the call of Next that began it
 	rest    []byte // batches of the answer that weren't opened yet
 	records records
+	plain   bytes.Buffer // the open batch, if it was compressed
 	record  RawRecord
 	damage  error // ends the reader, because the next call would skip the damaged records
 }
 
-// Reader returns a reader that begins at an offset. It fetches up to bytes at a time, or one record
-// batch if that is larger; 0 and the maximum are 1 MiB. The caller closes the reader.
-func (t *RawTopic) Reader(partition uint32, offset int64, bytes int) *RawReader {
-	bytes = min(cmp.Or(bytes, fetchBytes), fetchBytes)
-	return &RawReader{topic: t, next: wanted{source{t.name, partition}, offset, bytes}, end: -1}
+// Reader returns a reader that begins at an offset. It fetches up to size bytes at a time, or one
+// record batch if that is larger; 0 and the maximum are 1 MiB. The caller closes the reader.
+func (t *RawTopic) Reader(partition uint32, offset int64, size int) *RawReader {
+	size = min(cmp.Or(size, fetchBytes), fetchBytes)
+	return &RawReader{topic: t, next: wanted{source{t.name, partition}, offset, size}, end: -1}
 }
 
 // End returns the partition's end at the last fetch; -1 before the first.
@@ -63,7 +66,7 @@ func (r *RawReader) Close() {
 
 func (r *RawReader) release() {
 	r.records.close()
-	r.rest, r.records, r.record = nil, records{}, RawRecord{}
+	r.rest, r.records, r.plain, r.record = nil, records{}, bytes.Buffer{}, RawRecord{}
 }
 
 // Next returns the next record, which is valid until the next call, or nil if none arrived within
@@ -109,12 +112,32 @@ func (r *RawReader) fetched() (*RawRecord, error) {
 			r.release()
 			break
 		}
-		if b.control {
-			b.count = 0
-		}
-		r.damage = r.records.open(b)
+		r.damage = r.open(b)
 	}
 	return nil, r.damage
+}
+
+// open begins a batch. It uncompresses all of it at once, because the caller may stop between two
+// records for long, and a codec's memory is larger than a batch.
+func (r *RawReader) open(b batchInfo) error {
+	if b.control {
+		b.count = 0
+	}
+	if b.compression == CompressNone {
+		return r.records.open(b)
+	}
+	r.topic.client.codecs <- struct{}{}
+	defer func() { <-r.topic.client.codecs }()
+	if err := r.records.open(b); err != nil {
+		return err
+	}
+	r.plain.Reset()
+	if _, err := r.plain.ReadFrom(io.LimitReader(r.records.body, maxRecord)); err != nil {
+		r.records.close()
+		return fmt.Errorf("batch at offset %d: %w: %w", b.offset, errCorrupt, err)
+	}
+	b.compression, b.records = CompressNone, r.plain.Bytes()
+	return r.records.open(b)
 }
 
 // fetch waits for the answer to the reader's poll. It returns false at the timeout.

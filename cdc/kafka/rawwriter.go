@@ -130,7 +130,9 @@ func (w *RawWriter) send(ctx context.Context, c *conn, records []RawRecord, size
 	for i := range records {
 		buf.encoded = appendRecord(buf.encoded, 0, i, "", nil, records[i].Value, 0, nil, nil)
 	}
+	client.codecs <- struct{}{}
 	batch, compression := buf.compress(client.config.Compression)
+	<-client.codecs
 	now := time.Now().UnixMilli()
 	putHeader(batch, &w.producer, compression, len(records), now, now)
 	answer, err := c.produce(ctx, w.topic.name, w.partition, batch)
