@@ -51,7 +51,7 @@ func (s *Spec) carriesLog() bool {
 	case "s3":
 		u, err := url.Parse(s.SinkURI)
 		return err != nil || !u.Query().Has("format")
-	case "file", "zankv":
+	case "file", "zankv", ToKafka, FromKafka:
 		return true
 	}
 	return false

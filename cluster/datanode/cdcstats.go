@@ -48,7 +48,7 @@ func (n *Node) standings() map[string]standing {
 	for id, f := range n.opts.Changefeeds.Registry.View().Feeds {
 		s := standing{states: map[changefeed.State]int{}}
 		partitions, _ := n.partitionsOf(f.Spec.Namespace)
-		for number := range partitions {
+		for number := range f.Spec.Partitions(partitions) {
 			state, trouble := worker.Standing(f, number, now)
 			s.states[state]++
 			if trouble != nil && trouble.Code == changefeed.CodeNoOwner {

@@ -78,6 +78,10 @@ func (s *Server) wanted(spec *changefeed.Spec, r *adminpb.SetCheckpointRequest) 
 	if !ok {
 		return nil, failure(NotFound, "changefeed %s: there is no namespace %q in this cluster any more", spec.ID, spec.Namespace)
 	}
+	if spec.Inbound() {
+		return nil, failure(Invalid, "changefeed %s brings another cluster's changes, and continues where this cluster's "+
+			"data ends: it has no checkpoint to set", spec.ID)
+	}
 	places, err := parsePlaces(r.GetAt(), partitions)
 	if err != nil {
 		return nil, failure(Invalid, "checkpoint: %v", err)

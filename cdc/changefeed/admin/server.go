@@ -161,6 +161,7 @@ func (s *Server) await(ctx context.Context, within time.Duration, ok func(*chang
 
 func (s *Server) show(f *changefeed.Feed) *adminpb.Changefeed {
 	partitions, _ := s.opts.Partitions(f.Spec.Namespace)
+	partitions = f.Spec.Partitions(partitions)
 	return statusToPB(&Status{Feed: *f, Partitions: partitions, State: State(f, partitions, s.now())})
 }
 
