@@ -44,7 +44,7 @@ func (c *Carrier) Round(ctx context.Context) (again bool, err error) {
 	var batch []library.Library
 	size := 0
 	for _, d := range due {
-		l, ok, err := d.state.library(ctx, d.name)
+		l, ok, err := d.state.Library(ctx, d.name)
 		if err != nil {
 			return false, err
 		}
@@ -98,9 +98,9 @@ func (c *Carrier) due(from, to *State) (all []due, waits bool) {
 	return all, waits
 }
 
-// library returns the latest version of a library with its code. ok is false if the library was
+// Library returns the latest version of a library with its code. ok is false if the library was
 // changed since the state was read.
-func (s *State) library(ctx context.Context, name string) (l library.Library, ok bool, err error) {
+func (s *State) Library(ctx context.Context, name string) (l library.Library, ok bool, err error) {
 	v := s.Latest[name]
 	l = library.Library{Name: name, Time: v.Time}
 	if !v.Exists() {

@@ -39,6 +39,17 @@ type Namespace struct {
 	Partitions uint32
 	// AtLeader calls do with a connection to a partition's leader. It may repeat the call.
 	AtLeader func(ctx context.Context, partition uint32, do func(context.Context, *grpc.ClientConn) error) error
+
+	copied *Partition // answers in place of a cluster
+}
+
+// Copied returns a namespace that has these libraries, by name. It can only be read.
+func Copied(name string, all map[string]library.Library) *Namespace {
+	p := &Partition{Versions: library.Set{}, Codes: map[string][]byte{}}
+	for name, l := range all {
+		p.Versions[name], p.Codes[name] = l.Version(), l.Code
+	}
+	return &Namespace{Name: name, Partitions: 1, copied: p}
 }
 
 // Partition is the state of a partition's libraries.
@@ -67,6 +78,9 @@ func (n *Namespace) Changes(ctx context.Context, after int64) (*Partition, error
 }
 
 func (n *Namespace) read(ctx context.Context, req *replaypb.ReadLibrariesRequest) (p *Partition, err error) {
+	if n.copied != nil {
+		return new(*n.copied), nil
+	}
 	req.Namespace = n.Name
 	err = n.AtLeader(ctx, req.Partition, func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := replaypb.NewLibrariesClient(conn).Read(ctx, req, large)
