@@ -21,7 +21,8 @@ import (
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/partition"
-	_ "github.com/zankv/zankv/replay" // the sink zankv://
+	_ "github.com/zankv/zankv/replay"          // the sink zankv://
+	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka
 )
 
 func logger() *slog.Logger {

@@ -32,7 +32,8 @@ import (
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/placedriver"
-	_ "github.com/zankv/zankv/replay" // the sink zankv://
+	_ "github.com/zankv/zankv/replay"          // the sink zankv://
+	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka
 )
 
 // Namespace is the name of a local cluster's namespace.

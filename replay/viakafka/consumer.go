@@ -1,0 +1,231 @@
+package viakafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/kafka"
+	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// ConsumerOptions configure a Consumer. Only Dial is optional.
+type ConsumerOptions struct {
+	// URI is kafka://BROKERS/TOPIC, with options.
+	URI string
+	// Cluster is the target's id, and Nodes are gRPC addresses of its nodes.
+	Cluster string
+	Nodes   []string
+	Dial    []grpc.DialOption
+	// Budget bounds the memory of records that were read. No writer may use it too, because a reader
+	// holds its memory while it waits for the writer.
+	Budget *changefeed.Budget
+	Logger *slog.Logger
+}
+
+// Consumer is a target's end of a link. It stands in for the source cluster, as the changefeed.Source
+// and the replay.Confirmer of the changefeeds that write into the target. Its methods may be called
+// from any goroutine.
+type Consumer struct {
+	o      ConsumerOptions
+	log    *slog.Logger
+	topics *topics
+	target *client.Client
+	// reading belongs to OpenConsumer and then to Run. catalog is its last copy.
+	reading  catalog
+	catalog  atomic.Pointer[catalog]
+	troubles troubles
+	// acked is signalled when mu.acks gets an entry.
+	acked chan struct{}
+
+	mu struct {
+		sync.Mutex
+		parts map[partitionKey]*part
+		acks  map[ackKey]ack // not written yet
+	}
+}
+
+// ackKey identifies the acks that replace each other.
+type ackKey struct {
+	partitionKey
+	request bool
+}
+
+// OpenConsumer waits until the topic has a catalog, at most until ctx ends. Errors about the topic are
+// *changefeed.Error.
+func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
+	t, err := newTopics(o.URI)
+	if err != nil {
+		return nil, err
+	}
+	c := &Consumer{o: o, log: o.Logger, topics: t, acked: make(chan struct{}, 1)}
+	c.mu.parts, c.mu.acks = map[partitionKey]*part{}, map[ackKey]ack{}
+	c.target = client.New(client.Options{Nodes: o.Nodes, AskWithin: callWithin, Unattended: true, GRPC: o.Dial, Logger: o.Logger})
+	if err = t.check(ctx, nil); err == nil {
+		err = c.awaitCatalog(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (c *Consumer) awaitCatalog(ctx context.Context) error {
+	pause := wait.Backoff{First: 20 * time.Millisecond, Longest: lookEvery}
+	for told := false; ; told = true {
+		err := c.readCatalog(ctx, nil)
+		if err == nil && c.reading.listed != 0 {
+			return nil
+		}
+		if err != nil && !errors.Is(err, kafka.ErrNoTopic) && (!told || ctx.Err() == nil) {
+			return err
+		}
+		if !told {
+			c.log.Info("the topic has no catalog yet; waiting for the producer", "topic", c.Topic())
+		}
+		if pause.Wait(ctx) != nil {
+			return noCatalog(c.Topic())
+		}
+	}
+}
+
+func noCatalog(topic string) error {
+	return &changefeed.Error{
+		Stage: changefeed.StageBroker, Code: changefeed.CodeTopic, What: fmt.Sprintf("topic %s is missing or empty", topic),
+		Action: "correct the name, or start the producer first: " + producerCommand,
+	}
+}
+
+func (c *Consumer) readCatalog(ctx context.Context, _ func()) error {
+	s, err := c.topics.shelf(ctx, address{kind: kindCatalog}, 0, 1)
+	if err == nil {
+		err = c.reading.read(ctx, s)
+	}
+	if err == nil {
+		c.catalog.Store(&catalog{cluster: c.reading.cluster, directory: c.reading.directory, libraries: c.reading.libraries})
+	}
+	return err
+}
+
+// Topic returns the name in the URI.
+func (c *Consumer) Topic() string { return c.topics.client.Topic() }
+
+// Close closes the connections. Run must have returned, and streams and snapshots must be closed.
+func (c *Consumer) Close() error { return errors.Join(c.topics.client.Close(), c.target.Close()) }
+
+// Topology returns the source's id, namespaces and databases, as its nodes would.
+func (c *Consumer) Topology() *replaypb.TopologyResponse {
+	top := &replaypb.TopologyResponse{Cluster: c.Cluster(), Databases: map[string]uint32{}, NamesDatabases: true}
+	for _, e := range c.catalog.Load().directory {
+		if top.Namespaces = append(top.Namespaces, e.Name); e.Number != 0 {
+			top.Databases[e.Name] = uint32(e.Number)
+		}
+	}
+	return top
+}
+
+// Check returns a *changefeed.Error if the topics of these namespaces can't be used. It changes nothing.
+func (c *Consumer) Check(ctx context.Context, namespaces []string) error {
+	entries := slices.DeleteFunc(slices.Clone(c.catalog.Load().directory), func(e Entry) bool {
+		return !slices.Contains(namespaces, e.Name)
+	})
+	if err := c.topics.check(ctx, entries); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		err := eachPartition(ctx, e.Partitions, func(ctx context.Context, n uint32) error {
+			_, err := c.part(e.Name, n).end(ctx)
+			return err
+		})
+		if err != nil && !errors.Is(err, kafka.ErrNoTopic) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Run follows the catalog and writes acks, until ctx ends.
+func (c *Consumer) Run(ctx context.Context) {
+	var group sync.WaitGroup
+	group.Go(func() { c.troubles.repeat(ctx, c.log, "reading the catalog", c.readCatalog) })
+	c.troubles.repeat(ctx, c.log, "writing acks", c.writeAcks)
+	group.Wait()
+}
+
+// send queues an ack. It doesn't wait, so that a target applies the log even if it can't write.
+func (c *Consumer) send(a ack) {
+	a.Target = c.o.Cluster
+	c.mu.Lock()
+	c.mu.acks[ackKey{partitionKey{a.Namespace, a.Partition}, a.Request != 0}] = a
+	c.mu.Unlock()
+	signal(c.acked)
+}
+
+// writeAcks writes acks until that fails. The acks of a failed write are lost, and their senders repeat
+// them.
+func (c *Consumer) writeAcks(ctx context.Context, works func()) error {
+	s, err := c.topics.shelf(ctx, address{kind: kindAcks}, 0, 1)
+	if err != nil {
+		return err
+	}
+	var to poster
+	for {
+		select {
+		case <-c.acked:
+		case <-ctx.Done():
+			return nil
+		}
+		c.mu.Lock()
+		acks := slices.Collect(maps.Values(c.mu.acks))
+		clear(c.mu.acks)
+		c.mu.Unlock()
+		// A frame in parts could be dropped among those of many other targets.
+		var body []byte
+		for i, a := range acks {
+			if body = appendJSON(body, tagAck, &a); i < len(acks)-1 && len(body) < min(s.MaxBytes(), partBytes)/2 {
+				continue
+			}
+			if err := to.post(ctx, s, c.Cluster(), body); err != nil {
+				return err
+			}
+			body = body[:0]
+			works()
+		}
+	}
+}
+
+// Attach prepares a partition for a writer into the target. Until detach is called, it makes the
+// changefeed warn of the link's troubles, and of those that other returns. With the first partition it
+// carries the libraries of functions.
+func (c *Consumer) Attach(ctx context.Context, t changefeed.Target, other func() *changefeed.Error) (detach func(), err error) {
+	p := c.part(t.Spec.Namespace, t.Partition)
+	if err := p.learnHistory(ctx); err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var group sync.WaitGroup
+	var own troubles
+	group.Go(func() {
+		defer t.Meter.Doubt.Store(nil)
+		for wait.For(ctx, time.Second) == nil {
+			t.Meter.Doubt.Store(cmp.Or(c.troubles.any(), p.silence(), own.any(), other()))
+		}
+	})
+	if t.Partition == 0 {
+		watch := &libraryWatch{c: c, namespace: t.Spec.Namespace}
+		group.Go(func() { own.repeat(ctx, c.log, "loading the libraries of "+watch.namespace, watch.look) })
+	}
+	return func() { stop(); group.Wait() }, nil
+}

@@ -1,0 +1,131 @@
+package viakafka
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/peer/libraries"
+)
+
+const (
+	// listEvery is how often an unchanged directory is written. So it outlasts the log's records if the
+	// source dies.
+	listEvery = 10 * time.Minute
+	// libraryRound is how often the libraries of all partitions are read while those of the first one
+	// don't change.
+	libraryRound = 10 * time.Second
+)
+
+// describe returns the entries of namespaces.
+func (p *Producer) describe(ctx context.Context, names []string) ([]Entry, error) {
+	all, err := p.source.Recent(ctx, "")
+	if err != nil {
+		return nil, sourceDown(err, "the source doesn't name its namespaces")
+	}
+	entries := make([]Entry, len(names))
+	for i, name := range names {
+		top, err := p.source.Recent(ctx, name)
+		if err != nil || len(top.Partitions) == 0 {
+			return nil, sourceDown(err, "the source doesn't name the partitions of %s", name)
+		}
+		db := client.DatabaseOf(all, name)
+		entries[i] = Entry{Name: name, Home: db.Home, Number: db.Number, Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
+	}
+	return entries, nil
+}
+
+// publishDirectory writes the list of namespaces if the catalog lacks it.
+func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
+	top, err := p.source.Recent(ctx, "")
+	if err != nil {
+		return sourceDown(err, "the source doesn't name its namespaces")
+	}
+	names := slices.DeleteFunc(slices.Sorted(slices.Values(top.Namespaces)), func(n string) bool { return !p.o.Carried(n) })
+	if len(names) == 0 {
+		return nil
+	}
+	entries, err := p.describe(ctx, names)
+	if err != nil {
+		return err
+	}
+	return p.publish(ctx, func(c *catalog) []byte {
+		if slices.Equal(entries, c.directory) && time.Since(time.Unix(0, c.listed)) < listEvery {
+			return nil
+		}
+		return appendJSON(nil, tagDirectory, entries)
+	})
+}
+
+// publish brings the catalog up to date, and writes the items that lacking returns for it.
+func (p *Producer) publish(ctx context.Context, lacking func(*catalog) []byte) error {
+	p.publishing.Lock()
+	defer p.publishing.Unlock()
+	s, err := p.topics.shelf(ctx, address{kind: kindCatalog}, 0, 1)
+	if err == nil {
+		err = p.catalog.read(ctx, s)
+	}
+	if err != nil {
+		return err
+	}
+	if body := lacking(&p.catalog); body != nil {
+		return p.poster.post(ctx, s, p.o.Cluster, body)
+	}
+	return nil
+}
+
+// watchLibraries writes a namespace's libraries to the catalog until ctx ends. It makes the changefeed
+// warn while that or a loop of Run fails.
+func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
+	defer t.Meter.Doubt.Store(nil)
+	source := libraries.Through(p.source, t.Spec.Namespace, t.Partitions, callWithin)
+	var own troubles
+	var seen library.Set
+	var done time.Time
+	own.repeat(ctx, p.log, "writing the libraries of "+source.Name, func(ctx context.Context, _ func()) error {
+		t.Meter.Doubt.Store(cmp.Or(p.troubles.any(), own.any()))
+		first, err := source.Read(ctx, 0)
+		// The partition's stream reports the source's trouble.
+		if err != nil || len(first.Versions) == 0 || maps.Equal(first.Versions, seen) && time.Since(done) < libraryRound {
+			return nil
+		}
+		if err := p.publishLibraries(ctx, source); err != nil {
+			return err
+		}
+		seen, done = first.Versions, time.Now()
+		return nil
+	})
+}
+
+func (p *Producer) publishLibraries(ctx context.Context, source *libraries.Namespace) error {
+	state, err := source.ReadAll(ctx)
+	if err == nil && state.Older {
+		err = libraries.ErrOlder
+	}
+	if err != nil {
+		return sourceDown(err, "the libraries of functions in %s can't be read", source.Name)
+	}
+	var have library.Set
+	if err := p.publish(ctx, func(c *catalog) []byte { have = c.versions(source.Name); return nil }); err != nil {
+		return err
+	}
+	for _, name := range state.Latest.Names() {
+		if !state.Latest[name].Later(have[name]) {
+			continue
+		}
+		l, ok, err := state.Library(ctx, name)
+		if err != nil || !ok {
+			return sourceDown(err, "library %s of %s can't be read, or has just changed", name, source.Name)
+		}
+		item := appendJSON(nil, tagLibrary, published{Namespace: source.Name, Name: name, Time: l.Time, Code: l.Code})
+		if err := p.publish(ctx, func(*catalog) []byte { return item }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package viakafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cdc/kafka"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/replay"
+)
+
+var (
+	_ changefeed.Source = (*Consumer)(nil)
+	_ replay.Confirmer  = (*Consumer)(nil)
+)
+
+const (
+	// silentAfter is the age of a partition's last record from which its producer counts as gone. A
+	// running one writes a heartbeat at least every 5 s.
+	silentAfter = 30 * time.Second
+	// firstWithin is how long a writer waits for a partition's first record.
+	firstWithin = 10 * time.Second
+)
+
+// part is what a consumer knows of a partition of the source.
+type part struct {
+	c *Consumer
+	partitionKey
+
+	mu struct {
+		sync.Mutex
+		// tail is the last record of topic when that ended at the offset end; nil if it had none.
+		tail  *header
+		topic *kafka.RawTopic
+		end   int64
+		// moment is the latest one that was read, of the history that the writer follows.
+		moment replay.Moment
+		after  event.Position // see wanted
+	}
+}
+
+func (c *Consumer) part(namespace string, partition uint32) *part {
+	key := partitionKey{namespace, partition}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.parts[key] == nil {
+		c.mu.parts[key] = &part{c: c, partitionKey: key}
+	}
+	return c.mu.parts[key]
+}
+
+func (p *part) String() string { return fmt.Sprintf("%s-%d", p.namespace, p.partition) }
+
+func (p *part) shelf(ctx context.Context, k kind) (*shelf, error) {
+	return p.c.topics.shelf(ctx, address{k, p.namespace}, p.partition, 0)
+}
+
+// end returns the header of the log's last record, or nil if it has none.
+func (p *part) end(ctx context.Context) (*header, error) {
+	s, err := p.shelf(ctx, kindLog)
+	if err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	tail, current := p.mu.tail, p.mu.topic == s.RawTopic && p.mu.end >= s.End && s.End > s.First
+	p.mu.Unlock()
+	if current {
+		return tail, nil
+	}
+	if tail, err = s.tail(ctx, p.c.Cluster()); err == nil {
+		p.setEnd(s, s.End, tail)
+	}
+	return tail, err
+}
+
+func (p *part) setEnd(s *shelf, end int64, tail *header) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.topic, p.mu.end, p.mu.tail = s.RawTopic, end, tail
+}
+
+// learnHistory finds out which history the topic holds.
+func (p *part) learnHistory(ctx context.Context) error {
+	pause := wait.Backoff{First: 20 * time.Millisecond, Longest: lookEvery}
+	for began := time.Now(); ; {
+		tail, err := p.end(ctx)
+		if tail != nil {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.mu.moment = replay.Moment{History: tail.history, Born: tail.born}
+			return nil
+		}
+		if err == nil {
+			err = p.empty()
+		} else if !errors.Is(err, kafka.ErrNoTopic) {
+			return err
+		}
+		if time.Since(began) > firstWithin || pause.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+func (p *part) empty() *changefeed.Error {
+	return silent("topic %s has no record of %s", p.c.topics.name(address{kindLog, p.namespace}), p)
+}
+
+// silence returns an error if the producer has stopped writing. The target is then in step with the
+// topic, but not with the source.
+func (p *part) silence() *changefeed.Error {
+	p.mu.Lock()
+	tail := p.mu.tail
+	p.mu.Unlock()
+	if tail == nil {
+		return p.empty()
+	}
+	if written := time.Unix(0, tail.written); time.Since(written) > silentAfter {
+		return silent("the producer has written nothing of %s since %s", p, written.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+// takeMoment records the content of a moment's item.
+func (p *part) takeMoment(content []byte) error {
+	var r replaypb.ConfirmResponse
+	if err := proto.Unmarshal(content, &r); err != nil {
+		return badItem(tagMoment)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m := &p.mu.moment; r.Time > m.Time && event.History(r.History) == m.History {
+		m.Position, m.Time = event.Position{Term: r.Applied.GetTerm(), Index: r.Applied.GetIndex()}, r.Time
+	}
+	return nil
+}
+
+func (p *part) moment() replay.Moment {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.moment
+}
+
+// Confirm implements replay.Confirmer. It doesn't wait for the source, which may be gone. It returns
+// the answer to an earlier call, of this target or another one.
+func (c *Consumer) Confirm(_ context.Context, namespace string, partition uint32, _ string, time int64) (replay.Moment, error) {
+	m := c.part(namespace, partition).moment()
+	c.send(ack{Namespace: namespace, Partition: partition, History: m.History, Time: time})
+	return m, nil
+}
+
+// Hash implements replay.Confirmer.
+func (c *Consumer) Hash(_ context.Context, namespace string) (string, error) {
+	e, err := c.entry(namespace)
+	return e.Hash, err
+}
+
+func (c *Consumer) entry(namespace string) (Entry, error) {
+	e, ok := c.catalog.Load().entry(namespace)
+	if !ok {
+		return e, &changefeed.Error{
+			Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, Err: feed.ErrUnknown,
+			What:   fmt.Sprintf("the catalog in topic %s has no namespace %s", c.Topic(), namespace),
+			Action: "add it to --namespace of the producer; if the source has deleted it, remove this changefeed",
+		}
+	}
+	return e, nil
+}
+
+// Cluster returns the source's id.
+func (c *Consumer) Cluster() string { return c.catalog.Load().cluster }
+
+// Partitions implements changefeed.Source.
+func (c *Consumer) Partitions(_ context.Context, namespace string) (uint32, error) {
+	e, err := c.entry(namespace)
+	return e.Partitions, err
+}
+
+// Head returns how far the topic reaches.
+func (c *Consumer) Head(ctx context.Context, namespace string, partition uint32) (changefeed.Head, error) {
+	p := c.part(namespace, partition)
+	tail, err := p.end(ctx)
+	if err != nil {
+		return changefeed.Head{}, err
+	}
+	if tail == nil {
+		return changefeed.Head{}, p.empty()
+	}
+	// The worker takes a log that ends before its checkpoint for one that was restored. But a topic may
+	// be behind a snapshot, or behind another link.
+	head := changefeed.Head{Applied: tail.reached, HeadroomBytes: -1}
+	if at := p.wanted(); at.Compare(head.Applied) > 0 {
+		head.Applied = at
+	}
+	if entries := tail.last.Index - tail.prev.Index; entries > 0 {
+		head.BytesPerEntry = float64(tail.size) / float64(entries)
+	}
+	return head, nil
+}
+
+// wanted returns the position after which the last stream was opened.
+func (p *part) wanted() event.Position {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.after
+}
+
+// Hold does nothing: Kafka keeps records by time and size, whoever reads them.
+func (c *Consumer) Hold(context.Context, string, uint32, string, event.Position) error { return nil }
+
+// Preference implements changefeed.Source.
+func (c *Consumer) Preference(string, uint32) time.Duration { return 0 }
