@@ -40,6 +40,12 @@ target share the work. If one ends, the others take over its part within seconds
 A namespace includes its databases, also those first used later. Each gets a changefeed, such as
 sync-default_db1-to-dc-b, and is created in the target.
 
+If the clusters have no route to each other, the changes go through Kafka. Give kafka://BROKER/TOPIC as
+--target of a process near the source (the producer), and as --source of a process near each target (the
+consumers). The URI takes the options of a Kafka changefeed, such as tls and sasl. The producer creates
+the topics TOPIC, TOPIC.acks, TOPIC.log.NAMESPACE and TOPIC.state.NAMESPACE. Its changefeeds are
+sync-NAMESPACE-via-TOPIC in the source; a consumer's are sync-NAMESPACE-from-CLUSTER in its target.
+
 Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source", "target" and "namespace" may be lists:
    {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"], "bandwidth": "50MiB", "http": ":12390"}
 
@@ -50,6 +56,9 @@ Examples:
       zankv-cdc sync --source 10.0.0.1:12382,10.0.0.2:12382 --target 10.1.0.1:12382,10.1.0.2:12382
    One namespace, over a slow line:
       zankv-cdc sync --source 10.0.0.1:12382 --target 10.1.0.1:12382 --namespace default --bandwidth 20MiB --http :12390
+   Through Kafka:
+      zankv-cdc sync --source 10.0.0.1:12382 --target kafka://10.2.0.1:9092/dc-a
+      zankv-cdc sync --source kafka://10.2.0.1:9092/dc-a --target 10.1.0.1:12382
    Show the state, and pause:
       zankv-cdc changefeed list --nodes 10.0.0.1:12382
       zankv-cdc changefeed pause --nodes 10.0.0.1:12382 -c sync-default-to-dc-b`
@@ -68,12 +77,12 @@ func syncCommand() *cli.Command {
 		UsageText:   "zankv-cdc sync --source HOST:GRPC[,…] --target HOST:GRPC[,…] [--namespace NAME[,…] | all] [options]",
 		Description: syncDescription,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "source", Usage: "`HOST:GRPC[,…]` of one or more nodes of the source; they name the others (a node's default gRPC port is 12382)"},
-			&cli.StringFlag{Name: "target", Usage: "`HOST:GRPC[,…]` of one or more nodes of the target"},
+			&cli.StringFlag{Name: "source", Usage: "`HOST:GRPC[,…]` of one or more nodes of the source; they name the others (a node's default gRPC port is 12382); or kafka://BROKER/TOPIC"},
+			&cli.StringFlag{Name: "target", Usage: "`HOST:GRPC[,…]` of one or more nodes of the target; or kafka://BROKER/TOPIC"},
 			&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "`NAMES` of the namespaces to carry with their databases, separated by commas; all: every namespace that both clusters have, later ones, too"},
 			&cli.StringFlag{Name: "name", DefaultText: "syncer@HOST:PID", Usage: "`NAME` of this process, shown as its partitions' owner; give each process its own"},
 			&cli.StringFlag{Name: "bandwidth", DefaultText: "0", Usage: "limit of what this process sends for each namespace, in `BYTES` a second, as 20MiB; 0: no limit"},
-			&cli.StringFlag{Name: "compression", DefaultText: "zstd", Usage: "compression between the clusters: `KIND` is zstd or none"},
+			&cli.StringFlag{Name: "compression", DefaultText: "zstd", Usage: "compression between the clusters: `KIND` is zstd or none (a producer's default is snappy, a consumer's none)"},
 			&cli.StringFlag{Name: "memory", DefaultText: "256MiB", Usage: "limit of the memory for changes in transit, in `BYTES`"},
 			&cli.StringFlag{Name: "proxy", Usage: "reach both clusters through the HTTP proxy at `http://HOST:PORT`; HTTPS_PROXY and NO_PROXY don't count then"},
 			&cli.StringFlag{Name: "http", Usage: "serve statistics and metrics at `HOST:PORT`"},

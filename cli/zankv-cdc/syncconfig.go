@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay/syncer"
+	"github.com/zankv/zankv/replay/viakafka"
 )
 
 // settings are a syncer's settings from its file and its options. The file's keys are the options'
@@ -119,6 +121,9 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 			return nil, err
 		}
 	}
+	if viakafka.Is(s.Source[0]) && viakafka.Is(s.Target[0]) {
+		return nil, misused(c, "target", errors.New("--source is a topic too: one of them must be a cluster"))
+	}
 	if !slices.Equal(s.Namespace, names{"all"}) {
 		o.Namespaces = s.Namespace
 	}
@@ -158,6 +163,12 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 func checkNodes(c *cli.Context, flag string, all names) error {
 	if len(all) == 0 {
 		return failure.Misuse(fmt.Errorf("%s: --%s is missing: name at least one of its nodes, as 10.0.0.1:12382", c.Command.Name, flag))
+	}
+	if uri := strings.Join(all, ","); viakafka.Is(uri) {
+		if err := viakafka.CheckURI(uri); err != nil {
+			return misused(c, flag, err)
+		}
+		return nil
 	}
 	for _, node := range all {
 		if host, port, err := net.SplitHostPort(node); err != nil || host == "" || port == "" {

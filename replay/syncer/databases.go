@@ -35,7 +35,7 @@ func (s *Syncer) openDatabase(ctx context.Context, name string) error {
 	if homeByName(name) == name {
 		return nil
 	}
-	source, err := s.source.Topology(ctx, "")
+	source, err := s.from.Topology(ctx, "")
 	if err != nil {
 		return err
 	}

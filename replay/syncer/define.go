@@ -27,11 +27,11 @@ const answerWithin = 30 * time.Second
 func (s *Syncer) namespaces(ctx context.Context) (all []client.Database, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	source, err := s.source.Topology(ctx, "")
+	source, err := s.from.Topology(ctx, "")
 	if err != nil {
 		return nil, unreachable("source", s.o.Source, err)
 	}
-	target, err := s.target.Topology(ctx, "")
+	target, err := s.to.Topology(ctx, "")
 	if err != nil {
 		return nil, unreachable("target", s.o.Target, err)
 	}
@@ -77,12 +77,17 @@ func unreachable(what string, nodes []string, err error) error {
 func (s *Syncer) define(ctx context.Context, db client.Database) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*answerWithin)
 	defer cancel()
-	id := ChangefeedID(db.Name, s.targetID)
+	id := s.id(db.Name)
 	for range 3 { // another process may create or change it at the same time
 		there, err := s.admin.Get(ctx, id)
-		if is(err, admin.NotFound) {
+		switch {
+		case is(err, admin.NotFound) && s.end != nil:
+			err = s.createEnd(ctx, db)
+		case is(err, admin.NotFound):
 			err = s.create(ctx, db)
-		} else if err == nil {
+		case err == nil && s.end != nil:
+			err = s.adoptEnd(ctx, db, &there.Spec)
+		case err == nil:
 			err = s.adopt(ctx, &there.Spec)
 		}
 		if !is(err, admin.Exists) && !is(err, admin.Stale) && !is(err, admin.NotFound) {

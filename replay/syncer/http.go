@@ -156,13 +156,24 @@ func (s *Syncer) stats() any {
 		running = append(running, metrics.StatsOf(&r))
 	}
 	sent, content := s.sent()
+	memory := s.memory()
 	return map[string]any{
 		"version": s.o.Version, "up_time": int64(time.Since(s.began).Seconds()),
 		"stats": map[string]any{
 			"source": s.sourceID, "target": s.targetID, "name": s.o.Name, "changefeeds": running,
-			"memory_used": s.budget.Used(), "memory_max": s.budget.Total(), "bytes_sent": sent, "bytes_before_compression": content,
+			"memory_used": memory.Used(), "memory_max": memory.Total(), "bytes_sent": sent, "bytes_before_compression": content,
 		},
 	}
+}
+
+// memory returns a budget that shows the process's memory, with that of a consumer's readers.
+func (s *Syncer) memory() *changefeed.Budget {
+	if s.reading == nil {
+		return s.budget
+	}
+	sum := changefeed.NewBudget(s.budget.Total() + s.reading.Total())
+	sum.Join().Take(s.budget.Used() + s.reading.Used())
+	return sum
 }
 
 // sent returns the bytes that the open sinks have sent, on the wire and before compression.

@@ -48,7 +48,7 @@ func (s *Syncer) Collect(out chan<- prometheus.Metric) {
 	wire, plain := s.sent()
 	counter(sentBytes, wire)
 	counter(plainBytes, plain)
-	metrics.Memory(out, s.budget)
+	metrics.Memory(out, s.memory())
 	for _, p := range s.Partitions() {
 		metrics.Running(out, &p.Running)
 		s.partitionMetrics(&p, gauge, counter)

@@ -30,19 +30,27 @@ func (s *sinks) init() {
 	s.mu.open = map[*sink]bool{}
 }
 
-// sink is a replay.Sink that is observed.
+// counted is a sink that writes into a cluster, or into a link's topic.
+type counted interface {
+	changefeed.Sink
+	Stats() replay.Stats
+}
+
+// sink is a sink that is observed.
 type sink struct {
-	*replay.Sink
+	counted
 	id   string // the changefeed's
 	all  *sinks
 	mu   sync.Mutex
 	open map[uint32]*writer // by partition
-	// prepare makes the target ready for a namespace, before each writer is opened.
+	// prepare makes the target ready for a namespace, before each writer is opened. attach starts
+	// what runs beside a writer. Both may be nil.
 	prepare func(ctx context.Context, namespace string) error
+	attach  func(ctx context.Context, t changefeed.Target) (detach func(), err error)
 }
 
-func (s *sinks) watch(spec *changefeed.Spec, opened *replay.Sink) *sink {
-	one := &sink{Sink: opened, id: spec.ID, all: s, open: map[uint32]*writer{}}
+func (s *sinks) watch(spec *changefeed.Spec, opened counted) *sink {
+	one := &sink{counted: opened, id: spec.ID, all: s, open: map[uint32]*writer{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.open[one] = true
@@ -64,19 +72,26 @@ func (s *sink) Close() error {
 	s.all.mu.Lock()
 	delete(s.all.mu.open, s)
 	s.all.mu.Unlock()
-	return s.Sink.Close()
+	return s.counted.Close()
 }
 
 // Open implements changefeed.Sink.
-func (s *sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
-	if err := s.prepare(ctx, t.Spec.Namespace); err != nil {
+func (s *sink) Open(ctx context.Context, t changefeed.Target) (_ changefeed.Writer, err error) {
+	if s.prepare != nil {
+		if err := s.prepare(ctx, t.Spec.Namespace); err != nil {
+			return nil, err
+		}
+	}
+	one := &writer{sink: s, partition: t.Partition}
+	if s.attach != nil {
+		if one.detach, err = s.attach(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	if one.Writer, err = s.counted.Open(ctx, t); err != nil {
+		one.endAttached()
 		return nil, err
 	}
-	w, err := s.Sink.Open(ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	one := &writer{Writer: w, sink: s, partition: t.Partition}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open[t.Partition] = one
@@ -98,6 +113,7 @@ type writer struct {
 	changefeed.Writer
 	sink      *sink
 	partition uint32
+	detach    func() // may be nil
 
 	mu struct {
 		sync.Mutex
@@ -215,7 +231,14 @@ func (w *writer) Close() error {
 		delete(w.sink.open, w.partition)
 	}
 	w.sink.mu.Unlock()
+	w.endAttached()
 	return w.Writer.Close()
+}
+
+func (w *writer) endAttached() {
+	if w.detach != nil {
+		w.detach()
+	}
 }
 
 // fullSync returns the progress of the full sync, or nil if there is none.

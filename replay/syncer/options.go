@@ -20,7 +20,9 @@ import (
 
 // Options configure a Syncer. Source and Target are required.
 type Options struct {
-	// Source and Target are the gRPC addresses (host:port) of any nodes of the two clusters.
+	// Source and Target are the gRPC addresses (host:port) of any nodes of the two clusters. One
+	// of them may be a URI instead, kafka://BROKERS/TOPIC. The process is then a link's producer
+	// (Target) or consumer (Source): see package viakafka.
 	Source, Target []string
 	// Namespaces are the namespaces to replicate. If empty, these are all that both clusters have,
 	// including later ones. A namespace includes its databases, which are created in the target.
@@ -73,6 +75,10 @@ func (o *Options) setDefaults() error {
 		return errors.New("syncer: no node of the source is named: name at least one, as 10.0.0.1:12382")
 	case len(o.Target) == 0:
 		return errors.New("syncer: no node of the target is named: name at least one, as 10.1.0.1:12382")
+	case topicOf(o.Source) != "" && topicOf(o.Target) != "":
+		return errors.New("syncer: source and target are both topics: one of them must be a cluster")
+	case o.NormalInit && topicOf(o.Source)+topicOf(o.Target) != "":
+		return errors.New("syncer: a normal init compares the clusters, and can't go through Kafka")
 	case o.MemoryBytes < MinMemory:
 		return fmt.Errorf("syncer: memory of %d bytes: want at least %d", o.MemoryBytes, MinMemory)
 	case o.Bandwidth != nil && *o.Bandwidth < 0:
@@ -119,7 +125,11 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // ChangefeedID returns the id of the changefeed that replicates a namespace to a target cluster.
 func ChangefeedID(namespace, target string) string {
-	id := "sync-" + namespace + "-to-" + target
+	return shortID("sync-" + namespace + "-to-" + target)
+}
+
+// shortID replaces the end of an id that is too long by a digest.
+func shortID(id string) string {
 	if len(id) <= changefeed.MaxID {
 		return id
 	}

@@ -41,9 +41,17 @@ type Syncer struct {
 	sinks    sinks
 	restarts int64 // of the source that look has handled
 
+	// end is nil for a direct link. A producer has no target, and a consumer no source. from and to
+	// stand for the two sides in any case. reading is a consumer's budget for records.
+	end      end
+	from, to topologist
+	reading  *changefeed.Budget
+
 	mu struct {
 		sync.Mutex
 		known map[string]bool // namespaces that have a changefeed
+		// lookErr is the error of the last looks for new namespaces, if they failed alike.
+		lookErr error
 	}
 }
 
@@ -65,31 +73,50 @@ func Open(ctx context.Context, o Options) (_ *Syncer, err error) {
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	if err := s.connect(ctx); err != nil {
-		return nil, err
+	open := s.openDirect
+	if topicOf(o.Target) != "" {
+		open = s.openProducer
+	} else if topicOf(o.Source) != "" {
+		open = s.openConsumer
 	}
-	from := o.Feed
-	if from == nil {
-		s.feed, err = worker.NewFeedSource(worker.FeedSourceOptions{
-			Cluster: s.sourceID, Nodes: o.Source, Dial: o.Dial, Linger: linger, Logger: o.Logger,
-		})
-		if err != nil {
-			return nil, err
-		}
-		from = s.feed
+	from, sinks, err := open(ctx)
+	if err != nil {
+		return nil, err
 	}
 	s.manager, err = worker.New(worker.Options{
 		Registry: s.registry, Source: from, Process: o.Name, Runner: changefeed.RunBySyncer, Takes: s.takes, Budget: s.budget, Logger: o.Logger,
-		Sinks: map[string]worker.OpenSink{replay.Scheme: s.openSink},
+		Sinks: sinks,
 	})
 	if err != nil {
 		return nil, err
 	}
 	all, err := s.namespaces(ctx)
+	if err == nil && s.end != nil {
+		err = s.checkTopics(ctx, all)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return s, s.defineAll(ctx, all)
+}
+
+// openDirect connects to both clusters. It returns the source and the sinks for the worker.
+func (s *Syncer) openDirect(ctx context.Context) (changefeed.Source, map[string]worker.OpenSink, error) {
+	if err := s.connect(ctx); err != nil {
+		return nil, nil, err
+	}
+	from, err := s.openFeed()
+	return from, map[string]worker.OpenSink{replay.Scheme: s.openSink}, err
+}
+
+func (s *Syncer) openFeed() (_ changefeed.Source, err error) {
+	if s.o.Feed != nil {
+		return s.o.Feed, nil
+	}
+	s.feed, err = worker.NewFeedSource(worker.FeedSourceOptions{
+		Cluster: s.sourceID, Nodes: s.o.Source, Dial: s.o.Dial, Linger: linger, Logger: s.log,
+	})
+	return s.feed, err
 }
 
 // sayAfter is how long the target may be silent before a warning is logged.
@@ -97,17 +124,11 @@ const sayAfter = 3 * time.Second
 
 // connect connects to both clusters and gets their ids.
 func (s *Syncer) connect(ctx context.Context) (err error) {
-	if s.admin, err = admin.Dial(s.o.Source, s.o.Dial...); err != nil {
+	if s.source, s.sourceID, err = s.connectHome(ctx, "source", s.o.Source); err != nil {
 		return err
 	}
-	s.source = replay.NewClient(replay.ClientOptions{Nodes: s.o.Source, Dial: s.o.Dial, Logger: s.log})
 	s.target = replay.NewClient(replay.ClientOptions{Nodes: s.o.Target, Dial: s.o.Dial, Logger: s.log})
-	if s.registry, err = remote.Open(remote.Options{Nodes: s.o.Source, Process: s.o.Name, Dial: s.o.Dial, Logger: s.log}); err != nil {
-		return err
-	}
-	if s.sourceID, err = s.registry.Ready(ctx); err != nil {
-		return unreachable("source", s.o.Source, err)
-	}
+	s.from, s.to = s.source, s.target
 	if s.atStart, err = s.source.Topology(ctx, ""); err != nil {
 		return unreachable("source", s.o.Source, err)
 	}
@@ -133,7 +154,15 @@ func (s *Syncer) takes(spec *changefeed.Spec) bool {
 	if slices.Contains(s.atStart.GetNamespaces(), spec.Namespace) {
 		home = client.DatabaseOf(s.atStart, spec.Namespace).Home
 	}
-	return spec.ID == ChangefeedID(spec.Namespace, s.targetID) && (s.wants(spec.Namespace) || s.wants(home))
+	return spec.ID == s.id(spec.Namespace) && (s.wants(spec.Namespace) || s.wants(home)) && (s.end == nil || s.runsEnd(spec))
+}
+
+// id returns the id of a namespace's changefeed.
+func (s *Syncer) id(namespace string) string {
+	if s.end != nil {
+		return s.end.id(namespace)
+	}
+	return ChangefeedID(namespace, s.targetID)
 }
 
 func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
@@ -146,7 +175,7 @@ func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 	return watched, nil
 }
 
-// Source and Target return the ids of the clusters.
+// Source and Target return the ids of the clusters. A producer's target is "kafka:TOPIC".
 func (s *Syncer) Source() string { return s.sourceID }
 func (s *Syncer) Target() string { return s.targetID }
 
@@ -173,12 +202,18 @@ func (s *Syncer) run(ctx context.Context) error {
 	group.Go(func() error { return s.manager.Run(ctx) })
 	group.Go(func() error { s.lookOut(ctx); return nil })
 	group.Go(func() error { s.sinks.measure(ctx); return nil })
+	if s.end != nil {
+		group.Go(func() error { s.end.Run(ctx); return nil })
+	}
 	return group.Wait()
 }
 
 // Close closes the connections. Run must have returned.
 func (s *Syncer) Close() error {
 	var errs []error
+	if s.end != nil {
+		errs = append(errs, s.end.Close())
+	}
 	if s.feed != nil {
 		errs = append(errs, s.feed.Close())
 	}
@@ -208,9 +243,15 @@ func (s *Syncer) lookOut(ctx context.Context) {
 			return
 		}
 		text := ""
-		if err := s.look(ctx); err != nil && ctx.Err() == nil {
+		err := s.look(ctx)
+		if err != nil && ctx.Err() == nil {
 			text = err.Error()
 		}
+		s.mu.Lock()
+		if s.mu.lookErr = nil; text != "" && text == said {
+			s.mu.lookErr = err
+		}
+		s.mu.Unlock()
 		if text != "" && text != said {
 			s.log.Warn("it can't be seen which namespaces there are, or one can't be carried; it is tried again", "err", text)
 		}
