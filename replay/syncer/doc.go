@@ -12,6 +12,10 @@
 //	  ▲  └─ registry ─┘  └─ figures ─▶ HTTP
 //	  └── Confirm: what the target has, for how long tombstones are kept
 //
+// Through Kafka, a process is one end of a link (package viakafka), and reaches only one cluster. That
+// cluster has its changefeeds. A producer's sink is the topic. A consumer's worker reads the topic in
+// place of the source's feed, and its changefeeds are in the target.
+//
 // Invariants:
 //
 //  1. A changefeed's id follows from its namespace and target. So a process neither defines a

@@ -169,7 +169,7 @@ func (a *appender) put(names event.Names, large int64, item func([]byte) []byte)
 	return a.putLocked(names, large, item)
 }
 
-// putLocked adds an item to the last frame. item may move a.mu.head.last and a.mu.at.
+// putLocked adds an item to the last frame. item may change a.mu.at, and last and written of a.mu.head.
 func (a *appender) putLocked(names event.Names, large int64, item func([]byte) []byte) error {
 	m := &a.mu
 	if m.err != nil {
@@ -188,7 +188,7 @@ func (a *appender) putLocked(names event.Names, large int64, item func([]byte) [
 		f.body, m.names = appendNames(f.body, names), slices.Clone(names)
 	}
 	f.body = item(f.body)
-	f.head.last, f.head.reached, f.reached = m.head.last, m.at.Position, m.at
+	f.head.last, f.head.reached, f.head.written, f.reached = m.head.last, m.at.Position, m.head.written, m.at
 	if large == 0 {
 		a.charge(int64(len(f.body)) - f.paid)
 		f.paid = int64(len(f.body))
@@ -260,9 +260,7 @@ func (a *appender) write(ctx context.Context, frames []*frame) error {
 	b := batches.Get().(*batch)
 	defer batches.Put(b)
 	defer b.reset()
-	now := time.Now().UnixNano()
 	for _, f := range frames {
-		f.head.written = now
 		err := f.head.parts(f.body, a.shelf.MaxBytes(), func(part []byte) error {
 			if b.add(&f.head, part); len(b.buf) < longestBatch {
 				return nil

@@ -84,7 +84,15 @@ func (a *assembler) drop(useless func(*header) bool) {
 func (a *assembler) reset() { a.drop(func(*header) bool { return true }) }
 
 func (a *assembler) release() {
-	if a.taken > 0 && len(a.begun) == 0 {
+	if len(a.begun) == 0 {
+		a.forgive()
+	}
+}
+
+// forgive returns the budget, even if frames are incomplete. A frame whose writer has died would
+// otherwise hold up the large frames of all other partitions.
+func (a *assembler) forgive() {
+	if a.taken > 0 {
 		a.budget.Release(a.taken)
 		a.taken = 0
 	}

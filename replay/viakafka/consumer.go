@@ -47,6 +47,7 @@ type Consumer struct {
 	reading  catalog
 	catalog  atomic.Pointer[catalog]
 	troubles troubles
+	hashes   sync.Map // namespace → its partition hash, as its log has it
 	// acked is signalled when mu.acks gets an entry.
 	acked chan struct{}
 
@@ -211,7 +212,7 @@ func (c *Consumer) writeAcks(ctx context.Context, works func()) error {
 // carries the libraries of functions.
 func (c *Consumer) Attach(ctx context.Context, t changefeed.Target, other func() *changefeed.Error) (detach func(), err error) {
 	p := c.part(t.Spec.Namespace, t.Partition)
-	if err := p.learnHistory(ctx); err != nil {
+	if err := p.learnHistory(ctx, t.Partitions); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -41,11 +41,8 @@ type End struct {
 	Written             time.Time
 }
 
-// Numbers of records at a topic's end that Inspect reads.
-const (
-	lastRecords = 32
-	lastAcks    = 4096
-)
+// lastAcks is the number of records among which Inspect looks for targets.
+const lastAcks = 4096
 
 // Inspect reads the topics that a kafka:// URI names, and writes nothing. Errors about the topics are
 // *changefeed.Error.
@@ -55,7 +52,7 @@ func Inspect(ctx context.Context, uri string) (*Contents, error) {
 		return nil, err
 	}
 	defer t.client.Close()
-	t.inspects = true
+	t = t.inspecting()
 	var c catalog
 	s, err := t.shelf(ctx, address{kind: kindCatalog}, 0, 1)
 	if err == nil {
@@ -96,9 +93,7 @@ func (e *End) read(ctx context.Context, t *topics, namespace string, partition u
 	var h header
 	return failure(s.name, s.Scan(ctx, partition, max(s.End-lastRecords, s.First), s.End, func(r *kafka.RawRecord) error {
 		part, err := s.parse(&h, r.Value, cluster)
-		if !h.ends(part) {
-			h.last, h.reached = h.prev, h.prev
-		}
+		h.stored(h.ends(part))
 		if h.history != e.History || h.reached.Compare(e.Position) >= 0 {
 			*e = End{Known: true, History: h.history, LastEvent: h.last, Position: h.reached}
 		}
@@ -122,13 +117,17 @@ func (c *Contents) readTargets(ctx context.Context, t *topics) error {
 	}))
 }
 
-// Unapplied returns a sentence for each partition of which the topic has changes that a target lacks.
+// Unapplied returns a sentence for each partition of which the topic has changes that a target lacks,
+// or no record at all.
 // places has the answers of the target's partitions, in order, and hash is their partition hash. places
 // is empty if the target lacks the namespace. source is the source's id.
 func (n *Namespace) Unapplied(source, hash string, places []*replaypb.PlacesResponse) []string {
 	var all []string
 	for i, end := range n.Ends {
-		if !end.Known || end.LastEvent.IsZero() {
+		if !end.Known {
+			all = append(all, fmt.Sprintf("the topic has no record of %s-%d, so it can't tell what the target lacks", n.Name, i))
+		}
+		if end.LastEvent.IsZero() {
 			continue
 		}
 		why := "the target lacks the namespace"

@@ -80,10 +80,12 @@ type ack struct {
 	Time int64 `json:"time,omitempty"`
 	// Request, a random number, asks for a snapshot with tombstones, at or after AtLeast, of the
 	// keys after AfterKey. Begun says that the target has got its beginning, and waits for more.
+	// Cancel says that it has stopped reading.
 	Request  uint64         `json:"request,omitempty"`
 	AtLeast  event.Position `json:"at_least,omitzero"`
 	AfterKey []byte         `json:"after_key,omitempty"`
 	Begun    bool           `json:"begun,omitempty"`
+	Cancel   bool           `json:"cancel,omitempty"`
 }
 
 // appendItem appends an item whose content the function appends.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -46,16 +47,24 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
+	entries, err := p.describe(ctx, []string{name})
+	if err != nil {
+		return nil, err
+	}
 	head := header{
-		cluster: p.o.Cluster, namespace: name, partition: t.Partition, history: event.History(places.History), born: places.Born,
+		cluster: p.o.Cluster, namespace: name, hash: entries[0].Hash, partition: t.Partition, partitions: t.Partitions,
+		history: event.History(places.History), born: places.Born, written: time.Now().UnixNano(),
 	}
 	tail, err := p.ownTail(ctx, log, head.history)
+	if err == nil && tail != nil {
+		tail, err = log.furthest(ctx, tail)
+	}
 	if err != nil {
 		return nil, err
 	}
 	at := changefeed.Reached{History: head.history}
 	if tail != nil {
-		head.last, at.Position = tail.last, tail.reached
+		head.last, head.written, at.Position = tail.last, tail.written, tail.reached
 	} else {
 		// A peer may have a checkpoint from another link, or from a topic that was deleted.
 		from := map[bool]string{true: "earliest", false: "latest"}[len(places.Peers) > 0]
@@ -117,13 +126,13 @@ func (w *logWriter) Event(ctx context.Context, st *event.Stamp, ev *event.Event,
 	defer w.mu.Unlock()
 	w.followLocked(st.Prev, st.PrevChain)
 	return w.putLocked(names, large, func(b []byte) []byte {
-		w.mu.head.last = st.Position
+		w.mu.head.last, w.mu.head.written = st.Position, time.Now().UnixNano()
 		w.mu.at.Position, w.mu.at.Chain, w.mu.at.Time = st.Position, st.Chain, ev.Time
 		return appendEvent(b, st, ev)
 	})
 }
 
-func (w *logWriter) Heartbeat(_ context.Context, position event.Position, last *event.Stamp, time int64) error {
+func (w *logWriter) Heartbeat(_ context.Context, position event.Position, last *event.Stamp, clock int64) error {
 	if err := w.checkHistory(last.History); err != nil {
 		return err
 	}
@@ -131,8 +140,8 @@ func (w *logWriter) Heartbeat(_ context.Context, position event.Position, last *
 	defer w.mu.Unlock()
 	w.followLocked(last.Position, last.Chain)
 	return w.putLocked(nil, 0, func(b []byte) []byte {
-		w.mu.at.Position, w.mu.at.Time = position, time
-		return appendBookmark(b, position, time)
+		w.mu.at.Position, w.mu.at.Time, w.mu.head.written = position, clock, time.Now().UnixNano()
+		return appendBookmark(b, position, clock)
 	})
 }
 

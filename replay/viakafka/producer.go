@@ -38,11 +38,12 @@ type ProducerOptions struct {
 
 // Producer is the source's end of a link. Its methods may be called from any goroutine.
 type Producer struct {
-	o       ProducerOptions
-	log     *slog.Logger
-	topics  *topics
-	source  *client.Client
-	writers sync.Map // partitionKey → *logWriter
+	o        ProducerOptions
+	log      *slog.Logger
+	topics   *topics
+	existing *topics // the same, for looks that must not create one
+	source   *client.Client
+	writers  sync.Map // partitionKey → *logWriter
 	// publishing guards catalog and poster. It is held during calls to the brokers.
 	publishing sync.Mutex
 	catalog    catalog
@@ -66,7 +67,7 @@ func NewProducer(o ProducerOptions) (*Producer, error) {
 	source := client.New(client.Options{
 		Nodes: o.Nodes, AskWithin: callWithin, Patience: callWithin, Unattended: true, GRPC: o.Dial, Logger: o.Logger,
 	})
-	return &Producer{o: o, log: o.Logger, topics: t, source: source, catalog: catalog{cluster: o.Cluster}}, nil
+	return &Producer{o: o, log: o.Logger, topics: t, existing: t.inspecting(), source: source, catalog: catalog{cluster: o.Cluster}}, nil
 }
 
 // Topic returns the name in the URI.

@@ -3,11 +3,13 @@ package viakafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
@@ -47,12 +49,18 @@ func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
 		return sourceDown(err, "the source doesn't name its namespaces")
 	}
 	names := slices.DeleteFunc(slices.Sorted(slices.Values(top.Namespaces)), func(n string) bool { return !p.o.Carried(n) })
-	if len(names) == 0 {
-		return nil
-	}
 	entries, err := p.describe(ctx, names)
-	if err != nil {
+	if err != nil || len(names) == 0 {
 		return err
+	}
+	var listed []Entry
+	if err := p.publish(ctx, func(c *catalog) []byte { listed = c.directory; return nil }); err != nil {
+		return err
+	}
+	for _, old := range listed {
+		if entries, err = p.keepWhileLogged(ctx, entries, old); err != nil {
+			return err
+		}
 	}
 	return p.publish(ctx, func(c *catalog) []byte {
 		if slices.Equal(entries, c.directory) && time.Since(time.Unix(0, c.listed)) < listEvery {
@@ -60,6 +68,31 @@ func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
 		}
 		return appendJSON(nil, tagDirectory, entries)
 	})
+}
+
+// keepWhileLogged keeps an earlier entry in a directory while its log's topic has records that it
+// describes. A rebuilt source may lack the namespace, or have other partitions, but targets can still
+// apply those records.
+func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Entry) ([]Entry, error) {
+	i, found := slices.BinarySearchFunc(entries, old.Name, func(e Entry, name string) int { return cmp.Compare(e.Name, name) })
+	if found && entries[i] == old {
+		return entries, nil
+	}
+	var tail *header
+	log, err := p.existing.shelf(ctx, address{kindLog, old.Name}, 0, 0)
+	if err == nil {
+		tail, err = log.tail(ctx, p.o.Cluster)
+	}
+	switch {
+	case errors.Is(err, kafka.ErrNoTopic):
+		return entries, nil
+	case tail == nil || tail.partitions != old.Partitions || tail.hash != old.Hash:
+		return entries, err
+	case !found:
+		return slices.Insert(entries, i, old), nil
+	}
+	entries[i].Partitions, entries[i].Hash = old.Partitions, old.Hash
+	return entries, nil
 }
 
 // publish brings the catalog up to date, and writes the items that lacking returns for it.

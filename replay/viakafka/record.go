@@ -26,7 +26,7 @@ import (
 //	    20    8  number of the frame among the writer's frames, from 0
 //	    28    4  size of the body
 //	    32    4  offset of this record's part within the body
-//	    36    8  when the frame was written, ns since 1970
+//	    36    8  when the frame was written, ns since 1970; in a log, when the source last delivered
 //	    44    4  partition of the source                           (log, state)
 //	    48    8  its history                                       (log, state)
 //	    56    8  when that began                                   (log, state)
@@ -35,13 +35,15 @@ import (
 //	    88   32  chain at that event                               (log)
 //	   120   16  position of the last event up to the frame's end  (log)
 //	   136   16  position up to which the frame reaches            (log)
-//	   152       the source's cluster id, and the namespace: each a uvarint length and text
+//	   152    4  number of the source's partitions                 (log, state)
+//	   156       the source's cluster id, the namespace, and its partition hash: each a uvarint
+//	             length and text
 //	             the part of the body
 const (
 	magic      = "ZKVR"
 	version    = 1
 	checkedAt  = 12
-	fixedBytes = 152
+	fixedBytes = 156
 	// maxBody bounds a frame. It has room for the largest event, or row of a snapshot.
 	maxBody = limits.Message + frameBytes
 	// partBytes bounds a record, and with it the memory of a reader.
@@ -82,8 +84,9 @@ type header struct {
 	prev           event.Position
 	prevChain      event.Chain
 	last, reached  event.Position
+	partitions     uint32
 
-	cluster, namespace string
+	cluster, namespace, hash string
 }
 
 // appendRecord appends the record that has a part of the body.
@@ -96,8 +99,8 @@ func (h *header) appendRecord(b, part []byte) []byte {
 	b = le.AppendUint64(le.AppendUint64(b, uint64(h.history)), uint64(h.born))
 	b = le.AppendUint64(b, h.request)
 	b = append(appendPosition(b, h.prev), h.prevChain[:]...)
-	b = appendPosition(appendPosition(b, h.last), h.reached)
-	b = append(appendText(appendText(b, h.cluster), h.namespace), part...)
+	b = le.AppendUint32(appendPosition(appendPosition(b, h.last), h.reached), h.partitions)
+	b = append(appendText(appendText(appendText(b, h.cluster), h.namespace), h.hash), part...)
 	le.PutUint32(b[begin+checkedAt-4:], crc32.Checksum(b[begin+checkedAt:], castagnoli))
 	return b
 }
@@ -119,14 +122,15 @@ func (h *header) parse(b []byte) (part []byte, err error) {
 	h.size, h.offset, h.written = le.Uint32(b[28:]), le.Uint32(b[32:]), int64(le.Uint64(b[36:]))
 	h.partition, h.history, h.born = le.Uint32(b[44:]), event.History(le.Uint64(b[48:])), int64(le.Uint64(b[56:]))
 	h.request, h.prev, h.prevChain = le.Uint64(b[64:]), positionAt(b[72:]), event.Chain(b[88:120])
-	h.last, h.reached = positionAt(b[120:]), positionAt(b[136:])
+	h.last, h.reached, h.partitions = positionAt(b[120:]), positionAt(b[136:]), le.Uint32(b[152:])
 	cluster, part, _ := cutText(b[fixedBytes:])
-	namespace, part, ok := cutText(part)
+	namespace, part, _ := cutText(part)
+	hash, part, ok := cutText(part)
 	if !ok || h.size > maxBody || int64(h.offset)+int64(len(part)) > int64(h.size) {
 		return nil, fmt.Errorf("%w: its lengths don't add up", errDamaged)
 	}
-	if h.cluster != string(cluster) || h.namespace != string(namespace) { // saves allocations
-		h.cluster, h.namespace = string(cluster), string(namespace)
+	if h.cluster != string(cluster) || h.namespace != string(namespace) || h.hash != string(hash) {
+		h.cluster, h.namespace, h.hash = string(cluster), string(namespace), string(hash)
 	}
 	return part, nil
 }
@@ -137,7 +141,8 @@ func (h *header) ends(part []byte) bool { return int(h.offset)+len(part) == int(
 // parts cuts a body into records of at most limit bytes, and calls emit with each. h.offset is then
 // that of the part.
 func (h *header) parts(body []byte, limit int, emit func(part []byte) error) error {
-	room := max(min(limit, partBytes)-fixedBytes-len(h.cluster)-len(h.namespace)-2*binary.MaxVarintLen16, 1)
+	texts := len(h.cluster) + len(h.namespace) + len(h.hash) + 3*binary.MaxVarintLen16
+	room := max(min(limit, partBytes)-fixedBytes-texts, 1)
 	h.size = uint32(len(body))
 	for at := 0; at == 0 || at < len(body); at += room {
 		h.offset = uint32(at)

@@ -24,6 +24,7 @@ type rows struct {
 	// writer is the first one that answered, once request.Begun is set. next is its next frame.
 	writer, next uint64
 	count        uint64
+	ended        bool
 }
 
 // Snapshot asks the producer for a snapshot, and waits for its beginning.
@@ -36,7 +37,8 @@ func (c *Consumer) Snapshot(ctx context.Context, namespace string, partition uin
 	}
 	state, err := p.shelf(ctx, kindState)
 	if err != nil {
-		c.send(r.request) // it makes the producer create the topic
+		r.request.Begun = true // the producer creates the topic, and writes no snapshot
+		c.send(r.request)
 		return nil, err
 	}
 	r.frames = c.newFrames(state)
@@ -86,6 +88,7 @@ func (r *rows) Next(ctx context.Context) (*event.Event, event.Names, error) {
 				return &r.ev, r.names, nil
 			}
 		case tag == tagEnd && len(content) == 8 && le.Uint64(content) == r.count:
+			r.ended = true
 			return nil, nil, io.EOF
 		case tag == tagEnd:
 			err = badItem(tag)
@@ -96,6 +99,14 @@ func (r *rows) Next(ctx context.Context) (*event.Event, event.Names, error) {
 			return nil, nil, failure(r.shelf.name, err)
 		}
 	}
+}
+
+// Close tells the producer to stop, unless the snapshot is complete.
+func (r *rows) Close() error {
+	if r.request.Cancel = true; !r.ended {
+		r.part.c.send(r.request)
+	}
+	return r.frames.Close()
 }
 
 // item returns the next item of the answer.
@@ -132,6 +143,7 @@ func (r *rows) nextRecord(ctx context.Context) error {
 		return err
 	}
 	if record == nil {
+		r.parts.forgive()
 		if e := r.part.silence(); e != nil {
 			e.What = "a full sync waits: " + e.What
 			return e

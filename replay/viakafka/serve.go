@@ -60,6 +60,12 @@ func (w *logWriter) handle(ctx context.Context, a *ack, answers map[string]*answ
 		return
 	}
 	last := answers[a.Target]
+	if a.Cancel {
+		if last != nil && last.request == a.Request {
+			last.stop()
+		}
+		return
+	}
 	if last != nil && last.request == a.Request {
 		select {
 		case <-last.done:
@@ -117,7 +123,7 @@ func (w *logWriter) answer(ctx context.Context, a *ack) error {
 		return err
 	}
 	head, to := w.identity, w.newAppender(state)
-	head.request, head.last = a.Request, event.Position{}
+	head.request, head.last, head.written = a.Request, event.Position{}, time.Now().UnixNano()
 	if err := to.start(ctx, head); err != nil {
 		return err
 	}

@@ -24,8 +24,8 @@ var (
 )
 
 const (
-	// silentAfter is the age of a partition's last record from which its producer counts as gone. A
-	// running one writes a heartbeat at least every 5 s.
+	// silentAfter is the time without news of a partition after which its producer counts as gone. A
+	// running one passes on a heartbeat at least every 5 s.
 	silentAfter = 30 * time.Second
 	// firstWithin is how long a writer waits for a partition's first record.
 	firstWithin = 10 * time.Second
@@ -42,9 +42,12 @@ type part struct {
 		tail  *header
 		topic *kafka.RawTopic
 		end   int64
+		// fresh is when this process first saw the time in tail. The producer's clock may differ.
+		fresh time.Time
 		// moment is the latest one that was read, of the history that the writer follows.
 		moment replay.Moment
-		after  event.Position // see wanted
+		// streamed is the position up to which the last stream has delivered, or is about to.
+		streamed event.Position
 	}
 }
 
@@ -85,19 +88,19 @@ func (p *part) end(ctx context.Context) (*header, error) {
 func (p *part) setEnd(s *shelf, end int64, tail *header) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if tail != nil && (p.mu.tail == nil || tail.written != p.mu.tail.written) {
+		p.mu.fresh = time.Now()
+	}
 	p.mu.topic, p.mu.end, p.mu.tail = s.RawTopic, end, tail
 }
 
 // learnHistory finds out which history the topic holds.
-func (p *part) learnHistory(ctx context.Context) error {
+func (p *part) learnHistory(ctx context.Context, partitions uint32) error {
 	pause := wait.Backoff{First: 20 * time.Millisecond, Longest: lookEvery}
 	for began := time.Now(); ; {
 		tail, err := p.end(ctx)
 		if tail != nil {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.mu.moment = replay.Moment{History: tail.history, Born: tail.born}
-			return nil
+			return p.follow(tail, partitions)
 		}
 		if err == nil {
 			err = p.empty()
@@ -110,6 +113,20 @@ func (p *part) learnHistory(ctx context.Context) error {
 	}
 }
 
+// follow starts to follow the history of a record. After a rebuild the catalog may be behind the log, and
+// a writer with the wrong partitioning would mistake other partitions' keys for its own.
+func (p *part) follow(tail *header, partitions uint32) error {
+	if tail.partitions != partitions {
+		return silent("the catalog lists %d partitions of %s, and the log has %d", partitions, p.namespace, tail.partitions)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// Empty origins say that none are known yet. Without any, the source would count as an older release.
+	p.mu.moment = replay.Moment{History: tail.history, Born: tail.born, Origins: &replaypb.Origins{}}
+	p.c.hashes.Store(p.namespace, tail.hash)
+	return nil
+}
+
 func (p *part) empty() *changefeed.Error {
 	return silent("topic %s has no record of %s", p.c.topics.name(address{kindLog, p.namespace}), p)
 }
@@ -118,13 +135,13 @@ func (p *part) empty() *changefeed.Error {
 // topic, but not with the source.
 func (p *part) silence() *changefeed.Error {
 	p.mu.Lock()
-	tail := p.mu.tail
+	tail, fresh := p.mu.tail, p.mu.fresh
 	p.mu.Unlock()
 	if tail == nil {
 		return p.empty()
 	}
-	if written := time.Unix(0, tail.written); time.Since(written) > silentAfter {
-		return silent("the producer has written nothing of %s since %s", p, written.UTC().Format(time.RFC3339))
+	if written := time.Unix(0, tail.written); time.Since(fresh) > silentAfter {
+		return silent("the producer has brought no news of %s since %s", p, written.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -139,6 +156,7 @@ func (p *part) takeMoment(content []byte) error {
 	defer p.mu.Unlock()
 	if m := &p.mu.moment; r.Time > m.Time && event.History(r.History) == m.History {
 		m.Position, m.Time = event.Position{Term: r.Applied.GetTerm(), Index: r.Applied.GetIndex()}, r.Time
+		m.Origins = r.Origins
 	}
 	return nil
 }
@@ -157,22 +175,12 @@ func (c *Consumer) Confirm(_ context.Context, namespace string, partition uint32
 	return m, nil
 }
 
-// Hash implements replay.Confirmer.
+// Hash implements replay.Confirmer. It is known once a partition of the namespace was attached.
 func (c *Consumer) Hash(_ context.Context, namespace string) (string, error) {
-	e, err := c.entry(namespace)
-	return e.Hash, err
-}
-
-func (c *Consumer) entry(namespace string) (Entry, error) {
-	e, ok := c.catalog.Load().entry(namespace)
-	if !ok {
-		return e, &changefeed.Error{
-			Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, Err: feed.ErrUnknown,
-			What:   fmt.Sprintf("the catalog in topic %s has no namespace %s", c.Topic(), namespace),
-			Action: "add it to --namespace of the producer; if the source has deleted it, remove this changefeed",
-		}
+	if hash, ok := c.hashes.Load(namespace); ok {
+		return hash.(string), nil
 	}
-	return e, nil
+	return "", c.part(namespace, 0).empty()
 }
 
 // Cluster returns the source's id.
@@ -180,37 +188,38 @@ func (c *Consumer) Cluster() string { return c.catalog.Load().cluster }
 
 // Partitions implements changefeed.Source.
 func (c *Consumer) Partitions(_ context.Context, namespace string) (uint32, error) {
-	e, err := c.entry(namespace)
-	return e.Partitions, err
+	if e, ok := c.catalog.Load().entry(namespace); ok {
+		return e.Partitions, nil
+	}
+	return 0, &changefeed.Error{
+		Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, Err: feed.ErrUnknown,
+		What:   fmt.Sprintf("the catalog in topic %s has no namespace %s", c.Topic(), namespace),
+		Action: "add it to --namespace of the producer; if the source has deleted it, remove this changefeed",
+	}
 }
 
-// Head returns how far the topic reaches.
+// Head returns how far the topic is known to reach, and at least what the stream has. The worker takes
+// a log that ends before its checkpoint for a restored one, and gives up. But a topic may be behind a
+// snapshot or another link, or may have been deleted.
 func (c *Consumer) Head(ctx context.Context, namespace string, partition uint32) (changefeed.Head, error) {
 	p := c.part(namespace, partition)
-	tail, err := p.end(ctx)
-	if err != nil {
-		return changefeed.Head{}, err
-	}
-	if tail == nil {
-		return changefeed.Head{}, p.empty()
-	}
-	// The worker takes a log that ends before its checkpoint for one that was restored. But a topic may
-	// be behind a snapshot, or behind another link.
-	head := changefeed.Head{Applied: tail.reached, HeadroomBytes: -1}
-	if at := p.wanted(); at.Compare(head.Applied) > 0 {
-		head.Applied = at
-	}
-	if entries := tail.last.Index - tail.prev.Index; entries > 0 {
-		head.BytesPerEntry = float64(tail.size) / float64(entries)
+	_, _ = p.end(ctx) // the stream reports the brokers' trouble
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	head := changefeed.Head{Applied: p.mu.streamed, HeadroomBytes: -1}
+	if tail := p.mu.tail; tail != nil && tail.reached.Compare(head.Applied) > 0 {
+		head.Applied = tail.reached
+		if entries := tail.last.Index - tail.prev.Index; entries > 0 {
+			head.BytesPerEntry = float64(tail.size) / float64(entries)
+		}
 	}
 	return head, nil
 }
 
-// wanted returns the position after which the last stream was opened.
-func (p *part) wanted() event.Position {
+func (p *part) setStreamed(at event.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mu.after
+	p.mu.streamed = at
 }
 
 // Hold does nothing: Kafka keeps records by time and size, whoever reads them.

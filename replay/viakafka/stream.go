@@ -3,6 +3,7 @@ package viakafka
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -24,8 +25,12 @@ type frames struct {
 	ev    event.Event
 }
 
-// maxFetch bounds a fetch, whatever the share of the budget.
-const maxFetch = 2 << 20
+const (
+	// maxFetch bounds a fetch, whatever the share of the budget.
+	maxFetch = 1 << 20
+	// stallsAfter is the pause within a frame after which its writer may be dead.
+	stallsAfter = 2 * time.Second
+)
 
 // readFrom continues at an offset.
 func (f *frames) readFrom(offset int64) {
@@ -59,8 +64,8 @@ type stream struct {
 	at    event.Position
 	stamp event.Stamp
 	item  changefeed.Item
-	// Reading began at the offset from. back is how far it goes back if events are missing.
-	from, back int64
+	// searched is the offset from which on the missing events of a gap were looked for.
+	searched int64
 	// ready says that item wasn't returned yet. err is the error that Buffered has met.
 	ready bool
 	err   error
@@ -73,36 +78,18 @@ func (c *Consumer) Open(ctx context.Context, namespace string, partition uint32,
 	if err != nil {
 		return nil, err
 	}
-	from, err := seek(ctx, log, c.Cluster(), at.After)
+	from, found, err := log.seek(ctx, c.Cluster(), at.History, at.After, log.End)
 	if err != nil {
 		return nil, err
 	}
-	p.mu.Lock()
-	p.mu.after = at.After
-	p.mu.Unlock()
-	s := &stream{frames: c.newFrames(log), part: p, history: at.History, at: at.After, from: from, back: 16}
+	if !found {
+		from = max(log.End-1, log.First)
+	}
+	p.setStreamed(at.After)
+	s := &stream{frames: c.newFrames(log), part: p, history: at.History, at: at.After, searched: math.MaxInt64}
 	s.stamp = event.Stamp{Cluster: c.Cluster(), Namespace: namespace, Partition: partition}
 	s.readFrom(from)
 	return s, nil
-}
-
-// seek returns the offset of the first record that reaches beyond a position, or else of the last
-// one. It is a hint: repetitions disturb the order of positions.
-func seek(ctx context.Context, log *shelf, cluster string, after event.Position) (int64, error) {
-	low, high := log.First, log.End-1
-	for low < high {
-		middle := low + (high-low)/2
-		h, _, err := log.headerAt(ctx, middle, cluster)
-		switch {
-		case err != nil:
-			return 0, err
-		case h == nil || h.reached.Compare(after) > 0:
-			high = middle
-		default:
-			low = middle + 1
-		}
-	}
-	return low, nil
 }
 
 // Buffered reports whether the next item is in the frame at hand.
@@ -131,8 +118,9 @@ func (s *stream) nextRecord(ctx context.Context) error {
 	h := &s.head
 	covered := func(h *header) bool { return h.reached.Compare(s.at) <= 0 }
 	s.parts.drop(covered)
-	r, err := s.reader.Next(ctx, time.Minute)
+	r, err := s.reader.Next(ctx, stallsAfter)
 	if err != nil || r == nil {
+		s.parts.forgive()
 		return failure(s.shelf.name, err)
 	}
 	part, err := s.shelf.parse(h, r.Value, s.stamp.Cluster)
@@ -148,11 +136,14 @@ func (s *stream) nextRecord(ctx context.Context) error {
 	case covered(h) && len(part) < int(h.size):
 		return nil
 	case h.prev.Compare(s.at) > 0:
-		return s.gap()
+		return s.gap(ctx, r.Offset)
 	}
 	body, complete, err := s.parts.add(ctx, h, part)
 	if complete {
-		s.body, s.names = body, nil
+		if s.body, s.names = body, nil; !covered(h) {
+			s.searched = math.MaxInt64
+			s.part.setStreamed(h.reached)
+		}
 		s.stamp.History, s.stamp.Position, s.stamp.Chain = h.history, h.prev, h.prevChain
 	}
 	return err
@@ -171,18 +162,25 @@ func (s *stream) otherHistory(ctx context.Context) error {
 	}
 }
 
-// gap handles a frame that follows an event which wasn't delivered. That event may lie before the
-// offset at which reading began, so it is lost only if reading began at the topic's first record.
-func (s *stream) gap() error {
-	if s.from <= s.shelf.First {
-		return &feed.Error{
-			Kind: feed.Compacted, Oldest: s.head.prev,
-			What: fmt.Sprintf("topic %s lacks the events of %s between %s and %s", s.shelf.name, s.part, s.at, s.head.prev),
-		}
+// gap handles a frame that follows an event which wasn't delivered. A repetition may have misled the
+// search for the place, so it first looks for that event among the earlier records.
+func (s *stream) gap(ctx context.Context, offset int64) (err error) {
+	log := s.shelf
+	if log.Range, err = log.RawTopic.Range(ctx, log.partition); err != nil {
+		return failure(log.name, err)
 	}
-	s.from, s.back = max(s.from-s.back, s.shelf.First), 8*s.back
-	s.readFrom(s.from)
-	return nil
+	from, found, err := log.seek(ctx, s.stamp.Cluster, s.history, s.at, min(offset, s.searched))
+	if found {
+		s.searched = from
+		s.readFrom(from)
+	}
+	if found || err != nil {
+		return err
+	}
+	return &feed.Error{
+		Kind: feed.Compacted, Oldest: s.head.prev,
+		What: fmt.Sprintf("topic %s lacks the events of %s between %s and %s", log.name, s.part, s.at, s.head.prev),
+	}
 }
 
 // step reads the next item of the frame, and reports whether it is one to deliver.

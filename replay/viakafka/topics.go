@@ -3,9 +3,7 @@ package viakafka
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
-	"time"
 
 	"github.com/zankv/zankv/cdc/kafka"
 )
@@ -39,6 +37,11 @@ func newTopics(uri string) (*topics, error) {
 	return &topics{client: client, open: map[address]*opened{}}, err
 }
 
+// inspecting returns the same topics for a reader that creates none.
+func (t *topics) inspecting() *topics {
+	return &topics{client: t.client, inspects: true, open: map[address]*opened{}}
+}
+
 func (t *topics) name(a address) string {
 	name := t.client.Topic()
 	switch a.kind {
@@ -60,7 +63,7 @@ func (t *topics) needs(a address, partitions uint32) kafka.RawNeeds {
 	n := kafka.RawNeeds{Topic: t.name(a), Partitions: partitions, Create: t.produces, Read: true}
 	n.Write = !t.inspects && t.produces != (a.kind == kindAcks)
 	if ms := retention[a.kind]; ms != "" {
-		n.Settings = map[string]string{"retention.ms": ms}
+		n.Settings = map[string]string{"retention.ms": ms, "retention.bytes": "-1"}
 	}
 	return n
 }
@@ -72,15 +75,6 @@ func (t *topics) check(ctx context.Context, namespaces []Entry) error {
 		needs = append(needs, t.needs(address{kindLog, n.Name}, n.Partitions), t.needs(address{kindState, n.Name}, n.Partitions))
 	}
 	return failure(t.client.Topic(), t.client.Check(ctx, needs...))
-}
-
-// shelf is a partition of a topic, with the offsets that it had when it was looked up.
-type shelf struct {
-	address
-	*kafka.RawTopic
-	kafka.Range
-	name      string
-	partition uint32
 }
 
 // shelf looks up a partition of a topic, which must have at least so many partitions.
@@ -118,80 +112,4 @@ func (t *topics) get(ctx context.Context, a address, partitions uint32, stale *k
 		o.topic, err = t.client.Open(ctx, t.needs(a, partitions))
 	}
 	return o.topic, err
-}
-
-// parse reads a record into h, and checks that it belongs here. cluster is the source's id, or "" for
-// any.
-func (s *shelf) parse(h *header, record []byte, cluster string) (part []byte, err error) {
-	part, err = h.parse(record)
-	switch {
-	case err != nil:
-		return nil, failure(s.name, err)
-	case cluster != "" && h.cluster != cluster:
-		return nil, misplaced(s.name, "belongs to cluster %s, not to %s", h.cluster, cluster)
-	case h.kind != s.kind || h.namespace != s.namespace || h.partition != s.partition:
-		return nil, misplaced(s.name, "has the records of another topic or partition in partition %d", s.partition)
-	}
-	return part, nil
-}
-
-// errEnough ends a scan.
-var errEnough = errors.New("enough")
-
-// headerAt returns the header of the first record from an offset on, or nil if there is none. ends
-// says that the record is the last one of its frame.
-func (s *shelf) headerAt(ctx context.Context, offset int64, cluster string) (h *header, ends bool, err error) {
-	err = s.Scan(ctx, s.partition, offset, s.End, func(r *kafka.RawRecord) error {
-		h = new(header)
-		part, err := s.parse(h, r.Value, cluster)
-		if ends = h.ends(part); err != nil {
-			return err
-		}
-		return errEnough
-	})
-	if err != nil && !errors.Is(err, errEnough) {
-		return nil, false, failure(s.name, err)
-	}
-	return h, ends, nil
-}
-
-// tail returns the header of the last record, or nil if there is none. If its frame is incomplete, the
-// positions are those before the frame.
-func (s *shelf) tail(ctx context.Context, cluster string) (*header, error) {
-	// Markers of transactions take offsets. Other programs' topics end with them.
-	for back := int64(1); s.End > s.First && back <= 2; back++ {
-		h, ends, err := s.headerAt(ctx, s.End-back, cluster)
-		if h != nil && !ends {
-			h.last, h.reached = h.prev, h.prev
-		}
-		if h != nil || err != nil {
-			return h, err
-		}
-	}
-	return nil, nil
-}
-
-// poster writes single frames to a partition, and waits until they are stored.
-type poster struct {
-	head   header
-	topic  *kafka.RawTopic
-	writer *kafka.RawWriter
-}
-
-func (p *poster) post(ctx context.Context, s *shelf, cluster string, body []byte) (err error) {
-	if p.topic != s.RawTopic {
-		p.head = header{kind: s.kind, writer: rand.Uint64(), cluster: cluster}
-		if p.writer, err = s.Writer(ctx, s.partition); err != nil {
-			return failure(s.name, err)
-		}
-	}
-	var b batch
-	p.head.written = time.Now().UnixNano()
-	_ = p.head.parts(body, s.MaxBytes(), func(part []byte) error { b.add(&p.head, part); return nil })
-	p.head.number++
-	p.topic = s.RawTopic
-	if _, err = p.writer.Append(ctx, b.records...); err != nil {
-		p.topic = nil
-	}
-	return failure(s.name, err)
 }

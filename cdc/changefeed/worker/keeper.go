@@ -175,6 +175,9 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures
 	p.State, p.Trouble = Diagnose(&signs)
+	if t := p.Trouble; t != nil && w.spec.Inbound() {
+		t.Action = cmp.Or(inboundActions[t.Code], t.Action)
+	}
 	w.setTroubleSince(&p, &health, now)
 	p.Owner, p.Epoch, p.Generation, p.Updated = w.o.Process, w.claim.Epoch(), w.spec.Generation, now.UnixNano()
 	w.live.Store(&p)

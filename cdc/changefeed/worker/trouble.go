@@ -50,6 +50,13 @@ var actions = map[changefeed.Code]string{
 	changefeed.CodeInternal:        "report it with the log of the process that ran it; resume to try again",
 }
 
+// inboundActions replace other actions for a changefeed whose log is a topic.
+var inboundActions = map[changefeed.Code]string{
+	changefeed.CodeLogCompacted: "nothing now, a full sync follows if the producer runs; let the log's topic keep more " +
+		"(retention.ms, retention.bytes)",
+	changefeed.CodeSourceSlow: "look at the brokers, and at the network between them and this process",
+}
+
 // troubleOf converts an error for people.
 func troubleOf(id string, err *changefeed.Error) *changefeed.Trouble {
 	t := &changefeed.Trouble{Stage: err.Stage, Code: err.Code, Reason: err.Error(), Action: err.Action}
