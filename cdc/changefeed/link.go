@@ -11,15 +11,16 @@ import (
 const (
 	// ToKafka writes the log of a namespace to a topic.
 	ToKafka = "sync-to-kafka"
-	// FromKafka is defined in a target cluster. It reads the topic that its URI names, and writes into
-	// its own namespace. Its partitions and positions are those of the source cluster.
+	// FromKafka is defined in a target cluster. It reads the topic that its URI names, and writes
+	// into its own namespace. Its partitions and positions are those of the source cluster.
 	FromKafka = "sync-from-kafka"
-	// SourcePartitions is the option of a FromKafka URI that has the number of the source's partitions.
+	// SourcePartitions is the option of a FromKafka URI that has the number of the source's
+	// partitions.
 	SourcePartitions = "source-partitions"
 )
 
-// Inbound reports whether the changefeed brings another cluster's changes. It reads and holds no log
-// of its own cluster.
+// Inbound reports whether the changefeed brings another cluster's changes. It reads and holds no
+// log of its own cluster.
 func (s *Spec) Inbound() bool { return s.scheme() == FromKafka }
 
 // Partitions returns the number of the changefeed's partitions, given that of its namespace.

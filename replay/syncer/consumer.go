@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay"
@@ -20,9 +19,9 @@ type consumer struct {
 	s *Syncer
 }
 
-// openConsumer connects to the target and reads the topic's catalog. It returns the source and the sinks
-// for the worker.
-func (s *Syncer) openConsumer(ctx context.Context) (from changefeed.Source, sinks map[string]worker.OpenSink, err error) {
+// openConsumer connects to the target and reads the topic's catalog. It returns the source and the
+// sinks for the worker.
+func (s *Syncer) openConsumer(ctx context.Context) (_ changefeed.Source, _ openers, err error) {
 	if s.target, s.targetID, err = s.connectHome(ctx, "target", s.o.Target); err != nil {
 		return nil, nil, err
 	}
@@ -30,27 +29,31 @@ func (s *Syncer) openConsumer(ctx context.Context) (from changefeed.Source, sink
 	s.budget, s.reading = changefeed.NewBudget(s.o.MemoryBytes/2), changefeed.NewBudget(s.o.MemoryBytes/2)
 	c := &consumer{s: s}
 	c.Consumer, err = viakafka.OpenConsumer(ctx, viakafka.ConsumerOptions{
-		URI: topicOf(s.o.Source), Cluster: s.targetID, Nodes: s.o.Target, Dial: s.o.Dial, Budget: s.reading, Logger: s.log,
+		URI: topicOf(s.o.Source), Cluster: s.targetID, Nodes: s.o.Target, Dial: s.o.Dial, Budget: s.reading,
+		Logger: s.log,
 	})
 	if err != nil {
 		return nil, nil, refusal(err)
 	}
 	s.end, s.from, s.to, s.sourceID, s.atStart = c, c, s.target, c.Cluster(), c.Consumer.Topology()
-	return c.Consumer, map[string]worker.OpenSink{changefeed.FromKafka: c.openSink}, c.checkSource()
+	return c.Consumer, openers{changefeed.FromKafka: c.openSink}, c.checkSource()
 }
 
 // checkSource refuses a topic of the target itself, or of another cluster than before.
 func (c *consumer) checkSource() error {
 	s := c.s
 	if s.sourceID == s.targetID {
-		return &Error{Kind: SameCluster, What: fmt.Sprintf("topic %s has the changes of the target itself, %s", c.Topic(), s.targetID),
+		return &Error{Kind: SameCluster,
+			What:   fmt.Sprintf("topic %s has the changes of the target itself, %s", c.Topic(), s.targetID),
 			Action: "name the other cluster's topic; if they are two clusters, give each a cluster_id of its own"}
 	}
 	for id, f := range s.registry.View().Feeds {
-		if there, _ := viakafka.LinkOf(&f.Spec); there.Inbound && there.SameTopic(c.link()) && there.Source != s.sourceID {
+		if there, _ := viakafka.LinkOf(&f.Spec); there.Inbound && there.SameTopic(c.link()) &&
+			there.Source != s.sourceID {
 			return &Error{Kind: Differs,
-				What:   fmt.Sprintf("topic %s belongs to cluster %s, but changefeed %s reads cluster %s from it", c.Topic(), s.sourceID, id, there.Source),
-				Action: "name the topic of that cluster, or remove the changefeed: zankv-cdc changefeed remove -c " + id}
+				What: fmt.Sprintf("topic %s belongs to cluster %s, but changefeed %s reads cluster %s from it",
+					c.Topic(), s.sourceID, id, there.Source),
+				Action: "name the topic of that cluster, or run zankv-cdc changefeed remove -c " + id}
 		}
 	}
 	return nil
@@ -92,7 +95,9 @@ func (c *consumer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 	}
 	watched := s.sinks.watch(spec, sink)
 	watched.prepare = s.openDatabase
-	watched.attach = func(ctx context.Context, t changefeed.Target) (func(), error) { return c.Attach(ctx, t, c.undefined) }
+	watched.attach = func(ctx context.Context, t changefeed.Target) (func(), error) {
+		return c.Attach(ctx, t, c.undefined)
+	}
 	return watched, nil
 }
 

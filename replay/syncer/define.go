@@ -247,7 +247,11 @@ func (s *Syncer) look(ctx context.Context) error {
 func (s *Syncer) defineAll(ctx context.Context, all []client.Database) error {
 	known := s.known()
 	if n := s.registry.Restarts(); n != s.restarts {
-		s.log.Warn("the source cluster was set up anew: its changefeeds are defined again", "source", s.sourceID)
+		side, id := "source", s.sourceID
+		if s.source == nil { // a consumer's changefeeds are in the target
+			side, id = "target", s.targetID
+		}
+		s.log.Warn("the "+side+" cluster was set up anew: its changefeeds are defined again", side, id)
 		s.restarts = n
 		clear(known)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/meta/remote"
@@ -26,8 +25,8 @@ type end interface {
 	id(namespace string) string
 	// Check refuses topics that don't fit these namespaces, before anything is written.
 	Check(ctx context.Context, namespaces []string) error
-	// prepare does what has to precede a namespace's changefeed. It returns the number of the source's
-	// partitions.
+	// prepare does what has to precede a namespace's changefeed. It returns the number of the
+	// source's partitions.
 	prepare(ctx context.Context, db client.Database) (uint32, error)
 	Run(ctx context.Context)
 	Close() error
@@ -38,8 +37,8 @@ type topologist interface {
 	Topology(ctx context.Context, namespace string) (*replaypb.TopologyResponse, error)
 }
 
-// topicOf returns the URI if the addresses of a side are one of Kafka, which may have been split at its
-// commas. Otherwise it returns "".
+// topicOf returns the URI if the addresses of a side are one of Kafka, which may have been split at
+// its commas. Otherwise it returns "".
 func topicOf(addresses []string) string {
 	if uri := strings.Join(addresses, ","); viakafka.Is(uri) {
 		return uri
@@ -47,14 +46,16 @@ func topicOf(addresses []string) string {
 	return ""
 }
 
-// connectHome connects to the one cluster that this process reaches, and returns its id. That cluster
-// keeps the changefeeds.
-func (s *Syncer) connectHome(ctx context.Context, side string, nodes []string) (c *replay.Client, id string, err error) {
+// connectHome connects to the one cluster that this process reaches, and returns its id. That
+// cluster keeps the changefeeds.
+func (s *Syncer) connectHome(ctx context.Context, side string,
+	nodes []string) (c *replay.Client, id string, err error) {
 	c = replay.NewClient(replay.ClientOptions{Nodes: nodes, Dial: s.o.Dial, Logger: s.log})
 	if s.admin, err = admin.Dial(nodes, s.o.Dial...); err != nil {
 		return c, "", err
 	}
-	if s.registry, err = remote.Open(remote.Options{Nodes: nodes, Process: s.o.Name, Dial: s.o.Dial, Logger: s.log}); err != nil {
+	if s.registry, err = remote.Open(remote.Options{Nodes: nodes, Process: s.o.Name, Dial: s.o.Dial,
+		Logger: s.log}); err != nil {
 		return c, "", err
 	}
 	if id, err = s.registry.Ready(ctx); err != nil {
@@ -96,11 +97,13 @@ func (s *Syncer) createEnd(ctx context.Context, db client.Database) error {
 	}
 	// The sink decides where a partition begins. Any other start would make the worker look for it.
 	spec := changefeed.Spec{
-		ID: s.id(db.Name), Namespace: db.Name, SinkURI: s.end.link().SinkURI(partitions), From: changefeed.FromFirstWrite,
+		ID: s.id(db.Name), Namespace: db.Name, SinkURI: s.end.link().SinkURI(partitions),
+		From:   changefeed.FromFirstWrite,
 		Runner: changefeed.RunBySyncer, Digests: true,
 	}
 	// An idle partition shows only by a heartbeat that its full sync is over. Each is a record.
-	spec.Heartbeat = changefeed.Duration(min(max(time.Duration(partitions)*50*time.Millisecond, time.Second), changefeed.DefaultHeartbeat))
+	every := max(time.Duration(partitions)*50*time.Millisecond, time.Second)
+	spec.Heartbeat = changefeed.Duration(min(every, changefeed.DefaultHeartbeat))
 	if spec.Inbound() { // pass on each of the producer's heartbeats
 		spec.Heartbeat = changefeed.Duration(changefeed.MinHeartbeat)
 	}
@@ -111,14 +114,15 @@ func (s *Syncer) createEnd(ctx context.Context, db client.Database) error {
 			Action: "upgrade the nodes of both clusters"}
 	}
 	if err == nil {
-		s.log.Info("a changefeed was defined", "changefeed", spec.ID, "namespace", db.Name, "partitions", made.Partitions,
+		s.log.Info("a changefeed was defined", "changefeed", spec.ID, "namespace", db.Name, "partitions",
+			made.Partitions,
 			"sink", changefeed.ShownURI(spec.SinkURI))
 	}
 	return err
 }
 
-// adoptEnd is adopt for one end of a link. The definition's options are only for tools to read: each
-// process connects with its own.
+// adoptEnd is adopt for one end of a link. The definition's options are only for tools to read:
+// each process connects with its own.
 func (s *Syncer) adoptEnd(ctx context.Context, db client.Database, spec *changefeed.Spec) error {
 	own := s.end.link()
 	there, ok := viakafka.LinkOf(spec)
@@ -137,19 +141,21 @@ func (s *Syncer) adoptEnd(ctx context.Context, db client.Database, spec *changef
 		own = &there
 	}
 	if uri := own.SinkURI(partitions); uri != spec.SinkURI || !same {
-		change := admin.Change{SinkURI: &uri, Runner: new(changefeed.RunBySyncer), Generation: spec.Generation, Restart: true}
+		change := admin.Change{SinkURI: &uri, Runner: new(changefeed.RunBySyncer), Generation: spec.Generation,
+			Restart: true}
 		if _, err := s.admin.Update(ctx, spec.ID, change); err != nil {
 			return err
 		}
 		s.log.Warn("a changefeed was redefined", "changefeed", spec.ID, "sink", changefeed.ShownURI(uri))
 		return nil
 	}
-	s.log.Info("a changefeed is there already", "changefeed", spec.ID, "namespace", spec.Namespace, "paused", spec.Paused)
+	s.log.Info("a changefeed is there already", "changefeed", spec.ID, "namespace", spec.Namespace, "paused",
+		spec.Paused)
 	return nil
 }
 
-// runsEnd reports whether a changefeed leads to or from this process's topic. A process that runs while
-// its changefeed is redefined must let go of it.
+// runsEnd reports whether a changefeed leads to or from this process's topic. A process that runs
+// while its changefeed is redefined must let go of it.
 func (s *Syncer) runsEnd(spec *changefeed.Spec) bool {
 	there, ok := viakafka.LinkOf(spec)
 	return ok && there.SameTopic(s.end.link())
@@ -162,7 +168,7 @@ type producer struct {
 }
 
 // openProducer connects to the source. It returns the source and the sinks for the worker.
-func (s *Syncer) openProducer(ctx context.Context) (from changefeed.Source, sinks map[string]worker.OpenSink, err error) {
+func (s *Syncer) openProducer(ctx context.Context) (from changefeed.Source, _ openers, err error) {
 	if s.source, s.sourceID, err = s.connectHome(ctx, "source", s.o.Source); err != nil {
 		return nil, nil, err
 	}
@@ -188,7 +194,7 @@ func (s *Syncer) openProducer(ctx context.Context) (from changefeed.Source, sink
 	}
 	s.end, s.from, s.to, s.targetID = p, s.source, p, kafka.Scheme+":"+p.Topic()
 	open := func(spec *changefeed.Spec) (changefeed.Sink, error) { return s.sinks.watch(spec, p.Sink()), nil }
-	return p.Source(), map[string]worker.OpenSink{changefeed.ToKafka: open}, nil
+	return p.Source(), openers{changefeed.ToKafka: open}, nil
 }
 
 func (p *producer) link() *viakafka.Link {

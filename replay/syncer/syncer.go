@@ -100,13 +100,16 @@ func Open(ctx context.Context, o Options) (_ *Syncer, err error) {
 	return s, s.defineAll(ctx, all)
 }
 
+// openers has the worker's sinks, by scheme.
+type openers = map[string]worker.OpenSink
+
 // openDirect connects to both clusters. It returns the source and the sinks for the worker.
-func (s *Syncer) openDirect(ctx context.Context) (changefeed.Source, map[string]worker.OpenSink, error) {
+func (s *Syncer) openDirect(ctx context.Context) (changefeed.Source, openers, error) {
 	if err := s.connect(ctx); err != nil {
 		return nil, nil, err
 	}
 	from, err := s.openFeed()
-	return from, map[string]worker.OpenSink{replay.Scheme: s.openSink}, err
+	return from, openers{replay.Scheme: s.openSink}, err
 }
 
 func (s *Syncer) openFeed() (_ changefeed.Source, err error) {
@@ -154,7 +157,8 @@ func (s *Syncer) takes(spec *changefeed.Spec) bool {
 	if slices.Contains(s.atStart.GetNamespaces(), spec.Namespace) {
 		home = client.DatabaseOf(s.atStart, spec.Namespace).Home
 	}
-	return spec.ID == s.id(spec.Namespace) && (s.wants(spec.Namespace) || s.wants(home)) && (s.end == nil || s.runsEnd(spec))
+	own := spec.ID == s.id(spec.Namespace) && (s.end == nil || s.runsEnd(spec))
+	return own && (s.wants(spec.Namespace) || s.wants(home))
 }
 
 // id returns the id of a namespace's changefeed.

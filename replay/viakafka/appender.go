@@ -33,8 +33,8 @@ type frame struct {
 	paid, large int64
 }
 
-// appender writes frames to a partition of a topic, in order. One request is in flight, and the next
-// frames grow meanwhile. So load makes frames large, not a timer.
+// appender writes frames to a partition of a topic, in order. One request is in flight, and the
+// next frames grow meanwhile. So load makes frames large, not a timer.
 type appender struct {
 	shelf  *shelf
 	writer *kafka.RawWriter
@@ -146,7 +146,8 @@ func (a *appender) drain(ctx context.Context) error {
 	})
 }
 
-// await waits for a condition that can become true when frames are written. It is for one goroutine.
+// await waits for a condition that can become true when frames are written. It is for one
+// goroutine.
 func (a *appender) await(ctx context.Context, ok func() bool) (err error) {
 	for err == nil && !ok() {
 		begin := time.Now()
@@ -169,7 +170,8 @@ func (a *appender) put(names event.Names, large int64, item func([]byte) []byte)
 	return a.putLocked(names, large, item)
 }
 
-// putLocked adds an item to the last frame. item may change a.mu.at, and last and written of a.mu.head.
+// putLocked adds an item to the last frame. item may change a.mu.at, and last and written of
+// a.mu.head.
 func (a *appender) putLocked(names event.Names, large int64, item func([]byte) []byte) error {
 	m := &a.mu
 	if m.err != nil {

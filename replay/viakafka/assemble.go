@@ -7,8 +7,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// assembler joins the parts of frames. The records of several writers may alternate, and a writer may
-// have died within a frame.
+// assembler joins the parts of frames. The records of several writers may alternate, and a writer
+// may have died within a frame.
 type assembler struct {
 	// budget pays for the frames in parts; nil if nobody counts them.
 	budget *changefeed.Budget
@@ -25,8 +25,8 @@ type partial struct {
 // maxPartial is the number of writers whose incomplete frames are kept.
 const maxPartial = 4
 
-// add takes a record. It returns the frame's body if that is complete. The body is valid as long as the
-// part, and until the next call.
+// add takes a record. It returns the frame's body if that is complete. The body is valid as long as
+// the part, and until the next call.
 func (a *assembler) add(ctx context.Context, h *header, part []byte) (body []byte, complete bool, err error) {
 	i := slices.IndexFunc(a.begun, func(p partial) bool { return p.head.writer == h.writer })
 	if i >= 0 && h.number < a.begun[i].head.number {
@@ -59,8 +59,8 @@ func (a *assembler) add(ctx context.Context, h *header, part []byte) (body []byt
 	return body, true, nil
 }
 
-// begin makes room for a frame. Only the first of several is paid for: waiting for more while holding
-// some could last for ever.
+// begin makes room for a frame. Only the first of several is paid for: waiting for more while
+// holding some could last for ever.
 func (a *assembler) begin(ctx context.Context, h *header) (err error) {
 	if a.budget != nil && a.taken == 0 {
 		if a.taken, err = a.budget.Acquire(ctx, int64(h.size)); err != nil {

@@ -57,7 +57,8 @@ func NewTopic(t testing.TB) *Topic {
 		defer cancel()
 		if broker.dir, broker.err = os.MkdirTemp("", "zankv-viakafka-"); broker.err == nil {
 			quick := map[string]string{"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100"}
-			broker.Kafka, broker.err = processes.StartKafka(ctx, processes.KafkaOptions{Dir: broker.dir, Properties: quick})
+			broker.Kafka, broker.err = processes.StartKafka(ctx,
+				processes.KafkaOptions{Dir: broker.dir, Properties: quick})
 		}
 	})
 	Must(t, broker.err)
@@ -96,10 +97,11 @@ func (x *Topic) Delete(t testing.TB, suffixes ...string) {
 func (x *Topic) Expire(t testing.TB, namespace string) {
 	t.Helper()
 	retain := func(ms string) {
-		r, err := x.Admin.AlterConfigs(t.Context(), &kafkago.AlterConfigsRequest{Resources: []kafkago.AlterConfigRequestResource{{
-			ResourceType: kafkago.ResourceTypeTopic, ResourceName: x.Name + ".log." + namespace,
-			Configs: []kafkago.AlterConfigRequestConfig{{Name: "retention.ms", Value: ms}},
-		}}})
+		r, err := x.Admin.AlterConfigs(t.Context(),
+			&kafkago.AlterConfigsRequest{Resources: []kafkago.AlterConfigRequestResource{{
+				ResourceType: kafkago.ResourceTypeTopic, ResourceName: x.Name + ".log." + namespace,
+				Configs: []kafkago.AlterConfigRequestConfig{{Name: "retention.ms", Value: ms}},
+			}}})
 		Must(t, err)
 		for _, err := range r.Errors {
 			Must(t, err)

@@ -25,8 +25,8 @@ type catalog struct {
 	parts       assembler
 }
 
-// read reads the new records. If older ones have expired or were deleted, it reads all again, so that
-// the producer notices what is missing. Only the directory stays until another one comes.
+// read reads the new records. If older ones have expired or were deleted, it reads all again, so
+// that the producer notices what is missing. Only the directory stays until another one comes.
 func (c *catalog) read(ctx context.Context, s *shelf) error {
 	if c.topic != s.RawTopic || c.first != s.First || c.next > s.End {
 		*c = catalog{cluster: c.cluster, directory: c.directory, topic: s.RawTopic, first: s.First, next: s.First}

@@ -16,9 +16,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // ConsumerOptions configure a Consumer. Only Dial is optional.
@@ -29,15 +31,15 @@ type ConsumerOptions struct {
 	Cluster string
 	Nodes   []string
 	Dial    []grpc.DialOption
-	// Budget bounds the memory of records that were read. No writer may use it too, because a reader
-	// holds its memory while it waits for the writer.
+	// Budget bounds the memory of records that were read. No writer may use it too, because a
+	// reader holds its memory while it waits for the writer.
 	Budget *changefeed.Budget
 	Logger *slog.Logger
 }
 
-// Consumer is a target's end of a link. It stands in for the source cluster, as the changefeed.Source
-// and the replay.Confirmer of the changefeeds that write into the target. Its methods may be called
-// from any goroutine.
+// Consumer is a target's end of a link. It stands in for the source cluster, as the
+// changefeed.Source and the replay.Confirmer of the changefeeds that write into the target. Its
+// methods may be called from any goroutine.
 type Consumer struct {
 	o      ConsumerOptions
 	log    *slog.Logger
@@ -64,8 +66,8 @@ type ackKey struct {
 	request bool
 }
 
-// OpenConsumer waits until the topic has a catalog, at most until ctx ends. Errors about the topic are
-// *changefeed.Error.
+// OpenConsumer waits until the topic has a catalog, at most until ctx ends. Errors about the topic
+// are *changefeed.Error.
 func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
 	t, err := newTopics(o.URI)
 	if err != nil {
@@ -73,7 +75,7 @@ func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
 	}
 	c := &Consumer{o: o, log: o.Logger, topics: t, acked: make(chan struct{}, 1)}
 	c.mu.parts, c.mu.acks = map[partitionKey]*part{}, map[ackKey]ack{}
-	c.target = client.New(client.Options{Nodes: o.Nodes, AskWithin: callWithin, Unattended: true, GRPC: o.Dial, Logger: o.Logger})
+	c.target = dial(o.Nodes, o.Dial, o.Logger)
 	if err = t.check(ctx, nil); err == nil {
 		err = c.awaitCatalog(ctx)
 	}
@@ -104,7 +106,8 @@ func (c *Consumer) awaitCatalog(ctx context.Context) error {
 
 func noCatalog(topic string) error {
 	return &changefeed.Error{
-		Stage: changefeed.StageBroker, Code: changefeed.CodeTopic, What: fmt.Sprintf("topic %s is missing or empty", topic),
+		Stage: changefeed.StageBroker, Code: changefeed.CodeTopic,
+		What:   fmt.Sprintf("topic %s is missing or empty", topic),
 		Action: "correct the name, or start the producer first: " + producerCommand,
 	}
 }
@@ -115,7 +118,8 @@ func (c *Consumer) readCatalog(ctx context.Context, _ func()) error {
 		err = c.reading.read(ctx, s)
 	}
 	if err == nil {
-		c.catalog.Store(&catalog{cluster: c.reading.cluster, directory: c.reading.directory, libraries: c.reading.libraries})
+		c.catalog.Store(&catalog{cluster: c.reading.cluster, directory: c.reading.directory,
+			libraries: c.reading.libraries})
 	}
 	return err
 }
@@ -137,7 +141,8 @@ func (c *Consumer) Topology() *replaypb.TopologyResponse {
 	return top
 }
 
-// Check returns a *changefeed.Error if the topics of these namespaces can't be used. It changes nothing.
+// Check returns a *changefeed.Error if the topics of these namespaces can't be used. It changes
+// nothing.
 func (c *Consumer) Check(ctx context.Context, namespaces []string) error {
 	entries := slices.DeleteFunc(slices.Clone(c.catalog.Load().directory), func(e Entry) bool {
 		return !slices.Contains(namespaces, e.Name)
@@ -147,14 +152,42 @@ func (c *Consumer) Check(ctx context.Context, namespaces []string) error {
 	}
 	for _, e := range entries {
 		err := eachPartition(ctx, e.Partitions, func(ctx context.Context, n uint32) error {
-			_, err := c.part(e.Name, n).end(ctx)
-			return err
+			tail, err := c.part(e.Name, n).end(ctx)
+			if tail == nil {
+				return err
+			}
+			return c.checkHistory(ctx, tail)
 		})
 		if err != nil && !errors.Is(err, kafka.ErrNoTopic) {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkHistory refuses the log of a history that the target has left behind. A producer of the
+// source's present history writes later records than any checkpoint, whatever the clocks were.
+func (c *Consumer) checkHistory(ctx context.Context, tail *header) error {
+	var places *replaypb.PlacesResponse
+	top, err := c.target.Recent(ctx, tail.namespace)
+	if err == nil && len(top.Partitions) > 0 {
+		source := store.Partitioning{Hash: tail.hash, Partitions: tail.partitions}
+		lanes := source.Sharing(tail.partition,
+			store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))})
+		places, _ = placesOf(ctx, c.target, tail.namespace, lanes.At(0))
+	}
+	// The writer reports a target that doesn't answer.
+	place := senderPlace(places, tail.cluster, tail.namespace, tail.partition)
+	followed := event.History(place.GetSender().GetHistory())
+	if !followed.Differs(tail.history) || place.GetTime() <= tail.written {
+		return nil
+	}
+	return &changefeed.Error{
+		Stage: changefeed.StageBroker, Code: changefeed.CodeHistory,
+		What: fmt.Sprintf("topic %s holds history %s of %s-%d, but the target follows a later one, %s",
+			c.topics.name(address{kindLog, tail.namespace}), tail.history, tail.namespace, tail.partition, followed),
+		Action: "name the topic that the rebuilt source writes to",
+	}
 }
 
 // Run follows the catalog and writes acks, until ctx ends.
@@ -174,8 +207,8 @@ func (c *Consumer) send(a ack) {
 	signal(c.acked)
 }
 
-// writeAcks writes acks until that fails. The acks of a failed write are lost, and their senders repeat
-// them.
+// writeAcks writes acks until that fails. The acks of a failed write are lost, and their senders
+// repeat them.
 func (c *Consumer) writeAcks(ctx context.Context, works func()) error {
 	s, err := c.topics.shelf(ctx, address{kind: kindAcks}, 0, 1)
 	if err != nil {
@@ -208,9 +241,10 @@ func (c *Consumer) writeAcks(ctx context.Context, works func()) error {
 }
 
 // Attach prepares a partition for a writer into the target. Until detach is called, it makes the
-// changefeed warn of the link's troubles, and of those that other returns. With the first partition it
-// carries the libraries of functions.
-func (c *Consumer) Attach(ctx context.Context, t changefeed.Target, other func() *changefeed.Error) (detach func(), err error) {
+// changefeed warn of the link's troubles, and of those that other returns. With the first partition
+// it carries the libraries of functions.
+func (c *Consumer) Attach(ctx context.Context, t changefeed.Target,
+	other func() *changefeed.Error) (detach func(), err error) {
 	p := c.part(t.Spec.Namespace, t.Partition)
 	if err := p.learnHistory(ctx, t.Partitions); err != nil {
 		return nil, err

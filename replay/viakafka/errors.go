@@ -15,7 +15,8 @@ func failure(topic string, err error) error {
 	if _, known := errors.AsType[*changefeed.Error](err); known || err == nil {
 		return err
 	}
-	e := &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown, What: "topic " + topic, Err: err}
+	e := &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown, What: "topic " + topic,
+		Err: err}
 	unread := fmt.Sprintf("topic %s has a record that can't be read", topic)
 	switch {
 	case errors.Is(err, errForeign):

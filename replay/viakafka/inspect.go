@@ -44,8 +44,8 @@ type End struct {
 // lastAcks is the number of records among which Inspect looks for targets.
 const lastAcks = 4096
 
-// Inspect reads the topics that a kafka:// URI names, and writes nothing. Errors about the topics are
-// *changefeed.Error.
+// Inspect reads the topics that a kafka:// URI names, and writes nothing. Errors about the topics
+// are *changefeed.Error.
 func Inspect(ctx context.Context, uri string) (*Contents, error) {
 	t, err := newTopics(uri)
 	if err != nil {
@@ -81,7 +81,8 @@ func Inspect(ctx context.Context, uri string) (*Contents, error) {
 	return all, nil
 }
 
-// read finds the furthest of the last records. The very last one may be a former owner's repetition.
+// read finds the furthest of the last records. The very last one may be a former owner's
+// repetition.
 func (e *End) read(ctx context.Context, t *topics, namespace string, partition uint32, cluster string) error {
 	s, err := t.shelf(ctx, address{kindLog, namespace}, partition, 0)
 	if errors.Is(err, kafka.ErrNoTopic) {
@@ -91,15 +92,16 @@ func (e *End) read(ctx context.Context, t *topics, namespace string, partition u
 		return err
 	}
 	var h header
-	return failure(s.name, s.Scan(ctx, partition, max(s.End-lastRecords, s.First), s.End, func(r *kafka.RawRecord) error {
-		part, err := s.parse(&h, r.Value, cluster)
-		h.stored(h.ends(part))
-		if h.history != e.History || h.reached.Compare(e.Position) >= 0 {
-			*e = End{Known: true, History: h.history, LastEvent: h.last, Position: h.reached}
-		}
-		e.Written = time.Unix(0, h.written)
-		return err
-	}))
+	return failure(s.name, s.Scan(ctx, partition, max(s.End-lastRecords, s.First), s.End,
+		func(r *kafka.RawRecord) error {
+			part, err := s.parse(&h, r.Value, cluster)
+			h.stored(h.ends(part))
+			if h.history != e.History || h.reached.Compare(e.Position) >= 0 {
+				*e = End{Known: true, History: h.history, LastEvent: h.last, Position: h.reached}
+			}
+			e.Written = time.Unix(0, h.written)
+			return err
+		}))
 }
 
 func (c *Contents) readTargets(ctx context.Context, t *topics) error {
@@ -117,15 +119,16 @@ func (c *Contents) readTargets(ctx context.Context, t *topics) error {
 	}))
 }
 
-// Unapplied returns a sentence for each partition of which the topic has changes that a target lacks,
-// or no record at all.
-// places has the answers of the target's partitions, in order, and hash is their partition hash. places
-// is empty if the target lacks the namespace. source is the source's id.
+// Unapplied returns a sentence for each partition of which the topic has changes that a target
+// lacks, or no record at all. places has the answers of the target's partitions, in order, and hash
+// is their partition hash. places is empty if the target lacks the namespace. source is the
+// source's id.
 func (n *Namespace) Unapplied(source, hash string, places []*replaypb.PlacesResponse) []string {
 	var all []string
 	for i, end := range n.Ends {
 		if !end.Known {
-			all = append(all, fmt.Sprintf("the topic has no record of %s-%d, so it can't tell what the target lacks", n.Name, i))
+			all = append(all, fmt.Sprintf("the topic has no record of %s-%d, so it can't tell what the target lacks",
+				n.Name, i))
 		}
 		if end.LastEvent.IsZero() {
 			continue
@@ -142,17 +145,13 @@ func (n *Namespace) Unapplied(source, hash string, places []*replaypb.PlacesResp
 }
 
 // lacks returns why a target lacks changes of a source partition, or "".
-func (n *Namespace) lacks(source string, partition uint32, cut store.Partitioning, places []*replaypb.PlacesResponse) string {
+func (n *Namespace) lacks(source string, partition uint32, cut store.Partitioning,
+	places []*replaypb.PlacesResponse) string {
 	end := &n.Ends[partition]
 	whole := store.MutationPosition{Position: end.LastEvent, Done: store.AllDone}
 	lanes := store.Partitioning{Hash: n.Hash, Partitions: n.Partitions}.Sharing(partition, cut)
 	for i := range lanes.Count {
-		var place *replaypb.SenderPlace
-		for _, p := range places[lanes.At(i)].GetSenders() {
-			if s := p.GetSender(); s.GetCluster() == source && s.GetNamespace() == n.Name && s.GetPartition() == partition {
-				place = p
-			}
-		}
+		place := senderPlace(places[lanes.At(i)], source, n.Name, partition)
 		reached := place.GetReached()
 		at := store.MutationPosition{
 			Position: event.Position{Term: reached.GetPosition().GetTerm(), Index: reached.GetPosition().GetIndex()},

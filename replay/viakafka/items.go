@@ -14,7 +14,7 @@ import (
 //	tag             topic       content
 //	 1 names        log, state  cluster ids by number, each a uvarint length and text; valid for
 //	                            the rest of the frame
-//	 2 event        log         uvarint term, uvarint index, chain (32), the event in its logged form
+//	 2 event        log         uvarint term, uvarint index, chain (32), the logged event
 //	 3 bookmark     log         position (16), the wall clock of the source's replica (8)
 //	 4 moment       log         a ConfirmResponse of replay.proto
 //	 5 base         state       JSON of base
@@ -132,7 +132,9 @@ func appendLogged(b []byte, ev *event.Event) []byte {
 }
 
 func appendBookmark(b []byte, at event.Position, time int64) []byte {
-	return appendItem(b, tagBookmark, func(b []byte) []byte { return le.AppendUint64(appendPosition(b, at), uint64(time)) })
+	return appendItem(b, tagBookmark, func(b []byte) []byte {
+		return le.AppendUint64(appendPosition(b, at), uint64(time))
+	})
 }
 
 // cutItem returns the first item of a body.

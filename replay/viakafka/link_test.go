@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	kafkago "github.com/segmentio/kafka-go"
@@ -92,7 +93,8 @@ func refused(t *testing.T, source, target string, kind syncer.Kind, words string
 		s.Close()
 	}
 	e, ok := errors.AsType[*syncer.Error](err)
-	if !ok || e.Kind != kind || !strings.Contains(e.Error(), words) || e.Action == "" || strings.Contains(e.Error(), "\n") {
+	if !ok || e.Kind != kind || !strings.Contains(e.Error(), words) || e.Action == "" ||
+		strings.Contains(e.Error(), "\n") {
 		t.Errorf("%s to %s: got %#v, want kind %d and %q", source, target, err, kind, words)
 	}
 }
@@ -102,13 +104,15 @@ func places(t *testing.T, s *pairtest.Side, partitions uint32) (all []*replaypb.
 	c := client.New(client.Options{Nodes: []string{s.GRPC}})
 	defer c.Close()
 	for n := range partitions {
-		must(t, c.AtLeader(t.Context(), client.Call{Namespace: "default", Partition: n}, func(ctx context.Context, node client.Node) error {
-			r, err := replaypb.NewReplayClient(node.Conn).Places(ctx, &replaypb.PlacesRequest{Namespace: "default", Partition: n})
-			if err == nil {
-				all = append(all, r)
-			}
-			return err
-		}))
+		must(t, c.AtLeader(t.Context(), client.Call{Namespace: "default", Partition: n},
+			func(ctx context.Context, node client.Node) error {
+				r, err := replaypb.NewReplayClient(node.Conn).Places(ctx,
+					&replaypb.PlacesRequest{Namespace: "default", Partition: n})
+				if err == nil {
+					all = append(all, r)
+				}
+				return err
+			}))
 	}
 	return all
 }
@@ -155,7 +159,8 @@ func inTopic(t *testing.T, x *viakafka.Topic, source *pairtest.Side) {
 		if err != nil {
 			return err
 		}
-		if end := all.Namespaces["default"].Ends[0]; uint64(end.History) != last.History || end.LastEvent.Index != last.LastEvent.Index {
+		if end := all.Namespaces["default"].Ends[0]; uint64(end.History) != last.History ||
+			end.LastEvent.Index != last.LastEvent.Index {
 			return fmt.Errorf("it ends with %+v", end)
 		}
 		return nil
@@ -164,11 +169,13 @@ func inTopic(t *testing.T, x *viakafka.Topic, source *pairtest.Side) {
 
 func load(t *testing.T, s *pairtest.Side, name string) {
 	t.Helper()
-	code := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return 1 end)\n--%s", name, strings.Repeat("-", 20<<10))
+	code := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return 1 end)\n--%s", name,
+		strings.Repeat("-", 20<<10))
 	must(t, s.Client.FunctionLoad(t.Context(), code).Err())
 }
 
-// A and B replicate each other, and C reads B's topic too. So A's changes reach C through two links.
+// A and B replicate each other, and C reads B's topic too. So A's changes reach C through two
+// links.
 func TestThreeClusters(t *testing.T) {
 	t.Parallel()
 	a, b, c := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 3), pairtest.NewSide(t, "dc-c", 1)
@@ -188,6 +195,8 @@ func TestThreeClusters(t *testing.T) {
 	pairtest.AllArrives(t, b, a)
 	start(t, ofB.URI, c.GRPC)
 	pairtest.AllArrives(t, b, c)
+	synced := time.Now().UnixNano()
+	pairtest.AllArrives(t, a, b)
 
 	pairtest.MustSet(t, a, "large:after", large)
 	push(t, a, "list:a", 20)
@@ -210,10 +219,13 @@ func TestThreeClusters(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"before", "after"} {
-			testkit.Await(t, "library "+name, func() error { return to.Client.FCall(t.Context(), name, []string{"k"}).Err() })
+			testkit.Await(t, "library "+name, func() error {
+				return to.Client.FCall(t.Context(), name, []string{"k"}).Err()
+			})
 		}
 		testkit.Await(t, "database 3 in "+to.ID, func() error {
-			if top, err := to.Peer.Topology(t.Context(), ""); err != nil || !slices.Contains(top.Namespaces, "default_db3") {
+			if top, err := to.Peer.Topology(t.Context(), ""); err != nil ||
+				!slices.Contains(top.Namespaces, "default_db3") {
 				return fmt.Errorf("it is missing: %v", err)
 			}
 			return inDatabase(to, "get", "later").Err()
@@ -227,10 +239,9 @@ func TestThreeClusters(t *testing.T) {
 		return len(peers) == 2 && peers[0].Confirmed > 0 && peers[1].Confirmed > 0
 	})
 	// Without this, C would refuse A's changes as too old after a pause of the link from A to B.
-	before := places(t, c, 1)[0].Origins.GetTime()
 	testkit.Eventually(t, "C to learn how far B has A's changes", func() bool {
 		return slices.ContainsFunc(places(t, c, 1)[0].Origins.GetOrigins(), func(o *replaypb.Origin) bool {
-			return o.Cluster == "dc-a" && o.Time > before
+			return o.Cluster == "dc-a" && o.Time > synced
 		})
 	})
 	for side, partitions := range map[*pairtest.Side]uint32{a: 2, b: 3, c: 1} {
@@ -240,7 +251,8 @@ func TestThreeClusters(t *testing.T) {
 			}
 		}
 	}
-	if all, err := viakafka.Inspect(t.Context(), ofB.URI); err != nil || len(all.Targets) != 2 || len(all.Namespaces["default"].Libraries) != 2 {
+	if all, err := viakafka.Inspect(t.Context(), ofB.URI); err != nil || len(all.Targets) != 2 ||
+		len(all.Namespaces["default"].Libraries) != 2 {
 		t.Errorf("B's topic has %+v, %v", all, err)
 	}
 	service, err := admin.Dial([]string{b.GRPC})
@@ -313,7 +325,11 @@ func TestRebuiltSource(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
 	producer, consumer := start(t, a.GRPC, x.URI), start(t, x.URI, b.GRPC)
+	stale := viakafka.NewTopic(t)
+	other := start(t, a.GRPC, stale.URI)
 	pairtest.AllArrives(t, a, b)
+	inTopic(t, stale, a)
+	other.stop()
 	consumer.stop()
 	pairtest.MustSet(t, a, "last", "old")
 	inTopic(t, x, a)
@@ -326,20 +342,24 @@ func TestRebuiltSource(t *testing.T) {
 	start(t, x.URI, b.GRPC)
 	pairtest.Arrives(t, b, "last", "old")
 	x.Delete(t, ".log.default")
-	testkit.Eventually(t, "the topic to be gone", func() bool { return strings.Contains(unapplied(t, x, b), "no record of default-0") })
+	testkit.Eventually(t, "the topic to be gone", func() bool {
+		return strings.Contains(unapplied(t, x, b), "no record of default-0")
+	})
 	start(t, a.GRPC, x.URI)
 	pairtest.Arrives(t, b, "first", "new")
 	pairtest.AllArrives(t, a, b)
 	pairtest.Arrives(t, b, "last", "old")
 
+	refused(t, stale.URI, b.GRPC, syncer.Differs, "the target follows a later one")
 	refused(t, b.GRPC, x.URI, syncer.Differs, "belongs to cluster dc-a, not to dc-b")
 	refused(t, x.URI, a.GRPC, syncer.SameCluster, "the target itself")
 	compacted, plain := viakafka.NewTopic(t), viakafka.NewTopic(t)
 	compacted.Create(t, "", 1, "cleanup.policy=compact")
 	plain.Create(t, "", 1)
 	testkit.Await(t, "a line of JSON in the topic", func() error {
-		line := kafkago.NewRecordReader(kafkago.Record{Value: kafkago.NewBytes([]byte(`{"cluster":"dc-b","op":"set"}`))})
-		r, err := plain.Admin.Produce(t.Context(), &kafkago.ProduceRequest{Topic: plain.Name, RequiredAcks: kafkago.RequireAll, Records: line})
+		line := kafkago.NewRecordReader(kafkago.Record{Value: kafkago.NewBytes([]byte(`{"cluster":"dc-b"}`))})
+		r, err := plain.Admin.Produce(t.Context(),
+			&kafkago.ProduceRequest{Topic: plain.Name, RequiredAcks: kafkago.RequireAll, Records: line})
 		if err == nil {
 			err = r.Error
 		}
@@ -350,7 +370,8 @@ func TestRebuiltSource(t *testing.T) {
 		refused(t, x.URI, a.GRPC, syncer.Differs, words)
 		all, err := x.Admin.Metadata(t.Context(), &kafkago.MetadataRequest{})
 		must(t, err)
-		if slices.ContainsFunc(all.Topics, func(made kafkago.Topic) bool { return strings.HasPrefix(made.Name, x.Name+".") }) {
+		if slices.ContainsFunc(all.Topics,
+			func(made kafkago.Topic) bool { return strings.HasPrefix(made.Name, x.Name+".") }) {
 			t.Errorf("topics of %s were created before it was refused", x.Name)
 		}
 	}

@@ -76,7 +76,8 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	}
 	w := &logWriter{sink: s, target: t, identity: head, acks: make(chan ack, maxAcks)}
 	w.own.PerSecond = t.Spec.BandwidthBytes
-	w.resume = changefeed.Resume{Known: true, Decides: true, Lags: true, After: at.Position, History: at.History, Store: log.ID()}
+	w.resume = changefeed.Resume{Known: true, Decides: true, Lags: true, After: at.Position, History: at.History,
+		Store: log.ID()}
 	w.appender = w.newAppender(log)
 	w.mu.at, w.mu.durable = at, at
 	if err := w.start(ctx, head); err != nil {
@@ -145,8 +146,8 @@ func (w *logWriter) Heartbeat(_ context.Context, position event.Position, last *
 	})
 }
 
-// followLocked makes the next item follow an event. Only a frame's header can name another event than
-// the last one written.
+// followLocked makes the next item follow an event. Only a frame's header can name another event
+// than the last one written.
 func (w *logWriter) followLocked(last event.Position, chain event.Chain) {
 	if w.mu.head.last != last || w.mu.at.Chain != chain {
 		w.mu.open, w.mu.head.last, w.mu.at.Chain = nil, last, chain

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -64,10 +63,10 @@ func NewProducer(o ProducerOptions) (*Producer, error) {
 		return nil, err
 	}
 	t.produces = true
-	source := client.New(client.Options{
-		Nodes: o.Nodes, AskWithin: callWithin, Patience: callWithin, Unattended: true, GRPC: o.Dial, Logger: o.Logger,
-	})
-	return &Producer{o: o, log: o.Logger, topics: t, existing: t.inspecting(), source: source, catalog: catalog{cluster: o.Cluster}}, nil
+	return &Producer{
+		o: o, log: o.Logger, topics: t, existing: t.inspecting(), source: dial(o.Nodes, o.Dial, o.Logger),
+		catalog: catalog{cluster: o.Cluster},
+	}, nil
 }
 
 // Topic returns the name in the URI.
@@ -135,8 +134,8 @@ func eachPartition(ctx context.Context, partitions uint32, do func(context.Conte
 	return group.Wait()
 }
 
-// ownTail is shelf.tail, and refuses another history. The topic may hold the last writes of a source
-// that is gone, and a full sync of the new history would leave them out.
+// ownTail is shelf.tail, and refuses another history. The topic may hold the last writes of a
+// source that is gone, and a full sync of the new history would leave them out.
 func (p *Producer) ownTail(ctx context.Context, s *shelf, history event.History) (*header, error) {
 	tail, err := s.tail(ctx, p.o.Cluster)
 	if tail == nil || !tail.history.Differs(history) {
@@ -144,7 +143,7 @@ func (p *Producer) ownTail(ctx context.Context, s *shelf, history event.History)
 	}
 	return nil, &changefeed.Error{
 		Stage: changefeed.StageBroker, Code: changefeed.CodeHistory,
-		What: fmt.Sprintf("topic %s holds history %s of %s-%d, but the source has history %s: it was rebuilt or restored",
+		What: fmt.Sprintf("topic %s holds history %s of %s-%d, but the source has %s: it was rebuilt or restored",
 			s.name, tail.history, s.namespace, s.partition, history),
 		Action: fmt.Sprintf("let the targets apply what the topic holds, then delete it (after a rebuild of the whole "+
 			"cluster, all topics %s.log.*), or name another TOPIC; the targets get a full sync", p.Topic()),
@@ -167,12 +166,8 @@ func (p *Producer) Create(ctx context.Context, namespace string) (uint32, error)
 	return entries[0].Partitions, err
 }
 
-func (p *Producer) places(ctx context.Context, namespace string, partition uint32) (r *replaypb.PlacesResponse, err error) {
-	call := client.Call{Namespace: namespace, Partition: partition, Within: callWithin}
-	err = p.source.AtLeader(ctx, call, func(ctx context.Context, n client.Node) (err error) {
-		r, err = replaypb.NewReplayClient(n.Conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: partition})
-		return err
-	})
+func (p *Producer) places(ctx context.Context, namespace string, partition uint32) (*replaypb.PlacesResponse, error) {
+	r, err := placesOf(ctx, p.source, namespace, partition)
 	if err != nil {
 		return nil, sourceDown(err, "%s-%d of the source doesn't name its history", namespace, partition)
 	}
@@ -180,8 +175,8 @@ func (p *Producer) places(ctx context.Context, namespace string, partition uint3
 }
 
 // Source returns the source for the worker of the producer's changefeeds. If the log has lost the
-// topic's end, its snapshot has no rows, and the topic continues at the log's end. Each target notices
-// the gap, and asks for the snapshot that it needs.
+// topic's end, its snapshot has no rows, and the topic continues at the log's end. Each target
+// notices the gap, and asks for the snapshot that it needs.
 func (p *Producer) Source() changefeed.Source { return skipping{p.o.Feed, p} }
 
 type skipping struct {
@@ -189,7 +184,8 @@ type skipping struct {
 	p *Producer
 }
 
-func (s skipping) Snapshot(ctx context.Context, namespace string, partition uint32, _ changefeed.Want) (changefeed.Rows, error) {
+func (s skipping) Snapshot(ctx context.Context, namespace string, partition uint32,
+	_ changefeed.Want) (changefeed.Rows, error) {
 	at, err := s.p.beginning(ctx, namespace, partition, "latest")
 	return noRows{at}, err
 }
@@ -201,7 +197,8 @@ func (noRows) Next(context.Context) (*event.Event, event.Names, error) { return 
 func (noRows) Close() error                                            { return nil }
 
 // beginning returns the last event before a place of the feed.
-func (p *Producer) beginning(ctx context.Context, namespace string, partition uint32, from string) (*changefeed.Base, error) {
+func (p *Producer) beginning(ctx context.Context, namespace string, partition uint32,
+	from string) (*changefeed.Base, error) {
 	stream, err := p.o.Feed.Open(ctx, namespace, partition, changefeed.Place{From: from})
 	if err != nil {
 		return nil, err
@@ -226,8 +223,8 @@ func (p *Producer) Run(ctx context.Context) {
 	group.Wait()
 }
 
-// readAcks passes new acks to the writers of their partitions, for a while. It leaves out older ones,
-// which would register a target again that was forgotten.
+// readAcks passes new acks to the writers of their partitions, for a while. It leaves out older
+// ones, which would register a target again that was forgotten.
 func (p *Producer) readAcks(ctx context.Context, works func()) error {
 	s, err := p.topics.shelf(ctx, address{kind: kindAcks}, 0, 1)
 	if err != nil {
@@ -249,7 +246,8 @@ func (p *Producer) readAcks(ctx context.Context, works func()) error {
 }
 
 // eachAck calls visit with the acks in the frame that a record completes.
-func eachAck(ctx context.Context, s *shelf, parts *assembler, r *kafka.RawRecord, cluster string, visit func(*header, ack)) error {
+func eachAck(ctx context.Context, s *shelf, parts *assembler, r *kafka.RawRecord, cluster string,
+	visit func(*header, ack)) error {
 	var h header
 	part, err := s.parse(&h, r.Value, cluster)
 	if err != nil {
@@ -279,44 +277,4 @@ func (p *Producer) dispatch(_ *header, a ack) {
 		default:
 		}
 	}
-}
-
-// lookEvery is the pause between two looks at the catalog, or at the source's libraries.
-const lookEvery = 500 * time.Millisecond
-
-// troubles has the errors of loops that run beside the changefeeds, so that these can show them.
-type troubles struct {
-	all sync.Map // the loop's name → error
-}
-
-// repeat calls do again and again until ctx ends. A nil result, or a call of works, ends the trouble.
-func (t *troubles) repeat(ctx context.Context, log *slog.Logger, what string, do func(ctx context.Context, works func()) error) {
-	defer t.all.Delete(what)
-	failures := 0
-	works := func() {
-		failures = 0
-		t.all.Delete(what)
-	}
-	for {
-		// A single failure is normal when a topic was deleted or a leader changed.
-		if err := do(ctx, works); err == nil || ctx.Err() != nil {
-			works()
-		} else if failures++; failures > 2 {
-			if _, told := t.all.Swap(what, err); !told {
-				log.Warn("a link through Kafka has trouble, and goes on trying", "in", what, "err", err)
-			}
-		}
-		if wait.For(ctx, lookEvery) != nil {
-			return
-		}
-	}
-}
-
-// any returns one of the present errors, or nil.
-func (t *troubles) any() (e *changefeed.Error) {
-	t.all.Range(func(_, err any) bool {
-		e = known(err.(error))
-		return e == nil
-	})
-	return e
 }

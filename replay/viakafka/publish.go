@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// listEvery is how often an unchanged directory is written. So it outlasts the log's records if the
-	// source dies.
+	// listEvery is how often an unchanged directory is written. So it outlasts the log's records if
+	// the source dies.
 	listEvery = 10 * time.Minute
-	// libraryRound is how often the libraries of all partitions are read while those of the first one
-	// don't change.
+	// libraryRound is how often the libraries of all partitions are read while those of the first
+	// one don't change.
 	libraryRound = 10 * time.Second
 )
 
@@ -37,7 +37,8 @@ func (p *Producer) describe(ctx context.Context, names []string) ([]Entry, error
 			return nil, sourceDown(err, "the source doesn't name the partitions of %s", name)
 		}
 		db := client.DatabaseOf(all, name)
-		entries[i] = Entry{Name: name, Home: db.Home, Number: db.Number, Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
+		entries[i] = Entry{Name: name, Home: db.Home, Number: db.Number, Hash: top.Hash,
+			Partitions: uint32(len(top.Partitions))}
 	}
 	return entries, nil
 }
@@ -48,7 +49,9 @@ func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
 	if err != nil {
 		return sourceDown(err, "the source doesn't name its namespaces")
 	}
-	names := slices.DeleteFunc(slices.Sorted(slices.Values(top.Namespaces)), func(n string) bool { return !p.o.Carried(n) })
+	names := slices.DeleteFunc(slices.Sorted(slices.Values(top.Namespaces)), func(n string) bool {
+		return !p.o.Carried(n)
+	})
 	entries, err := p.describe(ctx, names)
 	if err != nil || len(names) == 0 {
 		return err
@@ -71,10 +74,12 @@ func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
 }
 
 // keepWhileLogged keeps an earlier entry in a directory while its log's topic has records that it
-// describes. A rebuilt source may lack the namespace, or have other partitions, but targets can still
-// apply those records.
+// describes. A rebuilt source may lack the namespace, or have other partitions, but targets can
+// still apply those records.
 func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Entry) ([]Entry, error) {
-	i, found := slices.BinarySearchFunc(entries, old.Name, func(e Entry, name string) int { return cmp.Compare(e.Name, name) })
+	i, found := slices.BinarySearchFunc(entries, old.Name, func(e Entry, name string) int {
+		return cmp.Compare(e.Name, name)
+	})
 	if found && entries[i] == old {
 		return entries, nil
 	}
@@ -112,8 +117,8 @@ func (p *Producer) publish(ctx context.Context, lacking func(*catalog) []byte) e
 	return nil
 }
 
-// watchLibraries writes a namespace's libraries to the catalog until ctx ends. It makes the changefeed
-// warn while that or a loop of Run fails.
+// watchLibraries writes a namespace's libraries to the catalog until ctx ends. It makes the
+// changefeed warn while that or a loop of Run fails.
 func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
 	defer t.Meter.Doubt.Store(nil)
 	source := libraries.Through(p.source, t.Spec.Namespace, t.Partitions, callWithin)
@@ -124,7 +129,8 @@ func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
 		t.Meter.Doubt.Store(cmp.Or(p.troubles.any(), own.any()))
 		first, err := source.Read(ctx, 0)
 		// The partition's stream reports the source's trouble.
-		if err != nil || len(first.Versions) == 0 || maps.Equal(first.Versions, seen) && time.Since(done) < libraryRound {
+		if err != nil || len(first.Versions) == 0 || maps.Equal(first.Versions, seen) &&
+			time.Since(done) < libraryRound {
 			return nil
 		}
 		if err := p.publishLibraries(ctx, source); err != nil {

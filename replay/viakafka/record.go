@@ -11,10 +11,10 @@ import (
 	"github.com/zankv/zankv/cdc/kafka"
 )
 
-// A frame is a header and a body of items (items.go). It is stored as one Kafka record, or as several
-// if the body is too large for one. Each record has the whole header and a part of the body in its
-// value, and neither key nor Kafka headers. Numbers are little-endian. A position is a term and an
-// index of 8 bytes each.
+// A frame is a header and a body of items (items.go). It is stored as one Kafka record, or as
+// several if the body is too large for one. Each record has the whole header and a part of the body
+// in its value, and neither key nor Kafka headers. Numbers are little-endian. A position is a term
+// and an index of 8 bytes each.
 //
 //	offset size
 //	     0    4  magic "ZKVR"
@@ -112,7 +112,8 @@ func (h *header) parse(b []byte) (part []byte, err error) {
 	case len(b) < checkedAt || string(b[:len(magic)]) != magic:
 		return nil, errForeign
 	case b[4] != version:
-		return nil, fmt.Errorf("%w: it has version %d of the format, and this program knows %d", errNewer, b[4], version)
+		return nil, fmt.Errorf("%w: it has version %d of the format, and this program knows %d", errNewer, b[4],
+			version)
 	case le.Uint16(b[6:]) != 0:
 		return nil, fmt.Errorf("%w: it has the flags %#x", errNewer, le.Uint16(b[6:]))
 	case len(b) < fixedBytes || le.Uint32(b[8:]) != crc32.Checksum(b[checkedAt:], castagnoli):

@@ -33,7 +33,8 @@ func at(index uint64) event.Position {
 func chainAt(index uint64) event.Chain { return event.Chain{0: byte(index), 31: byte(index >> 8)} }
 
 func set(index uint64, value string) *event.Event {
-	m := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: fmt.Appendf(nil, "k%d", index), Value: []byte(value)}
+	m := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: fmt.Appendf(nil, "k%d", index),
+		Value: []byte(value)}
 	return &event.Event{Time: int64(index) * 1000, Wall: 7, Term: 2, Mutations: []event.Mutation{m}}
 }
 
@@ -42,16 +43,19 @@ func samples(t *testing.T) (heads []header, bodies [][]byte) {
 	common := header{writer: 0x1122334455667788, number: 3, written: 1_800_000_000e9, cluster: "dc-a"}
 	catalog, acks, log := common, common, common
 	catalog.kind, acks.kind, log.kind = kindCatalog, kindAcks, kindLog
-	log.namespace, log.hash, log.partition, log.partitions, log.history, log.born = "default", "crc16", 1, 4, 0xabcdef, 99
+	log.namespace, log.hash, log.partition, log.partitions = "default", "crc16", 1, 4
+	log.history, log.born = 0xabcdef, 99
 	state := log
 	state.kind, state.request = kindState, 0x4242
 	log.prev, log.prevChain, log.last, log.reached = at(10), chainAt(10), at(12), at(13)
 
-	moment, err := proto.Marshal(&replaypb.ConfirmResponse{Applied: &replaypb.Position{Term: 2, Index: 13}, Time: 13000})
+	moment, err := proto.Marshal(&replaypb.ConfirmResponse{Applied: &replaypb.Position{Term: 2, Index: 13},
+		Time: 13000})
 	if err != nil {
 		t.Fatal(err)
 	}
-	inLog := appendEvent(appendNames(nil, event.Names{"", "dc-a", "dc-b"}), &event.Stamp{Position: at(12), Chain: chainAt(12)}, set(12, "v"))
+	inLog := appendEvent(appendNames(nil, event.Names{"", "dc-a", "dc-b"}),
+		&event.Stamp{Position: at(12), Chain: chainAt(12)}, set(12, "v"))
 	inLog = appendBytes(appendBookmark(inLog, at(13), 13000), tagMoment, moment)
 	inState := appendJSON(nil, tagBase, base{
 		Position: at(12), Chain: chainAt(12), Time: 12000, Keys: 1, Horizons: map[string]int64{"dc-a": 12000},
@@ -59,8 +63,10 @@ func samples(t *testing.T) (heads []header, bodies [][]byte) {
 	})
 	inState = appendItem(inState, tagRows, func(b []byte) []byte { return appendLogged(b, set(12, "v")) })
 	inState = appendBytes(appendBytes(inState, tagEnd, le.AppendUint64(nil, 1)), tagAbort, []byte("why"))
-	inCatalog := appendJSON(nil, tagDirectory, []Entry{{Name: "default_db1", Home: "default", Number: 1, Hash: "crc16", Partitions: 4}})
-	inCatalog = appendJSON(inCatalog, tagLibrary, published{Namespace: "default", Name: "lib", Time: 5, Code: []byte("#!lua")})
+	inCatalog := appendJSON(nil, tagDirectory,
+		[]Entry{{Name: "default_db1", Home: "default", Number: 1, Hash: "crc16", Partitions: 4}})
+	inCatalog = appendJSON(inCatalog, tagLibrary,
+		published{Namespace: "default", Name: "lib", Time: 5, Code: []byte("#!lua")})
 	inAcks := appendJSON(nil, tagAck, ack{
 		Target: "dc-b", Namespace: "default", Partition: 1, History: 0xabcdef, Time: 12000,
 		Request: 0x4242, AtLeast: at(10), AfterKey: []byte("k"), Begun: true, Cancel: true,
@@ -122,8 +128,8 @@ func TestUnreadableRecords(t *testing.T) {
 	}
 }
 
-// The parts of several writers alternate, are repeated, and stop within a frame. Exactly the whole frames
-// come out, and the budget comes back.
+// The parts of several writers alternate, are repeated, and stop within a frame. Exactly the whole
+// frames come out, and the budget comes back.
 func TestAssembler(t *testing.T) {
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for range testkit.Rounds(t, 200) {

@@ -28,7 +28,8 @@ type rows struct {
 }
 
 // Snapshot asks the producer for a snapshot, and waits for its beginning.
-func (c *Consumer) Snapshot(ctx context.Context, namespace string, partition uint32, want changefeed.Want) (changefeed.Rows, error) {
+func (c *Consumer) Snapshot(ctx context.Context, namespace string, partition uint32,
+	want changefeed.Want) (changefeed.Rows, error) {
 	p := c.part(namespace, partition)
 	r := &rows{part: p, pause: wait.Backoff{First: 250 * time.Millisecond, Longest: 4 * time.Second}}
 	r.request = ack{
@@ -65,7 +66,8 @@ func (r *rows) begin(ctx context.Context) error {
 	h := &r.head
 	r.base = changefeed.Base{Time: b.Time, Keys: b.Keys, Horizons: b.Horizons, Gaps: map[string]event.Gap{}}
 	r.base.Stamp = event.Stamp{
-		Cluster: h.cluster, Namespace: h.namespace, Partition: h.partition, History: h.history, Position: b.Position, Chain: b.Chain,
+		Cluster: h.cluster, Namespace: h.namespace, Partition: h.partition, History: h.history, Position: b.Position,
+		Chain: b.Chain,
 	}
 	for cluster, gap := range b.Gaps {
 		r.base.Gaps[cluster] = event.Gap{After: gap[0], Before: gap[1]}
@@ -130,8 +132,8 @@ func (r *rows) brokeOff(why string) error {
 	}
 }
 
-// nextRecord reads a record, or repeats the request. If the record completes a frame of the answer, it
-// sets body.
+// nextRecord reads a record, or repeats the request. If the record completes a frame of the answer,
+// it sets body.
 func (r *rows) nextRecord(ctx context.Context) error {
 	r.parts.release()
 	if !time.Now().Before(r.askAt) {

@@ -15,12 +15,8 @@ import (
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
-const (
-	// maxAcks is the number of acks that wait for a partition. More are dropped: targets repeat them.
-	maxAcks = 64
-	// callWithin is the deadline of a call to a cluster.
-	callWithin = 10 * time.Second
-)
+// maxAcks is the number of acks that wait for a partition. More are dropped: targets repeat them.
+const maxAcks = 64
 
 // answer is a snapshot that was begun for a target.
 type answer struct {
@@ -164,7 +160,8 @@ func (w *logWriter) copySnapshot(ctx context.Context, a *ack, to *appender) erro
 		return err
 	}
 	log := w.sink.p.log.With("namespace", a.Namespace, "partition", a.Partition, "target", a.Target)
-	log.Info("a target has asked for a snapshot", "position", rows.Base().Stamp.Position.String(), "keys", rows.Base().Keys)
+	log.Info("a target has asked for a snapshot", "position", rows.Base().Stamp.Position.String(), "keys",
+		rows.Base().Keys)
 	if err := writeRows(ctx, rows, to); err != nil {
 		return err
 	}
@@ -177,8 +174,9 @@ func (w *logWriter) copySnapshot(ctx context.Context, a *ack, to *appender) erro
 func writeRows(ctx context.Context, rows changefeed.Rows, to *appender) error {
 	from := rows.Base()
 	begin := base{
-		Position: from.Stamp.Position, Chain: from.Stamp.Chain, Time: from.Time, Keys: from.Keys, Horizons: from.Horizons,
-		Gaps: map[string][2]int64{},
+		Position: from.Stamp.Position, Chain: from.Stamp.Chain, Time: from.Time, Keys: from.Keys,
+		Horizons: from.Horizons,
+		Gaps:     map[string][2]int64{},
 	}
 	for cluster, gap := range from.Gaps {
 		begin.Gaps[cluster] = [2]int64{gap.After, gap.Before}
@@ -205,7 +203,10 @@ func writeRows(ctx context.Context, rows changefeed.Rows, to *appender) error {
 			return err
 		}
 	}
-	if err := to.put(nil, 0, func(b []byte) []byte { return appendBytes(b, tagEnd, le.AppendUint64(nil, count)) }); err != nil {
+	if err := to.put(nil, 0, func(b []byte) []byte {
+		return appendBytes(b, tagEnd,
+			le.AppendUint64(nil, count))
+	}); err != nil {
 		return err
 	}
 	return to.drain(ctx)

@@ -19,8 +19,8 @@ type shelf struct {
 	partition uint32
 }
 
-// parse reads a record into h, and checks that it belongs here. cluster is the source's id, or "" for
-// any.
+// parse reads a record into h, and checks that it belongs here. cluster is the source's id, or ""
+// for any.
 func (s *shelf) parse(h *header, record []byte, cluster string) (part []byte, err error) {
 	part, err = h.parse(record)
 	switch {
@@ -37,8 +37,8 @@ func (s *shelf) parse(h *header, record []byte, cluster string) (part []byte, er
 // probeWithin is how long a broker may take to show a record that it has.
 const probeWithin = 30 * time.Second
 
-// probe returns the header of the record at an offset. ends says that the record is the last one of its
-// frame.
+// probe returns the header of the record at an offset. ends says that the record is the last one of
+// its frame.
 func (s *shelf) probe(ctx context.Context, offset int64, cluster string) (h *header, ends bool, err error) {
 	reader := s.Reader(s.partition, offset, 1) // one record batch
 	defer reader.Close()
@@ -54,7 +54,8 @@ func (s *shelf) probe(ctx context.Context, offset int64, cluster string) (h *hea
 	return h, h.ends(part), err
 }
 
-// stored makes the positions of a frame's header say how far the topic reaches with one of its records.
+// stored makes the positions of a frame's header say how far the topic reaches with one of its
+// records.
 func (h *header) stored(ends bool) *header {
 	if !ends {
 		h.last, h.reached = h.prev, h.prev
@@ -62,8 +63,8 @@ func (h *header) stored(ends bool) *header {
 	return h
 }
 
-// tail returns the header of the last record, or nil if there is none. If its frame is incomplete, the
-// positions are those before the frame.
+// tail returns the header of the last record, or nil if there is none. If its frame is incomplete,
+// the positions are those before the frame.
 func (s *shelf) tail(ctx context.Context, cluster string) (tail *header, err error) {
 	// Other programs' topics may end with markers of transactions, which take offsets.
 	for back := int64(1); s.End > s.First && tail == nil && err == nil && back <= lastRecords; back *= 2 {
@@ -80,8 +81,8 @@ func (s *shelf) tail(ctx context.Context, cluster string) (tail *header, err err
 	return tail, nil
 }
 
-// lastRecords is the number of records at a topic's end among which its furthest one is looked for. The
-// very last ones may be late repetitions of a former owner.
+// lastRecords is the number of records at a topic's end among which its furthest one is looked for.
+// The very last ones may be late repetitions of a former owner.
 const lastRecords = 32
 
 // furthest returns tail, or a record shortly before it that reaches further.
@@ -98,8 +99,8 @@ func (s *shelf) furthest(ctx context.Context, tail *header) (*header, error) {
 	return tail, nil
 }
 
-// seek looks before the offset below for the first record that reaches beyond a place. The result is
-// a hint, because repetitions disturb the order of positions.
+// seek looks before the offset below for the first record that reaches beyond a place. The result
+// is a hint, because repetitions disturb the order of positions.
 func (s *shelf) seek(ctx context.Context, cluster string, history event.History, after event.Position,
 	below int64) (offset int64, found bool, err error) {
 	beyond := func(offset int64) bool {

@@ -24,8 +24,8 @@ var (
 )
 
 const (
-	// silentAfter is the time without news of a partition after which its producer counts as gone. A
-	// running one passes on a heartbeat at least every 5 s.
+	// silentAfter is the time without news of a partition after which its producer counts as gone.
+	// A running one passes on a heartbeat at least every 5 s.
 	silentAfter = 30 * time.Second
 	// firstWithin is how long a writer waits for a partition's first record.
 	firstWithin = 10 * time.Second
@@ -100,7 +100,7 @@ func (p *part) learnHistory(ctx context.Context, partitions uint32) error {
 	for began := time.Now(); ; {
 		tail, err := p.end(ctx)
 		if tail != nil {
-			return p.follow(tail, partitions)
+			return p.follow(ctx, tail, partitions)
 		}
 		if err == nil {
 			err = p.empty()
@@ -113,15 +113,20 @@ func (p *part) learnHistory(ctx context.Context, partitions uint32) error {
 	}
 }
 
-// follow starts to follow the history of a record. After a rebuild the catalog may be behind the log, and
-// a writer with the wrong partitioning would mistake other partitions' keys for its own.
-func (p *part) follow(tail *header, partitions uint32) error {
+// follow starts to follow the history of a record. After a rebuild the catalog may be behind the
+// log, and a writer with the wrong partitioning would mistake other partitions' keys for its own.
+func (p *part) follow(ctx context.Context, tail *header, partitions uint32) error {
 	if tail.partitions != partitions {
-		return silent("the catalog lists %d partitions of %s, and the log has %d", partitions, p.namespace, tail.partitions)
+		return silent("the catalog lists %d partitions of %s, and the log has %d", partitions, p.namespace,
+			tail.partitions)
+	}
+	if err := p.c.checkHistory(ctx, tail); err != nil {
+		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// Empty origins say that none are known yet. Without any, the source would count as an older release.
+	// Empty origins say that none are known yet. Without any, the source would count as an older
+	// release.
 	p.mu.moment = replay.Moment{History: tail.history, Born: tail.born, Origins: &replaypb.Origins{}}
 	p.c.hashes.Store(p.namespace, tail.hash)
 	return nil
@@ -167,9 +172,10 @@ func (p *part) moment() replay.Moment {
 	return p.mu.moment
 }
 
-// Confirm implements replay.Confirmer. It doesn't wait for the source, which may be gone. It returns
-// the answer to an earlier call, of this target or another one.
-func (c *Consumer) Confirm(_ context.Context, namespace string, partition uint32, _ string, time int64) (replay.Moment, error) {
+// Confirm implements replay.Confirmer. It doesn't wait for the source, which may be gone. It
+// returns the answer to an earlier call, of this target or another one.
+func (c *Consumer) Confirm(_ context.Context, namespace string, partition uint32, _ string,
+	time int64) (replay.Moment, error) {
 	m := c.part(namespace, partition).moment()
 	c.send(ack{Namespace: namespace, Partition: partition, History: m.History, Time: time})
 	return m, nil
@@ -198,9 +204,9 @@ func (c *Consumer) Partitions(_ context.Context, namespace string) (uint32, erro
 	}
 }
 
-// Head returns how far the topic is known to reach, and at least what the stream has. The worker takes
-// a log that ends before its checkpoint for a restored one, and gives up. But a topic may be behind a
-// snapshot or another link, or may have been deleted.
+// Head returns how far the topic is known to reach, and at least what the stream has. The worker
+// takes a log that ends before its checkpoint for a restored one, and gives up. But a topic may be
+// behind a snapshot or another link, or may have been deleted.
 func (c *Consumer) Head(ctx context.Context, namespace string, partition uint32) (changefeed.Head, error) {
 	p := c.part(namespace, partition)
 	_, _ = p.end(ctx) // the stream reports the brokers' trouble

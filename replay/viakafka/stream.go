@@ -60,7 +60,8 @@ type stream struct {
 	frames
 	part    *part
 	history event.History
-	// at is the position up to which everything was delivered. stamp is that of the last event read.
+	// at is the position up to which everything was delivered. stamp is that of the last event
+	// read.
 	at    event.Position
 	stamp event.Stamp
 	item  changefeed.Item
@@ -72,7 +73,8 @@ type stream struct {
 }
 
 // Open returns the events after a place. It looks for the place by bisection.
-func (c *Consumer) Open(ctx context.Context, namespace string, partition uint32, at changefeed.Place) (changefeed.Stream, error) {
+func (c *Consumer) Open(ctx context.Context, namespace string, partition uint32,
+	at changefeed.Place) (changefeed.Stream, error) {
 	p := c.part(namespace, partition)
 	log, err := p.shelf(ctx, kindLog)
 	if err != nil {
@@ -149,8 +151,8 @@ func (s *stream) nextRecord(ctx context.Context) error {
 	return err
 }
 
-// otherHistory returns an error if the topic has gone over to another history. Otherwise the record is
-// a late one of an earlier history's producer, and is skipped.
+// otherHistory returns an error if the topic has gone over to another history. Otherwise the record
+// is a late one of an earlier history's producer, and is skipped.
 func (s *stream) otherHistory(ctx context.Context) error {
 	tail, err := s.part.end(ctx)
 	if tail == nil || !tail.history.Differs(s.history) {
@@ -162,8 +164,8 @@ func (s *stream) otherHistory(ctx context.Context) error {
 	}
 }
 
-// gap handles a frame that follows an event which wasn't delivered. A repetition may have misled the
-// search for the place, so it first looks for that event among the earlier records.
+// gap handles a frame that follows an event which wasn't delivered. A repetition may have misled
+// the search for the place, so it first looks for that event among the earlier records.
 func (s *stream) gap(ctx context.Context, offset int64) (err error) {
 	log := s.shelf
 	if log.Range, err = log.RawTopic.Range(ctx, log.partition); err != nil {

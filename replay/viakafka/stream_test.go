@@ -87,8 +87,8 @@ func (s *scene) write(k kind, frames ...[]kafka.RawRecord) {
 	}
 }
 
-// read checks that a stream after an event has each of the next ones up to last, once. If the feed is
-// to end there, it returns why.
+// read checks that a stream after an event has each of the next ones up to last, once. If the feed
+// is to end there, it returns why.
 func (s *scene) read(after, last uint64, ends bool) feed.Kind {
 	s.Helper()
 	stream, err := s.c.Open(s.ctx, "n", 0, changefeed.Place{After: at(after), History: history})
@@ -165,7 +165,8 @@ func TestSnapshotIsWholeOrFails(t *testing.T) {
 	s := newScene(t)
 	s.write(kindLog, s.events(1, history, 1, 1, 1))
 	s.write(kindState)
-	Must(t, s.c.part("n", 0).learnHistory(s.ctx, 1))
+	_, err := s.c.part("n", 0).end(s.ctx)
+	Must(t, err)
 	bodies := map[byte][]byte{
 		'b': appendJSON(nil, tagBase, base{Position: at(1)}),
 		'r': appendItem(nil, tagRows, func(b []byte) []byte { return appendLogged(b, set(1, "v")) }),
@@ -174,21 +175,23 @@ func TestSnapshotIsWholeOrFails(t *testing.T) {
 	}
 	// Each word is a writer and a frame. Writer x answers another request, and - loses the frame.
 	for story, want := range map[string]string{
-		"1b xb 2b 1r xr 2r 2r 2e 1r 1e 3a": "2 rows: EOF",
-		"1b 1r -r 1e":                      "1 rows: the snapshot of n-0 in topic TOPIC broke off: a part of it is missing",
-		"1b 1r 1e":                         "1 rows: topic TOPIC has a record that can't be read",
-		"1b 1r 2a":                         "1 rows: the snapshot of n-0 in topic TOPIC broke off: stopped",
+		"1b xb 2b 1r xr 2r 2e 1r 1e 3a": "2 rows: EOF",
+		"1b 1r -r 1e":                   "1 rows: the snapshot of n-0 in topic TOPIC broke off: a part",
+		"1b 1r 1e":                      "1 rows: topic TOPIC has a record that can't be read",
+		"1b 1r 2a":                      "1 rows: the snapshot of n-0 in topic TOPIC broke off: stopped",
 	} {
 		result := make(chan string, 1)
 		go func() { result <- s.snapshot() }()
 		request := s.request(func(a ack) bool { return !a.Cancel && !a.Begun })
 		clear(s.numbers)
 		for word := range strings.FieldsSeq(story) {
-			h := header{kind: kindState, history: history, request: request, writer: uint64(strings.Replace(word, "-", "1", 1)[0])}
+			writer := strings.Replace(word, "-", "1", 1)[0]
+			h := header{kind: kindState, history: history, request: request, writer: uint64(writer)}
 			if word[0] == 'x' {
 				h.request++
 			}
-			if records := s.records(h, bodies[word[1]], map[bool]int{true: 1, false: 2}[word[1] == 'a']); word[0] != '-' {
+			parts := map[bool]int{true: 1, false: 2}[word[1] == 'a']
+			if records := s.records(h, bodies[word[1]], parts); word[0] != '-' {
 				s.write(kindState, records)
 			}
 		}

@@ -72,7 +72,8 @@ func (t *topics) needs(a address, partitions uint32) kafka.RawNeeds {
 func (t *topics) check(ctx context.Context, namespaces []Entry) error {
 	needs := []kafka.RawNeeds{t.needs(address{kind: kindCatalog}, 1), t.needs(address{kind: kindAcks}, 1)}
 	for _, n := range namespaces {
-		needs = append(needs, t.needs(address{kindLog, n.Name}, n.Partitions), t.needs(address{kindState, n.Name}, n.Partitions))
+		needs = append(needs, t.needs(address{kindLog, n.Name}, n.Partitions),
+			t.needs(address{kindState, n.Name}, n.Partitions))
 	}
 	return failure(t.client.Topic(), t.client.Check(ctx, needs...))
 }
@@ -93,7 +94,8 @@ func (t *topics) shelf(ctx context.Context, a address, partition, partitions uin
 }
 
 // get returns a topic. It opens it again if the open one is stale.
-func (t *topics) get(ctx context.Context, a address, partitions uint32, stale *kafka.RawTopic) (*kafka.RawTopic, error) {
+func (t *topics) get(ctx context.Context, a address, partitions uint32,
+	stale *kafka.RawTopic) (*kafka.RawTopic, error) {
 	t.mu.Lock()
 	o := t.open[a]
 	if o == nil {
