@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
+	"github.com/zankv/zankv/replay/viakafka"
 )
 
 // version is set by the build.
@@ -129,7 +130,11 @@ func runSync(c *cli.Context) error {
 
 // carry replicates until c's context ends.
 func carry(c *cli.Context, options *syncer.Options, figures *web, screen *screen) (err error) {
-	reach, done := context.WithTimeout(c.Context, reachWithin)
+	within := reachWithin
+	if viakafka.Is(options.Source[0]) || viakafka.Is(options.Target[0]) {
+		within *= 2 // a producer creates topics, and a consumer waits for them for half of the time
+	}
+	reach, done := context.WithTimeout(c.Context, within)
 	s, err := syncer.Open(reach, *options)
 	done()
 	if err != nil {

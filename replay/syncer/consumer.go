@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/client"
@@ -27,6 +28,12 @@ func (s *Syncer) openConsumer(ctx context.Context) (_ changefeed.Source, _ opene
 	}
 	// Readers and writers get half of the memory each.
 	s.budget, s.reading = changefeed.NewBudget(s.o.MemoryBytes/2), changefeed.NewBudget(s.o.MemoryBytes/2)
+	// A catalog that comes late must leave time for the steps after it.
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	c := &consumer{s: s}
 	c.Consumer, err = viakafka.OpenConsumer(ctx, viakafka.ConsumerOptions{
 		URI: topicOf(s.o.Source), Cluster: s.targetID, Nodes: s.o.Target, Dial: s.o.Dial, Budget: s.reading,
