@@ -16,7 +16,12 @@ func driver(o sink.Options) sink.Driver {
 	own := NewClient(ClientOptions{Nodes: o.Nodes, Logger: o.Logger})
 	return sink.Driver{
 		Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-			return sink.Opened(Open(s, Options{Confirm: own, Dial: []grpc.DialOption{direct.ByEnvironment()}, Logger: o.Logger}))
+			dial := []grpc.DialOption{direct.ByEnvironment()}
+			opened, err := Open(s, Options{Confirm: own, Dial: dial, Logger: o.Logger})
+			if err == nil {
+				opened.elsewhere = s.Runner == changefeed.RunBySyncer
+			}
+			return sink.Opened(opened, err)
 		},
 		Close: own.Close,
 	}

@@ -68,6 +68,8 @@ type Sink struct {
 	opening chan struct{}
 	// sent counts the bytes on the wire, content the same data before compression.
 	sent, content atomic.Uint64
+	// elsewhere: a syncer runs the changefeed, and this process may have no route to the target.
+	elsewhere bool
 
 	mu struct {
 		sync.Mutex

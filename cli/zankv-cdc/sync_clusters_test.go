@@ -253,7 +253,7 @@ func TestSyncEndsAlone(t *testing.T) {
 }
 
 // Data nodes run a changefeed whose sink is another cluster. A changefeed whose sink is its own
-// cluster fails and says so.
+// cluster is refused.
 func TestSyncByNodes(t *testing.T) {
 	a, b := newNodeCluster(t, "dc-a", 2), newNodeCluster(t, "dc-b", 3)
 	t.Setenv("ZANKV_NODES", a.grpc)
@@ -261,11 +261,10 @@ func TestSyncByNodes(t *testing.T) {
 	must(t, "changefeed create -c to-b --sink-uri zankv://"+b.grpc+"?compression=none")
 	a.write(0, 100)
 	b.same(100)
-	must(t, "changefeed create -c to-a --sink-uri zankv://"+a.grpc)
-	testkit.Eventually(t, "told that it is its own target", func() bool {
-		out := must(t, "changefeed query -c to-a")
-		return strings.Contains(out, "state       failed") && strings.Contains(out, "it is the source itself, dc-a")
-	})
+	self := command(t, "changefeed create -c to-a --sink-uri zankv://"+a.grpc)
+	if err := self.check(2, "", "it is the source itself, dc-a"); err != nil {
+		t.Error(err)
+	}
 	if err := command(t, "changefeed create --table users --sink-uri zankv://"+b.grpc).check(2, "", "has a filter"); err != nil {
 		t.Error(err)
 	}

@@ -109,6 +109,9 @@ func (s *Syncer) create(ctx context.Context, db client.Database) error {
 		Runner: changefeed.RunBySyncer, Digests: true,
 	}
 	spec.SetDefaults()
+	if err := s.admit(ctx, db.Name, spec.SinkURI); err != nil {
+		return err
+	}
 	made, err := s.admin.Create(ctx, spec)
 	if err != nil {
 		return err

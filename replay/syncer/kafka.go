@@ -91,6 +91,11 @@ func refusal(err error) error {
 
 // createEnd defines the changefeed of a namespace at one end of a link.
 func (s *Syncer) createEnd(ctx context.Context, db client.Database) error {
+	if s.end.link().Inbound {
+		if err := s.admit(ctx, db.Name, s.sinkURI(nil)); err != nil {
+			return err
+		}
+	}
 	partitions, err := s.end.prepare(ctx, db)
 	if err != nil {
 		return refusal(err)
