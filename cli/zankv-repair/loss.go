@@ -28,6 +28,9 @@ func lossCommand() *cli.Command {
 		Description: `Prints a line for each write. If the survivor has a later write of the same string, field, member or expiry, that covers it, and the line says so. A syncer that runs from the cluster to the
 survivor delivers the missing writes meanwhile; pause it to see all of them.
 
+With three clusters or more, it also lists the writes that the cluster has from a third one whose changes the survivor
+takes too. So if a dead cluster fed two others, one of them shows what the other lacks.
+
 --replay sends the missing writes of the keys that nobody has written in the survivor since, as new writes. The other keys are for diff and apply.
 
 Examples:
@@ -35,9 +38,9 @@ Examples:
    zankv-repair loss --file unsent.jsonl --survivor 10.2.0.1:12382 --replay
 
 Exit codes: 0 nothing is missing, 1 writes are missing (with --replay: they are not all sent), 2 a mistake in the command line, 3 the log has them no longer, 4 the survivor never received anything from
-that cluster, 5 a cluster didn't answer, or the file lacks a database.`,
+that cluster or its sources, 5 a cluster didn't answer, or the file lacks a database.`,
 		Flags: []cli.Flag{
-			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that was lost and is back"),
+			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that was lost and is back, or of one that it fed"),
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --cluster"},
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served meanwhile"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -26,7 +27,9 @@ type Reach struct {
 	Replicates bool
 	cut        store.Partitioning
 	cuts       map[string]store.Partitioning
-	forgotten  []int64 // by partition
+	forgotten  []int64            // by partition
+	origins    map[string][]int64 // by cluster and partition; see addOrigins
+	skipped    []client.Skipped
 }
 
 // Reach returns how far the cluster has the changes of others.
@@ -50,6 +53,7 @@ func (l *Live) Reach(ctx context.Context) (*Reach, error) {
 			r.add(uint32(number), s)
 		}
 	}
+	r.addOrigins(places)
 	return r, nil
 }
 

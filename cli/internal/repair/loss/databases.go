@@ -18,6 +18,13 @@ type Lost struct {
 	Databases []*Database
 	// Unread names the databases whose log isn't at hand; nil if there are none.
 	Unread error
+	// shared are the clusters whose writes both have: the lost one, or third ones that it takes.
+	shared []string
+}
+
+func (l *Lost) add(d *Database) {
+	d.shared = l.shared
+	l.Databases = append(l.Databases, d)
 }
 
 // Database is the log of one database of the lost cluster, and that database in the survivor.
@@ -26,6 +33,7 @@ type Database struct {
 	From     Source
 	peer     *client.Cluster
 	survivor *contents.Live // nil if the survivor lacks the database
+	shared   []string       // see Lost
 }
 
 // InCluster returns a namespace of a lost cluster that runs again.
@@ -36,7 +44,11 @@ func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, s
 		return nil, fmt.Errorf("--cluster: %w", err)
 	}
 	all := clusterclient.Databases(top, namespace)
-	lost, err := newLost(ctx, top.Cluster, all[0].Home, survivor)
+	origins, err := originsOf(ctx, cluster, clusterclient.Databases(top, all[0].Home))
+	if err != nil {
+		return nil, fmt.Errorf("--cluster: %w", err)
+	}
+	lost, err := newLost(ctx, top.Cluster, origins, all[0].Home, survivor)
 	if err != nil {
 		return nil, err
 	}
@@ -49,14 +61,15 @@ func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, s
 		if err != nil {
 			return nil, err
 		}
-		lost.Databases = append(lost.Databases, d)
+		lost.add(d)
 	}
 	return lost, nil
 }
 
-// newLost checks that the survivor has changes of a cluster in some database of the namespace home.
-// Otherwise it is the wrong cluster, and every write would count as missing.
-func newLost(ctx context.Context, cluster, home string, survivor *client.Cluster) (*Lost, error) {
+// newLost checks that the survivor has changes of a cluster, or of one of its origins, in some database
+// of the namespace home. Otherwise it is the wrong cluster, and every write would count as missing.
+func newLost(ctx context.Context, cluster string, origins []string, home string, survivor *client.Cluster,
+) (*Lost, error) {
 	top, err := survivor.Topology(ctx, home)
 	if err != nil {
 		return nil, fmt.Errorf("--survivor: %w", err)
@@ -64,23 +77,15 @@ func newLost(ctx context.Context, cluster, home string, survivor *client.Cluster
 	if top.Cluster == cluster {
 		return nil, failure.New(failure.Invalid, "name nodes of two clusters", "both are cluster %s", cluster)
 	}
-	for _, d := range clusterclient.Databases(top, home) {
-		if ok, err := received(ctx, survivor, d.Name, cluster); ok || err != nil {
-			return &Lost{Survivor: top.Cluster}, err
-		}
+	taken, err := originsOf(ctx, survivor, clusterclient.Databases(top, home))
+	if err != nil {
+		return nil, err
+	}
+	if shared := common(taken, append(origins, cluster)); len(shared) > 0 {
+		return &Lost{Survivor: top.Cluster, shared: shared}, nil
 	}
 	return nil, failure.New(failure.NotFound, "name the cluster that its changes went to",
 		"cluster %s never received anything from %s", top.Cluster, cluster)
-}
-
-// received reports whether changes of a cluster ever came to a database of the survivor.
-func received(ctx context.Context, survivor *client.Cluster, name, cluster string) (bool, error) {
-	live, err := contents.Open(ctx, survivor, name)
-	if err != nil {
-		return false, err
-	}
-	reach, err := live.Reach(ctx)
-	return err == nil && reach.Knows(cluster), err
 }
 
 func openDatabase(ctx context.Context, of clusterclient.Database, from Source, survivor *client.Cluster,
@@ -89,7 +94,7 @@ func openDatabase(ctx context.Context, of clusterclient.Database, from Source, s
 	if err != nil && (of.Number == 0 || failure.Of(err).Code != failure.NotFound) {
 		return nil, fmt.Errorf("--survivor: %w", err)
 	}
-	return &Database{of, from, survivor, live}, nil
+	return &Database{Database: of, From: from, peer: survivor, survivor: live}, nil
 }
 
 // reachOf returns how far a database has the changes of others. One that doesn't exist has none.

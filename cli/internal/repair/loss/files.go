@@ -113,6 +113,7 @@ func (f file) Open(context.Context, *contents.Reach) (io.ReadCloser, error) {
 // fileSet is a file and those of further databases beside it.
 type fileSet struct {
 	cluster string
+	origins []string        // the other clusters that made writes in the files
 	lines   map[string]file // by database
 	empty   []int           // the numbers of the databases whose file is empty
 }
@@ -167,6 +168,11 @@ func (s *fileSet) read(in io.Reader, path string, number int) error {
 		if l.Stamp.Cluster != s.cluster {
 			return fmt.Errorf("a line is of cluster %s, and earlier ones are of %s", l.Stamp.Cluster, s.cluster)
 		}
+		if l.Kind == event.LineChange && l.Mutation.Origin != nil {
+			if id := parser.Names.ID(l.Mutation.Version.Cluster); !slices.Contains(s.origins, id) {
+				s.origins = append(s.origins, id)
+			}
+		}
 		if other, ok := s.lines[l.Stamp.Namespace]; ok && other.path != path {
 			return fmt.Errorf("%s has lines of %s, too", other.path, l.Stamp.Namespace)
 		}
@@ -198,7 +204,7 @@ func InFiles(ctx context.Context, path, namespace string, rename bool, survivor 
 		}
 		wanted, files.lines[namespace] = []clusterclient.Database{named}, files.lines[names[0]]
 	}
-	lost, err := newLost(ctx, files.cluster, named.Home, survivor)
+	lost, err := newLost(ctx, files.cluster, files.origins, named.Home, survivor)
 	if err != nil {
 		return nil, err
 	}
@@ -207,9 +213,9 @@ func InFiles(ctx context.Context, path, namespace string, rename bool, survivor 
 		if err != nil {
 			return nil, err
 		}
-		lost.Databases = append(lost.Databases, d)
+		lost.add(d)
 	}
-	unread, err := files.lacking(ctx, clusterclient.Databases(top, namespace), survivor)
+	unread, err := files.lacking(ctx, clusterclient.Databases(top, namespace), survivor, lost.shared)
 	if len(unread) > 0 {
 		lost.Unread = failure.New(failure.Incomplete, "keep all files of export together, or use --cluster",
 			"%s has nothing of %s: writes there weren't checked", path, strings.Join(unread, ", "))
@@ -233,15 +239,16 @@ func (s *fileSet) of(named clusterclient.Database) (all []clusterclient.Database
 
 // lacking returns the survivor's databases that the lost cluster had, too, and the files lack.
 func (s *fileSet) lacking(ctx context.Context, all []clusterclient.Database, survivor *client.Cluster,
+	shared []string,
 ) ([]string, error) {
 	var names []string
 	for _, d := range all {
 		if _, ok := s.lines[d.Name]; ok || slices.Contains(s.empty, d.Number) {
 			continue
 		}
-		if had, err := received(ctx, survivor, d.Name, s.cluster); err != nil {
+		if taken, err := originsOf(ctx, survivor, []clusterclient.Database{d}); err != nil {
 			return nil, err
-		} else if had {
+		} else if len(common(taken, shared)) > 0 {
 			names = append(names, d.Name)
 		}
 	}

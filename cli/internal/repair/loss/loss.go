@@ -9,10 +9,14 @@
 // Each database of a namespace has its own log. If the survivor has never seen a database, all of its
 // writes are missing.
 //
+// With more clusters, the log also has writes of third ones. They count if the survivor takes that
+// cluster's changes too, and are missing if they are later than the time up to which it has them.
+// So one survivor's log tells what another one lacks of a dead cluster.
+//
 // Invariants:
 //
-//  1. Each write that clients made in the lost cluster and that is missing is reported once. Writes
-//     that it had from other clusters aren't its own, and come from these.
+//  1. Each write that clients made in the lost cluster and that is missing is reported once. So is
+//     each missing write that it has from a cluster whose changes the survivor takes.
 //  2. A log that lacks a missing write is an error.
 //
 // Memory is bounded by a batch of writes.
@@ -41,6 +45,8 @@ type Write struct {
 	Version, Covered contents.Version
 	// Replays reports whether the write can be sent again.
 	Replays bool
+
+	byVersion bool // no position of the survivor proves that it is missing
 }
 
 const (
@@ -72,7 +78,7 @@ func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
 	}
 	defer in.Close()
 	f := &finder{
-		begun: map[uint32]bool{}, reach: reach, survivor: d.survivor, found: found,
+		begun: map[uint32]event.Position{}, shared: d.shared, reach: reach, survivor: d.survivor, found: found,
 		cluster: d.From.Cluster(), database: d.From.Database(),
 	}
 	lines := bufio.NewReaderSize(in, 64<<10)
@@ -103,7 +109,8 @@ type finder struct {
 	database string
 	found    func(*Write) error
 	parser   event.Parser
-	begun    map[uint32]bool // partitions of which a line was read
+	shared   []string
+	begun    map[uint32]event.Position // the position before each partition's first line
 	writes   []*Write
 	size     int
 }
@@ -124,16 +131,17 @@ func (f *finder) add(line []byte) error {
 		return err
 	}
 	m := &l.Mutation
-	if l.Kind != event.LineChange || m.Expires() || m.Origin != nil {
+	if l.Kind != event.LineChange || m.Expires() {
 		return nil
 	}
-	missing, err := f.missing(l)
+	version := contents.Version{Time: m.Version.Time, Cluster: f.parser.Names.ID(m.Version.Cluster)}
+	missing, err := f.missing(l, version)
 	if err != nil || !missing {
 		return err
 	}
 	w := &Write{
 		Line: l, JSON: bytes.Clone(line), Text: event.AppendLineText(nil, l, f.parser.Names), Replays: m.Op != event.OpRange,
-		Version: contents.Version{Time: m.Version.Time, Cluster: f.parser.Names.ID(m.Version.Cluster)},
+		Version: version, byVersion: f.byVersion(m),
 	}
 	own(l)
 	f.writes, f.size = append(f.writes, w), f.size+2*len(line)
@@ -143,24 +151,35 @@ func (f *finder) add(line []byte) error {
 // begin checks that the log of a partition begins before what is missing.
 func (f *finder) begin(l *event.Line) error {
 	number := l.Stamp.Partition
-	if f.begun[number] {
+	if _, ok := f.begun[number]; ok {
 		return nil
 	}
-	f.begun[number] = true
+	f.begun[number] = l.Stamp.Prev
+	if err := f.reachesBack(l); err != nil || !f.reach.Knows(f.cluster) {
+		return err
+	}
+	return f.reachesPlace(number)
+}
+
+// reachesPlace checks that the log of a partition has all events after the survivor's position.
+func (f *finder) reachesPlace(number uint32) error {
 	place, ok := f.reach.Least(f.cluster, number)
 	if !ok {
 		place = &contents.Place{}
 	}
-	if l.Stamp.Prev.Compare(place.Position) > 0 {
-		return failure.New(failure.Compacted, "compare the contents with diff instead", "the log of partition %d begins after %s, but writes are missing from %s on", number, l.Stamp.Prev, place.Position)
+	if f.begun[number].Compare(place.Position) > 0 {
+		return failure.New(failure.Compacted, "compare the contents with diff instead", "the log of partition %d begins after %s, but writes are missing from %s on", number, f.begun[number], place.Position)
 	}
 	return nil
 }
 
 // missing reports whether the survivor lacks a change.
-func (f *finder) missing(l *event.Line) (bool, error) {
+func (f *finder) missing(l *event.Line, v contents.Version) (bool, error) {
+	if f.byVersion(&l.Mutation) {
+		return f.lacksVersion(&l.Mutation, v), nil
+	}
 	if !f.reach.Knows(f.cluster) {
-		return true, nil
+		return true, f.reachesPlace(l.Stamp.Partition)
 	}
 	s, ok := f.reach.Way(f.cluster, l.Stamp.Partition, l.Mutation.Key)
 	if l.Mutation.Op == event.OpRange {
@@ -180,6 +199,9 @@ func (f *finder) missing(l *event.Line) (bool, error) {
 func own(l *event.Line) {
 	m := &l.Mutation
 	m.Key, m.Value = bytes.Clone(m.Key), bytes.Clone(m.Value)
+	if m.Origin != nil {
+		m.Origin = new(*m.Origin)
+	}
 	elements := make([]event.Element, len(m.Elements))
 	for i, e := range m.Elements {
 		e.Sub, e.Value = bytes.Clone(e.Sub), bytes.Clone(e.Value)
@@ -205,8 +227,11 @@ func (f *finder) flush(ctx context.Context) error {
 	}
 	first := 0
 	for i, w := range f.writes {
-		w.Covered = covering(w.Version, versions[first:ends[i]])
-		first = ends[i]
+		stored := versions[first:ends[i]]
+		if first = ends[i]; w.byVersion && arrived(w.Version, stored) {
+			continue
+		}
+		w.Covered = covering(w.Version, stored)
 		if err := f.found(w); err != nil {
 			return err
 		}

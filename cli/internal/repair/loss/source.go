@@ -25,7 +25,7 @@ func (r Running) Database() string { return r.Namespace }
 
 // Open implements Source.
 func (r Running) Open(ctx context.Context, survivor *contents.Reach) (io.ReadCloser, error) {
-	if !survivor.Knows(r.Cluster()) {
+	if !survivor.Knows(r.Cluster()) || len(survivor.Skipped(r.Cluster())) > 0 {
 		if err := r.retainsEvents(ctx); err != nil {
 			return nil, err
 		}
@@ -56,10 +56,10 @@ func (r Running) retainsEvents(ctx context.Context) error {
 }
 
 // behind returns where a partition's log goes on that the survivor doesn't have. The event there may
-// have come in part.
+// have come in part. Skipped changes of a third cluster may be anywhere before it.
 func behind(survivor *contents.Reach, cluster string, number uint32) feed.From {
 	place, ok := survivor.Least(cluster, number)
-	if !ok || place.Position.IsZero() {
+	if !ok || place.Position.IsZero() || len(survivor.Skipped(cluster)) > 0 {
 		return feed.Earliest()
 	}
 	return feed.At(place.Position).Of(place.History)
