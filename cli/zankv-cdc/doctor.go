@@ -31,6 +31,8 @@ and whether the log still has the changes after the checkpoint. A finding marked
 It names each database that a changefeed of its namespace leaves out. That is a problem if the changefeed writes to
 another cluster or is an archive of all changes, and a note for other sinks or a database that was never written.
 
+It names writes of another cluster that only a third one has sent here, and targets that don't apply a Kafka topic.
+
 Examples:
    zankv-cdc doctor --nodes 10.0.0.1:12382
    zankv-cdc doctor --nodes 10.0.0.1:12382 -c orders --json | jq -r '.findings[] | "\(.changefeed)/\(.partition) \(.stage) \(.code)"'
@@ -63,6 +65,7 @@ func runDoctor(c *cli.Context) error {
 		report := doctor.Run(ctx, asked, all, time.Now)
 		report.Databases(ctx, asked, covered, program.List(c.StringSlice("leave-out"), false))
 		if !c.IsSet("changefeed-id") {
+			report.Links(ctx, asked, all, time.Now())
 			err = report.Cluster(ctx, asked, err)
 		}
 		if err != nil {

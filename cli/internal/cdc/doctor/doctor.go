@@ -50,12 +50,12 @@ type Seen struct {
 }
 
 // Examine checks a changefeed. seen has the partitions of its namespace; it is nil if the nodes
-// couldn't be asked.
+// couldn't be asked. The positions of an inbound changefeed belong to another cluster's log.
 func Examine(s *feeds.Status, seen map[uint32]Seen, now time.Time) []Finding {
 	var all []Finding
 	for _, st := range feeds.Standings(s, now) {
 		findings := standing(s, st)
-		if look, ok := seen[st.Partition]; ok && st.State != changefeed.Finished {
+		if look, ok := seen[st.Partition]; ok && st.State != changefeed.Finished && !s.Spec.Inbound() {
 			findings = append(findings, log(s, st, look)...)
 		}
 		all = append(all, distinct(findings)...)
@@ -177,7 +177,7 @@ func from(s *changefeed.Spec) string {
 	if s.Archive != "" {
 		return "the archive " + s.Archive + ", else from a snapshot of the state"
 	}
-	if strings.HasPrefix(s.SinkURI, "zankv:") {
+	if strings.HasPrefix(s.SinkURI, "zankv:") || strings.HasPrefix(s.SinkURI, changefeed.ToKafka+":") {
 		return "a full sync, which carries the whole state"
 	}
 	return "a snapshot of the state; --archive would spare it that"

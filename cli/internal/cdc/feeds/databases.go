@@ -61,7 +61,8 @@ func servers(s *changefeed.Spec) (scheme string, hosts []string) {
 func Protects(s *changefeed.Spec) bool {
 	scheme, _ := servers(s)
 	archive := scheme == "file" || scheme == "s3" && !strings.Contains(s.SinkURI, "format=parquet")
-	return scheme == "zankv" || archive && s.Filter.IsZero() && s.To == ""
+	cluster := scheme == "zankv" || scheme == changefeed.ToKafka || scheme == changefeed.FromKafka
+	return cluster || archive && s.Filter.IsZero() && s.To == ""
 }
 
 // Remedy says how a changefeed gets a database that it leaves out.
