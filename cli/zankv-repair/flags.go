@@ -28,6 +28,23 @@ func timeoutFlag(d time.Duration) cli.Flag {
 
 func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
 
+func kafkaFlag() cli.Flag {
+	return &cli.StringFlag{Name: "kafka", Usage: "`URI` with which this machine reads the topic of a link through " +
+		"Kafka; separate several by spaces (default: that of the link's consumer)"}
+}
+
+// kafkaURIs returns the URIs in --kafka.
+func kafkaURIs(c *cli.Context) ([]string, error) {
+	all := strings.Fields(c.String("kafka"))
+	for _, uri := range all {
+		path, _, _ := strings.Cut(uri, "?")
+		if rest, ok := strings.CutPrefix(path, "kafka://"); !ok || !strings.Contains(rest, "/") {
+			return nil, misused(c, "kafka", errors.New("want kafka://BROKER/TOPIC"))
+		}
+	}
+	return all, nil
+}
+
 // dial returns a client of the cluster at the addresses in a flag.
 func dial(c *cli.Context, flag string) (*client.Cluster, error) {
 	all := clusterclient.Addresses(c.String(flag))

@@ -24,7 +24,7 @@ Exit codes, and the codes of errors:
    0               done
    1  error        something failed; the message says what
    1  differ       diff or loss found something; everything is printed, and there is no message
-   1  unhealthy    status found a namespace or database that isn't replicated
+   1  unhealthy    status found a namespace or database that isn't replicated, or missing writes
    1  not-supported  the node runs an older version, which doesn't know the request
    2  usage        a mistake in the command line
    2  invalid      the arguments contradict each other, or don't fit the clusters

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,15 +29,20 @@ func statusCommand() *cli.Command {
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own log, so it grows, too, if no syncer runs.
 Each database of a namespace has its own row.
 
+With more than two clusters, it also asks those that changefeeds lead to, shows the ways through relays, and names the
+writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or doesn't
+answer, it reads the topic.
+
 Examples:
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382 --watch
 
-Exit codes: 0 all clusters answered, 1 a namespace or database isn't replicated, 2 a mistake in the command line, 5 a node didn't answer; the others are shown.`,
+Exit codes: 0 all clusters answered, 1 a namespace or database isn't replicated, or a cluster lacks writes that only a relay has, 2 a mistake in the command line,
+5 a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are shown.`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "clusters", Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
 			&cli.BoolFlag{Name: "watch", Usage: "repeat it every 2 seconds"},
-			jsonFlag(), timeoutFlag(0),
+			kafkaFlag(), jsonFlag(), timeoutFlag(0),
 		},
 		Action: runStatus,
 	}
@@ -52,8 +59,12 @@ func runStatus(c *cli.Context) error {
 	if len(all) == 0 {
 		return failure.Misuse(fmt.Errorf("status: --clusters is missing: name a node's gRPC address of each cluster, as 127.0.0.1:12382,127.0.0.1:13382"))
 	}
+	kafka, err := kafkaURIs(c)
+	if err != nil {
+		return err
+	}
 	for {
-		s, err := switchover.Look(c.Context, all)
+		s, err := switchover.Look(c.Context, all, kafka)
 		if err == nil {
 			err = showStanding(c, s)
 		}
@@ -76,18 +87,44 @@ func showStanding(c *cli.Context, s *switchover.Standing) error {
 	} else {
 		err = writeStanding(c.App.Writer, s)
 	}
-	if err == nil && len(s.Silent) > 0 {
-		err = failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
+	if err != nil {
+		return err
 	}
-	if err == nil && len(s.Unreplicated) > 0 {
+	return verdictOf(s)
+}
+
+// verdictOf returns the error that status ends with, or nil.
+func verdictOf(s *switchover.Standing) error {
+	switch {
+	case len(s.Silent) > 0:
+		return failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
+	case len(s.Unreachable) > 0:
+		return failure.New(failure.Unavailable, "name a node of each in --clusters. If a cluster is gone for good, "+
+			"POST /syncer/forget/ID?namespace=NAME in each of the others",
+			"not checked: cluster %s", strings.Join(s.Unreachable, ", "))
+	case len(s.Unchecked) > 0:
+		return failure.New(failure.Unavailable, "if this machine needs another URI for a topic, give it with --kafka",
+			"not checked: %s", strings.Join(s.Unchecked, "; "))
+	case len(s.Unreplicated) > 0:
 		var all []string
 		for _, one := range s.Unreplicated {
 			all = append(all, one.Namespace+" of "+one.Cluster)
 		}
-		err = failure.New(failure.Unhealthy, "start zankv-cdc sync for them, or wait for its full sync",
+		return failure.New(failure.Unhealthy, "start zankv-cdc sync for them, or wait for its full sync",
 			"no other cluster has a complete copy of %s", strings.Join(all, ", "))
+	case len(s.Gaps) > 0:
+		return failure.New(failure.Unhealthy, s.Gaps[0].Action, "%s", describeGap(&s.Gaps[0]))
 	}
-	return err
+	return nil
+}
+
+func describeGap(g *switchover.Gap) string {
+	lacks := "may lack"
+	if g.Certain {
+		lacks = "lacks"
+	}
+	return fmt.Sprintf("%s %s writes of %s to %s that %s has, from %s to %s",
+		g.Cluster, lacks, g.Origin, g.Namespace, g.Holder, term.Time(g.Have), term.Time(g.Latest))
 }
 
 func writeStanding(w io.Writer, s *switchover.Standing) error {
@@ -95,17 +132,35 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	for _, one := range s.Clusters {
 		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged), fmt.Sprintf("%+.0f s", one.Clock))
 	}
+	for _, id := range s.Unreachable {
+		t.Row(id, "no answer", term.None, term.None, term.None)
+	}
 	if _, err := t.WriteTo(w); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
-	t = term.NewTable("FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL")
+	heading := []string{"FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL"}
+	if slices.ContainsFunc(s.Ways, func(way switchover.Way) bool { return viaOf(&way) != term.None }) {
+		heading = append(heading, "VIA")
+	}
+	t = term.NewTable(heading...)
 	for _, way := range s.Ways {
-		t.Row(way.From, way.To, way.Namespace, way.State, lossOf(&way), term.Time(way.Until))
+		cells := []string{way.From, way.To, way.Namespace, way.State, lossOf(&way), term.Time(way.Until), viaOf(&way)}
+		t.Row(cells[:len(heading)]...)
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
+	for _, g := range s.Gaps {
+		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeGap(&g)), term.Plain(g.Action))
+	}
 	return err
+}
+
+func viaOf(way *switchover.Way) string {
+	if way.Topic != "" {
+		return "kafka:" + way.Topic
+	}
+	return cmp.Or(strings.Join(way.Via, ","), term.None)
 }
 
 func lossOf(way *switchover.Way) string {

@@ -103,7 +103,8 @@ func failoverCommand() *cli.Command {
 		Usage:     "move clients to another cluster when theirs is dead; its last writes may be missing, and a report says from which positions on",
 		UsageText: "zankv-repair failover --to HOST:GRPC[,…] [--from ID] [--from-nodes HOST:GRPC[,…]] [--namespace a,b] [--state FILE] [--report FILE] [--dry-run] [--force] [--json]",
 		Description: `Steps, each of which is checked before the next:
-   check   check that --to works, and that the other cluster is dead: no changes come from it, and the nodes in --from-nodes, if given, don't answer
+   check   check that --to works, and that the other cluster is dead: no changes come from it, and the nodes in --from-nodes, if given, don't answer.
+           If the changes came through Kafka, wait until --to has applied the topic
    record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and with its own positions. Later changes of the dead
            cluster are missing
    open    let clients write to --to
@@ -114,11 +115,12 @@ Examples:
    zankv-repair failover --to 10.2.0.1:12382,10.2.0.2:12382 --from-nodes 10.1.0.1:12382 --dry-run
    zankv-repair failover --to 10.2.0.1:12382 --from dc-a
 
-Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: the cluster isn't dead, or --to doesn't work, 4 --to has no changes from such a cluster, 5 --to didn't answer, or not in time, 6 another
-run is under way, 7 --to is open but known to lack a database, a library or the rest of a full sync.`,
+Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: the cluster isn't dead, --to doesn't work, or changes wait in Kafka, 4 --to has no changes from such a cluster, 5 --to didn't answer, or not in time, 6 another
+run is under way, 7 --to is open but known to lack a database, a library, the rest of a full sync, or changes that Kafka or a third cluster has.`,
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", Usage: "`ID` of the dead cluster (default: the only one from which --to has changes)"},
 			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),
+			kafkaFlag(),
 			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.json and FILE.txt (default: beside the state file)"}),
 		Action: runFailover,
 	}
@@ -131,6 +133,9 @@ func runFailover(c *cli.Context) error {
 	}
 	defer o.To.Close()
 	o.FromID, o.Report = c.String("from"), c.String("report")
+	if o.Kafka, err = kafkaURIs(c); err != nil {
+		return err
+	}
 	if c.IsSet("from-nodes") {
 		if o.From, err = dial(c, "from-nodes"); err != nil {
 			return err

@@ -115,7 +115,13 @@ func adopt(t testing.TB, from, to *Side, o equal.AdoptOptions) {
 // called.
 func Carry(t testing.TB, from, to *Side) (stop func()) {
 	t.Helper()
-	s, err := syncer.Open(t.Context(), syncer.Options{Source: []string{from.GRPC}, Target: []string{to.GRPC}, Logger: slog.New(slog.DiscardHandler)})
+	return Sync(t, from.GRPC, to.GRPC)
+}
+
+// Sync is Carry for a source and a target that are each a gRPC address or a kafka:// URI.
+func Sync(t testing.TB, source, target string) (stop func()) {
+	t.Helper()
+	s, err := syncer.Open(t.Context(), syncer.Options{Source: []string{source}, Target: []string{target}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +131,7 @@ func Carry(t testing.TB, from, to *Side) (stop func()) {
 	stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; err != nil {
-			t.Errorf("sync from %s to %s: %v", from.ID, to.ID, err)
+			t.Errorf("sync from %s to %s: %v", source, target, err)
 		}
 		if err := s.Close(); err != nil {
 			t.Error(err)

@@ -40,6 +40,9 @@ func check(ctx context.Context, r *Run) (string, error) {
 		err = r.carried(ctx)
 	}
 	if err == nil {
+		err = r.findThirds(ctx)
+	}
+	if err == nil {
 		err = r.undiverged(ctx)
 	}
 	if err == nil {

@@ -141,7 +141,7 @@ func (r *Run) awaitDatabase(ctx context.Context, name string) error {
 			r.progress("waiting until the syncer has brought database %s to %s. Clients can write",
 				name, r.state.To.Cluster)
 		}
-		state, unknown := r.feedState(ctx)
+		state, _, unknown := r.feedState(ctx)
 		if unknown != nil {
 			return unknown
 		}

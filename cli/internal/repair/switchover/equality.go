@@ -96,7 +96,11 @@ func (r *Run) lastLook(ctx context.Context, namespace string) (compared int, une
 			return 0, nil, err
 		}
 		compared = max(compared, n)
-		if unequal = r.compared[namespace].Unequal(0); len(unequal) == 0 || r.Force || time.Since(began) > settle {
+		unequal = r.compared[namespace].Unequal(0)
+		if r.thirds.any && time.Since(began) > doubt { // its clients may never stop writing
+			unequal = r.compared[namespace].Unequal(doubt)
+		}
+		if len(unequal) == 0 || r.Force || time.Since(began) > settle {
 			return compared, unequal, nil
 		}
 		if err := wait.For(ctx, poll); err != nil {

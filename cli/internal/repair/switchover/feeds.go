@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -33,12 +34,19 @@ func (r *Run) feeds(ctx context.Context, service *admin.Client, to *client.Clust
 			return nil, err
 		}
 		for _, s := range all {
-			if s.Spec.Namespace == ns && leads(ctx, s.Spec.SinkURI, known, id) {
+			if s.Spec.Namespace == ns && !forAnother(&s.Spec, id) && leads(ctx, s.Spec.SinkURI, known, id) {
 				leading = append(leading, s)
 			}
 		}
 	}
 	return leading, nil
+}
+
+// forAnother reports whether a syncer has defined a changefeed for another cluster than id. That one
+// may be dead, and asking it would take seconds.
+func forAnother(spec *changefeed.Spec, id string) bool {
+	named := strings.HasPrefix(spec.ID, "sync-"+spec.Namespace+"-to-")
+	return spec.Runner == changefeed.RunBySyncer && named && !namedFor(spec, id)
 }
 
 // leads reports whether a sink's URI leads to the cluster id. It must name a known node of it, or a
@@ -67,7 +75,12 @@ func leads(ctx context.Context, uri string, known map[string]bool, id string) bo
 // stopFeeds pauses the changefeeds from From to To.
 func stopFeeds(ctx context.Context, r *Run) (string, error) {
 	all := r.carrying // looked up before clients had to wait
-	if len(all) == 0 {
+	switch {
+	case len(r.thirds.relayed) > 0:
+		return "left running: it relays the changes of " + strings.Join(r.thirds.relayed, ", "), nil
+	case len(all) == 0 && r.throughTopic != "":
+		return "left running: the link through Kafka topic " + r.throughTopic, nil
+	case len(all) == 0:
 		r.warn("cluster %s has no changefeed that leads to %s: stop whatever else carries changes there", r.state.From.Cluster, r.state.To.Cluster)
 		return "there is none", nil
 	}
@@ -144,9 +157,9 @@ func (r *Run) carried(ctx context.Context) error {
 			return err
 		}
 		r.carrying = all
-		problem := r.resting(all)
-		if problem == nil {
-			return nil
+		problem, err := r.unmoved(ctx)
+		if problem == nil || err != nil {
+			return err
 		}
 		if time.Since(began) > settle { // a process may just be taking over
 			return r.refuseUnlessForced(problem)
@@ -157,31 +170,39 @@ func (r *Run) carried(ctx context.Context) error {
 	}
 }
 
-// resting returns why changes don't go to To although there are changefeeds for it, or nil.
-func (r *Run) resting(all []admin.Status) *failure.Failure {
+// unmoved returns why changes don't go to To although there are links for it, or nil.
+func (r *Run) unmoved(ctx context.Context) (*failure.Failure, error) {
 	for _, ns := range r.state.Namespaces {
-		var problem *failure.Failure
-		for _, s := range all {
-			if s.Spec.Namespace != ns {
-				continue
-			}
-			if !s.Spec.Paused && owned(&s) {
-				problem = nil
-				break
-			}
-			if s.Spec.Paused {
-				problem = failure.New(failure.Refused, fmt.Sprintf("resume it: zankv-cdc changefeed resume --nodes %s -c %s", r.From, s.Spec.ID),
-					"changefeed %s, which leads from %s to %s, is paused", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
-				continue
-			}
-			problem = failure.New(failure.Refused, fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s --namespace %s", r.From, r.To, ns),
-				"no syncer runs changefeed %s, which leads from %s to %s", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
+		direct := slices.DeleteFunc(slices.Clone(r.carrying), func(s admin.Status) bool { return s.Spec.Namespace != ns })
+		if stateOf(direct) == WayRuns {
+			continue
 		}
-		if problem != nil {
-			return problem
+		state, topic, err := throughKafka(ctx, r.From, r.To, r.state.From.Cluster, ns)
+		switch {
+		case err != nil:
+			return nil, err
+		case state == WayRuns:
+			r.throughTopic = topic
+		case len(direct) > 0:
+			return r.resting(&direct[len(direct)-1]), nil
+		case topic != "":
+			return failure.New(failure.Refused, fmt.Sprintf("start or resume its producer and its consumer; "+
+				"zankv-cdc doctor says which one, with --nodes %s and with --nodes %s", r.From, r.To),
+				"the link of %s from %s to %s through Kafka topic %s doesn't run: %s",
+				ns, r.state.From.Cluster, r.state.To.Cluster, topic, state), nil
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+// resting returns why a changefeed from From to To doesn't run.
+func (r *Run) resting(s *admin.Status) *failure.Failure {
+	if s.Spec.Paused {
+		return failure.New(failure.Refused, fmt.Sprintf("resume it: zankv-cdc changefeed resume --nodes %s -c %s", r.From, s.Spec.ID),
+			"changefeed %s, which leads from %s to %s, is paused", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
+	}
+	return failure.New(failure.Refused, fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s --namespace %s", r.From, r.To, s.Spec.Namespace),
+		"no syncer runs changefeed %s, which leads from %s to %s", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
 }
 
 // restartFeeds resumes the changefeeds that stopFeeds paused.
@@ -225,7 +246,13 @@ func each(ctx context.Context, c *client.Cluster, ids []string, do func(*admin.C
 
 // syncCommand returns the command that replicates To to From.
 func (r *Run) syncCommand() string {
-	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, strings.Join(r.named, ","))
+	names := strings.Join(r.named, ",")
+	if r.throughTopic != "" {
+		return fmt.Sprintf("zankv-cdc sync --source %s --target kafka://BROKER/TOPIC --namespace %s, and "+
+			"zankv-cdc sync --source kafka://BROKER/TOPIC --target %s, with another TOPIC than %s",
+			r.To, names, r.From, r.throughTopic)
+	}
+	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, names)
 }
 
 // startReverse makes sure that changes go from To to From. It resumes paused changefeeds, and waits
@@ -251,8 +278,13 @@ func startReverse(ctx context.Context, r *Run) (string, error) {
 		if err := r.resume(ctx, service, all); err != nil {
 			return "", err
 		}
-		idle := r.idle(all)
-		if len(idle) == 0 {
+		idle, topic, err := r.idle(ctx, all)
+		switch {
+		case err != nil:
+			return "", err
+		case len(idle) == 0 && topic != "":
+			return "run: the link through Kafka topic " + topic, nil
+		case len(idle) == 0:
 			return "run: " + names(all), nil
 		}
 		if time.Since(told) >= 10*tell {
@@ -281,7 +313,11 @@ func (r *Run) wayBack(ctx context.Context) error {
 		return err
 	}
 	for _, ns := range r.state.Namespaces {
-		if !slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns }) {
+		_, topic, err := throughKafka(ctx, r.To, r.From, r.state.To.Cluster, ns)
+		if err != nil {
+			return err
+		}
+		if topic == "" && !slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns }) {
 			r.warn("no changefeed of %s leads back yet for namespace %s, and the switch waits for it. Have this ready, or add --no-reverse: %s",
 				r.state.To.Cluster, ns, r.syncCommand())
 		}
@@ -307,16 +343,23 @@ func (r *Run) resume(ctx context.Context, service *admin.Client, all []admin.Sta
 	return nil
 }
 
-// idle returns the namespaces that lack a changefeed with an owner for every partition.
-func (r *Run) idle(all []admin.Status) []string {
-	var without []string
+// idle returns the namespaces that lack a link from To to From with an owner for every partition. all
+// are the direct changefeeds. topic is set if a namespace goes through Kafka instead.
+func (r *Run) idle(ctx context.Context, all []admin.Status) (without []string, topic string, err error) {
 	for _, ns := range r.state.Namespaces {
-		i := slices.IndexFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns && !s.Spec.Paused && owned(&s) })
-		if i < 0 {
+		if slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns && !s.Spec.Paused && owned(&s) }) {
+			continue
+		}
+		switch state, name, err := throughKafka(ctx, r.To, r.From, r.state.To.Cluster, ns); {
+		case err != nil:
+			return nil, "", err
+		case state == WayRuns:
+			topic = name
+		default:
 			without = append(without, "namespace "+ns)
 		}
 	}
-	return without
+	return without, topic, nil
 }
 
 func owned(s *admin.Status) bool {

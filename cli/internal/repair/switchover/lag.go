@@ -158,6 +158,10 @@ func (r *Run) usable(s *replaypb.SenderPlace, namespace string, n int, target ui
 	case s.Base != nil:
 		return failure.New(failure.Refused, "wait until it is done: zankv-cdc changefeed query --nodes "+r.From.String(),
 			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n, r.state.From.Cluster, namespace, target, r.state.To.Cluster, s.Through)
+	case s.NeedsSync != "" && len(s.Missing) > 0:
+		return failure.New(failure.Refused, "see that a syncer runs, and wait for its full sync",
+			"%s-%d of %s needs a full sync from %s: %s",
+			namespace, target, r.state.To.Cluster, r.state.From.Cluster, s.NeedsSync)
 	}
 	return nil
 }

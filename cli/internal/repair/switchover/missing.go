@@ -46,7 +46,13 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 			return err
 		}
 	}
+	if err := r.reportTopics(ctx, report); err != nil {
+		return err
+	}
 	report.Unchecked = []string{"writes after the positions in the report"}
+	if len(report.Others) > 0 {
+		report.Unchecked = append(report.Unchecked, "the contents of "+strings.Join(report.Others, ", "))
+	}
 	if r.answering == nil {
 		report.Unchecked = append(report.Unchecked, "namespaces and databases that only "+report.From+" has",
 			"changes of function libraries that never arrived")

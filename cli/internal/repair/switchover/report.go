@@ -39,6 +39,10 @@ type Report struct {
 	// Missing describes the data that To is known to lack, and Unchecked what it may lack unnoticed.
 	Missing   []string `json:"missing,omitempty"`
 	Unchecked []string `json:"unchecked"`
+	// Others are the third clusters that To knows of.
+	Others  []string  `json:"others,omitempty"`
+	Relayed []Relayed `json:"relayed,omitempty"`
+	Topics  []Topic   `json:"kafka_topics,omitempty"`
 	// Have lists To's checkpoints for From's partitions, and Own the positions of To's own
 	// partitions.
 	Have []Have `json:"have"`
@@ -51,6 +55,7 @@ type Report struct {
 	// changefeeds that lead to From.
 	fromNodes, toNodes string
 	namespaces, paused []string
+	top                *replaypb.TopologyResponse // of To
 }
 
 const reportFormat = 1
@@ -98,7 +103,7 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 	}
 	r.state.Namespaces = WithDatabases(to, r.state.Namespaces)
 	report.fromNodes, report.toNodes = strings.Join(r.state.From.Nodes, ","), r.To.String()
-	report.namespaces = homes(to, r.state.Namespaces)
+	report.namespaces, report.top = homes(to, r.state.Namespaces), to
 	if report.paused, err = r.pausedBack(ctx); err != nil {
 		return nil, err
 	}
@@ -112,14 +117,14 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		least = min(least, report.add(ns, cut.Hash, places))
+		least = report.addOthers(ns, places, min(least, report.add(ns, cut.Hash, places)))
 	}
 	report.Until = term.Time(least)
 	r.uncovered(report, to)
 	if err := r.assess(ctx, report); err != nil {
 		return nil, err
 	}
-	r.state.Missing = report.Missing
+	r.state.Missing, r.state.Others = report.Missing, report.Others
 	return report, nil
 }
 
@@ -235,6 +240,7 @@ func (report *Report) text() string {
 		t.Row(fmt.Sprintf("%s-%d", o.Namespace, o.Partition), o.LastEvent, o.Applied, opened)
 	}
 	_, _ = t.WriteTo(&b)
+	report.survivors(&b)
 	report.advice(&b)
 	return b.String()
 }
@@ -268,6 +274,9 @@ func (report *Report) advice(b *bytes.Buffer) {
 	say("3. Have syncers carry the changes in both directions. Leave out those that run already:")
 	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all)
 	say("     zankv-cdc sync --source %s --target %s --namespace %s", to, from, all)
+	if len(report.Topics) > 0 {
+		say("   Without a route between the clusters, run a producer and a consumer for each direction instead.")
+	}
 	for _, id := range report.paused {
 		say("     zankv-cdc changefeed resume --nodes %s -c %s", to, id)
 	}

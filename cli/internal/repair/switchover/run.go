@@ -15,6 +15,8 @@
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
 //  5. A namespace is switched with all its databases. If From has a new one when it is closed, or
 //     before To is opened, the switch is undone and begins again with it.
+//  6. A planned switch pauses no link that a third cluster's changes need.
+//  7. An unplanned switch opens To only after it has applied what From has left in Kafka.
 //
 // A Run may be used by one goroutine. A lock on the state file keeps other processes out.
 package switchover
@@ -93,6 +95,8 @@ type Options struct {
 	// limit.
 	Timeout  time.Duration
 	Equality Equality
+	// Kafka has URIs that replace those of links with the same topic, for an unplanned switch.
+	Kafka []string
 	// Say is called with each Line.
 	Say func(Line)
 }
@@ -124,6 +128,11 @@ type Run struct {
 	// pausing gets the result of pausing the changefeeds from From to To. It is nil if nothing is being
 	// paused.
 	pausing chan error
+	thirds  thirds
+	// throughTopic is the Kafka topic of the link from From to To in a planned switch, if it has one.
+	throughTopic string
+	// topics are those through which From sent its changes, in an unplanned switch.
+	topics []Topic
 }
 
 // Do carries out the remaining steps.

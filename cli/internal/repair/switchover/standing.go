@@ -2,14 +2,13 @@ package switchover
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Standing describes clusters that replicate with each other at one moment.
@@ -21,6 +20,12 @@ type Standing struct {
 	Unreplicated []Unreplicated `json:"unreplicated,omitempty"`
 	// Silent are the addresses of nodes that didn't answer, if no node of their cluster did.
 	Silent []string `json:"silent,omitempty"`
+	// Unreachable are the ids of the clusters that weren't named or didn't answer, if there are more
+	// than two clusters.
+	Unreachable []string `json:"unreachable,omitempty"`
+	Gaps        []Gap    `json:"missing,omitempty"`
+	// Unchecked describes what else couldn't be looked at.
+	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 // Cluster describes one cluster.
@@ -43,6 +48,8 @@ const (
 	WayNone    = "no changefeed" // something else may carry the changes
 	WayDead    = "source silent"
 	WayMissing = "not replicated" // the target lacks the namespace
+	WayRelayed = "relayed"
+	WayUnheard = "target silent"
 )
 
 // Way describes how the changes of a namespace get from one cluster to another.
@@ -61,48 +68,52 @@ type Way struct {
 	Problem string `json:"problem,omitempty"`
 	// Without are the namespace's databases that don't reach To.
 	Without []string `json:"without,omitempty"`
-}
-
-// known is a cluster that answers.
-type known struct {
-	id   string
-	peer *client.Cluster
-	top  *replaypb.TopologyResponse
+	// Via are the clusters that relay the changes, in order.
+	Via []string `json:"via,omitempty"`
+	// Topic is the Kafka topic of the link. If From doesn't answer, Unapplied describes the changes
+	// there that To lacks.
+	Topic     string   `json:"kafka_topic,omitempty"`
+	Unapplied []string `json:"unapplied,omitempty"`
 }
 
 // Look asks clusters how they stand to each other. nodes are gRPC addresses of one or more nodes of
-// each.
-func Look(ctx context.Context, nodes []string) (*Standing, error) {
-	s := &Standing{At: now()}
-	var all []known
+// each. If there are more than two clusters, it also asks those that changefeeds lead to. kafka has URIs
+// that replace those of links with the same topic.
+func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
+	s := &survey{Standing: &Standing{At: now()}, tried: map[string]bool{}, topics: topics{uris: kafka}}
+	defer s.close()
 	for _, node := range nodes {
-		peer := client.Dial([]string{node})
-		defer peer.Close()
-		top, err := peer.Topology(ctx, "")
-		switch {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case err != nil:
+		if answers, err := s.ask(ctx, node); err != nil {
+			return nil, err
+		} else if !answers {
 			s.Silent = append(s.Silent, node)
-		case !slices.ContainsFunc(all, func(k known) bool { return k.id == top.Cluster }):
-			all = append(all, known{top.Cluster, peer, top})
 		}
 	}
-	if len(all) == 0 {
+	if len(s.all) == 0 {
 		return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their gRPC port (12382 by default) can be reached from here", "no node answers")
 	}
-	for _, k := range all {
-		if err := s.cluster(ctx, k, all); err != nil {
+	if err := s.follow(ctx); err != nil {
+		return nil, err
+	}
+	for _, k := range s.all {
+		if err := s.cluster(ctx, k, s.all); err != nil {
 			return nil, err
 		}
 	}
-	for _, k := range all {
-		if err := s.unreplicated(ctx, k, all); err != nil {
+	s.relayed()
+	for _, k := range s.all {
+		if err := s.unreplicated(ctx, k, s.all); err != nil {
 			return nil, err
 		}
 	}
 	s.includeDatabases()
-	return s, nil
+	if err := s.inward(ctx); err != nil {
+		return nil, err
+	}
+	s.outward()
+	s.gaps()
+	s.unlinked()
+	return s.Standing, nil
 }
 
 // cluster adds a cluster and the ways into it.
@@ -115,12 +126,8 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 			return err
 		}
 		open, closed = open || !roles.Closed(), closed || !roles.Open()
-		places, err := to.peer.Places(ctx, ns)
-		if err != nil {
-			return err
-		}
 		until := map[string]int64{}
-		for _, p := range places {
+		for _, p := range to.places[ns] {
 			c.Conflicts, c.Diverged = c.Conflicts+p.ConflictRows, c.Diverged+p.Diverged
 			for _, from := range p.Senders {
 				if from.Sender.GetNamespace() == ns {
@@ -141,8 +148,8 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 				delete(until, from.id)
 			}
 		}
-		for id, time := range until { // of clusters that don't answer
-			s.Ways = append(s.Ways, Way{From: id, To: to.id, Namespace: ns, State: WayDead, Entries: -1, Seconds: -1, Until: time})
+		for _, id := range slices.Sorted(maps.Keys(until)) { // of clusters that don't answer
+			s.Ways = append(s.Ways, Way{From: id, To: to.id, Namespace: ns, State: WayDead, Entries: -1, Seconds: -1, Until: until[id]})
 		}
 	}
 	c.Clients = map[[2]bool]string{{true, false}: "open", {false, true}: "closed", {true, true}: "partly", {}: "open"}[[2]bool{open, closed}]
@@ -160,7 +167,7 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	way := Way{From: from.id, To: to.id, Namespace: namespace}
 	r := &Run{Options: Options{From: from.peer, To: to.peer}, state: &State{From: Party{Cluster: from.id}, To: Party{Cluster: to.id}, Namespaces: []string{namespace}}}
 	var err error
-	if way.State, err = r.feedState(ctx); err != nil {
+	if way.State, way.Topic, err = r.feedState(ctx); err != nil {
 		return way, err
 	}
 	l, err := r.lagNow(ctx, namespace)
@@ -179,15 +186,27 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	return way, err
 }
 
-// feedState returns the best state of the changefeeds from From to To.
-func (r *Run) feedState(ctx context.Context) (string, error) {
+// feedState returns the best state of the links from From to To, and the topic if that link goes
+// through Kafka.
+func (r *Run) feedState(ctx context.Context) (state, topic string, err error) {
 	service, err := admin.Dial(r.From.Nodes())
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	defer service.Close()
 	feeds, err := r.feeds(ctx, service, r.To, r.state.To.Cluster)
-	return stateOf(feeds), err
+	state = stateOf(feeds)
+	for _, ns := range r.state.Namespaces {
+		if state == WayRuns || err != nil {
+			break
+		}
+		var other, name string
+		other, name, err = throughKafka(ctx, r.From, r.To, r.state.From.Cluster, ns)
+		if name != "" && slices.Index(wayStates, other) >= slices.Index(wayStates, state) {
+			state, topic = other, name
+		}
+	}
+	return state, topic, err
 }
 
 func stateOf(feeds []admin.Status) string {

@@ -38,8 +38,9 @@ type State struct {
 	Report   string              `json:"report,omitempty"`
 	Finished string              `json:"finished,omitempty"`
 	Aborted  string              `json:"aborted,omitempty"`
-	// Missing is that of the Report.
+	// Missing and Others are those of the Report.
 	Missing []string `json:"missing,omitempty"`
+	Others  []string `json:"others,omitempty"`
 }
 
 const (

@@ -24,7 +24,8 @@ func (r *Run) uncovered(report *Report, to *replaypb.TopologyResponse) {
 		names = top.Namespaces
 	}
 	for _, ns := range WithDatabases(top, slices.Concat(names, r.Namespaces)) {
-		came := slices.ContainsFunc(report.Have, func(h Have) bool { return h.Namespace == ns })
+		came := slices.ContainsFunc(report.Have, func(h Have) bool { return h.Namespace == ns }) ||
+			slices.ContainsFunc(report.Relayed, func(h Relayed) bool { return h.Namespace == ns })
 		if !came && slices.Contains(top.Namespaces, ns) {
 			report.Unreplicated = append(report.Unreplicated, ns)
 		}

@@ -51,6 +51,9 @@ func Unplanned(ctx context.Context, o Options) (r *Run, done bool, err error) {
 			return nil, false, err
 		}
 		from := clustersOf(places, ns)
+		if relayedFrom(places, o.FromID) != nil {
+			from = append(from, o.FromID)
+		}
 		if o.FromID != "" {
 			from = slices.DeleteFunc(from, func(id string) bool { return id != o.FromID })
 		}
@@ -132,6 +135,9 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 			return "", ctx.Err()
 		}
 	}
+	if err := r.checkTopics(ctx); err != nil {
+		return "", err
+	}
 	if err := r.checkSilent(ctx); err != nil {
 		return "", err
 	}
@@ -145,7 +151,7 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 
 // checkSilent refuses the switch if changes still arrive from From.
 func (r *Run) checkSilent(ctx context.Context) error {
-	before, last, err := r.checkpoints(ctx)
+	before, last, err := r.checkpoints(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -161,29 +167,43 @@ func (r *Run) checkSilent(ctx context.Context) error {
 	if err := wait.For(ctx, d); err != nil {
 		return err
 	}
-	after, _, err := r.checkpoints(ctx)
+	after, _, err := r.checkpoints(ctx, true)
 	if err != nil {
 		return err
 	}
 	for at, place := range after {
 		if before[at] != place {
-			return r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("close %s to clients first (POST /synceronly?enable=true there), or stop its syncer; --force opens %s all the same", r.state.From.Cluster, r.state.To.Cluster),
-				"%s still sends: %s moved within %s", r.state.From.Cluster, at, d))
+			return r.refuseUnlessForced(r.stillSends(at+" moved", d))
 		}
 	}
 	return nil
 }
 
+func (r *Run) stillSends(sign string, within time.Duration) *failure.Failure {
+	from := r.state.From.Cluster
+	return failure.New(failure.Refused, fmt.Sprintf("close %s to clients first (POST /synceronly?enable=true there), "+
+		"or stop its syncer; --force opens %s all the same", from, r.state.To.Cluster),
+		"%s still sends: %s within %s", from, sign, within)
+}
+
 // checkpoints returns To's checkpoints for From's partitions, and the latest time (ns) among them.
-func (r *Run) checkpoints(ctx context.Context) (all map[string]string, last int64, err error) {
+// With direct, it leaves out those that a topic explains.
+func (r *Run) checkpoints(ctx context.Context, direct bool) (all map[string]string, last int64, err error) {
 	all = map[string]string{}
 	for _, ns := range r.state.Namespaces {
 		places, err := r.To.Places(ctx, ns)
 		if err != nil {
 			return nil, 0, err
 		}
+		if o := relayedFrom(places, r.state.From.Cluster); o != nil {
+			last = max(last, o.Time)
+			all["the time of its relayed changes in "+ns] = fmt.Sprint(o.Time)
+		}
 		for n, p := range places {
 			for _, s := range p.Senders {
+				if direct && r.inTopic(ns, s) {
+					continue
+				}
 				if s.Sender.GetCluster() == r.state.From.Cluster && s.Sender.GetNamespace() == ns {
 					at := fmt.Sprintf("the place of %s/%s-%d in %s-%d", r.state.From.Cluster, ns, s.Sender.GetPartition(), ns, n)
 					last = max(last, s.Time)
@@ -244,7 +264,12 @@ func openAfterRecord(ctx context.Context, r *Run) (string, error) {
 // aftermath returns the final message of an unplanned switch.
 func (r *Run) aftermath() string {
 	dead, from, to := r.state.From.Cluster, nodesOf(r.state.From.Cluster, strings.Join(r.state.From.Nodes, ",")), r.To
+	others := ""
+	if len(r.state.Others) > 0 {
+		others = fmt.Sprintf(". %s may have other last writes of %s: zankv-repair status --clusters %s "+
+			"shows that, with the remedy", strings.Join(r.state.Others, ", "), dead, to)
+	}
 	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, follow the steps in %s.txt. "+
 		"These tell what %[2]s took with it, and later what still differs: zankv-repair loss --cluster %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
-		r.state.To.Cluster, dead, r.state.Report, from, to)
+		r.state.To.Cluster, dead, r.state.Report, from, to) + others
 }

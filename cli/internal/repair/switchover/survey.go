@@ -1,0 +1,144 @@
+package switchover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/replay"
+	"github.com/zankv/zankv/replay/syncer"
+)
+
+// known is a cluster that answers.
+type known struct {
+	id     string
+	peer   *client.Cluster
+	top    *replaypb.TopologyResponse
+	places map[string][]*replaypb.PlacesResponse // by namespace
+	feeds  []admin.Status
+}
+
+// survey finds the clusters that replicate with each other.
+type survey struct {
+	*Standing
+	all   []known
+	tried map[string]bool // addresses
+	// topics reads the Kafka topics of sources that don't answer.
+	topics topics
+}
+
+func (s *survey) close() {
+	for _, k := range s.all {
+		k.peer.Close()
+	}
+}
+
+// find returns the cluster with an id, or nil if it doesn't answer.
+func (s *survey) find(id string) *known {
+	if i := slices.IndexFunc(s.all, func(k known) bool { return k.id == id }); i >= 0 {
+		return &s.all[i]
+	}
+	return nil
+}
+
+// ask adds the cluster of some nodes. It returns false if none of them answers.
+func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err error) {
+	for _, node := range nodes {
+		s.tried[node] = true
+	}
+	k := known{peer: client.Dial(nodes), places: map[string][]*replaypb.PlacesResponse{}}
+	if k.top, err = k.peer.Topology(ctx, ""); err != nil || s.find(k.top.Cluster) != nil {
+		k.peer.Close()
+		return err == nil, ctx.Err()
+	}
+	k.id = k.top.Cluster
+	if k.feeds, err = listFeeds(ctx, k.peer, ""); err != nil {
+		s.Unchecked = append(s.Unchecked, fmt.Sprintf("the changefeeds of %s: %v", k.id, err))
+	}
+	s.all = append(s.all, k)
+	for _, n := range k.top.Nodes {
+		s.tried[n.Grpc] = true
+	}
+	for _, ns := range k.top.Namespaces {
+		if k.places[ns], err = k.peer.Places(ctx, ns); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
+}
+
+// listFeeds returns the changefeeds of a cluster's namespace, or of all for "".
+func listFeeds(ctx context.Context, c *client.Cluster, namespace string) ([]admin.Status, error) {
+	service, err := admin.Dial(c.Nodes())
+	if err != nil {
+		return nil, err
+	}
+	defer service.Close()
+	return service.List(ctx, namespace)
+}
+
+// ids returns the clusters that answer, and those that they know of.
+func (s *survey) ids() (ids []string) {
+	for _, k := range s.all {
+		ids = append(ids, k.id)
+		for _, places := range k.places {
+			ids = append(ids, neighbours(places)...)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// many reports whether there are more than two clusters.
+func (s *survey) many() bool { return len(s.ids()) > 2 }
+
+// neighbours returns the clusters that a namespace gets changes of, or sends changes to.
+func neighbours(places []*replaypb.PlacesResponse) (ids []string) {
+	for _, p := range places {
+		for _, o := range client.Origins(p) {
+			ids = append(ids, o.Cluster)
+		}
+	}
+	ids = append(ids, peersOf(places)...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// peersOf returns the clusters that take the changes of a namespace.
+func peersOf(places []*replaypb.PlacesResponse) (ids []string) {
+	for _, p := range places {
+		for _, peer := range p.Peers {
+			ids = append(ids, peer.Cluster)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// follow asks the clusters that changefeeds lead to, if there are more than two clusters.
+func (s *survey) follow(ctx context.Context) error {
+	for i := 0; i < len(s.all) && s.many(); i++ {
+		for _, f := range s.all[i].feeds {
+			c, err := replay.ParseURI(f.Spec.SinkURI)
+			if err != nil || slices.ContainsFunc(c.Nodes, func(node string) bool { return s.tried[node] }) {
+				continue
+			}
+			if _, err := s.ask(ctx, c.Nodes...); err != nil {
+				return err
+			}
+		}
+	}
+	if s.many() {
+		s.Unreachable = slices.DeleteFunc(s.ids(), func(id string) bool { return s.find(id) != nil })
+	}
+	return nil
+}
+
+// namedFor reports whether a syncer has defined a changefeed for the direct way to a cluster.
+func namedFor(spec *changefeed.Spec, cluster string) bool {
+	return spec.ID == syncer.ChangefeedID(spec.Namespace, cluster)
+}
