@@ -32,7 +32,7 @@ Exit codes, and the codes of errors:
    3  refused      it isn't safe in the present state. If the message offers --force, that overrides the refusal
    4  not-found    there is no such row, namespace or partition
    5  unavailable  no node answered in time; try again
-   5  incomplete   diff or loss ended early, or diff left out keys; the message says why
+   5  incomplete   diff or loss ended early, diff left out keys, or status a cluster or topic; the message says why
    6  conflict     somebody else changed it meanwhile, or another run is under way
    7  missing      failover opened the survivor, which is known to lack data`
 

@@ -99,11 +99,11 @@ func verdictOf(s *switchover.Standing) error {
 	case len(s.Silent) > 0:
 		return failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
 	case len(s.Unreachable) > 0:
-		return failure.New(failure.Unavailable, "name a node of each in --clusters. If a cluster is gone for good, "+
+		return failure.New(failure.Incomplete, "name a node of each in --clusters. If a cluster is gone for good, "+
 			"POST /syncer/forget/ID?namespace=NAME in each of the others",
 			"not checked: cluster %s", strings.Join(s.Unreachable, ", "))
 	case len(s.Unchecked) > 0:
-		return failure.New(failure.Unavailable, "if this machine needs another URI for a topic, give it with --kafka",
+		return failure.New(failure.Incomplete, "if this machine needs another URI for a topic, give it with --kafka",
 			"not checked: %s", strings.Join(s.Unchecked, "; "))
 	case len(s.Unreplicated) > 0:
 		var all []string

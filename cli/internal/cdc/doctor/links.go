@@ -29,8 +29,8 @@ const (
 
 	// skippedFor is how long a relayed change may be ahead of its origin in a healthy mesh.
 	skippedFor = time.Minute
-	// unconfirmedFor is the age of a target's confirmation that counts as a problem. That of an idle
-	// partition gets about a minute old.
+	// unconfirmedFor is the age of a checkpoint or confirmation that counts as a problem. That of an
+	// idle partition gets about a minute old.
 	unconfirmedFor = 3 * time.Minute
 	// linksWithin limits the questions about links. They need leaders, and other findings name a
 	// partition without one.
@@ -72,7 +72,7 @@ func skipped(top *replaypb.TopologyResponse, namespace string, places []*replayp
 		forget := client.ForgetCommand(top, s.Origin, clusterclient.DatabaseOf(top, namespace).Home)
 		f := Finding{
 			Namespace: namespace, Stage: stageCluster, Code: codeSkipped, State: changefeed.Warning,
-			Note: now.Sub(time.Unix(0, s.Latest)) < skippedFor && now.Sub(time.Unix(0, s.Have)) < skippedFor,
+			Note: now.Sub(time.Unix(0, s.Latest)) < skippedFor && now.Sub(time.Unix(0, s.Have)) < unconfirmedFor,
 			Reason: fmt.Sprintf("%s has writes of %s up to %s, and they are here only up to %s",
 				s.Relay, s.Origin, term.Time(s.Latest), term.Time(s.Have)),
 			Action: fmt.Sprintf("see that the syncer from %s runs. If that cluster is gone for good, "+
