@@ -16,7 +16,10 @@ import (
 	kafkago "github.com/segmentio/kafka-go"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -54,20 +57,25 @@ func (p *process) fullSyncs() (n int) {
 	return n
 }
 
-func open(t *testing.T, source, target string, log *slog.Logger) (*syncer.Syncer, error) {
+func open(t *testing.T, source, target string, log *slog.Logger, from changefeed.Source) (*syncer.Syncer, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	return syncer.Open(ctx, syncer.Options{
 		Source: []string{source}, Target: []string{target}, MemoryBytes: syncer.MinMemory, Logger: log,
-		Name: fmt.Sprintf("%p", log),
+		Name: fmt.Sprintf("%p", log), Feed: from,
 	})
 }
 
 func start(t *testing.T, source, target string) *process {
 	t.Helper()
+	return startReading(t, source, target, nil)
+}
+
+func startReading(t *testing.T, source, target string, from changefeed.Source) *process {
+	t.Helper()
 	p := &process{}
 	var err error
-	p.Syncer, err = open(t, source, target, slog.New(slog.NewTextHandler(p, nil)))
+	p.Syncer, err = open(t, source, target, slog.New(slog.NewTextHandler(p, nil)), from)
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -88,7 +96,7 @@ func start(t *testing.T, source, target string) *process {
 
 func refused(t *testing.T, source, target string, kind syncer.Kind, words string) {
 	t.Helper()
-	s, err := open(t, source, target, nil)
+	s, err := open(t, source, target, nil, nil)
 	if err == nil {
 		s.Close()
 	}
@@ -315,9 +323,31 @@ func TestFullSyncOnlyAfterLoss(t *testing.T) {
 	if b.Client.Exists(t.Context(), "gone").Val() != 0 {
 		t.Error("a key that was deleted within the gap is still there")
 	}
+
+	// The source's log loses events that the topic never got.
+	producer.stop()
+	push(t, a, "list", 3)
+	whole, err := worker.NewFeedSource(worker.FeedSourceOptions{Cluster: a.ID, Nodes: []string{a.GRPC}})
+	must(t, err)
+	t.Cleanup(func() { whole.Close() })
+	producer = startReading(t, a.GRPC, x.URI, truncated{whole, places(t, a, 1)[0].LastEvent.Index})
+	arrives(consumer, 2)
 	consumer.stop()
 	producer.stop()
 	arrives(start(t, a.GRPC, b.GRPC), 0)
+}
+
+// truncated is a source whose log has lost the events up to an index.
+type truncated struct {
+	changefeed.Source
+	index uint64
+}
+
+func (s truncated) Open(ctx context.Context, name string, n uint32, at changefeed.Place) (changefeed.Stream, error) {
+	if at.From == "" && at.After.Index < s.index {
+		return nil, &feed.Error{Kind: feed.Compacted}
+	}
+	return s.Source.Open(ctx, name, n, at)
 }
 
 // The topic keeps a dead source's last writes until somebody deletes it.
