@@ -196,6 +196,10 @@ func (t *Takeover) element(m *event.Mutation, e *event.Element, here *Element, o
 		return true
 	}
 	theirs := t.concurrent(here.Version, version)
+	if !t.Told && t.ahead(t.st.Version, t.head.Version) && t.had(version) && t.removedHere(here, version) {
+		t.kept = true // the removal is only here
+		return true
+	}
 	if t.behind(version) && (!theirs.IsZero() || !own.IsZero() && t.Env.Compare(version, own) < 0 || t.removedHere(here, version)) {
 		t.apart = t.apart || !t.Env.Policy.Governs(m.Type)
 		t.staying(here)
@@ -290,7 +294,7 @@ func (t *Takeover) sweepBetween(stored []Element) {
 }
 
 // sweep decides stored elements that the snapshot lacks. It removes ancestors, and concurrent
-// elements at or below limit.
+// elements below limit.
 func (t *Takeover) sweep(stored []Element, limit event.Version) {
 	for i := range stored {
 		e := &stored[i]
@@ -298,7 +302,7 @@ func (t *Takeover) sweep(stored []Element, limit event.Version) {
 			continue
 		}
 		if !t.Ancestor(e.Version) {
-			if t.Env.Compare(e.Version, limit) > 0 {
+			if t.Env.Compare(e.Version, limit) >= 0 { // equal: the snapshot has only a part of that write
 				t.keep(e)
 				continue
 			}

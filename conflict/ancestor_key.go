@@ -1,6 +1,10 @@
 package conflict
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"cmp"
+
+	"github.com/zankv/zankv/cdc/event"
+)
 
 // This file applies a snapshot's strings, lists and removals, and the registers that all keys have.
 
@@ -103,10 +107,7 @@ func (t *Takeover) leave(out *event.Mutation, left registers) {
 
 // rewriteTombstone writes the tombstone of an absent key.
 func (t *Takeover) rewriteTombstone(left registers) {
-	version := left.Floor
-	if version.IsZero() {
-		version = t.Env.later(left.Version, left.ExpiryVersion)
-	}
+	version := cmp.Or(left.Floor, t.Env.later(left.Version, authored(left.ExpiryVersion)), t.Base)
 	kind := t.head.Type
 	if kind == event.TypeNone {
 		kind = event.TypeString
@@ -298,11 +299,7 @@ func (t *Takeover) emitKept(floor event.Version) {
 	if t.expireAt == 0 {
 		op = event.OpPersist
 	}
-	version := t.expiryVersion
-	if version.IsZero() {
-		version = t.Base
-	}
-	out := t.emit(op, st.Type, version)
+	out := t.emit(op, st.Type, cmp.Or(authored(t.expiryVersion), t.Base))
 	out.Prev, out.Floor = st.ExpiryVersion, floor
 	out.Generation, out.Count = st.Generation, st.Count
 	out.Before.Version, out.Before.Value = st.Version, st.Value
@@ -359,6 +356,7 @@ func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
 	if !o.Logged() {
 		return
 	}
+	t.soften(&o, m.Version)
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, All: all}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})
@@ -370,6 +368,7 @@ func (t *Takeover) noteElement(o Outcome, m event.Mutation, e *Element) {
 		return
 	}
 	o.Register, o.Stored = RegisterElement, e.Version
+	t.soften(&o, m.Version)
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, Elements: []Element{*e}}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})

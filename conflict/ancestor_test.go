@@ -190,6 +190,7 @@ func (k *taking) apply() {
 		}
 	}
 	w.d.Emit = append(w.d.Emit[:0], k.Emit...)
+	defer w.group(len(w.all))
 	for _, m := range w.proposed() {
 		w.apply(&m)
 		k.changes++

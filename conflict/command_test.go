@@ -90,6 +90,9 @@ func (w *world) keepExpiry(m *event.Mutation, live bool) {
 	if !live && w.meta.ExpireAt != 0 {
 		m.ExpireAt, m.ExpiryVersion = 0, m.Version
 	}
+	if !w.exists && m.ExpiryVersion.IsZero() {
+		m.ExpiryVersion.Time = w.forgot + min(w.forgot, 1)
+	}
 }
 
 func (w *world) remove(m *event.Mutation, live bool) bool {
@@ -109,7 +112,7 @@ func (w *world) expire(m *event.Mutation, live bool, at int64) bool {
 	if at == 0 {
 		m.Op = event.OpPersist
 	}
-	m.Prev, m.ExpireAt, m.ExpiryVersion = w.meta.ExpiryVersion, at, m.Version
+	m.Prev, m.ExpireAt, m.ExpiryVersion = authored(w.meta.ExpiryVersion), at, m.Version
 	m.Generation, m.Count = w.meta.Generation, w.meta.Count
 	m.Before.Version, m.Before.Value = w.meta.Version, w.meta.Value
 	return true

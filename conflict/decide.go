@@ -129,6 +129,8 @@ type Decision struct {
 	Emit []event.Mutation
 	// Heals: close the key's open Diverged records, because a whole-key write has replaced it.
 	Heals bool
+	// Again: this is only a first step. Make the changes, and decide the same mutation again.
+	Again bool
 
 	elements []event.Element
 	origin   event.Origin
@@ -157,15 +159,16 @@ func Decide(d *Decision, env *Env, st *Stored, m *event.Mutation) {
 		r.key(Ignore, NeverReplayed)
 	case m.Op == event.OpRange, !m.Op.Known():
 		r.key(Diverge, NoRule)
+	case copied(m):
+		r.decideCopy()
+	case r.settled(m.Version):
+		r.key(AlreadyApplied, SameVersion)
 	case onlyExpiry(m):
 		r.decideExpiry()
 	case r.tooOld():
 		r.key(Diverge, TooOld)
-	case r.list():
-		r.rule = RuleStrict
-		r.decideList()
 	default:
-		r.decideByTime()
+		r.decideContent()
 	}
 	if len(d.Outcomes) == 0 {
 		r.key(Apply, Unchanged) // an op on elements without any element
@@ -174,8 +177,17 @@ func Decide(d *Decision, env *Env, st *Stored, m *event.Mutation) {
 		d.Action = max(d.Action, d.Outcomes[i].Action)
 	}
 	if d.Action == Wait {
-		d.Emit, d.Heals = d.Emit[:0], false
+		d.Emit, d.Heals, d.Again = d.Emit[:0], false, false
 	}
+}
+
+func (r *decider) decideContent() {
+	if !r.list() {
+		r.decideByTime()
+		return
+	}
+	r.rule = RuleStrict
+	r.decideList()
 }
 
 // decider is the state of one decision.
@@ -192,6 +204,8 @@ type decider struct {
 	// gone: the stored key has ended, or the mutation replaces it by another type. So rows in
 	// Stored.Elements don't count.
 	gone bool
+	// inStep: the mutation is a copy, and its relay had the same version of the key before.
+	inStep bool
 }
 
 // begin drops a tombstone below the watermark, and takes the stored expiry as a starting point.
@@ -204,7 +218,7 @@ func (r *decider) begin() {
 	if r.m.Origin != nil {
 		r.d.origin = *r.m.Origin
 	}
-	if ended(st, r.m) {
+	if ended(st, r.m) && !forgetsKey(r.m) {
 		r.end()
 	}
 	r.expireAt, r.expiryVersion = st.ExpireAt, st.ExpiryVersion
@@ -266,7 +280,7 @@ func (r *decider) tooOld() bool {
 // old reports whether a register with this stored version may have been deleted after the mutation,
 // without a trace.
 func (r *decider) old(known event.Version) bool {
-	return known.IsZero() && r.m.Version.Time <= r.env.Watermark && !r.env.Unseen
+	return known.IsZero() && r.m.Version.Time <= r.env.Watermark && !r.env.Unseen && !copied(r.m)
 }
 
 // key adds the outcome for the key's register, or for the mutation as a whole.
@@ -280,6 +294,7 @@ func (r *decider) outcome(o Outcome) *Outcome {
 	if o.Rule == 0 {
 		o.Rule = r.rule
 	}
+	r.excuse(&o)
 	if o.Logged() && o.Reason != NoRule && o.Reason != TooOld && o.Prev != o.Stored && r.awaited(o.Prev) {
 		o.Action, o.Reason = Wait, PrevNotHere
 	}

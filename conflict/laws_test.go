@@ -47,12 +47,12 @@ func newHistory(n int, policy Policy, now []int64, skew []int64, common []string
 }
 
 func (h *history) write(i int, command string) bool {
-	if h.traced {
-		h.trace = append(h.trace, fmt.Sprintf("%d: %s", i, command))
-	}
 	w := h.worlds[i]
 	if !w.run(command) {
 		return false
+	}
+	if h.traced {
+		h.trace = append(h.trace, fmt.Sprintf("%d: %s", i, command))
 	}
 	knew := slices.Clone(h.got[i])
 	knew[i] = len(w.own) - 1

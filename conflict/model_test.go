@@ -51,6 +51,11 @@ type world struct {
 	broken   string
 	// coded: emitted mutations are encoded and decoded in the logged form.
 	coded bool
+	came  func(event.Version) bool // Env.Has
+	// grouped has the indexes in all of the mutations that are in one group with the one before.
+	grouped map[int]bool
+	// forgot is the time up to which tombstones were dropped.
+	forgot int64
 }
 
 func newWorld(cluster event.ClusterNumber, policy Policy) *world {
@@ -61,7 +66,7 @@ func newWorld(cluster event.ClusterNumber, policy Policy) *world {
 
 func (w *world) env() *Env {
 	w.lives++
-	return &Env{Names: w.names, Self: w.self, Policy: w.policy, Generation: uint64(w.self)<<32 | w.lives}
+	return &Env{Names: w.names, Self: w.self, Policy: w.policy, Has: w.came, Generation: uint64(w.self)<<32 | w.lives}
 }
 
 func (w *world) breaks(format string, args ...any) {
@@ -109,19 +114,33 @@ func (w *world) receive(of *event.Mutation, from *world) Action {
 	if of.Origin != nil {
 		env.Origin.Cluster = origin.Cluster
 	}
-	st := w.stored(&m)
-	Decide(&w.d, env, st, &m)
-	action := w.d.Action
-	w.note(env, st, &m)
-	for _, e := range w.proposed() {
-		w.apply(&e)
+	var action Action
+	defer w.group(len(w.all))
+	for again := true; again; again = w.d.Again {
+		st := w.stored(&m)
+		Decide(&w.d, env, st, &m)
+		action = max(action, w.d.Action)
+		w.note(env, st, &m)
+		for _, e := range w.proposed() {
+			w.apply(&e)
+		}
 	}
-	w.clock = max(w.clock, m.Version.Time)
+	w.clock = max(w.clock, m.Version.Time, m.KeyVersion.Time, m.Floor.Time, m.ExpiryVersion.Time)
 	Decide(&w.d, env, w.stored(&m), &m)
 	if len(w.d.Emit) != 0 {
 		w.breaks("%s decided twice emits %s", w.describe(&m), w.describe(&w.d.Emit[0]))
 	}
 	return action
+}
+
+// group makes one group of the applied mutations from an index on.
+func (w *world) group(first int) {
+	for i := first + 1; i < len(w.all); i++ {
+		if w.grouped == nil {
+			w.grouped = map[int]bool{}
+		}
+		w.grouped[i] = true
+	}
 }
 
 // proposed returns a copy of the emitted mutations, as they come back from the log.

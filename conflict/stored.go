@@ -79,6 +79,10 @@ type Env struct {
 	// Reached returns the time (ns) up to which a cluster's changes have arrived. If nil, no
 	// mutation waits.
 	Reached func(event.ClusterNumber) int64
+	// Has reports whether a write was made or decided here before. It may be nil.
+	Has func(event.Version) bool
+	// Gap returns the time between the histories of a cluster that was rebuilt. It may be nil.
+	Gap func(event.ClusterNumber) event.Gap
 	// Waited: the time to wait for a third cluster's change is over.
 	Waited bool
 	// Generation is a generation that the key never had. A key that is made anew gets it.
@@ -124,6 +128,9 @@ const (
 
 // Wants returns the rows that a decision needs. The meta row is enough to tell.
 func Wants(env *Env, meta *event.Meta, exists bool, m *event.Mutation) Want {
+	if copied(m) && exists && wantsAll(env, meta, m) {
+		return WantAll
+	}
 	replaces := whole(m) || m.Op.WritesString() || m.Op.OnElements() && isText(meta.Type) != isText(m.Type)
 	if !exists || !meta.Type.HasElements() || !replaces {
 		return WantNone

@@ -104,12 +104,21 @@ func (r *decider) belowFloor() {
 // changeList applies a change to a stored list. Lists with the same version have the same items at
 // the same places in every cluster.
 func (r *decider) changeList(c int) {
-	if c < 0 || r.m.Prev != r.st.Version {
+	if c < 0 || r.m.Prev != r.st.Version || r.lacksParts() {
 		r.apart(NotPrev)
 		return
 	}
 	r.key(Apply, Unchanged)
 	r.emitList()
+}
+
+// lacksParts reports whether the stored list has fewer items than the mutation's origin had. A full
+// sync brings a long list in parts, which all have its version.
+func (r *decider) lacksParts() bool {
+	if r.m.Op == event.OpLPop || r.m.Op == event.OpRPop {
+		return r.m.Count+uint64(len(r.m.Elements)) > r.st.Count
+	}
+	return r.m.Count > r.st.Count+uint64(len(r.m.Elements))
 }
 
 // makesList reports whether a mutation made the list or stream from nothing, so that it has all of its

@@ -241,11 +241,12 @@ func (r *decider) elementByTime(i int, e *Element, floor event.Version) bool {
 		o.Action, o.Reason = Apply, BothRemoved
 	case m.Op.Removes() && !e.Exists:
 		o.Action, o.Reason = Ignore, BothRemoved
-	case c < 0:
+	case c < 0 && !r.reverts(p, e, floor):
 		o.Action, o.Reason = Ignore, Older
 	default:
 		o.Action, o.Reason = r.elementKnown(&o, p, e)
 	}
+	r.excuseWriter(&o)
 	switch {
 	case o.Logged() && o.Action != Diverge && sameElement(m, p, e):
 		forgive(&o, m.Type)
