@@ -16,70 +16,58 @@ import (
 
 func fromFullSync(m *event.Mutation) bool { return m.Command == conflict.TakeoverCommand }
 
-// decideOnce decides a mutation and writes the result, unless the mutation is a copy.
+// decideOnce decides a mutation and writes the result.
 func (c *rangeCall) decideOnce(p *replaying, at *store.Sender, m *event.Mutation) error {
-	r, id := c.r, c.rng.Sender
-	old := m.Origin != nil && m.Version.Time <= p.env.Watermark
-	// A copy below the watermark may find no trace of the first one, and be relayed for ever.
-	if old && r.cameBefore(id, m.Key, m.Version) {
-		p.replayed.Skipped++
-		return nil
-	}
-	p.env.Unseen = old && c.unseen(m)
-	if err := p.one(m); err != nil {
-		return err
-	}
-	if p.d.Action == conflict.Wait || slices.ContainsFunc(p.d.Outcomes, func(o conflict.Outcome) bool { return o.Logged() }) {
-		if r.cameBefore(id, m.Key, m.Version) {
-			p.replayed.Skipped++
-			return nil
+	r := c.r
+	p.env.Unseen = m.Origin != nil && m.Version.Time <= p.env.Watermark && c.unseen(m)
+	for again := true; again; again = p.d.Again {
+		if err := p.one(m); err != nil {
+			return err
 		}
 		if p.d.Action == conflict.Wait {
 			return r.wait(at, &p.d, m.Key)
 		}
-		r.excuseWriter(&p.d, m)
+		if p.awaitsParts() {
+			return refusal(RefusedWaits, at, "it changes key %q, whose full sync through another cluster isn't done", clipKey(m.Key))
+		}
+		if err := p.write(m); err != nil {
+			return err
+		}
 	}
 	if m.Origin != nil && r.severalWays() {
 		p.taken = append(p.taken, r.recent.hash(m.Key, m.Version))
 	}
-	return p.write(m)
+	return nil
 }
 
-// unseen reports whether the watermark couldn't wait for a relayed mutation. The relay took it from
-// a snapshot, or its origin wasn't known here yet. A full sync would take it, too.
+// unseen reports whether the watermark couldn't wait for a relayed mutation, because its origin
+// wasn't known here yet. A full sync would take it, too.
 func (c *rangeCall) unseen(m *event.Mutation) bool {
-	oldest := c.r.opts.Clock().Add(-c.r.opts.Replication.TombstoneTTL).UnixNano()
-	return fromFullSync(m) || c.rng.Origins != nil && m.Version.Time > oldest
+	return c.rng.Origins != nil && m.Version.Time > c.r.opts.Clock().Add(-c.r.opts.Replication.TombstoneTTL).UnixNano()
 }
 
-// excuseWriter takes back the conflicts with later writes of the mutation's own cluster. That
-// cluster knew both, unless it was rebuilt in between.
-func (r *Receiver) excuseWriter(d *conflict.Decision, m *event.Mutation) {
-	if m.Origin == nil && !r.severalWays() && len(r.forgotten) == 0 {
-		return
-	}
-	born := r.bornOf(r.clusters.names.ID(m.Version.Cluster))
-	for i := range d.Outcomes {
-		o := &d.Outcomes[i]
-		if o.Logged() && o.Stored.Cluster == m.Version.Cluster && o.Stored.Time > max(m.Version.Time, born) {
-			o.Action, o.Reason = conflict.AlreadyApplied, conflict.SameVersion
-		}
-	}
+// has reports whether a version of the current key was here before this sender brought it.
+func (p *replaying) has(v event.Version) bool {
+	return p.r.cameBefore(store.SenderID{Cluster: p.source.Cluster}, p.key, v)
 }
 
-// bornOf returns the time at which a cluster was last rebuilt, or 0.
-func (r *Receiver) bornOf(cluster string) (born int64) {
+// gapOf returns the time between the histories of a cluster that was rebuilt.
+func (r *Receiver) gapOf(n event.ClusterNumber) (gap event.Gap) {
+	if n == r.clusters.Self {
+		return event.Gap{Before: r.core.Store().State().Born}
+	}
+	cluster := r.clusters.names.ID(n)
 	for _, held := range r.senders {
-		if held.id.Cluster == cluster && !held.at.Gap.Empty() {
-			born = max(born, held.at.Gap.Before)
+		if held.id.Cluster == cluster {
+			gap = gap.Join(held.at.Gap)
 		}
 		for i := range held.at.Relay.Origins {
-			if o := &held.at.Relay.Origins[i]; o.Cluster == cluster && !o.Gap.Empty() {
-				born = max(born, o.Gap.Before)
+			if o := &held.at.Relay.Origins[i]; o.Cluster == cluster {
+				gap = gap.Join(o.Gap)
 			}
 		}
 	}
-	return born
+	return gap
 }
 
 // cameBefore reports whether a version of a key was made here, or has come from another cluster
@@ -195,7 +183,7 @@ func (c *chunkCall) had(v event.Version) bool {
 	}
 	cluster := r.clusters.names.ID(v.Cluster)
 	if stored.Cluster == v.Cluster && v.Time <= stored.Time && c.head().Version.Time < stored.Time &&
-		stored.Time > r.bornOf(cluster) {
+		v.Time >= r.gapOf(v.Cluster).Before {
 		return true // a cluster's changes of one key come in order
 	}
 	return r.relayed(&r.senders[c.rowKey].at, cluster, v.Time) || r.cameBefore(c.chunk.Sender, c.at.key, v)
@@ -210,7 +198,7 @@ func (c *chunkCall) follows(v event.Version) bool {
 		return false
 	}
 	if v.Cluster == r.clusters.Self {
-		return c.anyPeer
+		return c.relays
 	}
 	return slices.ContainsFunc(c.origins, func(o store.Origin) bool { return o.Cluster == cluster && !o.Gone })
 }

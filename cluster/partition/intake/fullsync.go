@@ -181,9 +181,9 @@ type chunkCall struct {
 	scratch []byte
 	group   uint32
 	passed  uint64 // rows that were in before this call
-	// told: the sender's cluster is a peer. anyPeer: some cluster is.
-	told, anyPeer bool
-	origins       []store.Origin // of this partition
+	// told: the sender's cluster is a peer. relays: another one is.
+	told, relays bool
+	origins      []store.Origin // of this partition
 }
 
 // run evaluates the part of the chunk that isn't in yet.

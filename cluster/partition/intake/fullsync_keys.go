@@ -107,13 +107,14 @@ func (c *chunkCall) open(b *Batch, at *store.Sender) (err error) {
 
 // openWays reads where this partition's changes go, and where those of others come from.
 func (c *chunkCall) openWays() (err error) {
-	c.take.Had, c.told, c.anyPeer = c.had, false, false
+	c.take.Had, c.told, c.relays = c.had, false, false
 	if c.origins, err = c.snap.Origins(c.r.opts.Cut); err != nil {
 		return err
 	}
 	return c.snap.Peers(func(cluster string, _ store.Peer) bool {
-		c.told, c.anyPeer = cluster == c.chunk.Sender.Cluster, true
-		return !c.told
+		sender := cluster == c.chunk.Sender.Cluster
+		c.told, c.relays = c.told || sender, c.relays || !sender
+		return true
 	})
 }
 

@@ -57,7 +57,8 @@ func (c *chunkCall) stepSweep() error {
 		return err
 	}
 	c.ready()
-	if !more && !c.at.hasSub && !c.foreign(stored) && c.take.Ancestor(c.st.Version) {
+	// A removal of the whole key wouldn't tell a third cluster which of its elements have to go.
+	if !more && !c.at.hasSub && !c.relays && !c.foreign(stored) && c.take.Ancestor(c.st.Version) {
 		c.take.Drop()
 		return c.carry()
 	}

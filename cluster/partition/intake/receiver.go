@@ -48,9 +48,11 @@ type term struct {
 	senderCounts map[string]int
 	forgotten    []store.Origin // as applied
 	recent       recentChanges
+	retraction   retraction
 	// moving holds the batches in flight, by the sender's or peer's row that they change.
 	moving   map[string]*Batch
 	patience map[string]patience
+	partial  map[source]partialList
 	// sending caches, for sends, whether a cluster has senders with a checkpoint here.
 	sending   map[string]bool
 	conflicts conflictLog
@@ -60,7 +62,7 @@ func newTerm(c *Clusters) *term {
 	return &term{
 		clusters: c, senders: make(map[string]*knownSender), moving: make(map[string]*Batch),
 		sources: make(sources), senderCounts: make(map[string]int), recent: recentChanges{seed: maphash.MakeSeed()},
-		patience: make(map[string]patience), sending: make(map[string]bool),
+		patience: make(map[string]patience), sending: make(map[string]bool), partial: make(map[source]partialList),
 		conflicts: conflictLog{flying: make(map[string]flyingRow), keys: make(map[uint64]struct{}), sources: make(map[string]struct{})},
 	}
 }
@@ -125,6 +127,9 @@ func (r Hooks) Settle(b *Batch, applied bool) {
 func (r Hooks) Tick(now time.Time) error {
 	r.recent.age(now)
 	if err := r.trimConflicts(now); err != nil {
+		return err
+	}
+	if err := r.retract(now); err != nil {
 		return err
 	}
 	if err := r.raiseWatermark(now); err != nil {

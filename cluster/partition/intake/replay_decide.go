@@ -129,6 +129,7 @@ func (c *rangeCall) move(b *Batch, at *store.Sender, end *savepoint) {
 	}
 	if to.Reached == c.rng.To {
 		to.Time = max(to.Time, c.rng.Time)
+		r.retraction.hear(c.rng.Sender, c.rng.Origins)
 		r.learnOrigins(c.rng.Sender, &to.Relay, c.rng.Origins)
 	}
 	r.recent.add(r.replaying.taken[:end.taken], c.rng.Sender.Cluster)

@@ -93,6 +93,28 @@ func (r *Receiver) wait(at *store.Sender, d *conflict.Decision, key []byte) erro
 	return nil
 }
 
+// partialList is a list that lacks parts, and since when a sender's change has waited for them.
+type partialList struct {
+	version event.Version
+	count   uint64
+	since   time.Time
+}
+
+// awaitsParts reports whether the decided change has to wait for the rest of its list, which a full
+// sync brings in another way. The wait ends if no part comes for Patience.
+func (p *replaying) awaitsParts() bool {
+	r, o := p.r, &p.d.Outcomes[0]
+	if o.Action != conflict.Diverge || o.Reason != conflict.NotPrev || o.Register != conflict.RegisterKey ||
+		o.Prev != o.Stored || !p.st.Exists || !p.st.Diverged.IsZero() {
+		return false
+	}
+	id, now := source{p.source.Cluster, p.source.Partition}, r.opts.Clock()
+	if was := r.partial[id]; was.version != o.Stored || was.count != p.st.Count {
+		r.partial[id] = partialList{o.Stored, p.st.Count, now}
+	}
+	return now.Sub(r.partial[id].since) < r.opts.Replication.Patience
+}
+
 // waits reports whether an error is the refusal of wait.
 func waits(err error) bool {
 	refused, ok := errors.AsType[*ReplayError](err)

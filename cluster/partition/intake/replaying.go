@@ -41,6 +41,7 @@ func (p *replaying) begin(r *Receiver, b *Batch, id store.SenderID) {
 	p.env = conflict.Env{
 		Self: r.clusters.Self, Policy: r.opts.Replication.Policy, Watermark: r.core.Store().Watermark(), Reached: p.reached,
 		Origin: event.Origin{Cluster: r.clusters.names.Number([]byte(id.Cluster)), Partition: id.Partition},
+		Has:    p.has, Gap: r.gapOf,
 	}
 	p.grouped = false
 }
@@ -192,6 +193,9 @@ func (p *replaying) record(m *event.Mutation, o *conflict.Outcome) error {
 		before = len(id) + len(row)
 	}
 	r.putRow(b, id, rec.Append(nil), before, nil)
+	if retractable(&rec) {
+		r.retraction.found, r.retraction.done = true, false
+	}
 	if o.Action != conflict.Diverge {
 		return nil
 	}

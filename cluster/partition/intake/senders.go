@@ -338,6 +338,8 @@ func (r *Receiver) updateSender(m *move) {
 	if m.removed {
 		delete(r.senders, m.rowKey)
 		delete(r.sources, sourceOf(id))
+		delete(r.retraction.heard, sourceOf(id))
+		delete(r.partial, sourceOf(id))
 		if r.senderCounts[id.Cluster]--; r.senderCounts[id.Cluster] == 0 {
 			delete(r.senderCounts, id.Cluster)
 		}
