@@ -1,0 +1,131 @@
+package shapes
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/conflict"
+)
+
+// check lets a time pass on the clock of the testkit.Bubble, and checks the rules of the package
+// comment. It waits some more minutes for a syncer that pauses after errors, or for a full sync.
+func (w *world) check(after time.Duration) {
+	w.t.Helper()
+	time.Sleep(after)
+	errs := w.violations()
+	for end := time.Now().Add(3 * time.Minute); len(errs) > 0 && time.Now().Before(end); errs = w.violations() {
+		time.Sleep(30 * time.Second)
+	}
+	for _, err := range errs {
+		w.t.Error(err)
+	}
+}
+
+func (w *world) violations() []error { return slices.Concat(w.missing(), w.wrongRecords()) }
+
+// missing returns the violations of rules 1 and 2.
+func (w *world) missing() (errs []error) {
+	for _, name := range slices.Sorted(maps.Keys(w.keys)) {
+		k := w.keys[name]
+		if k.writer.alive() {
+			if err := w.checkWriter(name, k); err != nil {
+				errs = append(errs, err)
+			}
+		}
+		// Equal states can't be told apart, so each cluster has a first and a last possible one.
+		first, last, has := map[*cluster]int{}, map[*cluster]int{}, map[*cluster]state{}
+		for _, c := range w.survivors() {
+			has[c], first[c], last[c] = w.read(c, name), len(k.states), -1
+			for i, s := range k.states {
+				if s.at(time.Now().Add(c.clock)).equal(has[c]) {
+					first[c], last[c] = min(first[c], i), i
+				}
+			}
+			if last[c] < 0 {
+				errs = append(errs, fmt.Errorf("key %s: %s has %s, which was never written; the last state is %s",
+					name, c, has[c], k.states[len(k.states)-1]))
+			}
+		}
+		first[k.writer] = len(k.states) - 1
+		for _, from := range w.survivors() {
+			for _, to := range w.survivors() {
+				if last[from] >= 0 && last[to] >= 0 && last[to] < first[from] && w.reaches(from, to) {
+					errs = append(errs, fmt.Errorf("key %s: %s has %s (write %d), but %s has only %s (write %d)",
+						name, from, has[from], first[from], to, has[to], last[to]))
+				}
+			}
+		}
+	}
+	return errs
+}
+
+// wrongRecords returns the violations of rule 3, and the differences without a record.
+func (w *world) wrongRecords() (errs []error) {
+	recorded := map[*cluster]map[string]bool{}
+	for _, c := range w.survivors() {
+		recorded[c] = map[string]bool{}
+		for _, rec := range w.records(c) {
+			name := string(rec.Key)
+			k := w.keys[name]
+			recorded[c][name] = true
+			source := w.clusters[rec.Source.Cluster[0]-'a']
+			lacks := rec.Reason == conflict.OnlyHere || rec.Reason == conflict.TooOld && rec.Command == conflict.TakeoverCommand
+			if k != nil && (!lacks || w.reaches(k.writer, source)) {
+				errs = append(errs, fmt.Errorf("key %s has one writer, but %s has a record: %s", name, c, w.show(rec)))
+			}
+		}
+	}
+	for _, name := range sharedKeys() {
+		for i, a := range w.survivors() {
+			for _, b := range w.survivors()[:i] {
+				if !w.reaches(a, b) || !w.reaches(b, a) || recorded[a][name] || recorded[b][name] {
+					continue
+				}
+				if x, y := w.read(a, name), w.read(b, name); !x.equal(y) {
+					errs = append(errs, fmt.Errorf("key %s differs without a record: %s has %s, %s has %s",
+						name, a, x, b, y))
+				}
+			}
+		}
+	}
+	return errs
+}
+
+func (w *world) show(rec *conflict.Record) string {
+	since := func(ns int64) float64 { return max(time.Unix(0, ns).Sub(w.began).Seconds(), -999) }
+	return fmt.Sprintf("%s (%s) at %.3f: %s (%s) of %s at %.3f, from %s by way of %s, met %s at %.3f",
+		rec.Action, rec.Reason, since(rec.DecidedAt), rec.Op, rec.Command, rec.There.Version.Cluster,
+		since(rec.There.Version.Time), rec.There.Place.Cluster, rec.Source.Cluster,
+		rec.Here.Version.Cluster, since(rec.Here.Version.Time))
+}
+
+// records returns the records of a cluster's conflict log. Each diverged key has one, too.
+func (w *world) records(c *cluster) (all []*conflict.Record) {
+	conn, err := direct.GRPC(c.grpc, direct.Dial(c.host.Dial).Option())
+	w.must(err)
+	defer conn.Close()
+	for number := range uint32(c.partitions) {
+		request := &replaypb.ListRequest{Namespace: namespace, Partition: number}
+		stream, err := replaypb.NewConflictsClient(conn).List(w.t.Context(), request)
+		w.must(err)
+		for {
+			page, err := stream.Recv()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			w.must(err)
+			for _, row := range page.Rows {
+				rec, _, err := conflict.Row(row.Id, row.Value)
+				w.must(err)
+				all = append(all, rec)
+			}
+		}
+	}
+	return all
+}
