@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -14,7 +15,9 @@ import (
 func (m *Manager) plan(ctx context.Context) {
 	m.stale, m.planned = false, time.Now()
 	wanted := map[slotKey]*changefeed.Feed{}
+	used := map[string]bool{}
 	for id, f := range m.view.Feeds {
+		used[f.Spec.Namespace] = true
 		for n := range m.partitionsOf(ctx, f.Spec.Namespace) {
 			key := slotKey{id, n}
 			if s := m.slots[key]; s != nil && s.taken {
@@ -26,6 +29,7 @@ func (m *Manager) plan(ctx context.Context) {
 			}
 		}
 	}
+	maps.DeleteFunc(m.partitions, func(name string, n *namespace) bool { return !used[name] && !n.asking })
 	m.haltRemoved()
 	m.schedule(wanted)
 }
@@ -102,8 +106,8 @@ func (m *Manager) startDue(ctx context.Context) time.Duration {
 		}
 	}
 	for _, n := range m.partitions {
-		if !n.asking {
-			next = earlier(next, n.askAgain)
+		if !n.asking { // only plan asks
+			next = earlier(next, now.Add(max(n.askAgain.Sub(now), m.planned.Add(planEvery).Sub(now))))
 		}
 	}
 	return next.Sub(now)
