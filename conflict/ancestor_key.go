@@ -353,10 +353,9 @@ func (t *Takeover) diverge(why Reason, m event.Mutation) {
 
 // note records a conflict of the key. all are the stored elements that the record shows.
 func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
-	if !o.Logged() {
+	if t.excuse(&o, m.Version); !o.Logged() {
 		return
 	}
-	t.soften(&o, m.Version)
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, All: all}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})
@@ -364,11 +363,10 @@ func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
 
 // noteElement records a conflict of one element.
 func (t *Takeover) noteElement(o Outcome, m event.Mutation, e *Element) {
-	if !o.Logged() {
+	o.Register, o.Stored = RegisterElement, e.Version
+	if t.excuse(&o, m.Version); !o.Logged() {
 		return
 	}
-	o.Register, o.Stored = RegisterElement, e.Version
-	t.soften(&o, m.Version)
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, Elements: []Element{*e}}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})

@@ -24,9 +24,9 @@
 //     arrive doesn't matter.
 //  3. A mutation that is decided a second time is AlreadyApplied or loses again, and emits nothing.
 //  4. An older write never brings back anything at or below a floor or a tombstone.
-//  5. Nothing is lost without a record, except by a write of the same content. If a register loses, overwrites a version that its origin
-//     didn't know, or is held back, its Outcome is Logged. This happens here or in the cluster
-//     whose write won.
+//  5. Nothing is lost without a record, except by a write of the same content or of the same
+//     cluster. If a register loses, overwrites a version that its origin didn't know, or is held
+//     back, its Outcome is Logged. This happens here or in the cluster whose write won.
 //  6. A mutation that waits changes nothing at all.
 //  7. A Record's id depends only on the incoming write. So a conflict has the same id on every
 //     replica, and if it is decided again, its row replaces the earlier one.

@@ -25,14 +25,15 @@ func (e *Env) oneWriter(v, w event.Version) bool {
 // again could bring back what was removed since.
 func (r *decider) settled(v event.Version) bool { return v.Time <= r.env.Watermark && r.env.has(v) }
 
-// excuseWriter takes back a conflict between two writes of one cluster. A later write still waits
-// for a third cluster's write between the two, and a list's change still needs the one before it.
+// excuseWriter takes back a conflict between two writes of one cluster. A later write still needs
+// another cluster's write between the two, and a list's change still needs the one before it.
 func (r *decider) excuseWriter(o *Outcome) {
 	v := r.m.Version
 	if !o.Logged() || o.Reason == NoRule || !r.env.oneWriter(o.Stored, v) {
 		return
 	}
-	if o.Stored.Time > v.Time || o.Action == Overwrite && !r.awaited(o.Prev) {
+	between := !o.Prev.IsZero() && o.Prev.Cluster != v.Cluster && !r.env.has(o.Prev)
+	if o.Stored.Time > v.Time || o.Action == Overwrite && !between {
 		noConflict(o)
 	}
 }
@@ -71,10 +72,14 @@ func (t *Takeover) ahead(stored, v event.Version) bool {
 	return stored.Time > v.Time && t.Env.oneWriter(stored, v)
 }
 
-// soften turns a conflict with a later write of the same cluster into OnlyHere. Nothing is lost: the
-// snapshot's cluster just lacks that write.
-func (t *Takeover) soften(o *Outcome, v event.Version) {
-	if o.Action != Overwrite && t.ahead(o.Stored, v) {
+// excuse corrects the outcome for two writes of one cluster. Nothing is lost between them. If the
+// stored one is later, the snapshot's cluster just lacks it.
+func (t *Takeover) excuse(o *Outcome, v event.Version) {
+	switch {
+	case !o.Logged() || o.Reason == OnlyHere || !t.Env.oneWriter(o.Stored, v):
+	case o.Action == Overwrite:
+		noConflict(o)
+	case o.Stored.Time > v.Time:
 		o.Action, o.Reason = Ignore, OnlyHere
 	}
 }
