@@ -143,7 +143,8 @@ func (s *stream) catchUp() (all intake.Replayed) {
 	s.t.Helper()
 	head := s.source().applied()
 	s.to.asLeader(fmt.Sprint("the stream reaches ", head), func(r *Replica) error {
-		for at := s.place(); at.Reached.Position.Compare(head) < 0; at = s.place() {
+		end := store.MutationPosition{Position: head, Done: store.AllDone}
+		for at := s.place(); at.Reached.Compare(end) < 0; at = s.place() {
 			got, err := r.Replay(s.t.Context(), s.cutToDecided(s.rangeFrom(at.Reached)))
 			all.Applied += got.Applied
 			all.Skipped += got.Skipped
