@@ -67,34 +67,63 @@ func (w *world) missing() (errs []error) {
 
 // wrongRecords returns the violations of rule 3, and the differences without a record.
 func (w *world) wrongRecords() (errs []error) {
-	recorded := map[*cluster]map[string]bool{}
+	apart := map[string][]*cluster{} // the clusters whose records say that a key differs
 	for _, c := range w.survivors() {
-		recorded[c] = map[string]bool{}
+		excused := map[string]bool{}
 		for _, rec := range w.records(c) {
-			name := string(rec.Key)
-			k := w.keys[name]
-			recorded[c][name] = true
-			source := w.clusters[rec.Source.Cluster[0]-'a']
-			lacks := rec.Reason == conflict.OnlyHere || rec.Reason == conflict.TooOld && rec.Command == conflict.TakeoverCommand
-			if k != nil && (!lacks || w.reaches(k.writer, source)) {
+			name, source := string(rec.Key), w.clusters[rec.Source.Cluster[0]-'a']
+			lacks := rec.Reason == conflict.OnlyHere ||
+				rec.Reason == conflict.TooOld && rec.Command == conflict.TakeoverCommand
+			if lacks {
+				apart[name] = append(apart[name], c)
+			}
+			if k := w.keys[name]; k != nil && (!lacks || w.reaches(k.writer, source)) {
 				errs = append(errs, fmt.Errorf("key %s has one writer, but %s has a record: %s", name, c, w.show(rec)))
+			}
+			excused[name] = excused[name] || rec.Action == conflict.Diverge // it was judged above
+		}
+		for _, name := range w.diverged(c) {
+			if apart[name] = append(apart[name], c); w.keys[name] != nil && !excused[name] {
+				errs = append(errs, fmt.Errorf("key %s has one writer, but has diverged in %s", name, c))
 			}
 		}
 	}
 	for _, name := range sharedKeys() {
-		for i, a := range w.survivors() {
-			for _, b := range w.survivors()[:i] {
-				if !w.reaches(a, b) || !w.reaches(b, a) || recorded[a][name] || recorded[b][name] {
-					continue
-				}
-				if x, y := w.read(a, name), w.read(b, name); !x.equal(y) {
-					errs = append(errs, fmt.Errorf("key %s differs without a record: %s has %s, %s has %s",
-						name, a, x, b, y))
-				}
+		errs = append(errs, w.differences(name, apart[name])...)
+	}
+	return errs
+}
+
+// differences compares a key between clusters that get each other's changes. A cluster that holds a
+// write back doesn't relay it, so its record counts for all clusters behind it.
+func (w *world) differences(name string, recorded []*cluster) (errs []error) {
+	for i, a := range w.survivors() {
+		if slices.ContainsFunc(recorded, func(c *cluster) bool { return w.reaches(c, a) }) {
+			continue
+		}
+		for _, b := range w.survivors()[:i] {
+			if !w.reaches(a, b) || !w.reaches(b, a) {
+				continue
+			}
+			if x, y := w.read(a, name), w.read(b, name); !x.equal(y) {
+				errs = append(errs, fmt.Errorf("key %s differs without an open record: %s has %s, %s has %s%s",
+					name, a, x, b, y, w.showAll(name)))
+				return errs
 			}
 		}
 	}
 	return errs
+}
+
+func (w *world) showAll(name string) (text string) {
+	for _, c := range w.survivors() {
+		for _, rec := range w.records(c) {
+			if string(rec.Key) == name {
+				text += fmt.Sprintf("\n%s: %s", c, w.show(rec))
+			}
+		}
+	}
+	return text
 }
 
 func (w *world) show(rec *conflict.Record) string {
@@ -105,13 +134,26 @@ func (w *world) show(rec *conflict.Record) string {
 		rec.Here.Version.Cluster, since(rec.Here.Version.Time))
 }
 
-// records returns the records of a cluster's conflict log. Each diverged key has one, too.
+// records returns the records of a cluster's conflict log.
 func (w *world) records(c *cluster) (all []*conflict.Record) {
+	w.list(c, nil, func(rec *conflict.Record, _ *conflict.Diverged) { all = append(all, rec) })
+	return all
+}
+
+// diverged returns the keys that have an open record in a cluster.
+func (w *world) diverged(c *cluster) (names []string) {
+	w.list(c, &replaypb.Filter{Diverged: true}, func(_ *conflict.Record, d *conflict.Diverged) {
+		names = append(names, string(d.Key))
+	})
+	return names
+}
+
+func (w *world) list(c *cluster, filter *replaypb.Filter, visit func(*conflict.Record, *conflict.Diverged)) {
 	conn, err := direct.GRPC(c.grpc, direct.Dial(c.host.Dial).Option())
 	w.must(err)
 	defer conn.Close()
 	for number := range uint32(c.partitions) {
-		request := &replaypb.ListRequest{Namespace: namespace, Partition: number}
+		request := &replaypb.ListRequest{Namespace: namespace, Partition: number, Filter: filter}
 		stream, err := replaypb.NewConflictsClient(conn).List(w.t.Context(), request)
 		w.must(err)
 		for {
@@ -121,11 +163,10 @@ func (w *world) records(c *cluster) (all []*conflict.Record) {
 			}
 			w.must(err)
 			for _, row := range page.Rows {
-				rec, _, err := conflict.Row(row.Id, row.Value)
+				rec, d, err := conflict.Row(row.Id, row.Value)
 				w.must(err)
-				all = append(all, rec)
+				visit(rec, d)
 			}
 		}
 	}
-	return all
 }

@@ -11,9 +11,9 @@
 //  1. The writer has the key's last state. Nothing that came back has changed it.
 //  2. Every other cluster has one of the states, and no earlier one than a cluster that sends to it.
 //     So a write arrives wherever the shape leads it, even if its cluster is lost.
-//  3. No conflict log has a record of the key. The exception is a true only-here record: its source
-//     doesn't get the writer's changes.
+//  3. No conflict log has a record of the key. The exception is a record that a full sync's source
+//     lacks a write, if that source really doesn't get the writer's changes.
 //
 // All clusters write the other keys. If two clusters get each other's changes and differ in such a
-// key, one of them has a record of it.
+// key, it has an open record in one of them, or in a cluster whose changes they get.
 package shapes

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,27 +19,27 @@ var shapes = []struct {
 }{
 	{"chain", func(_ *rand.Rand, _, i, j int) bool { return j == i+1 }},
 	{"line", func(_ *rand.Rand, _, i, j int) bool { return j == i+1 || i == j+1 }},
-	{"ring", func(_ *rand.Rand, n, i, j int) bool { return j == (i+1)%n }},
 	{"two-way-ring", func(_ *rand.Rand, n, i, j int) bool { return j == (i+1)%n || i == (j+1)%n }},
 	{"star", func(_ *rand.Rand, _, i, j int) bool { return i == 0 || j == 0 }},
 	{"mesh", func(*rand.Rand, int, int, int) bool { return true }},
 	{"random", func(r *rand.Rand, _, _, _ int) bool { return r.IntN(5) < 2 }},
+	{"ring", func(_ *rand.Rand, n, i, j int) bool { return j == (i+1)%n }},
 }
 
-// TestSimulation runs a story for each shape. To repeat one, give its number as ZANKV_SEED, and
-// select it with -run.
+// TestSimulation runs stories with consecutive seeds, which go through the shapes in turn. A story
+// takes a few seconds. To repeat one, give its number as ZANKV_SEED, and select it with -run.
 func TestSimulation(t *testing.T) {
 	first := testkit.Seed(t)
-	for round := range uint64(testkit.Rounds(t, 1)) {
-		for number, shape := range shapes {
-			t.Run(fmt.Sprintf("%s/%d", shape.name, first+round), func(t *testing.T) {
-				t.Parallel()
-				testkit.Bubble(t, func(t *testing.T) {
-					s := &story{world: newWorld(t), r: rand.New(rand.NewPCG(first+round, uint64(number)))}
-					s.play(shape.sends)
-				})
+	for round := range uint64(testkit.Rounds(t, 2)) {
+		seed := first + round
+		shape := shapes[seed%uint64(len(shapes))]
+		t.Run(fmt.Sprintf("%s-%d", shape.name, seed), func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				s := &story{world: newWorld(t), r: rand.New(rand.NewPCG(seed, 1))}
+				s.play(shape.sends)
 			})
-		}
+		})
 	}
 }
 
@@ -65,6 +66,10 @@ func (s *story) play(sends func(r *rand.Rand, n, i, j int) bool) {
 			}
 		}
 	}
+	if n == 3 { // a snapshot has this list in two rows
+		item := strings.Repeat("x", 100_000)
+		s.write(s.clusters[0], "rpush", "journal", item, item, item, item)
+	}
 	s.load(s.r.IntN(80), 5*time.Second)
 	late := s.takeOut(&pairs, pick(s.r, append([]*cluster{nil, nil, nil}, s.clusters[s.r.IntN(n)])))
 	s.connect(pairs)
@@ -78,7 +83,7 @@ func (s *story) play(sends func(r *rand.Rand, n, i, j int) bool) {
 		s.lose()
 	}
 	s.load(20, 5*time.Second)
-	for _, c := range s.survivors() { // each link has something to bring last
+	for _, c := range s.survivors() { // it shows that the earlier writes have come
 		s.write(c, "incr", "total")
 	}
 	s.check(longestLife + time.Duration(apart)*time.Millisecond) // so nothing ends while it is compared
