@@ -70,8 +70,8 @@ func (r *decider) replacedBy(v event.Version) bool {
 	return r.st.Version.Time < v.Time && r.env.oneWriter(r.st.Version, v)
 }
 
-// forgetKey removes the stored content and its version. Floor and expiry stay, because the relay may
-// not have known them. The copy's own tombstone is the next step.
+// forgetKey removes the stored content and its version. Floor and expiry stay, because the relay
+// may not have known them. The copy's own tombstone is the next step.
 func (r *decider) forgetKey() {
 	st := &r.st
 	r.emit(event.OpDel, st.Type, st.Floor).Tombstone = !st.Floor.IsZero() || !st.ExpiryVersion.IsZero()
@@ -190,7 +190,8 @@ func (r *decider) completeCopy(out *event.Mutation, was *event.Meta) {
 // takesLength reports whether a copy has a bitmap's length, and knew the stored one.
 func (r *decider) takesLength() bool {
 	m, floor := r.m, r.st.Floor
-	return m.Op == event.OpBits && r.inStep && (r.env.Compare(floor, m.Floor) <= 0 || r.env.oneWriter(floor, m.KeyVersion))
+	return m.Op == event.OpBits && r.inStep &&
+		(r.env.Compare(floor, m.Floor) <= 0 || r.env.oneWriter(floor, m.KeyVersion))
 }
 
 // length returns a copy's length, or more if the stored segments that aren't written need more.
@@ -235,14 +236,14 @@ func (r *decider) forgetElements() {
 	out.Tombstone = out.Count == 0
 }
 
-// reverts reports whether a copy puts an earlier version in place of an element, as a full sync does
-// after a divergence.
+// reverts reports whether a copy puts an earlier version in place of an element, as a full sync
+// does after a divergence.
 func (r *decider) reverts(p *event.Element, e *Element, floor event.Version) bool {
 	return copied(r.m) && p.Prev == e.Version && p.Exists == e.Exists && r.env.Compare(r.m.Version, floor) > 0
 }
 
-// copyList decides a list, or a part of one. All parts have the list's version, and each one's Count
-// includes those before it.
+// copyList decides a list, or a part of one. All parts have the list's version, and each one's
+// Count includes those before it.
 func (r *decider) copyList() {
 	m, st := *r.m, &r.st
 	r.m, r.rule = &m, RuleStrict

@@ -75,7 +75,8 @@ func (h *relays) relay(i, j int) bool {
 		h.have[i][id] = max(h.have[i][id], m.Version.Time)
 	}
 	if h.traced {
-		h.trace = append(h.trace, fmt.Sprintf("%d<-%d %s %s: %s, %s", i, j, m.Command, from.describe(m), action, w.content()))
+		h.trace = append(h.trace,
+			fmt.Sprintf("%d<-%d %s %s: %s, %s", i, j, m.Command, from.describe(m), action, w.content()))
 	}
 	return true
 }
@@ -151,7 +152,7 @@ func TestCopiesOfOneWriter(t *testing.T) {
 	for seed := range uint64(testkit.Rounds(t, 2000)) {
 		try(t, func(traced bool) (*history, string) {
 			h := newRelays(Policy(1+seed%2), rand.New(rand.NewPCG(seed, 14)), traced)
-			// Only in the chain may the writer forget tombstones: its watermark waits for the other shapes.
+			// The writer forgets tombstones only in the chain. Elsewhere its watermark would wait.
 			h.play([][][2]int{chain, chain, ring, twoWays}[seed/2%4], 1, h.someOf(allCommands), seed/2%4 == 0)
 			for i, w := range h.worlds {
 				got, want := w.visible(), h.worlds[0].visible()
@@ -204,5 +205,20 @@ func TestCopiesConverge(t *testing.T) {
 			}
 			return h.history, ""
 		})
+	}
+}
+
+// A relay has brought a later expiry than the one in its writer's own snapshot.
+func TestSnapshotBehindItsOwnCluster(t *testing.T) {
+	h := newRelays(PolicyDefault, rand.New(rand.NewPCG(1, 1)), false)
+	h.write(0, "set")
+	h.write(0, "expire")
+	early := h.snapshot(0, 1)
+	h.write(0, "persist")
+	for h.relay(1, 0) || h.relay(2, 1) {
+	}
+	w := h.worlds[2]
+	if w.sync(early, h.draw); len(w.logged) > 0 || w.content() != h.worlds[0].content() {
+		t.Errorf("got %s, want %s; records %v", w.content(), h.worlds[0].content(), w.logged)
 	}
 }

@@ -8,8 +8,8 @@ import "github.com/zankv/zankv/cdc/event"
 
 func (e *Env) has(v event.Version) bool { return e.Has != nil && v.Cluster != 0 && e.Has(v) }
 
-// oneWriter reports whether one history of one cluster wrote both versions. Then it knew the earlier
-// one when it wrote the later one.
+// oneWriter reports whether one history of one cluster wrote both versions. Then it knew the
+// earlier one when it wrote the later one.
 func (e *Env) oneWriter(v, w event.Version) bool {
 	if v.Cluster != w.Cluster || v.Cluster == 0 {
 		return false
@@ -73,11 +73,11 @@ func (t *Takeover) ahead(stored, v event.Version) bool {
 }
 
 // excuse corrects the outcome for two writes of one cluster. Nothing is lost between them. If the
-// stored one is later, the snapshot's cluster just lacks it.
+// stored one is later, the snapshot's cluster just lacks it, unless it made it or will get it.
 func (t *Takeover) excuse(o *Outcome, v event.Version) {
 	switch {
 	case !o.Logged() || o.Reason == OnlyHere || !t.Env.oneWriter(o.Stored, v):
-	case o.Action == Overwrite:
+	case o.Action == Overwrite, o.Stored.Time > v.Time && (t.Told || v.Cluster == t.Base.Cluster):
 		noConflict(o)
 	case o.Stored.Time > v.Time:
 		o.Action, o.Reason = Ignore, OnlyHere
