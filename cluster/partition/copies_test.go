@@ -53,8 +53,8 @@ func TestFullSyncBeforeRelay(t *testing.T) {
 	})
 }
 
-// The faster of two relays began with a snapshot, which lacked old removals. They still come from the
-// slower one.
+// The faster of two relays began with a snapshot, which lacked old removals. They still come from
+// the slower one.
 func TestRemovalOnSlowerWay(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newShape(t, "ab bd cd")

@@ -8,8 +8,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// A number of partitions that is out of date must not make the manager loop without a pause: neither
-// until the next plan, nor for ever after the namespace's last changefeed was removed.
+// A number of partitions that is out of date must not make the manager loop without a pause:
+// neither until the next plan, nor for ever after the namespace's last changefeed was removed.
 func TestManagerRests(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		m := &Manager{view: &changefeed.View{}, planned: time.Now()}

@@ -13,14 +13,14 @@ import (
 	"github.com/zankv/zankv/conflict"
 )
 
-// check lets a time pass on the clock of the testkit.Bubble, and checks the rules of the package
-// comment. It waits some more minutes for a syncer that pauses after errors, or for a full sync.
+// check lets a time pass, and checks the rules of the package comment.
+// It waits some more minutes for a syncer that pauses after errors, or for a full sync.
 func (w *world) check(after time.Duration) {
 	w.t.Helper()
-	time.Sleep(after)
+	pass(after)
 	errs := w.violations()
 	for end := time.Now().Add(3 * time.Minute); len(errs) > 0 && time.Now().Before(end); errs = w.violations() {
-		time.Sleep(30 * time.Second)
+		pass(30 * time.Second)
 	}
 	for _, err := range errs {
 		w.t.Error(err)

@@ -1,4 +1,5 @@
-// Package shapes simulates three to five clusters that replicate into each other. It has only tests.
+// Package shapes simulates three to five clusters that replicate into each other. It has only
+// tests.
 //
 // Nodes, feeds and syncers are the real ones. They run in one process, on a virtual clock, over a
 // network in memory. A seed chooses the shape, the partition counts, the clocks, the commands and
@@ -9,8 +10,8 @@
 // clusters have come to rest:
 //
 //  1. The writer has the key's last state. Nothing that came back has changed it.
-//  2. Every other cluster has one of the states, and no earlier one than a cluster that sends to it.
-//     So a write arrives wherever the shape leads it, even if its cluster is lost.
+//  2. Every other cluster has one of the states, and no earlier one than a cluster that sends to
+//     it. So a write arrives wherever the shape leads it, even if its cluster is lost.
 //  3. No conflict log has a record of the key. The exception is a record that a full sync's source
 //     lacks a write, if that source really doesn't get the writer's changes.
 //

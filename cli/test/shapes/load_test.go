@@ -52,8 +52,7 @@ func draw(r *rand.Rand) (name string, command []any) {
 
 func pick[T any](r *rand.Rand, of []T) T { return of[r.IntN(len(of))] }
 
-// load makes a number of writes in all clusters, spread over a time on the clock of the
-// testkit.Bubble.
+// load makes a number of writes in all clusters, spread over a time.
 func (s *story) load(writes int, over time.Duration) {
 	for range writes {
 		c := pick(s.r, s.survivors())
@@ -67,6 +66,6 @@ func (s *story) load(writes int, over time.Duration) {
 		default:
 			s.write(c, command[0].(string), name, command[1:]...)
 		}
-		time.Sleep(time.Duration(s.r.Int64N(2*over.Milliseconds()/int64(writes)+1)) * time.Millisecond)
+		pass(time.Duration(s.r.Int64N(2*over.Milliseconds()/int64(writes)+1)) * time.Millisecond)
 	}
 }

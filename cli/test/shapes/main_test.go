@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestMain collects garbage less often, because the heap is small and the nodes allocate all the time.
+// TestMain collects garbage less often, because the heap is small and the nodes allocate all the
+// time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()

@@ -35,8 +35,8 @@ func TestSimulation(t *testing.T) {
 		shape := shapes[seed%uint64(len(shapes))]
 		t.Run(fmt.Sprintf("%s-%d", shape.name, seed), func(t *testing.T) {
 			t.Parallel()
-			testkit.Bubble(t, func(t *testing.T) {
-				s := &story{world: newWorld(t), r: rand.New(rand.NewPCG(seed, 1))}
+			inWorld(t, func(w *world) {
+				s := &story{world: w, r: rand.New(rand.NewPCG(seed, 1))}
 				s.play(shape.sends)
 			})
 		})

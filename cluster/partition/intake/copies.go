@@ -28,7 +28,7 @@ func (c *rangeCall) decideOnce(p *replaying, at *store.Sender, m *event.Mutation
 			return r.wait(at, &p.d, m.Key)
 		}
 		if p.awaitsParts() {
-			return refusal(RefusedWaits, at, "it changes key %q, whose full sync through another cluster isn't done", clipKey(m.Key))
+			return refusal(RefusedWaits, at, "it changes key %q, whose full sync isn't done", clipKey(m.Key))
 		}
 		if err := p.write(m); err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 )
 
 // This file removes only-here records that have become untrue. A full sync records the content that
-// its sender lacks, unless it knows that the sender will get it. The links of a ring begin one after
-// the other, so at first nobody knows that.
+// its sender lacks, unless it knows that the sender will get it. The links of a ring begin one
+// after the other, so at first nobody knows that.
 
 // retractInterval is the pause after a page of the conflict log in which nothing was removed.
 const retractInterval = 5 * time.Second
@@ -55,8 +55,8 @@ func retractable(rec *conflict.Record) bool {
 	return rec.Reason == conflict.OnlyHere || rec.Reason == conflict.TooOld && rec.Command == conflict.TakeoverCommand
 }
 
-// withDiverged appends the id of a record's row, and that of the key's divergence if it has no other
-// cause.
+// withDiverged appends the id of a record's row, and that of the key's divergence if it has no
+// other cause.
 func (r *Receiver) withDiverged(ids [][]byte, row ConflictRow) ([][]byte, error) {
 	ids = append(ids, row.ID)
 	rec, _, err := conflict.Row(row.ID, row.Value)
