@@ -34,6 +34,16 @@ func byFullSync(tr *trip) end {
 	return tr.at(b.redis)
 }
 
+// throughKafka has the first phase in a full sync, and the second in the log's topic.
+func throughKafka(tr *trip) end {
+	topic, b := "kafka://"+tr.broker()+"/link", tr.target("behind-kafka", "--syncer-write-only")
+	tr.background(tr.CDC, "sync", "--source", tr.source().grpc, "--target", topic)
+	tr.background(tr.CDC, "sync", "--source", topic, "--target", b.grpc)
+	tr.reaches(tr.at(b.redis), tr.story.before)
+	tr.change()
+	return tr.at(b.redis)
+}
+
 // now is the end of a path that must be complete when its program has ended. It reads only once.
 func (tr *trip) now(c *cluster) end {
 	got, err := read(tr.Context(), c.redis)

@@ -60,6 +60,7 @@ func inDatabases(text string, numbers ...int) (all []command) {
 
 // The names of kinds that a path refuses.
 const (
+	streams        = "streams with groups"
 	documents      = "JSON"
 	expiringFields = "fields that expire"
 	libraries      = "function libraries"
@@ -75,7 +76,7 @@ var kinds = []kind{
 	{"lists", event.TypeList, lines(0, "RPUSH l:1 a b c"), lines(0, "LPOP l:1|LINSERT l:1 AFTER b x|LPUSH l:2 y y")},
 	{"sets", event.TypeSet, lines(0, "SADD e:1 a b"), lines(0, "SREM e:1 a|SADD e:1 @empty|SADD e:2 1 2")},
 	{"sorted sets", event.TypeZSet, lines(0, "ZADD z:1 1 a 0.1 b"), lines(0, "ZREM z:1 a|ZADD z:1 -inf c|ZADD z:2 1e300 a")},
-	{"streams with groups", event.TypeStream,
+	{streams, event.TypeStream,
 		lines(0, "XADD x:1 1-1 f a|XADD x:1 2-1 f b|XGROUP CREATE x:1 g 0|XREADGROUP GROUP g anna COUNT 2 STREAMS x:1 >"),
 		lines(0, "XADD x:1 3-1 f c|XACK x:1 g 1-1|XREADGROUP GROUP g ben STREAMS x:1 >|XGROUP CREATE x:2 idle $ MKSTREAM")},
 	{documents, event.TypeJSON,

@@ -10,11 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/sink"
-	"github.com/zankv/zankv/cli/test/processes"
 	_ "github.com/zankv/zankv/replay" // registers its sink
 )
 
@@ -47,11 +45,7 @@ const pathsAtOnce = 3
 
 func TestMatrix(t *testing.T) {
 	testkit.NeedsProcess(t)
-	built, err := processes.Build(processes.Race)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &world{Binaries: built, bucket: s3test.Start(t)}
+	w := newWorld(t)
 	var all sync.WaitGroup
 	shared := w.newStory(t, w.cluster(t, "dc-a", 2), kinds)
 	turns := make(chan struct{}, pathsAtOnce)

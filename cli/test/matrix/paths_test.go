@@ -14,11 +14,13 @@ var paths = []path{
 
 	{name: "the syncer, live", run: bySyncer, shares: true},
 	{name: "the syncer, by full sync", run: byFullSync, shares: true},
+	{name: "the syncer, through Kafka", run: throughKafka, shares: true},
 	{name: "a changefeed to another cluster", run: intoCluster, shares: true, schemes: []string{"zankv"}},
 	{name: "switchover", run: bySwitchover},
 	{name: "failover", run: byFailover},
 	{name: "diff and apply", run: byApply, refuses: map[string]string{libraries: "apply writes only keys"}},
-	{name: "loss --replay", run: byLoss, refuses: map[string]string{libraries: "library new"}},
+	{name: "loss --replay", run: byLoss,
+		refuses: map[string]string{streams: `"x:1": it is a stream`, libraries: "library new"}},
 
 	{name: "tail", run: byTail, shares: true, keysOnly: true},
 	{name: "tail --snapshot", run: byTailSnapshot, shares: true, keysOnly: true},

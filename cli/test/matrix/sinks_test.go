@@ -19,7 +19,6 @@ import (
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // The paths that end in lines of JSON.
@@ -75,14 +74,12 @@ func (tr *trip) feed(id, uri string) {
 }
 
 func intoKafka(tr *trip) end {
-	broker, err := processes.StartKafka(tr.Context(), processes.KafkaOptions{Dir: tr.TempDir()})
-	must(tr.T, err)
-	tr.Cleanup(broker.Kill)
-	tr.feed("kafka", "kafka://"+broker.Addr()+"/{namespace}")
+	broker := tr.broker()
+	tr.feed("kafka", "kafka://"+broker+"/{namespace}")
 	return folded(func(lines *bytes.Buffer) error {
 		for _, name := range tr.story.databases() {
 			for _, number := range []string{"0", "1"} {
-				done := tr.try("kcat", "-C", "-e", "-q", "-b", broker.Addr(), "-t", name, "-p", number, "-f", "%s")
+				done := tr.try("kcat", "-C", "-e", "-q", "-b", broker, "-t", name, "-p", number, "-f", "%s")
 				if lines.WriteString(done.Stdout); done.Code != 0 {
 					return done.Err()
 				}

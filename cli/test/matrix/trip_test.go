@@ -25,6 +25,20 @@ const namespace = "default"
 type world struct {
 	processes.Binaries
 	bucket *s3test.Server
+	kafka  func() (*processes.Kafka, error) // starts the broker, once
+}
+
+func newWorld(t *testing.T) *world {
+	built, err := processes.Build(processes.Race)
+	must(t, err)
+	dir := t.TempDir()
+	return &world{Binaries: built, bucket: s3test.Start(t), kafka: sync.OnceValues(func() (*processes.Kafka, error) {
+		broker, err := processes.StartKafka(t.Context(), processes.KafkaOptions{Dir: dir})
+		if err == nil {
+			t.Cleanup(broker.Kill)
+		}
+		return broker, err
+	})}
 }
 
 // cluster is a ZanKV of one node.
@@ -147,6 +161,13 @@ func (tr *trip) source() *cluster {
 
 // target returns a new cluster, with another number of partitions than the source.
 func (tr *trip) target(id string, flags ...string) *cluster { return tr.cluster(tr.T, id, 3, flags...) }
+
+// broker returns the address of the Kafka broker.
+func (tr *trip) broker() string {
+	broker, err := tr.kafka()
+	must(tr.T, err)
+	return broker.Addr()
+}
 
 // change returns when the source has the second phase.
 func (tr *trip) change() {
