@@ -43,6 +43,8 @@ type Options struct {
 	// Network has a host for each node. Everything else runs at its switch. With nil, all are on
 	// 127.0.0.1.
 	Network *Network
+	// Site runs etcd and all nodes, instead of a Network. It may be nil.
+	Site *Site
 	// Drivers is the number of placement drivers.
 	Drivers int
 }
@@ -81,6 +83,9 @@ func address(host string, port int) string { return net.JoinHostPort(host, strco
 func (o *Options) home() string {
 	if o.Network != nil {
 		return Home
+	}
+	if o.Site != nil {
+		return o.Site.Address
 	}
 	return loopback
 }
@@ -139,6 +144,9 @@ func prepare(o Options) (*Cluster, error) {
 	c.Etcd = New("etcd", filepath.Join(o.Dir, "etcd.log"), o.Zankv,
 		"etcd", "--data-dir", filepath.Join(o.Dir, "etcd"), "--host", o.home(), "--client-port", strconv.Itoa(ports[0]))
 	c.Etcd.env = []string{"GORACE=exitcode=0"} // see Alarms
+	if o.Site != nil {
+		c.Etcd.Wrapper = o.Site.Wrapper
+	}
 	for range o.Nodes {
 		if _, err := c.AddNode(); err != nil {
 			return nil, err
@@ -171,6 +179,8 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	conf.BroadcastAddr, conf.DataDir = loopback, filepath.Join(o.Dir, name)
 	if o.Network != nil {
 		conf.BroadcastAddr, conf.Allow = o.Network.hosts[i].address, config.Addresses{Subnet}
+	} else if o.Site != nil {
+		conf.BroadcastAddr, conf.Allow = o.Site.Address, config.Addresses{Subnet}
 	}
 	conf.RedisPort, conf.HTTPPort, conf.GRPCPort, conf.LocalRaftAddr = ports[0], ports[1], ports[2], address(conf.BroadcastAddr, ports[3])
 	conf.NamespacePorts, conf.ClusterPorts = map[string]int{}, map[string]int{}
@@ -190,6 +200,8 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 		p.Wrapper = o.Wrap(i)
 	} else if o.Network != nil {
 		p.Wrapper = o.Network.hosts[i].wrapper()
+	} else if o.Site != nil {
+		p.Wrapper = o.Site.Wrapper
 	}
 	if o.Env != nil {
 		p.env = o.Env(i)

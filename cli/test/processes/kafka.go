@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,8 @@ type KafkaOptions struct {
 	// Proxy is the proxy that clients are told to connect to; nil means the broker itself. The
 	// caller must close it.
 	Proxy *Proxy
+	// Host is the address at which it serves clients, such as Home; 127.0.0.1 if empty.
+	Host string
 	// LongLived lets the broker's JVM compile as in production, which makes the start slower. It is
 	// for benchmarks.
 	LongLived bool
@@ -65,13 +68,14 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 	}
 	k := &Kafka{KafkaOptions: o, port: ports[0], internal: ports[1]}
 	if o.Proxy != nil {
-		o.Proxy.To(local(k.port))
-		o.Properties = maps.Clone(o.Properties)
-		if o.Properties == nil {
-			o.Properties = map[string]string{}
-		}
-		o.Properties["advertised.listeners"] = fmt.Sprintf("CLIENT://%s,INTERNAL://%s", o.Proxy.Addr(), local(k.internal))
+		o.Proxy.To(k.listener())
 	}
+	const listeners = "CLIENT://%s,INTERNAL://%s"
+	o.Properties = map[string]string{
+		"listeners":            fmt.Sprintf(listeners+",CONTROLLER://%s", k.listener(), local(k.internal), local(ports[2])),
+		"advertised.listeners": fmt.Sprintf(listeners, k.Addr(), local(k.internal)),
+	}
+	maps.Copy(o.Properties, k.Properties)
 	args, err := o.prepare()
 	if err != nil {
 		return nil, err
@@ -133,8 +137,10 @@ func (k *Kafka) Addr() string {
 	if k.Proxy != nil {
 		return k.Proxy.Addr()
 	}
-	return local(k.port)
+	return k.listener()
 }
+
+func (k *Kafka) listener() string { return address(cmp.Or(k.Host, loopback), k.port) }
 
 // Start starts the broker, and returns when it serves. That takes about 2 s in a new folder, and 4
 // s after Kill, because the controller first waits for the old session to end.

@@ -67,7 +67,7 @@ func (t *Tallies) client(ctx context.Context, id int) {
 	s := &session{Workload: t.Workload, rng: rand.New(rand.NewPCG(t.Seed, uint64(2000+id))), id: id, node: id}
 	s.connect()
 	defer func() { s.client.Close() }()
-	for n := 0; ctx.Err() == nil; n++ {
+	for n := 0; t.goesOn(ctx); n++ {
 		tallyOps[s.rng.IntN(len(tallyOps))](t, s, n)
 	}
 }
