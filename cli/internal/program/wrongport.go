@@ -66,17 +66,15 @@ func identify(ctx context.Context, address string, drivers bool) cause {
 }
 
 func identifyHTTP(ctx context.Context, address string, drivers bool) string {
-	client := direct.HTTP(1, nil)
-	defer client.CloseIdleConnections()
 	var answer struct {
 		NodeID uint64 `json:"node_id"`
 		GRPC   int    `json:"grpc_port"` // nodes of earlier versions don't tell it
 		Etcd   string `json:"etcdserver"`
 	}
-	if !get(ctx, client, address, "/info", &answer) {
+	if !get(ctx, address, "/info", &answer) {
 		return "" // no HTTP
 	}
-	switch get(ctx, client, address, "/version", &answer); {
+	switch get(ctx, address, "/version", &answer); {
 	case answer.GRPC != 0:
 		return fmt.Sprintf("the HTTP port of a node: its gRPC port is %d", answer.GRPC)
 	case answer.NodeID != 0:
@@ -110,13 +108,23 @@ func isRedis(ctx context.Context, address string) (bool, error) {
 	return err == nil && (first == '+' || first == '-'), nil
 }
 
-// get reports whether the address speaks HTTP, and reads what it can of the answer.
-func get(ctx context.Context, client *http.Client, address, path string, answer any) bool {
+// get reports whether the address speaks HTTP, and reads what it can of the answer. It uses no
+// http.Client, which prints a line if the server speaks first, as a gRPC port does.
+func get(ctx context.Context, address, path string, answer any) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
 		return false
 	}
-	resp, err := client.Do(req)
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if req.Write(conn) != nil {
+		return false
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 1<<20)), req)
 	if err != nil {
 		return false
 	}
