@@ -248,6 +248,19 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 	return nil
 }
 
+// Rebuild kills the cluster, removes all its data, and starts it empty at the same addresses.
+func (c *Cluster) Rebuild(ctx context.Context) error {
+	c.Kill()
+	err := os.RemoveAll(filepath.Join(c.Dir, "etcd"))
+	for _, n := range c.Nodes {
+		err = errors.Join(err, os.RemoveAll(n.Config.DataDir))
+	}
+	if err != nil {
+		return fmt.Errorf("processes: %w", err)
+	}
+	return c.bringUp(ctx)
+}
+
 // CreateNamespace runs zankv namespace create with more flags, and returns its output.
 func (c *Cluster) CreateNamespace(ctx context.Context, name string, flags ...string) (string, error) {
 	args := append([]string{"namespace", "create", "--etcd", "http://" + c.etcd, "--cluster-id", c.ClusterID,

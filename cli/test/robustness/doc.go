@@ -35,6 +35,8 @@
 //	switch.go       zankv-repair's commands as processes, and B's expected content by A's log
 //	feedread.go     feeds from their beginning to their end
 //
+// TestThroughKafka uses the same checks for clusters that have no route to each other.
+//
 // Placement is checked by scenes of a cluster's life, each with real networks that can be cut:
 //
 //	scenes.go  nodes that join, leave, die and lose their connections under load

@@ -19,6 +19,8 @@ import (
 type Tallies struct {
 	*Workload
 	Clients int
+	// started counts the clients of all runs. Their numbers keep tokens and members apart.
+	started int
 
 	mu struct {
 		sync.Mutex
@@ -54,11 +56,13 @@ func NewTallies(w *Workload, clients int) *Tallies {
 	return t
 }
 
-// Run runs the clients until ctx is done.
+// Run runs the clients until ctx is done. It may be called again after it has returned.
 func (t *Tallies) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for i := range t.Clients {
-		wg.Go(func() { t.client(ctx, i) })
+	for range t.Clients {
+		id := t.started
+		t.started++
+		wg.Go(func() { t.client(ctx, id) })
 	}
 	wg.Wait()
 }
