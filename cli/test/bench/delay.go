@@ -33,7 +33,9 @@ func (f *changefeeds) delay(ctx context.Context) (s Samples, err error) {
 			return errors.Join(err, d.end(ctx))
 		}
 		p := &paced{targets: targets, perSecond: float64(perSecond) / 2}
-		took, err := p.run(ctx, d, int(p.perSecond*f.o.Each.Seconds()))
+		took, err := p.run(ctx, f.o.Each, func(ctx context.Context, begin func()) error {
+			return d.read(ctx, p.consumer(begin))
+		})
 		if err == nil {
 			s = Samples{"changefeed.delay.p50ms": ms(took[len(took)/2]), "changefeed.delay.p99ms": ms(took[len(took)*99/100])}
 		}
@@ -51,12 +53,17 @@ type paced struct {
 	targets   []target
 	perSecond float64
 	began     time.Time
-	// When each key was acknowledged, and when its record came. Each element has one writer.
+	// When each key was acknowledged, and when it was seen. Each element has one writer.
 	acked, seen []time.Duration
 }
 
-// run writes n keys. It returns the delays of their records in ascending order.
-func (p *paced) run(ctx context.Context, d *delivery, n int) ([]time.Duration, error) {
+// watchKeys waits for the keys of a paced load, and notes in seen when they came. It may leave out
+// keys. It calls begin when it is ready for the first one.
+type watchKeys func(ctx context.Context, begin func()) error
+
+// run writes keys for a time. It returns the delays of those that were seen, in ascending order.
+func (p *paced) run(ctx context.Context, during time.Duration, watch watchKeys) ([]time.Duration, error) {
+	n := max(1, int(p.perSecond*during.Seconds()))
 	p.acked, p.seen = make([]time.Duration, n), make([]time.Duration, n)
 	group, ctx := errgroup.WithContext(ctx)
 	begin := func() {
@@ -65,13 +72,15 @@ func (p *paced) run(ctx context.Context, d *delivery, n int) ([]time.Duration, e
 			group.Go(func() error { return p.write(ctx, client) })
 		}
 	}
-	group.Go(func() error { return d.read(ctx, p.consumer(begin)) })
+	group.Go(func() error { return watch(ctx, begin) })
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	took := make([]time.Duration, n)
-	for i := range took {
-		took[i] = max(p.seen[i]-p.acked[i], 0) // the record may overtake the reply
+	var took []time.Duration
+	for i, seen := range p.seen {
+		if seen > 0 {
+			took = append(took, max(seen-p.acked[i], 0)) // the change may overtake the reply
+		}
 	}
 	slices.Sort(took)
 	return took, nil
@@ -98,9 +107,17 @@ func (p *paced) consumer(begin func()) func(*kafkabench.Record) bool {
 	}
 }
 
+// due returns the time at which to write a key.
+func (p *paced) due(i int) time.Time {
+	return p.began.Add(time.Duration(float64(i) / p.perSecond * float64(time.Second)))
+}
+
+// targetOf returns the target of a key.
+func (p *paced) targetOf(i int) target { return p.targets[i%pacedClients%len(p.targets)] }
+
 // write is one of the clients. It writes every key whose turn it is, and waits for the reply.
 func (p *paced) write(ctx context.Context, client int) error {
-	t := p.targets[client%len(p.targets)]
+	t := p.targetOf(client)
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(t.port)))
 	if err != nil {
@@ -110,8 +127,7 @@ func (p *paced) write(ctx context.Context, client int) error {
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	in := bufio.NewReader(c)
 	for i := client; i < len(p.acked); i += pacedClients {
-		due := p.began.Add(time.Duration(float64(i) / p.perSecond * float64(time.Second)))
-		if err := wait.For(ctx, time.Until(due)); err != nil {
+		if err := wait.For(ctx, time.Until(p.due(i))); err != nil {
 			return err
 		}
 		key := t.name(i)

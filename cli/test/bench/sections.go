@@ -25,7 +25,9 @@ const (
 	turnDelivery = 115
 	turnLoop     = 116
 	turnFcall    = 117
-	turnTypes    = 118 // and one more for each further command
+	turnSync     = 118
+	turnFullSync = 119
+	turnTypes    = 120 // and one more for each further command
 )
 
 // diskName is the section that always runs, because figures of writes mean nothing without the
@@ -82,6 +84,8 @@ func allSections(o *Options) []Section {
 		kafkaSection(broker),
 		changefeedSection(o, three, broker),
 		snapshotSection(o, broker),
+		syncSection(o, broker),
+		fullSyncSection(o, broker),
 		backupSection(o),
 		switchSection(o),
 		stopSection(o),
