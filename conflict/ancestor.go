@@ -1,6 +1,10 @@
 package conflict
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"time"
+
+	"github.com/zankv/zankv/cdc/event"
+)
 
 // Takeover applies another cluster's snapshot to this cluster, key by key, from its rows
 // (cluster/store, FullRows). Decide handles changes, but a snapshot has states, which don't say
@@ -157,11 +161,11 @@ func (t *Takeover) behind(v event.Version) bool { return t.Told && t.had(v) }
 
 // forgotten reports whether a missing key must have been deleted here, with a tombstone that the
 // watermark has removed. That is so if all changes that its writers made up to then have come here.
-// The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key. A key with an
-// expiry doesn't count, because it may have expired.
+// The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key. A key that may
+// have expired doesn't count.
 func (t *Takeover) forgotten() bool {
 	st, head := t.st, &t.head
-	if st.Exists || head.Type == event.TypeNone || head.ExpireAt != 0 || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
+	if st.Exists || head.Type == event.TypeNone || t.mayHaveExpired() || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
 		return false
 	}
 	for _, v := range [...]event.Version{head.Version, head.Floor, authored(head.ExpiryVersion)} {
@@ -173,6 +177,12 @@ func (t *Takeover) forgotten() bool {
 		}
 	}
 	return true
+}
+
+// mayHaveExpired reports whether the snapshot's key may have been removed here because it expired.
+// That happens only when the watermark is past the expiry.
+func (t *Takeover) mayHaveExpired() bool {
+	return t.head.ExpireAt != 0 && t.head.ExpireAt <= t.Env.Watermark/int64(time.Millisecond)
 }
 
 // Found has the findings about a key that GoOn needs to continue it. The numbers are on disk: never
@@ -267,6 +277,9 @@ func (t *Takeover) decideHead() {
 	t.floor = t.Env.later(head.Floor, t.concurrentFloor)
 	t.expireAt, t.expiryVersion = head.ExpireAt, head.ExpiryVersion
 	own := t.concurrent(st.ExpiryVersion, head.ExpiryVersion)
+	if t.madeAfterExpiry() {
+		t.expireAt, t.expiryVersion = st.ExpireAt, st.ExpiryVersion
+	}
 	if own.IsZero() {
 		return
 	}
@@ -278,6 +291,13 @@ func (t *Takeover) decideHead() {
 	if head.Type != event.TypeNone && !authored(head.ExpiryVersion).IsZero() && st.ExpireAt != head.ExpireAt && !t.behind(head.ExpiryVersion) {
 		t.note(o, event.Mutation{Op: event.OpExpireAt, Type: head.Type, Version: head.ExpiryVersion, ExpireAt: head.ExpireAt}, nil)
 	}
+}
+
+// madeAfterExpiry reports whether the stored key was made from nothing, unknown to the snapshot,
+// after the snapshot's expiry was here. A forgotten removal has ended that expiry (see ended).
+func (t *Takeover) madeAfterExpiry() bool {
+	bound, expiry := t.st.ExpiryVersion, t.head.ExpiryVersion
+	return bound.Cluster == 0 && bound.Time > expiry.Time && !t.concurrent(t.st.Version, t.head.Version).IsZero()
 }
 
 // textMeetsCollection reports whether a bitmap is stored here, and the snapshot has or had a

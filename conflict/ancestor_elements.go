@@ -258,7 +258,7 @@ func (t *Takeover) removedHere(here *Element, version event.Version) bool {
 		return false
 	}
 	expiry := authored(t.head.ExpiryVersion)
-	return t.st.Exists || t.head.ExpireAt == 0 && (expiry.IsZero() || t.had(expiry)) // else the key may have expired here
+	return t.st.Exists || !t.mayHaveExpired() && (expiry.IsZero() || t.had(expiry)) // else the key may have expired here
 }
 
 // staying extends a bitmap for a segment that stays or is written. The key's version is already at

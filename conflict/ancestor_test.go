@@ -450,7 +450,8 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 		"it was here":            {version: 50, watermark: 100, known: 60},
 		"it never came":          {version: 50, watermark: 100, known: 40, comes: true},
 		"a tombstone would tell": {version: 50, watermark: 40, known: 60, comes: true},
-		"it may have expired":    {version: 50, watermark: 100, known: 60, expireAt: 7, comes: true},
+		"it may have expired":    {version: 50, watermark: 8e6, known: 60, expireAt: 7, comes: true},
+		"it can't have expired":  {version: 50, watermark: 6e6, known: 60, expireAt: 7},
 	} {
 		row := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: []byte("k"), Version: a(c.version), Floor: a(c.version), ExpiryVersion: a(c.version), ExpireAt: c.expireAt, Value: []byte("v")}
 		take := &Takeover{

@@ -92,19 +92,22 @@ func TestOnlyHereEnds(t *testing.T) {
 func TestReturnWithIncomingLinkFirst(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newShape(t, "ab ba ac")
-		s.do("a", everyKind)
+		s.do("a", everyKind+", set lease 1 ex 999999, hset anew f 1, expire anew 999999")
 		s.pass(2, "")
 		s.forget("a", "b")
 		s.forget("b", "a")
 		s.forget("a", "c")
 		s.links = nil
-		s.do("a", everyChange)
+		s.do("a", everyChange+", del lease, del anew")
 		s.clock.advance(2 * time.Hour)
 		s.pass(2, "a")
+		s.do("a", "hset anew g 1")
 		s.link("ba")
 		s.link("ab")
 		s.pass(3, "")
 		expect(t, "removed content", s.do("a", "exists gone")+s.do("a", "hexists h g"), ":0\r\n:0\r\n")
+		expect(t, "a removed key with an expiry", s.do("a", "exists lease"), ":0\r\n")
+		expect(t, "the expiry of a key that was made again", s.do("a", "ttl anew"), ":-1\r\n")
 		s.agree("ab")
 		if got := s.status("a").Diverged; got != 0 {
 			t.Errorf("%d keys have diverged", got)
