@@ -98,7 +98,7 @@ func (t *Takeover) bitsOverList(m *event.Mutation) (ok bool) {
 		t.floor = t.Env.later(t.floor, t.concurrentFloor)
 		t.drop()
 		return true
-	case t.behind(head.Version), st.MadeAt > head.Version.Time:
+	case t.behind(head.Version), t.ahead(st.Version, head.Version), st.MadeAt > head.Version.Time:
 		t.passElements(m)
 	default:
 		t.diverge(NotPrev, *m)

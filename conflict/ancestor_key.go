@@ -156,6 +156,8 @@ func (t *Takeover) text(m *event.Mutation) {
 	case st.Exists && st.Type.OneValue() && st.Version == m.Version:
 	case !own.IsZero() && t.behind(m.Version):
 		t.passText(m)
+	case t.ahead(own, m.Version):
+		t.ignoreText(m)
 	case st.Exists && st.Type.Undivided() && t.Env.Compare(m.Version, own) < 0:
 		if st.MadeAt <= m.Version.Time {
 			t.diverge(NotPrev, *m)
@@ -234,7 +236,11 @@ func (t *Takeover) beatsList(m *event.Mutation, own event.Version) bool {
 	text := st.Exists && isText(st.Type)
 	o := Outcome{Register: RegisterKey, Rule: RuleTimestamp, Stored: own}
 	switch replaced := t.concurrentFloor; {
-	case t.behind(head.Version):
+	case t.behind(head.Version), t.ahead(own, head.Version):
+		if !t.behind(head.Version) {
+			o.Action, o.Reason = Ignore, Older
+			t.note(o, *m, nil)
+		}
 		if st.Exists && single(st.Type) {
 			t.keepContent()
 		}
