@@ -113,7 +113,9 @@ func TestScriptWithoutEffect(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(o *Options) { o.MaxEventBytes = 4000 })
 		m := c.leader()
-		const endless = "redis.call('set', KEYS[1], 1) local s = 'x' while true do s = s .. s end"
+		// It goes from 6 MB to 312 MB in one step. On a busy machine, filling the memory could take
+		// longer than a script may run.
+		endless := "redis.call('set', KEYS[1], 1) local s = 'x' while true do s = s" + strings.Repeat(" .. s", 49) + " end"
 		if got := m.run(eval(endless, "a")); !strings.HasSuffix(got, script.ErrLimit.Error()+"\r\n") {
 			t.Errorf("endless: %q", got)
 		}
