@@ -55,8 +55,7 @@ func (r *decider) overtaken(o *Outcome) bool {
 	if r.st.Exists && o.Register != RegisterElement || !r.st.Diverged.IsZero() {
 		return false
 	}
-	return o.Prev.Time > max(o.Stored.Time, r.env.Watermark) &&
-		(r.env.has(o.Prev) || r.env.oneWriter(o.Prev, r.m.Version))
+	return o.Prev.Time > max(o.Stored.Time, r.env.Watermark) && r.env.has(o.Prev)
 }
 
 func noConflict(o *Outcome) {
