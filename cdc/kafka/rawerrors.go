@@ -61,7 +61,7 @@ func (c *RawClient) explain(err error, format string, args ...any) error {
 	if errors.As(err, &already) {
 		return already
 	}
-	kind, remedy := c.remedy(err)
+	remedy, kind := c.remedy(err)
 	if errors.Is(err, context.Canceled) {
 		kind = context.Canceled
 	}
@@ -82,51 +82,51 @@ func (c *RawClient) explain(err error, format string, args ...any) error {
 		What: p.What + ": " + strings.TrimSuffix(text, ".")}}
 }
 
-// remedy returns the kind of a request's error, and what to do about it.
-func (c *RawClient) remedy(err error) (kind error, remedy string) {
+// remedy returns what to do about a request's error, and the error's kind.
+func (c *RawClient) remedy(err error) (remedy string, kind error) {
 	var auth *authError
 	var untrusted *tls.CertificateVerificationError
 	var refused kafkago.Error
 	errors.As(err, &refused)
 	switch {
 	case errors.Is(err, errOffset):
-		return ErrOutOfRange, "if the records have expired, raise the topic's retention.ms and retention.bytes"
+		return "if the records have expired, raise the topic's retention.ms and retention.bytes", ErrOutOfRange
 	case refused == kafkago.TopicAuthorizationFailed || refused == kafkago.ClusterAuthorizationFailed:
-		return ErrRefused, remedyRights
+		return remedyRights, ErrRefused
 	case refused == kafkago.MessageSizeTooLarge || refused == kafkago.RecordListTooLarge:
-		return nil, "raise the topic's max.message.bytes, or lower max-message-bytes in the URI"
+		return "raise the topic's max.message.bytes, or lower max-message-bytes in the URI", nil
 	case refused == kafkago.InvalidReplicationFactor:
-		return ErrRefused, "set replication in the URI to at most the number of brokers"
+		return "set replication in the URI to at most the number of brokers", ErrRefused
 	case refused == kafkago.InvalidConfiguration:
-		return ErrRefused, "correct the topic-config options in the URI"
+		return "correct the topic-config options in the URI", ErrRefused
 	case refused == kafkago.PolicyViolation || refused == kafkago.InvalidPartitionNumber ||
 		refused == kafkago.InvalidTopic:
-		return ErrRefused, "create the topic by hand as the brokers require, or name another one"
+		return "create the topic by hand as the brokers require, or name another one", ErrRefused
 	case refused == kafkago.InvalidTimestamp:
-		return ErrRefused, "correct this machine's clock, or set the topic's message.timestamp.type=LogAppendTime"
+		return "correct this machine's clock, or set the topic's message.timestamp.type=LogAppendTime", ErrRefused
 	case errors.As(err, &untrusted):
-		return ErrRefused, "name the brokers' certificate authority with ca=FILE, and check server-name"
+		return "name the brokers' certificate authority with ca=FILE, and check server-name", ErrRefused
 	case errors.As(err, &auth) && refused != 0:
-		return ErrRefused, "check sasl, user and the password against the settings of the brokers' listener"
+		return "check sasl, user and the password against the settings of the brokers' listener", ErrRefused
 	case errors.Is(err, errNotKafka):
-		return ErrRefused, "correct the address or the option tls in the URI"
+		return "correct the address or the option tls in the URI", ErrRefused
 	case auth != nil && !answerOverdue(err) || !c.reached.Load() && (wasClosed(err) || tlsAlert(err)):
 		if !c.reached.Load() {
 			kind = ErrRefused
 		}
-		return kind, "check that tls, cert, key, sasl and the password fit the brokers' listener"
+		return "check that tls, cert, key, sasl and the password fit the brokers' listener", kind
 	case errors.Is(err, errCorrupt):
-		return ErrRefused, "compare the topic's replicas, and delete the topic if none is intact"
+		return "compare the topic's replicas, and delete the topic if none is intact", ErrRefused
 	}
 	switch judge(err).code {
 	case changefeed.CodeBrokerSlow:
-		return nil, "look at the brokers' load and disks, and at the network"
+		return "look at the brokers' load and disks, and at the network", nil
 	case changefeed.CodeBrokerStorage:
-		return nil, "free the brokers' disks, and bring replicas back until min.insync.replicas are in sync"
+		return "free the brokers' disks, and bring replicas back until min.insync.replicas are in sync", nil
 	case changefeed.CodeFenced, changefeed.CodeInternal:
-		return nil, "if this repeats, look at the broker's log"
+		return "if this repeats, look at the broker's log", nil
 	}
-	return nil, "check that the brokers run and that this machine reaches their advertised.listeners"
+	return "check that the brokers run and that this machine reaches their advertised.listeners", nil
 }
 
 // brokenHandshake reports whether the connection failed during TLS or SASL, without a refusal.
