@@ -33,18 +33,22 @@ type value struct {
 }
 
 func (v *value) add(words ...any) {
-	v.parts = append(v.parts, fmt.Sprintf("%q", fmt.Sprintln(words...)))
+	v.parts = append(v.parts, fmt.Sprintf("%q", short(fmt.Sprintln(words...))))
+}
+
+// short replaces a long text by its digest.
+func short(text string) string {
+	if len(text) <= 500 {
+		return text
+	}
+	return fmt.Sprintf("%d bytes, SHA-256 %x", len(text), sha256.Sum256([]byte(text)))
 }
 
 func (v *value) String() string {
 	if v.kind != "list" {
 		slices.Sort(v.parts)
 	}
-	text := strings.Join(v.parts, " ")
-	if len(text) > 500 {
-		text = fmt.Sprintf("%d bytes, SHA-256 %x", len(text), sha256.Sum256([]byte(text)))
-	}
-	return fmt.Sprintf("%s %s, expires at %d", v.kind, text, v.expireAt)
+	return fmt.Sprintf("%s %s, expires at %d", v.kind, short(strings.Join(v.parts, " ")), v.expireAt)
 }
 
 // differences describes how the items of a kind differ.

@@ -38,9 +38,10 @@ func lines(db int, text string) (all []command) {
 	return all
 }
 
+// special has the words that lines can't spell. The large ones exceed a message of most sinks, 1 MiB.
 var special = map[string]string{
 	"empty": "", "binary": "\xff\x00\r\n:\xfe", "binary2": "t:\x00\x80", "long": "long:" + strings.Repeat("k", 20<<10),
-	"large": strings.Repeat("0123456789abcde\xff", 1<<17), "larger": strings.Repeat("0123456789abcdef", 1<<17) + "!",
+	"large": strings.Repeat("0123456789abcde\xff", 70_000), "larger": strings.Repeat("0123456789abcdef", 70_000) + "!",
 	"library": library("kept", 1), "replaced": library("kept", 2), "gone": library("gone", 3), "new": library("new", 4),
 }
 

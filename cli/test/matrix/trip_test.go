@@ -26,6 +26,8 @@ type world struct {
 	processes.Binaries
 	bucket *s3test.Server
 	kafka  func() (*processes.Kafka, error) // starts the broker, once
+
+	checking sync.Mutex // held during a check of await
 }
 
 func newWorld(t *testing.T) *world {
@@ -201,10 +203,15 @@ func (tr *trip) reaches(far end, want content) {
 	})
 }
 
-// await is testkit.Await for an expensive check.
+// await is testkit.Await for an expensive check. The checks of all paths take turns, or together they
+// would leave no CPU time to the work that they wait for.
 func (tr *trip) await(what string, check func() error) {
 	tr.Helper()
-	ask := processes.Sparingly(func(context.Context) error { return check() })
+	ask := processes.Sparingly(func(context.Context) error {
+		tr.checking.Lock()
+		defer tr.checking.Unlock()
+		return check()
+	})
 	testkit.Await(tr, what, func() error { return ask(tr.Context()) })
 }
 
