@@ -64,9 +64,12 @@ Examples:
       zankv-cdc changefeed list --nodes 10.0.0.1:12382
       zankv-cdc changefeed pause --nodes 10.0.0.1:12382 -c sync-default-to-dc-b`
 
-// beside is the memory that a process may use in addition to its budget for changes. When the
-// process approaches the sum of both, the garbage collector runs more often.
-const beside = 40 << 20
+// heapLimit returns the size at which the garbage collector runs more often. Small changes fill
+// half of the budget, and without a limit their garbage would fill the other half and more.
+func heapLimit(budget int64) int64 {
+	const program = 40 << 20 // about the size of the code, and of the heap without changes
+	return max(budget-program, budget/2+program)
+}
 
 // reachWithin is the time within which both clusters must answer at the start.
 const reachWithin = 30 * time.Second
@@ -122,7 +125,7 @@ func runSync(c *cli.Context) error {
 	screen := &screen{w: c.App.ErrWriter, live: term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")}
 	options.Logger, options.Version = syncLogger(c, screen), version
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(cmp.Or(options.MemoryBytes, worker.DefaultBudget) + beside)
+		debug.SetMemoryLimit(heapLimit(cmp.Or(options.MemoryBytes, worker.DefaultBudget)))
 	}
 	profiles.serve(options.Logger, http.DefaultServeMux)
 	return carry(c, options, figures, screen)
