@@ -121,6 +121,7 @@ func TestServer(t *testing.T) {
 	for line, want := range map[string]string{
 		"placedriver --cluster-id a --http-address 127.0.0.1:18001": "cluster_leadership_addresses is missing",
 		"placedriver --config /nowhere/pd.json":                     "no such file",
+		"placedriver --log-level loud":                              `--log-level: got "loud"`,
 		"placedriver nonsense":                                      `no command "nonsense"`,
 	} {
 		if code, _, stderr := run(t, line); code != 2 || !strings.Contains(stderr, want) {

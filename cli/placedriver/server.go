@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -34,6 +35,7 @@ func serverFlags() []cli.Flag {
 		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true, Usage: "move healthy replicas for balance, in a cluster that starts for the first time"},
 		&cli.StringFlag{Name: "balance-interval", Usage: "first and last `HOUR,HOUR` of the day for that (default 2,4)"},
 		&cli.StringFlag{Name: "learner-role", Usage: "place only the learners of this `ROLE`: role_log_syncer for nodes that send changes to another cluster"},
+		&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
 		&cli.StringFlag{Name: "etcd-password-file", Usage: "`FILE` with the user's password on its first line (default: the environment variable " + meta.PasswordEnv + ")"},
 		&cli.StringFlag{Name: "etcd-ca-file", Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate (default: the system's)"},
@@ -72,6 +74,11 @@ func settings(c *cli.Context) (*config.Config, error) {
 	if c.IsSet("auto-balance-and-migrate") {
 		conf.AutoBalance = c.Bool("auto-balance-and-migrate")
 	}
+	if c.IsSet("log-level") {
+		if err := conf.LogLevel.Set(c.String("log-level")); err != nil {
+			return nil, fmt.Errorf("--log-level: %w", err)
+		}
+	}
 	return conf, conf.Validate()
 }
 
@@ -95,7 +102,8 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, nil))
+	level := conf.LogLevel.Var()
+	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
 	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, DriverRole: conf.LearnerRole, Logger: log})
 	if err != nil {
 		return err
@@ -107,7 +115,7 @@ func serve(c *cli.Context) (err error) {
 	}
 	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", version)
 	return placedriver.New(placedriver.Options{
-		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log,
+		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
 		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
 	}).Run(c.Context)
 }

@@ -30,7 +30,7 @@ func metadataFlags() []cli.Flag {
 // returns that error at once. If etcd can't be reached, f has to wait for it.
 func withMetadata(c *cli.Context, f func(context.Context, *etcdmeta.Store) error) (err error) {
 	store, err := etcdmeta.Open(etcdmeta.Options{
-		Endpoints: strings.Split(c.String("etcd"), ","), ClusterID: c.String("cluster-id"), Logger: logger(),
+		Endpoints: strings.Split(c.String("etcd"), ","), ClusterID: c.String("cluster-id"), Logger: logger(nil),
 		Access: meta.Access{
 			User: c.String("etcd-user"), PasswordFile: c.String("etcd-password-file"),
 			CAFile: c.String("etcd-ca-file"), CertFile: c.String("etcd-cert-file"), KeyFile: c.String("etcd-key-file"),

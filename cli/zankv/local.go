@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cluster/local"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -46,6 +47,7 @@ Examples:
 			&cli.IntFlag{Name: "namespace-port", Value: 16379, Usage: "Redis `PORT` for namespace default only; 0: none"},
 			&cli.IntFlag{Name: "cluster-port", Value: 17379, Usage: "Redis Cluster `PORT` of namespace default; 0: none"},
 			&cli.IntFlag{Name: "driver-port", Value: 18001, Usage: "HTTP `PORT` of the placement driver; 0: none. If it is taken, another one is used"},
+			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 			&cli.StringFlag{Name: "pprof", Usage: "serve Go's pprof profiles on this `ADDRESS`"},
 		},
 		Action: runLocal,
@@ -63,6 +65,10 @@ func runLocal(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	level, err := logLevel(c, loglevel.Level(0))
+	if err != nil {
+		return err
+	}
 	cluster, err := local.Start(c.Context, local.Options{
 		ClusterID: c.String("cluster-id"), DataDir: c.String("data-dir"),
 		Nodes: c.Int("nodes"), Partitions: c.Int("partitions"), Replicas: c.Int("replicas"),
@@ -70,7 +76,7 @@ func runLocal(c *cli.Context) error {
 		RaftPort: c.Int("raft-port"), NamespacePort: c.Int("namespace-port"), ClusterPort: c.Int("cluster-port"), DriverPort: c.Int("driver-port"),
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
-		ClockOffset: offset, Version: version, Logger: logger(),
+		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
 	})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/cluster/loglevel"
 )
 
 // version is set by the build.
@@ -68,6 +69,7 @@ To try ZanKV out, start a whole cluster in one process:
    zankv local`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "run a data node with the settings in this JSON `FILE`"},
+			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the whole cluster was down, until POST /synceronly?enable=false"},
 		},
 		Action:          runNode,

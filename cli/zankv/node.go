@@ -19,14 +19,25 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/partition"
 	_ "github.com/zankv/zankv/replay"          // the sink zankv://
 	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka
 )
 
-func logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelInfo}))
+func logger(level slog.Leveler) *slog.Logger {
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+}
+
+// logLevel returns the level of --log-level, or else the configured one.
+func logLevel(c *cli.Context, level loglevel.Level) (*slog.LevelVar, error) {
+	if c.IsSet("log-level") {
+		if err := level.Set(c.String("log-level")); err != nil {
+			return nil, fmt.Errorf("--log-level: %w", err)
+		}
+	}
+	return level.Var(), nil
 }
 
 // servePprof serves Go's pprof profiles on addr. If addr is empty, it does nothing.
@@ -70,7 +81,11 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log := logger()
+	level, err := logLevel(c, conf.LogLevel)
+	if err != nil {
+		return err
+	}
+	log := logger(level)
 	defer limitStop(c.Context, log, time.Duration(conf.StopSeconds)*time.Second)()
 	store, err := etcdmeta.Open(etcdmeta.Options{
 		Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, Logger: log,
@@ -103,7 +118,7 @@ func runNode(c *cli.Context) (err error) {
 	known := sink.All(sink.Options{Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log})
 	node, err := datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
-		Listeners: listeners, Meta: store, Logger: log, EngineName: rocks.Library(), OpenEngine: opener(shared, conf),
+		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared, conf),
 		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes),
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/raft/v3"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -35,6 +36,8 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
 	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)
 	mux.HandleFunc("POST /rsynclimit", n.snapshotLimit)
+	mux.Handle("GET /loglevel", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))
+	mux.Handle("POST /loglevel/set", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))
 	mux.HandleFunc("GET /namespaces/lost", n.lostNamespaces)
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
 	mux.Handle("GET /metrics", n.metrics())

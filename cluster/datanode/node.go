@@ -54,6 +54,8 @@ type Options struct {
 	OpenEngine func(dir string) (engine.Engine, error)
 	EngineName string
 	Logger     *slog.Logger
+	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
+	LogLevel *slog.LevelVar
 
 	Tick          time.Duration
 	ElectionTicks int

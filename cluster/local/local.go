@@ -68,6 +68,7 @@ type Options struct {
 	ReplayMemoryBytes                   int64                 // per node; 0: 256 MiB
 	ClockOffset                         time.Duration         // for tests: see datanode.Options
 	SyncerOnly, StartClosed             bool                  // see datanode.Options
+	LogLevel                            *slog.LevelVar        // see datanode.Options
 }
 
 // Cluster is a running cluster.
@@ -141,7 +142,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 	driver := placedriver.New(placedriver.Options{
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: "127.0.0.1", HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
-		Window: placedriver.Window{From: 0, To: 23},
+		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil
@@ -176,7 +177,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(), RowCacheBytes: c.opts.RowCacheBytes,
 		Replication: c.opts.Replication, ReplayMemoryBytes: c.opts.ReplayMemoryBytes, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
-		NodesInProcess: c.opts.Nodes,
+		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 			MemoryBytes: c.opts.ChangefeedMemoryBytes,

@@ -31,6 +31,8 @@ type Options struct {
 	// processes. Everybody may ask.
 	Allow  []netip.Prefix
 	Logger *slog.Logger
+	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
+	LogLevel *slog.LevelVar
 	// Balance and Window are the settings of a cluster that never had an elected driver.
 	Balance bool
 	Window  Window

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placement"
 )
@@ -33,6 +34,8 @@ func (d *Driver) routes() http.Handler {
 	} {
 		mux.HandleFunc(pattern, answered(answer))
 	}
+	mux.Handle("GET /loglevel", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
+	mux.Handle("POST /loglevel/set", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	d.learnerRoutes(mux)
 	for pattern, change := range map[string]func(*leader, *http.Request) (any, error){
 		"POST /cluster/balance":                 (*leader).setBalance,

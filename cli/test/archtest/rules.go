@@ -44,6 +44,7 @@ var rows = [][]string{
 	{"cluster/command/rdb", "cluster/keyevent"},
 	{"cluster/command/jsondoc"},
 	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
+	{"cluster/loglevel"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the

@@ -21,6 +21,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -55,6 +56,8 @@ type Config struct {
 	// LeaderReturnSeconds is the pause after which a node gives one partition back to its preferred leader
 	// (default 10). 0 means never.
 	LeaderReturnSeconds int64 `json:"leader_return_seconds"`
+	// LogLevel is the lowest level that is logged (default info).
+	LogLevel loglevel.Level `json:"log_level,omitempty"`
 	// Tags guide the placement of replicas; dc_info names the data centre.
 	Tags map[string]string `json:"tags,omitempty"`
 	// TickMS is a raft tick in milliseconds, 10 to 10000 (default 100). ElectionTick is the

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	// Allow lists the addresses and networks that may change the cluster, besides this machine and the
 	// cluster's processes, as in a data node's configuration.
 	Allow config.Addresses `json:"allow,omitempty"`
+	// LogLevel is the lowest level that is logged (default info).
+	LogLevel loglevel.Level `json:"log_level,omitempty"`
 	// LearnerRole makes this driver place the nodes of that learner role, and nothing else: see a
 	// data node's configuration.
 	LearnerRole string `json:"learner_role,omitempty"`
