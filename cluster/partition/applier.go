@@ -39,6 +39,8 @@ type applier struct {
 	watches   watches          // callers that wait for the state at an exact index
 	cleaning  pacer
 
+	compaction compaction
+
 	// Any goroutine may use the following fields without a lock.
 	applied        atomic.Uint64
 	readable       atomic.Uint64 // index up to which reads may find entries; ahead of applied while they are written
@@ -119,6 +121,7 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 		return nil
 	}
 	a.noteChanges(ev)
+	a.noteDeleted(ev)
 	return a.apply.Event(pos, ev)
 }
 
@@ -157,6 +160,7 @@ func (a *applier) commit(written func()) error {
 	a.tellChanges()
 	clear(a.changed)
 	a.changed, a.emptied, a.writers = a.changed[:0], false, nil
+	a.tellDeleted()
 	a.noteApplied()
 	written()
 	return nil
@@ -213,6 +217,7 @@ func (a *applier) bootstrap(conf *raftpb.ConfState) error {
 func (a *applier) replace(next func() (engine.Engine, error)) error {
 	a.replacing.Store(true)
 	defer a.replacing.Store(false)
+	a.compaction.interrupt()
 	a.state.Lock()
 	defer a.state.Unlock()
 	a.readers.end()
@@ -234,6 +239,7 @@ func (a *applier) replace(next func() (engine.Engine, error)) error {
 // store if the next start would have to replay much.
 func (a *applier) close() error {
 	a.replacing.Store(true)
+	a.compaction.interrupt()
 	a.state.Lock()
 	defer a.state.Unlock()
 	if a.store == nil { // it was never opened

@@ -75,6 +75,9 @@ type Options struct {
 	// after that. Nil stands for all keys. A key is there once for each change, and writers has the changes whose
 	// client wants no word of them. All is borrowed, and OnChange must not block.
 	OnChange func(keys [][]byte, writers []command.Writer)
+	// OnRangeDeleted is called after this replica has deleted the keys in [start, end), unless those
+	// were all keys. An empty end is after all keys. It may keep both, and must not block.
+	OnRangeDeleted func(start, end []byte)
 	// Tracked reports whether OnChange also wants the keys that have expired and aren't removed yet
 	// (default: no).
 	Tracked func() bool

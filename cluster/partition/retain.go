@@ -70,7 +70,7 @@ type retainer struct {
 // retain truncates entries that nobody needs, and flushes the store when the log waits for that.
 func (rt *retainer) retain(now time.Time) error {
 	stats := rt.log.Stats()
-	if rt.applier.unflushed > flushBytes || stats.CapIndex > rt.applier.flushed.Load() {
+	if rt.applier.unflushed > flushBytes || rt.applier.compaction.flushDue || stats.CapIndex > rt.applier.flushed.Load() {
 		rt.applier.flushSoon()
 	}
 	if now.Sub(rt.lastRetain) < retainEvery {
@@ -181,7 +181,7 @@ func (a *applier) flushSoon() {
 	if !a.flushing.CompareAndSwap(false, true) {
 		return
 	}
-	a.unflushed = 0
+	a.unflushed, a.compaction.flushDue = 0, false
 	a.tasks.Go(func() {
 		defer a.flushing.Store(false)
 		if err := a.Flush(); err != nil {

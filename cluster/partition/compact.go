@@ -1,0 +1,100 @@
+package partition
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// compaction is a replica's part in compacting its store. The node decides when that happens.
+type compaction struct {
+	running atomic.Pointer[context.CancelFunc]
+
+	// The replica's goroutine owns these.
+	deleted []deletedRange // by the pending write
+	// flushDue says that the memtable holds a deleted range, which slows all reads until a flush.
+	flushDue bool
+}
+
+type deletedRange struct{ start, end []byte }
+
+// interrupt ends a running compaction, which holds the state lock shared. The caller has set
+// replacing, and is about to take that lock. Compact sets running before it reads replacing, so one
+// of the two notices the other.
+func (c *compaction) interrupt() {
+	if cancel := c.running.Load(); cancel != nil {
+		(*cancel)()
+	}
+}
+
+// noteDeleted remembers the ranges that an event deletes, unless they are the whole partition.
+func (a *applier) noteDeleted(ev *event.Event) {
+	if a.opts.OnRangeDeleted == nil || a.logOnly {
+		return
+	}
+	for i := range ev.Mutations {
+		if m := &ev.Mutations[i]; m.Op == event.OpRange && len(m.Key)+len(m.Value) > 0 {
+			a.compaction.deleted = append(a.compaction.deleted, deletedRange{bytes.Clone(m.Key), bytes.Clone(m.Value)})
+		}
+	}
+}
+
+// tellDeleted reports the ranges that the last write has deleted.
+func (a *applier) tellDeleted() {
+	for _, d := range a.compaction.deleted {
+		a.compaction.flushDue = true
+		a.opts.OnRangeDeleted(d.start, d.end)
+	}
+	a.compaction.deleted = nil
+}
+
+// Pieces cuts ranges of the store's rows into pieces of about size bytes. It returns none if the
+// engine needs no compaction, and ErrClosed if the replica is closed.
+func (a *applier) Pieces(rows []engine.Range, size uint64) (all []engine.Piece, err error) {
+	err = a.withCompacter(func(c engine.Compacter) error {
+		for _, r := range rows {
+			pieces, err := c.Pieces(r, size)
+			if err != nil {
+				return err
+			}
+			all = append(all, pieces...)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// Compact compacts a range of the store's rows. It holds up neither Close nor the installation of a
+// snapshot: it returns ErrClosed after the first, and continues with the new store after the second.
+// Only one goroutine at a time may call it.
+func (a *applier) Compact(ctx context.Context, rows engine.Range) error {
+	for {
+		err := a.withCompacter(func(c engine.Compacter) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			a.compaction.running.Store(&cancel)
+			defer a.compaction.running.Store(nil)
+			if a.replacing.Load() {
+				return context.Canceled
+			}
+			return c.Compact(ctx, rows)
+		})
+		if !errors.Is(err, context.Canceled) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+func (a *applier) withCompacter(f func(engine.Compacter) error) error {
+	return a.read(func(*store.Store) error {
+		if c, ok := a.state.engine.(engine.Compacter); ok {
+			return f(c)
+		}
+		return nil
+	})
+}
