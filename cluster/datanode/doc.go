@@ -16,7 +16,7 @@
 // Three parts have objects of their own, which get what they need instead of the Node: roles switches
 // who may write to partitions (role.go), clusters is the node's part in replication with other
 // clusters (clusters.go), and learner runs the syncer of a node with a SyncRole (learner.go). They
-// find replicas and leaders in the table (lookup.go).
+// find replicas and leaders in the table (lookup.go). Package optimize compacts the stores on request.
 //
 // # Invariants
 //

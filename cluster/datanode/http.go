@@ -42,6 +42,7 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
 	mux.Handle("GET /metrics", n.metrics())
 	n.memberRoutes(mux)
+	n.optimizeRoutes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux, n.learner)
 	return mux

@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -169,6 +170,7 @@ type Node struct {
 	monitor   monitor
 	space     space
 	removals  removals
+	optimizer *optimize.Optimizer
 	databases sync.Mutex // held while a database is created
 	// routed is closed when the node knows the namespaces, placed when all partitions placed here at
 	// the start are open.
@@ -224,6 +226,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	})
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
+	n.optimizer = n.newOptimizer()
 	n.announcer.init()
 	n.monitor.init(n.id)
 	n.lookAtSpace()
@@ -304,6 +307,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.roles.inherit(ctx) })
 	group.Go(func() error { return n.openLateStores(ctx) })
 	group.Go(func() error { return n.deleteRemoved(ctx) })
+	group.Go(func() error { n.optimizer.Run(ctx); return nil })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })
 	group.Go(func() error { return n.runChangefeeds(ctx) })
 	group.Go(func() error { return n.keepChildFeeds(ctx) })

@@ -291,7 +291,8 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		OnChange: func(keys [][]byte, writers []command.Writer) {
 			n.front.KeysChanged(id.Namespace, number, keys, writers)
 		},
-		Tracked: func() bool { return n.front.Tracks(id.Namespace, number) },
+		OnRangeDeleted: func(start, end []byte) { n.optimizer.RangeDeleted(id.String(), start, end) },
+		Tracked:        func() bool { return n.front.Tracks(id.Namespace, number) },
 		OnApplied: func(ev *event.Event, writers []command.Writer, told int64) {
 			n.front.Notify(id.Namespace, ev, writers, told)
 		},

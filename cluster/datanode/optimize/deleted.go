@@ -1,0 +1,168 @@
+package optimize
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+const (
+	// gatherTime is how long a replica's first range waits for others. The replica flushes meanwhile.
+	gatherTime = time.Second
+	// roomWait is the time after which ranges are tried again that the disk had no room for.
+	roomWait = time.Minute
+	// mostRanges bounds the separate ranges of a replica. Further ones are left to RocksDB.
+	mostRanges = 64
+	// leastBytes is the smallest piece that is worth rewriting the files around it.
+	leastBytes = 1 << 20
+)
+
+// keyRange is the keys in [start, end). An empty end is after all keys.
+type keyRange struct{ start, end []byte }
+
+// reaches reports whether the range ends at or after key.
+func (r keyRange) reaches(key []byte) bool { return len(r.end) == 0 || bytes.Compare(r.end, key) >= 0 }
+
+// deleted holds the deleted ranges of one replica that wait for their compaction.
+type deleted struct {
+	ranges []keyRange
+	due    time.Time
+}
+
+// add adds a range. It joins one that it touches.
+func (d *deleted) add(r keyRange) {
+	for i := range d.ranges {
+		have := &d.ranges[i]
+		if !have.reaches(r.start) || !r.reaches(have.start) {
+			continue
+		}
+		if bytes.Compare(r.start, have.start) < 0 {
+			have.start = r.start
+		}
+		if len(have.end) > 0 && r.reaches(have.end) {
+			have.end = r.end
+		}
+		return
+	}
+	if len(d.ranges) < mostRanges {
+		d.ranges = append(d.ranges, r)
+	}
+}
+
+// RangeDeleted notes that a partition's replica has deleted the keys in [start, end). An empty end is
+// after all keys. It keeps both slices, and doesn't block.
+func (o *Optimizer) RangeDeleted(name string, start, end []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.noteLocked(name, gatherTime, keyRange{start, end})
+}
+
+// noteLocked adds ranges to those that wait. If there are none, they are due after the delay.
+func (o *Optimizer) noteLocked(name string, delay time.Duration, ranges ...keyRange) {
+	d := o.mu.deleted[name]
+	if d == nil {
+		d = &deleted{due: time.Now().Add(delay)}
+		o.mu.deleted[name] = d
+	}
+	for _, r := range ranges {
+		d.add(r)
+	}
+	o.wake()
+}
+
+func (o *Optimizer) wake() {
+	select {
+	case o.noted <- struct{}{}:
+	default:
+	}
+}
+
+// reclaim compacts deleted ranges when they are due, until ctx ends.
+func (o *Optimizer) reclaim(ctx context.Context) {
+	for ctx.Err() == nil {
+		name, due := o.firstDue()
+		var later <-chan time.Time
+		if left := time.Until(due); name != "" && left <= 0 {
+			o.reclaimPartition(ctx, name)
+			continue
+		} else if name != "" {
+			later = time.After(left)
+		}
+		select {
+		case <-later:
+		case <-o.noted:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// firstDue returns the partition whose ranges are due first. The name is "" if there is nothing to do.
+func (o *Optimizer) firstDue() (first string, due time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.on.Err() != nil {
+		return "", due
+	}
+	for name, d := range o.mu.deleted {
+		if first == "" || d.due.Before(due) {
+			first, due = name, d.due
+		}
+	}
+	return first, due
+}
+
+// reclaimPartition compacts the deleted ranges of a partition. If it can't now, they wait again.
+func (o *Optimizer) reclaimPartition(node context.Context, name string) {
+	o.mu.Lock()
+	ranges := o.mu.deleted[name].ranges
+	delete(o.mu.deleted, name)
+	o.mu.reclaiming = len(ranges)
+	ctx, cancel := context.WithCancel(o.mu.on)
+	o.mu.Unlock()
+	defer cancel()
+	defer context.AfterFunc(node, cancel)()
+
+	err := o.compactDeleted(ctx, name, ranges)
+	stopped := errors.Is(err, context.Canceled)
+	if err != nil && !stopped && !errors.Is(err, partition.ErrClosed) {
+		o.opts.Logger.Warn("the space of deleted keys isn't free yet", "partition", name, "error", err)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.reclaiming = 0
+	switch {
+	case stopped:
+		o.noteLocked(name, gatherTime, ranges...)
+	case errors.Is(err, errNoRoom):
+		o.noteLocked(name, roomWait, ranges...)
+	}
+}
+
+func (o *Optimizer) compactDeleted(ctx context.Context, name string, ranges []keyRange) error {
+	r := o.opts.Replica(name)
+	if r == nil {
+		return partition.ErrClosed
+	}
+	var rows []engine.Range
+	for _, keys := range ranges {
+		rows = append(rows, store.KeyRows(keys.start, keys.end)...)
+	}
+	pieces, err := r.Pieces(rows, pieceBytes)
+	if err != nil {
+		return err
+	}
+	for _, piece := range pieces {
+		if piece.Bytes < leastBytes {
+			continue
+		}
+		if err := o.compact(ctx, r, piece.Range); err != nil {
+			return err
+		}
+	}
+	return nil
+}
