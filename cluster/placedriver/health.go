@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -242,7 +243,7 @@ func (s *situation) nodes() []NodeHealth {
 	}
 	for id, n := range s.view.Nodes {
 		one := NodeHealth{
-			ID: id, Address: fmt.Sprintf("%s:%d", n.BroadcastAddr, n.HTTPPort), DC: n.Tags["dc_info"], Rack: n.Tags["rack"], Version: n.Version,
+			ID: id, Address: net.JoinHostPort(n.BroadcastAddr, fmt.Sprint(n.HTTPPort)), DC: n.Tags["dc_info"], Rack: n.Tags["rack"], Version: n.Version,
 			Live: n.Live, Replicas: replicasOn(s.view, id), Leaders: leads[id],
 		}
 		if !n.Live && one.Replicas == 0 || n.Role != "" {
