@@ -23,6 +23,7 @@ func ctlCommand() *cli.Command {
 		Usage: "show a cluster and change it, through a running placement driver",
 		Subcommands: []*cli.Command{
 			healthCommand(), namespaceCommand(), nodeCommand(), partitionCommand(), stepsCommand(), balanceCommand(), upgradeCommand(),
+			optimizeCommand(),
 		},
 	}
 }
