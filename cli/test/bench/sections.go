@@ -91,6 +91,7 @@ func allSections(o *Options) []Section {
 		stopSection(o),
 		agingSection(o, redis, one),
 		moveSection(o),
+		optimizeSection(o),
 		manySection(o),
 		scriptsSection(o, redis, one),
 		publishSection(o, redis, one),
