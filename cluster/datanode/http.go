@@ -43,6 +43,7 @@ func (n *Node) routes() http.Handler {
 	mux.Handle("GET /metrics", n.metrics())
 	n.memberRoutes(mux)
 	n.optimizeRoutes(mux)
+	n.originalRoutes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux, n.learner)
 	return mux

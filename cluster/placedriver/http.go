@@ -37,6 +37,7 @@ func (d *Driver) routes() http.Handler {
 	mux.Handle("GET /loglevel", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	mux.Handle("POST /loglevel/set", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	d.learnerRoutes(mux)
+	replacedRoutes(mux)
 	for pattern, change := range map[string]func(*leader, *http.Request) (any, error){
 		"POST /cluster/balance":                 (*leader).setBalance,
 		"POST /cluster/node/remove":             (*leader).removeNode,

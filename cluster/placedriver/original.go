@@ -1,0 +1,20 @@
+package placedriver
+
+import "net/http"
+
+const noIndexes = "there are no secondary indexes: keep an index in a sorted set, or read a table with ADVSCAN"
+
+// replaced has the routes of the original ZanKV that do nothing here, each with what replaces it.
+var replaced = map[string]string{
+	"POST /cluster/pd/tombstone":       "stop that placement driver: GET /listpd lists only those that run",
+	"POST /cluster/schema/index/add":   noIndexes,
+	"DELETE /cluster/schema/index/del": noIndexes,
+}
+
+func replacedRoutes(mux *http.ServeMux) {
+	for pattern, instead := range replaced {
+		mux.HandleFunc(pattern, answered(func(*http.Request) (any, error) {
+			return nil, refuse(http.StatusNotImplemented, "%s", instead)
+		}))
+	}
+}
