@@ -54,12 +54,18 @@ func (r *Rules) Member(from, to net.Addr) bool {
 	return slices.ContainsFunc(r.hosts(), func(host string) bool { return r.names.isOf(host, ip) })
 }
 
+// admits reports whether a connection may use the namespaces that have no password.
+func (r *Rules) admits(from, to net.Addr) bool {
+	ip := ipOf(from)
+	return slices.ContainsFunc(r.allow, func(p netip.Prefix) bool { return p.Contains(ip) }) || r.Member(from, to)
+}
+
 // Refusal returns why the other end of a connection needs a password, or "" if it doesn't.
 func (r *Rules) Refusal(from, to net.Addr) string {
-	ip := ipOf(from)
-	if slices.ContainsFunc(r.allow, func(p netip.Prefix) bool { return p.Contains(ip) }) || r.Member(from, to) {
+	if r.admits(from, to) {
 		return ""
 	}
+	ip := ipOf(from)
 	why := fmt.Sprintf(`without a password this node lets in only its own machine and its cluster; to let this address in, add "allow": ["%s"] to the node's configuration and restart it`, ip)
 	const pause = int64(time.Minute)
 	if now, last := time.Now().UnixNano(), r.said.Load(); now-last > pause && r.said.CompareAndSwap(last, now) {

@@ -12,8 +12,8 @@ import (
 )
 
 // HTTP refuses requests that change something if they come from a stranger or from a web page.
-// Requests that only read show no data, and anybody may send them. host is the address or name under
-// which this process registered.
+// Anybody may send requests that only read; a handler that shows keys asks MayRead. host is the
+// address or name under which this process registered.
 func (r *Rules) HTTP(host string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Method != http.MethodGet && req.Method != http.MethodHead {
@@ -51,13 +51,19 @@ func foreignPage(own string, req *http.Request) error {
 	if req.Header.Get("Origin") == "" && req.Header.Get("Sec-Fetch-Site") == "" {
 		return nil
 	}
+	if foreignName(own, req) || req.Header.Get(direct.Header) == "" {
+		return fmt.Errorf("the request comes from a web page: it needs the header %s, and the node's address instead of a name", direct.Header)
+	}
+	return nil
+}
+
+// foreignName reports whether a request names this process by anything but an address, localhost or
+// its own name.
+func foreignName(own string, req *http.Request) bool {
 	host := req.Host
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
 	_, err := netip.ParseAddr(host)
-	if named := err != nil && host != "localhost" && host != own; named || req.Header.Get(direct.Header) == "" {
-		return fmt.Errorf("the request comes from a web page: it needs the header %s, and the node's address instead of a name", direct.Header)
-	}
-	return nil
+	return err != nil && host != "localhost" && host != own
 }
