@@ -80,6 +80,10 @@ type Engine interface {
 	// too. After an error dir doesn't exist.
 	Checkpoint(dir string) error
 	Metrics() Metrics
+	// Size estimates the bytes that the rows with lower ≤ key < upper take. Neither bound may be
+	// empty. Rows in files count as compressed, in whole blocks, and even if they were deleted since.
+	// Rows in memory count with their lengths. Size reads no rows from disk.
+	Size(lower, upper []byte) (uint64, error)
 	// Close waits for running calls and releases the engine without flushing. While iterators or
 	// snapshots are open it returns ErrInUse, and the engine stays open.
 	Close() error

@@ -37,6 +37,7 @@ func Run(t *testing.T, target Target) {
 		{"IteratorBounds", testIteratorBounds},
 		{"IteratorTurns", testIteratorTurns},
 		{"IteratorSkip", testIteratorSkip},
+		{"Size", testSize},
 		{"Model", testModel},
 		{"Snapshot", testSnapshot},
 		{"IteratorIsolation", testIteratorIsolation},

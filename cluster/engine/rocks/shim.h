@@ -65,3 +65,8 @@ int zankv_iterator_move(zankv_iterator* it, int move, const char* key, size_t ke
 int64_t zankv_iterator_skip(zankv_iterator* it, int64_t n, const char* to, size_t to_length);
 char* zankv_iterator_error(const zankv_iterator* it);
 void zankv_iterator_destroy(zankv_iterator* it);
+
+// Sets size to the bytes of a range in files, plus the lengths of its rows in memtables. Returns NULL or
+// the error.
+char* zankv_size(rocksdb_t* db, const char* lower, size_t lower_length, const char* upper, size_t upper_length,
+                 uint64_t* size);
