@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/cluster/engine/rocks"
 )
 
-func rocksEngine(b *testing.B) *rocks.Engine {
+func rocksEngine(b testing.TB) *rocks.Engine {
 	b.Helper()
 	shared := rocks.NewShared(rocks.SharedOptions{})
 	e, err := rocks.Open(b.TempDir(), shared, rocks.Options{})

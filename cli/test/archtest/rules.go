@@ -42,6 +42,7 @@ var rows = [][]string{
 	{"cdc/changefeed"},
 	{"conflict"},
 	{"cluster/command/rdb", "cluster/keyevent"},
+	{"cluster/partition/topkeys", "cluster/peer/writestats", "cluster/tablestats"},
 	{"cluster/command/jsondoc"},
 	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
 	{"cluster/loglevel"},
