@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
@@ -122,6 +123,7 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 	}
 	a.noteChanges(ev)
 	a.noteDeleted(ev)
+	a.countChanges(ev, e.Index)
 	return a.apply.Event(pos, ev)
 }
 
@@ -154,9 +156,11 @@ func (a *applier) commit(written func()) error {
 	}
 	a.tellChanges()
 	a.readable.Store(a.store.State().Applied.Index + uint64(a.apply.Count()))
+	began := time.Now()
 	if err := a.apply.Commit(); err != nil {
 		return fmt.Errorf("partition %s: %w", a.name, err)
 	}
+	a.activity.stored.Record(&a.activity.pending, time.Since(began))
 	a.tellChanges()
 	clear(a.changed)
 	a.changed, a.emptied, a.writers = a.changed[:0], false, nil
@@ -193,6 +197,7 @@ func (a *applier) use(e engine.Engine) error {
 	}
 	a.state.engine, a.store, a.apply = e, s, s.NewApply()
 	a.apply.LogOnly = a.logOnly
+	a.activity.top.Reset(s.State().Keys == 0)
 	return nil
 }
 

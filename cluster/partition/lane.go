@@ -38,6 +38,8 @@ type lane struct {
 	task  *task // set if the lane's only request isn't a client's command
 
 	traced traced
+	// arrived is when a client's lane was submitted. It is zero for a task.
+	arrived time.Time
 }
 
 // finished reports whether every request has its outcome.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -122,7 +123,7 @@ func (a *applier) untilReplaced(spill func([]byte) error) func([]byte) error {
 
 // submit is Submit without the bound for large writes.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
-	l := &lane{reqs: reqs, done: done}
+	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
 	added, closed := r.box.addLane(l)
 	if added {
 		return

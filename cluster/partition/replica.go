@@ -81,6 +81,9 @@ type Options struct {
 	// Tracked reports whether OnChange also wants the keys that have expired and aren't removed yet
 	// (default: no).
 	Tracked func() bool
+	// TopKeysOff stops the tracking of hot keys and large collections while it is true. Call
+	// ResetTopKeys after each change. nil: they are always tracked.
+	TopKeysOff *atomic.Bool
 	// Subscribers returns the number of clients that get a message for a channel (default: 0). Scripts
 	// that publish return it.
 	Subscribers func(sharded bool, channel []byte) int64
@@ -196,7 +199,7 @@ func newReplica(opts Options) *Replica {
 	w.box = newMailbox(opts.QueuedRequests)
 	w.settings.Store(&opts.Settings)
 	w.members.Store(&opts.Members)
-	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(), replies: newReplies(w.box)}
+	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(), replies: newReplies(w)}
 	r.published.Store(&multiraft.Leadership{})
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
@@ -463,6 +466,7 @@ func (r *Replica) tick() error {
 	}
 	r.tendRankings(now)
 	r.tendCache(now)
+	r.activity.top.Age(now)
 	r.snapshots.tidy(now)
 	r.snapshots.tidyRest(now)
 	return r.retainer.retain(now)

@@ -5,8 +5,9 @@ import "github.com/zankv/zankv/cluster/command"
 // replies gives requests their outcome, and ends their lanes. It outlives a leadership, as the
 // requests in flight do.
 type replies struct {
-	box    *mailbox
-	leader uint64 // the replica to which clients are sent
+	box      *mailbox
+	activity *activity
+	leader   uint64 // the replica to which clients are sent
 
 	blockers map[*command.Request]*lane // unanswered requests that may block
 	// reads whose answers wait for a quorum: not asked yet, and by the number of the request to it
@@ -15,8 +16,11 @@ type replies struct {
 	confirms    uint64 // number of the last request to a quorum
 }
 
-func newReplies(box *mailbox) replies {
-	return replies{box: box, blockers: make(map[*command.Request]*lane), confirming: make(map[uint64][]answer)}
+func newReplies(w *wiring) replies {
+	return replies{
+		box: w.box, activity: &w.activity,
+		blockers: make(map[*command.Request]*lane), confirming: make(map[uint64][]answer),
+	}
 }
 
 // awaitQuorum holds back the answer to a read, and the rest of its lane, until confirmed is called.
@@ -102,6 +106,7 @@ func (rs *replies) finishLane(l *lane) {
 		done := l.done
 		l.done = nil
 		rs.forgetBlockers(l)
+		rs.activity.countLane(l)
 		if !l.uncounted {
 			rs.box.answered(len(l.reqs))
 		}

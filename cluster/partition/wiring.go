@@ -27,6 +27,7 @@ type wiring struct {
 	members  atomic.Pointer[map[uint64]transport.NodeID]
 	tasks    sync.WaitGroup // the goroutines that Close waits for
 	figures  figures
+	activity activity
 }
 
 func (w *wiring) servingNow() bool { return w.serving.Load() != 0 }
