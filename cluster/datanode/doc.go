@@ -38,7 +38,7 @@
 //  7. A node that is asked to stop serves until it has handed over every leadership that another
 //     node can take (handover.go). A command that gets no answer after that wasn't run.
 //  8. Without a password, nothing is read or changed for a connection from outside this machine,
-//     the cluster and Options.Allow (access.go).
+//     the cluster and Options.Allow (access.go). That includes the keys in statistics (survey.go).
 //
 // Concurrency: Open and Close are for one goroutine; everything else may be called from any.
 package datanode

@@ -199,10 +199,12 @@ func TestMonitoringManual(t *testing.T) {
 		c := startCluster(t, 2, 1, 2, 0)
 		leader, _ := c.leading(0, nil)
 		c.reports(leader, "200.")
+		ask(t, leader, "PING")
 		eventuallyHas(t, "metrics of the manual that no node exports", func() string {
 			metrics, missing := exported(t, leader), []string{}
 			for _, name := range regexp.MustCompile(`zankv_[a-z_]*[a-z]`).FindAllString(text, -1) {
-				if !has(metrics, name) && name != "zankv_health_finding" {
+				ofDrivers := strings.HasPrefix(name, "zankv_placedriver_") // their package checks those
+				if !has(metrics, strings.TrimSuffix(name, "_bucket")) && name != "zankv_health_finding" && !ofDrivers {
 					missing = append(missing, name)
 				}
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/peer/writestats"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/cluster/transport"
 )
@@ -27,7 +28,7 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("GET /ping", n.ping)
 	mux.HandleFunc("GET /health", n.healthy)
 	mux.HandleFunc("GET /info", func(w http.ResponseWriter, _ *http.Request) { reply(w, n.info()) })
-	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { reply(w, n.stats(leaderOnly(r))) })
+	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { reply(w, n.stats(r)) })
 	mux.HandleFunc("GET /raft/stats", func(w http.ResponseWriter, r *http.Request) {
 		reply(w, n.raftStats(r.URL.Query().Get("namespace"), leaderOnly(r)))
 	})
@@ -41,6 +42,7 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("GET /namespaces/lost", n.lostNamespaces)
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
 	mux.Handle("GET /metrics", n.metrics())
+	n.keyStatsRoutes(mux)
 	n.memberRoutes(mux)
 	n.optimizeRoutes(mux)
 	n.originalRoutes(mux)
@@ -105,6 +107,10 @@ type partitionStats struct {
 	Consumers []json.RawMessage `json:"cdc_consumers,omitempty"`
 	// Replication is set once the partition receives changes from other clusters, or sends them.
 	Replication *replicationStats `json:"replication,omitempty"`
+	// Stored counts the changes that the replica has stored, Answered the writes that it has answered.
+	Stored   writestats.Stats `json:"db_write_stats"`
+	Answered writestats.Stats `json:"cluster_write_stats"`
+	keyStats
 }
 
 type logStats struct {
@@ -133,6 +139,7 @@ func statsOf(r *partition.Replica, now time.Time) (partitionStats, bool) {
 		Name: r.Name(), IsLeader: r.Leading(), Position: s.Applied.String(), Keys: s.Keys, Expiring: s.Expiring,
 		Events: s.Events, Backlog: r.Backlog(), Log: logStats{First: log.First, Last: log.Last, Bytes: log.Bytes},
 	}
+	p.Stored, p.Answered = r.WriteStats()
 	engine, _ := r.EngineMetrics()
 	p.DiskBytes, p.IncomingBytes = engine.DiskBytes, r.IncomingBytes()
 	if role, ok := r.Role(); ok {
@@ -160,17 +167,21 @@ func consumerJSON(c event.Consumer, members ...any) json.RawMessage {
 	return c.JSON(members...)
 }
 
-func (n *Node) stats(leadersOnly bool) any {
-	parts := []partitionStats{}
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+func (n *Node) stats(req *http.Request) any {
+	parts, leadersOnly := []partitionStats{}, leaderOnly(req)
+	var replicas []held
+	n.table.each(func(ns *namespace, r *partition.Replica) bool {
 		if leadersOnly && !r.Leading() {
 			return true
 		}
 		if p, ok := statsOf(r, n.opts.clock()()); ok {
-			parts = append(parts, p)
+			parts, replicas = append(parts, p), append(replicas, held{ns, r})
 		}
 		return true
 	})
+	for i, keys := range n.keyStatsOf(req, replicas) {
+		parts[i].keyStats = keys
+	}
 	disk := n.disk()
 	return map[string]any{
 		"version": n.opts.Version, "up_time": int64(time.Since(n.started).Seconds()), "disk": map[string]uint64{"size": disk.Size, "free": disk.Free},

@@ -65,6 +65,7 @@ var (
 	rowCacheBytes     = desc("row_cache_bytes", "Recently used rows")
 	clients           = desc("clients", "Client connections")
 	commandsTotal     = desc("commands_total", "Commands answered", "command")
+	commandLatency    = desc("command_duration_seconds", "Time from a command's arrival to its reply", "command")
 	forwardedTotal    = desc("forwarded_total", "Requests sent on to the partition's leader")
 	confirmedTotal    = desc("confirmed_reads_total", "Reads answered here after the partition's leader had confirmed the replica's state")
 	forwardLostTotal  = desc("forward_lost_total", "Of these, the ones whose answer was lost")
@@ -211,6 +212,9 @@ func (c collector) frontEnd(out chan<- prometheus.Metric, gauge func(*prometheus
 	}
 	for command, calls := range s.Calls {
 		counter(commandsTotal, calls, command)
+	}
+	for command, l := range c.n.front.Latencies() {
+		out <- prometheus.MustNewConstHistogram(commandLatency, l.Count, l.Total.Seconds(), l.Below, command)
 	}
 	counter(forwardedTotal, s.Forwarded)
 	counter(confirmedTotal, s.Confirmed)

@@ -171,6 +171,7 @@ type Node struct {
 	space     space
 	removals  removals
 	optimizer *optimize.Optimizer
+	surveys   surveys
 	databases sync.Mutex // held while a database is created
 	// routed is closed when the node knows the namespaces, placed when all partitions placed here at
 	// the start are open.
@@ -227,6 +228,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
 	n.optimizer = n.newOptimizer()
+	n.surveys.init()
 	n.announcer.init()
 	n.monitor.init(n.id)
 	n.lookAtSpace()

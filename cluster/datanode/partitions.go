@@ -292,6 +292,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 			n.front.KeysChanged(id.Namespace, number, keys, writers)
 		},
 		OnRangeDeleted: func(start, end []byte) { n.optimizer.RangeDeleted(id.String(), start, end) },
+		TopKeysOff:     n.surveys.topKeysOff(id.Namespace),
 		Tracked:        func() bool { return n.front.Tracks(id.Namespace, number) },
 		OnApplied: func(ev *event.Event, writers []command.Writer, told int64) {
 			n.front.Notify(id.Namespace, ev, writers, told)

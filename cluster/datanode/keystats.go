@@ -1,0 +1,147 @@
+package datanode
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/tablestats"
+)
+
+// keyStatsRoutes adds the routes about tables, hot keys and large collections.
+func (n *Node) keyStatsRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /tablestats", n.tableStats)
+	mux.HandleFunc("GET /topn/{namespace}", n.topKeys)
+	mux.HandleFunc("POST /topn/enable/{namespace}", n.switchTopKeys(true))
+	mux.HandleFunc("POST /topn/disable/{namespace}", n.switchTopKeys(false))
+	mux.HandleFunc("POST /topn/clear/{namespace}", n.clearTopKeys)
+}
+
+// tableStats answers GET /tablestats. A placement driver names the partitions that it wants.
+func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
+	params := req.URL.Query()
+	q, err := tablestats.ParseQuery(params)
+	only, badOnly := partitionsParam(params.Get("partitions"))
+	if err = cmp.Or(err, badOnly); err != nil {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	s, status, err := n.scopeOf(req, params.Get("namespace"), only)
+	if err != nil {
+		refuse(w, status, err)
+		return
+	}
+	end := time.Now().Add(q.Timeout)
+	if err := n.surveys.turn(req.Context(), end); err != nil {
+		refuse(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	report := tablestats.NewReport()
+	s.noteErrors(survey(req.Context(), s.replicas, end, func(i int, enough func() bool) error {
+		r := s.replicas[i]
+		list, err := r.Tables(&q, enough)
+		if err == nil {
+			report.Add(&q, r.ns.meta.Name, &tablestats.Namespace{Partitions: []int{int(r.Partition())}, List: list})
+		}
+		return err
+	}))
+	n.surveys.done()
+	report.Missing = s.missing
+	answer := struct {
+		Table map[string]tablestats.Table `json:"table_stats,omitzero"`
+		*tablestats.Report
+		Elsewhere []string `json:"elsewhere"`
+	}{Report: report, Elsewhere: s.elsewhere}
+	if q.Table != "" {
+		answer.Table = report.Of(q.Table)
+	}
+	reply(w, answer)
+}
+
+// partitionsParam reads names of partitions with commas between them. It returns nil for "".
+func partitionsParam(text string) (map[meta.PartitionID]bool, error) {
+	if text == "" {
+		return nil, nil
+	}
+	all := map[meta.PartitionID]bool{}
+	for name := range strings.SplitSeq(text, ",") {
+		id, err := meta.ParsePartitionID(name)
+		if err != nil {
+			return nil, fmt.Errorf("parameter partitions: %w", err)
+		}
+		all[id] = true
+	}
+	return all, nil
+}
+
+// keyStats is the part of a partition's entry in /stats that shows keys.
+type keyStats struct {
+	*topLists
+	Tables []tablestats.Table `json:"table_stats,omitzero"`
+	// TablesCut says that the partition has more tables.
+	TablesCut bool `json:"table_stats_cut,omitempty"`
+	// Missing says why the other fields are left out.
+	Missing string `json:"key_stats_missing,omitempty"`
+}
+
+const (
+	// glanceTime is how long /stats searches for large collections. It takes no turn for that.
+	glanceTime = 100 * time.Millisecond
+	// detailTables is the number of tables that /stats lists for all partitions together, unless that
+	// leaves fewer than leastDetailTables for each.
+	detailTables      = 10_000
+	leastDetailTables = 10
+)
+
+// keyStatsOf returns the keyStats of each replica for a request of /stats.
+func (n *Node) keyStatsOf(req *http.Request, replicas []held) []keyStats {
+	ctx, refused := req.Context(), map[*namespace]error{}
+	for _, r := range replicas {
+		if _, known := refused[r.ns]; !known {
+			refused[r.ns] = n.mayRead(req, r.ns)
+		}
+	}
+	all := make([]keyStats, len(replicas))
+	// each runs a survey of the replicas that the sender may see.
+	each := func(end time.Time, look func(r held, into *keyStats, enough func() bool) error) {
+		for i, err := range survey(ctx, replicas, end, func(i int, enough func() bool) error {
+			if err := refused[replicas[i].ns]; err != nil {
+				return err
+			}
+			return look(replicas[i], &all[i], enough)
+		}) {
+			if err != nil {
+				all[i].Missing = err.Error()
+			}
+		}
+	}
+	if req.URL.Query().Get("top_n") != "false" {
+		each(time.Now().Add(glanceTime), func(r held, into *keyStats, enough func() bool) (err error) {
+			into.topLists, err = topListsOf(r, enough)
+			return err
+		})
+	}
+	if req.URL.Query().Get("table_detail") != "true" {
+		return all
+	}
+	end := time.Now().Add(tablestats.DefaultTimeout)
+	busy := n.surveys.turn(ctx, end)
+	if busy == nil {
+		defer n.surveys.done()
+	}
+	q := tablestats.Query{Limit: max(detailTables/max(len(replicas), 1), leastDetailTables)}
+	each(end, func(r held, into *keyStats, enough func() bool) error {
+		if busy != nil {
+			return busy
+		}
+		list, err := r.Tables(&q, enough)
+		if err == nil {
+			into.Tables, into.TablesCut = append([]tablestats.Table{}, list.Tables...), list.Next != ""
+		}
+		return err
+	})
+	return all
+}

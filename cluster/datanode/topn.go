@@ -1,0 +1,170 @@
+package datanode
+
+import (
+	"encoding/base64"
+	"net/http"
+	"time"
+	"unicode/utf8"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/partition/topkeys"
+	"github.com/zankv/zankv/cluster/tablestats"
+)
+
+// topLists are the hot keys and the largest collections of one or more replicas.
+type topLists struct {
+	Hot   []topKey `json:"top_n_write_keys,omitzero"`
+	Large []topKey `json:"top_n_large_coll_keys,omitzero"`
+	// Enabled says that they are tracked, Complete that no other collection is larger.
+	Enabled  bool `json:"top_n_enabled"`
+	Complete bool `json:"top_n_complete"`
+}
+
+type topKey struct {
+	Name     string `json:"key"`
+	Encoding string `json:"enc,omitempty"`
+	// Length is that of the whole key, if Name is only its beginning.
+	Length    int    `json:"key_bytes,omitempty"`
+	Count     uint64 `json:"cnt"`
+	Type      string `json:"type,omitempty"`
+	Partition string `json:"partition"`
+
+	key topkeys.Key
+}
+
+func topListsOf(r held, enough func() bool) (*topLists, error) {
+	top, err := r.TopKeys(enough)
+	if err != nil {
+		return nil, err
+	}
+	return &topLists{
+		Hot: shownKeys(top.Hot, r.Name()), Large: shownKeys(top.Large, r.Name()),
+		Enabled: r.TracksTopKeys(), Complete: top.Complete,
+	}, nil
+}
+
+// shownKeys returns keys as the HTTP API writes them: in base64 if they aren't UTF-8.
+func shownKeys(keys []topkeys.Key, partition string) []topKey {
+	all := make([]topKey, len(keys))
+	for i, k := range keys {
+		shown := topKey{Name: k.Name, Count: k.Count, Partition: partition, key: k}
+		if len(k.Name) < k.Length {
+			shown.Name, shown.Length = wholeRunes(k.Name), k.Length
+		}
+		if !utf8.ValidString(shown.Name) {
+			shown.Name, shown.Encoding = base64.StdEncoding.EncodeToString([]byte(k.Name)), "base64"
+		}
+		if k.Type != event.TypeNone {
+			shown.Type = k.Type.String()
+		}
+		all[i] = shown
+	}
+	return all
+}
+
+// wholeRunes removes a character that the end of s has cut.
+func wholeRunes(s string) string {
+	for i := len(s) - 1; i >= max(len(s)-utf8.UTFMax, 0); i-- {
+		if utf8.RuneStart(s[i]) && !utf8.FullRuneInString(s[i:]) {
+			return s[:i]
+		}
+	}
+	return s
+}
+
+// topKeys answers GET /topn/<namespace> with one pair of lists for all its replicas here.
+func (n *Node) topKeys(w http.ResponseWriter, req *http.Request) {
+	timeout, err := tablestats.ParseTimeout(req.URL.Query())
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	name := req.PathValue("namespace")
+	s, status, err := n.scopeOf(req, name, nil)
+	if err != nil {
+		refuse(w, status, err)
+		return
+	}
+	end := time.Now().Add(timeout)
+	if err := n.surveys.turn(req.Context(), end); err != nil {
+		refuse(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	sum := topLists{Hot: []topKey{}, Large: []topKey{}, Enabled: !n.surveys.topKeysOff(name).Load(), Complete: true}
+	key := func(k *topKey) *topkeys.Key { return &k.key }
+	s.noteErrors(survey(req.Context(), s.replicas, end, func(i int, enough func() bool) error {
+		one, err := topListsOf(s.replicas[i], enough)
+		if err != nil {
+			return err
+		}
+		sum.Hot = topkeys.Top(append(sum.Hot, one.Hot...), key)
+		sum.Large = topkeys.Top(append(sum.Large, one.Large...), key)
+		sum.Complete = sum.Complete && one.Complete
+		return nil
+	}))
+	n.surveys.done()
+	sum.Complete = sum.Complete && len(s.missing) == 0
+	reply(w, struct {
+		topLists
+		Missing   tablestats.Missing `json:"missing"`
+		Elsewhere []string           `json:"elsewhere"`
+	}{sum, s.missing, s.elsewhere})
+}
+
+// switchTopKeys answers POST /topn/enable/<namespace> and /topn/disable/<namespace>. The switch also
+// holds for replicas and databases that come later.
+func (n *Node) switchTopKeys(on bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		name := req.PathValue("namespace")
+		namespaces, err := n.table.family(name)
+		if err != nil {
+			refuse(w, http.StatusNotFound, err)
+			return
+		}
+		changed := map[string]bool{}
+		for _, one := range n.withDatabases(namespaces[0]) {
+			changed[one] = n.surveys.topKeysOff(one).Swap(!on) == on
+		}
+		for _, ns := range namespaces {
+			if changed[ns.meta.Name] {
+				ns.resetTopKeys()
+			}
+		}
+		reply(w, map[string]any{"namespace": name, "top_n_enabled": on})
+	}
+}
+
+// withDatabases returns the names of a namespace and of all databases that it has or may get.
+func (n *Node) withDatabases(ns *namespace) []string {
+	names := []string{ns.meta.Name}
+	for number := 1; number < database.Count && ns.config.Database == 0; number++ {
+		name := database.Name(ns.meta.Name, number)
+		if other := n.table.lookup(name); other == nil || other.config.Database == number {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// clearTopKeys answers POST /topn/clear/<namespace>.
+func (n *Node) clearTopKeys(w http.ResponseWriter, req *http.Request) {
+	name := req.PathValue("namespace")
+	namespaces, err := n.table.family(name)
+	if err != nil {
+		refuse(w, http.StatusNotFound, err)
+		return
+	}
+	for _, ns := range namespaces {
+		ns.resetTopKeys()
+	}
+	reply(w, map[string]any{"namespace": name, "top_n_enabled": !n.surveys.topKeysOff(name).Load()})
+}
+
+func (ns *namespace) resetTopKeys() {
+	for i := range ns.replicas {
+		if r := ns.replicas[i].Load(); r != nil {
+			r.ResetTopKeys()
+		}
+	}
+}
