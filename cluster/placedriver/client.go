@@ -76,7 +76,7 @@ func (c *client) groups(ctx context.Context, n *meta.Node, namespace string, lea
 }
 
 func (c *client) stats(ctx context.Context, n *meta.Node, leadersOnly bool) (s nodeStats, err error) {
-	err = c.ask(ctx, n, "/stats?leader_only="+strconv.FormatBool(leadersOnly), &s)
+	err = c.ask(ctx, n, "/stats?top_n=false&leader_only="+strconv.FormatBool(leadersOnly), &s)
 	return s, err
 }
 
@@ -125,12 +125,19 @@ func (c *client) ask(ctx context.Context, n *meta.Node, path string, answer any)
 func (c *client) do(ctx context.Context, within time.Duration, method string, n *meta.Node, path string, body []byte, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	address := "http://" + net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)) + path
-	req, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, urlOf(n, path), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	return c.send(n, req, answer)
+}
+
+func urlOf(n *meta.Node, path string) string {
+	return "http://" + net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)) + path
+}
+
+func (c *client) send(n *meta.Node, req *http.Request, answer any) error {
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", n.ID, err)
@@ -150,7 +157,7 @@ func (c *client) do(ctx context.Context, within time.Duration, method string, n 
 		return nil
 	}
 	if err := json.NewDecoder(limited).Decode(answer); err != nil {
-		return fmt.Errorf("node %d: %s: %w", n.ID, path, err)
+		return fmt.Errorf("node %d: %s: %w", n.ID, req.URL.Path, err)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ type Options struct {
 	Drivers  meta.Drivers
 	Listener net.Listener // of the HTTP API. Run closes it
 	// Allow are the networks from which the API takes changes, besides this machine and the cluster's
-	// processes. Everybody may ask.
+	// processes. Everybody may ask, except for the names of tables.
 	Allow  []netip.Prefix
 	Logger *slog.Logger
 	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
@@ -53,6 +53,7 @@ type Options struct {
 type Driver struct {
 	opts    Options
 	client  *client
+	rules   *access.Rules
 	survey  surveyor
 	leading atomic.Pointer[leader] // nil while another driver is the elected one
 }
@@ -72,6 +73,7 @@ func New(opts Options) *Driver {
 		opts.Limits = placement.DefaultLimits()
 	}
 	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, opts.Dial)}}
+	d.rules = access.New(d.hosts, opts.Allow, opts.Logger.Warn)
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
 }
@@ -82,10 +84,9 @@ func (d *Driver) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, d.opts.Listener.Close())
 	}
-	rules := access.New(d.hosts, d.opts.Allow, d.opts.Logger.Warn)
-	server := &http.Server{Handler: rules.HTTP(d.opts.Self.BroadcastAddr, d.routes()), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: d.rules.HTTP(d.opts.Self.BroadcastAddr, d.routes()), ReadHeaderTimeout: 10 * time.Second}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return rules.Watch(ctx) })
+	group.Go(func() error { return d.rules.Watch(ctx) })
 	group.Go(func() error {
 		if err := server.Serve(d.opts.Listener); !errors.Is(err, http.ErrServerClosed) {
 			return fmt.Errorf("placement driver: HTTP: %w", err)

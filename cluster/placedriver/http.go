@@ -36,6 +36,8 @@ func (d *Driver) routes() http.Handler {
 	}
 	mux.Handle("GET /loglevel", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	mux.Handle("POST /loglevel/set", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
+	mux.Handle("GET /metrics", d.metrics())
+	d.tableRoutes(mux)
 	d.learnerRoutes(mux)
 	replacedRoutes(mux)
 	for pattern, change := range map[string]func(*leader, *http.Request) (any, error){
