@@ -16,7 +16,7 @@ import (
 
 // load is a load of redis-benchmark.
 type load struct {
-	command  string // SET or GET
+	command  string // SET, GET or HSET
 	clients  int
 	pipeline int
 }
@@ -150,8 +150,11 @@ func (r *redisRoute) runOne(ctx context.Context, l load, t target, keys, n int) 
 	args := []string{"-h", "127.0.0.1", "-p", strconv.Itoa(t.port), "--csv", "--precision", "3",
 		"-c", strconv.Itoa(l.clients), "-P", strconv.Itoa(l.pipeline), "-r", strconv.Itoa(keys), "-n", strconv.Itoa(n)}
 	args = append(args, l.command, t.key)
-	if l.command == "SET" {
+	switch l.command {
+	case "SET":
 		args = append(args, value)
+	case "HSET":
+		args = append(args, "__rand_int__", value)
 	}
 	out, err := processes.Output(ctx, r.o.RedisBenchmark, args...)
 	if err != nil {

@@ -98,6 +98,7 @@ func allSections(o *Options) []Section {
 		typesSection(o, redis, one),
 		streamsSection(o, redis, one),
 		multiSection(o, redis, one),
+		statsSection(o, one),
 		followerSection(o),
 	}
 }
