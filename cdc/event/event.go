@@ -367,6 +367,9 @@ const (
 	OwnLibraryChange  OwnKind = 15
 	// OwnRelay describes the changes of third clusters that an OwnSender passes on.
 	OwnRelay OwnKind = 16
+	// OwnExpired is no row. It makes each replica remove a page of expired keys, without naming
+	// them. cluster/store (expired.go) draws its Value. The entry needs ExpiredFormat.
+	OwnExpired OwnKind = 17
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

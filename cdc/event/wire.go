@@ -11,7 +11,7 @@ import (
 // message. Append and Decode are written by hand because they run for every write, on every replica
 // and for every reader. A test compares them with generated code in both directions.
 
-// Format is the newest format of the logged form that this program knows. The first byte of an entry's
+// Format is the newest format of the feed's events that this program knows. The first byte of an entry's
 // data has the format that the entry needs. event.proto says when a new one is due.
 const Format = 4
 
@@ -23,6 +23,10 @@ const JSONFormat = 3
 
 // FieldExpiryFormat is the format from which on fields of hashes may have an expiry.
 const FieldExpiryFormat = 4
+
+// ExpiredFormat is the format of entries with an OwnExpired change, and the newest that Decode
+// reads. Those entries aren't events of the feed, so only replicas have to know it.
+const ExpiredFormat = 5
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -205,5 +209,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, Format)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, ExpiredFormat)
 }

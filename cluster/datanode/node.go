@@ -428,7 +428,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines, node.SharesLibraries = event.Format, true, true
+	node.EventFormat, node.Lines, node.SharesLibraries = event.ExpiredFormat, true, true
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {

@@ -47,6 +47,9 @@ func (p *proposer) beginBatch(now time.Time) *batch {
 	b.ev.Time = p.clock.Next(now.UnixNano(), 1)
 	b.ev.Wall = p.clock.Wall(now.UnixMilli())
 	b.ev.Term, b.ev.Format = p.term, p.settings.Load().EventFormat
+	if b.ev.Format == event.ExpiredFormat { // it adds nothing to events, and readers of the feed may not know it
+		b.ev.Format = event.Format
+	}
 	p.clusters.AssignSelf(&b.Batch, p.applier.store.State().Clusters)
 	b.Generation = p.flights.generation
 	b.proposal = multiraft.Proposal{Term: p.term, Generation: b.Generation, Owner: b}
