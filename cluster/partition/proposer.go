@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition/hlc"
 	"github.com/zankv/zankv/cluster/partition/intake"
