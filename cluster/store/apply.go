@@ -160,6 +160,7 @@ func (a *Apply) Commit() error {
 		a.s.soonestField = append(a.s.soonestField[:0], d.soonest...)
 	}
 	a.s.expiries += a.due.count
+	a.s.dropIdleTallies(a.state.Wall)
 	published := a.state
 	a.s.state.Store(&published)
 	a.s.moment.Add(1)

@@ -36,8 +36,8 @@
 //     Count.
 //
 // Concurrency: only the goroutine that applies may call Apply, SetCaching, Caching, Clean, CleanDue,
-// Expired, Expiries, TendRankings and TrimMarks, and read through Live. Everything else may be called
-// from any goroutine at any time. The caller closes the engine after all calls have returned.
+// Expired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything else may be
+// called from any goroutine at any time. The caller closes the engine after all calls have returned.
 //
 // Crash safety: the commit point is the engine's. A Commit is durable after a Flush that began
 // after the Commit returned, or after a Checkpoint. The raft log restores everything that a crash

@@ -202,7 +202,7 @@ func (a *Apply) pendingRow(key []byte) []byte {
 // clean-up if the key has a new one.
 func (a *Apply) replace(m *event.Mutation, generation uint64) {
 	if !m.Before.Exists {
-		a.state.Keys++
+		a.counted(m.Key, 1, 0)
 		if !m.Prev.IsZero() {
 			a.deleteTombstone(m.Key)
 		}
@@ -216,7 +216,7 @@ func (a *Apply) replace(m *event.Mutation, generation uint64) {
 // remove deletes a key and writes its tombstone if the mutation asks for one.
 func (a *Apply) remove(m *event.Mutation) {
 	if m.Before.Exists {
-		a.state.Keys--
+		a.counted(m.Key, -1, 0)
 		a.deleteMeta(m.Key)
 		a.updateExpiryIndex(m, 0)
 		a.queueGeneration(m)
@@ -292,12 +292,12 @@ func (a *Apply) updateExpiryIndex(m *event.Mutation, after int64) {
 	if before != 0 {
 		a.key = appendExpiryKey(a.key[:0], before, m.Key)
 		a.batch.Delete(a.key)
-		a.state.Expiring--
+		a.counted(m.Key, 0, -1)
 	}
 	if after != 0 {
 		a.key = appendExpiryKey(a.key[:0], after, m.Key)
 		a.batch.Put(a.key, nil)
-		a.state.Expiring++
+		a.counted(m.Key, 0, 1)
 		if len(a.soonest) == 0 || bytes.Compare(a.key, a.soonest) < 0 {
 			a.soonest = append(a.soonest[:0], a.key...)
 		}
@@ -308,9 +308,8 @@ func (a *Apply) updateExpiryIndex(m *event.Mutation, after int64) {
 // removeRange removes the keys in [Key, Value). The rows of the expiry index aren't in key order.
 // They are deleted at once if the range covers all keys; otherwise the clean-up removes them.
 func (a *Apply) removeRange(pos event.Position, i int, m *event.Mutation) {
-	a.rows, a.dropped = a.rows[:0], true
-	a.state.Keys -= int64(m.Count)
-	a.state.Expiring -= int64(m.Before.Expiring)
+	a.dropped = true // a.rows stays: storedValue may need the row of a key outside the range
+	a.countedRange(m)
 	a.deleteRange(m, famMeta)
 	for _, family := range [...]byte{famElement, famScore, famTombstone} {
 		a.deleteRange(m, family)

@@ -38,7 +38,7 @@ func (a *Apply) collection(pos event.Position, i int, m *event.Mutation) error {
 // mutation doesn't name, and a former generation may still have elements.
 func (a *Apply) removeEmptied(m *event.Mutation) {
 	if m.Before.Exists {
-		a.state.Keys--
+		a.counted(m.Key, -1, 0)
 		a.deleteMeta(m.Key)
 		a.updateExpiryIndex(m, 0)
 		if m.Type == event.TypeBitmap || m.Before.Generation != m.Generation {

@@ -132,6 +132,10 @@ func visitKeys(r engine.Reader, from []byte, visit func(key []byte, m *event.Met
 // the index again before that. Further on, rows that were removed could make the search long.
 const lookAhead = 10_000
 
+// staleAtOnce bounds the index rows without a key that one call of Expired passes over. A range delete
+// may leave millions. Clean removes them in the same order, so a later call gets further.
+const staleAtOnce = 1000
+
 // Expired visits at most limit keys whose expiry is at or before now (ms since 1970), the longest
 // expired first, until visit returns false. key is valid only during the call. Expired reads only
 // the expiry index. The exception is the time after a partial range delete: until Clean has removed
@@ -142,7 +146,7 @@ func (s *Store) Expired(now int64, limit int, visit func(key []byte, expireAt in
 		return nil
 	}
 	var buf []byte
-	known, check := false, false
+	known, check, stale := false, false, 0
 	return s.due(&s.soonest, now, func(snap engine.Reader, row []byte) (more bool, err error) {
 		if !known {
 			if check, err = hasRows(snap, []byte{famCleanup, cleanRange}); err != nil {
@@ -157,7 +161,8 @@ func (s *Store) Expired(now int64, limit int, visit func(key []byte, expireAt in
 		if check {
 			var live bool
 			if live, buf, err = expiresAt(snap, buf, key, at); err != nil || !live {
-				return true, err
+				stale++
+				return stale < staleAtOnce, err
 			}
 		}
 		limit--

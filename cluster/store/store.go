@@ -33,6 +33,7 @@ type Store struct {
 	// Only the goroutine that applies uses these.
 	queue      cleanQueue
 	reclaiming tombstoneSweep
+	tallies    []*tally
 	// soonest is at or before every row of the expiry index. So Expired reads nothing while nothing
 	// has expired, and doesn't walk over the rows that were deleted before. soonestField is the same for
 	// fields.
