@@ -2,6 +2,7 @@ package changefeed
 
 import (
 	"context"
+	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -30,6 +31,10 @@ type Target struct {
 	// Leftovers sets Progress.Leftovers, and returns nil when that is saved. nil: nobody is told.
 	Leftovers func(ctx context.Context, why string) error
 }
+
+// ErrNeedsState is returned by Writer.Event for an event that the sink's records can't express. The
+// writer hasn't failed: it goes on with a snapshot that includes the event.
+var ErrNeedsState = errors.New("changefeed: a snapshot has to replace the event")
 
 // Sink is the destination of a changefeed. One Sink serves all partitions of one changefeed in one
 // process. Its methods may be called from any goroutine.

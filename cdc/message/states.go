@@ -135,13 +135,12 @@ func (w *Writer) removeRange(ctx context.Context, st *event.Stamp, time int64, m
 		return err
 	}
 	s.old.reset()
-	why := fmt.Sprintf("the change at %s removed keys without naming them, as FLUSHDB does", st.Position)
 	switch {
 	case !s.lines:
-		s.sweep = why
+		s.sweep = fmt.Sprintf("the change at %s removed keys without naming them, as FLUSHDB does", st.Position)
 		return nil
-	case len(m.Key)+len(m.Value) > 0: // no command makes such a range
-		return w.leftovers(ctx, why)
+	case len(m.Key)+len(m.Value) > 0: // the leader didn't know of the changefeed yet
+		return changefeed.ErrNeedsState
 	}
 	return w.markLine(ctx, StateClear, st, time, &s.done)
 }

@@ -2,6 +2,7 @@ package message
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -66,4 +67,23 @@ func TestSweepInBoundedMemory(t *testing.T) {
 	if gone != keys-1 || !strings.HasSuffix(told, a.lacks) {
 		t.Errorf("%d tombstones, want %d; people are told %q", gone, keys-1, told)
 	}
+}
+
+// Lines of state can clear a whole partition, but not a part of it.
+func TestPartialRangeNeedsState(t *testing.T) {
+	spec := changefeed.Spec{SinkURI: "nats://b:4222/t", Records: changefeed.States}
+	spec.Filter.Tables = []string{"t"}
+	w := open(t, Options{Target: target(spec), Appender: &memory{max: 1 << 20}})
+	for i, c := range []struct {
+		table string
+		want  error
+	}{{"u", nil}, {"t", changefeed.ErrNeedsState}} {
+		m := event.Mutation{Op: event.OpRange, Key: []byte(c.table + ":a"), Value: []byte(c.table + ":b")}
+		ev := event.Event{Mutations: []event.Mutation{m}}
+		at := event.Stamp{Position: event.Position{Term: 1, Index: uint64(i + 1)}}
+		if err := w.Event(t.Context(), &at, &ev, nil); !errors.Is(err, c.want) || w.Err() != nil {
+			t.Errorf("table %s: %v, and the writer's error is %v", c.table, err, w.Err())
+		}
+	}
+	shut(t, w)
 }

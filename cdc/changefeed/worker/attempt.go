@@ -22,6 +22,8 @@ type attempt struct {
 	write context.Context
 	// at is where reading continues: after the last event or heartbeat that the writer accepted.
 	at changefeed.Place
+	// replaced is the last event that the writer couldn't express. A snapshot has to include it.
+	replaced event.Position
 	// sinkHistory is the history of the sink's content; zero if unknown. Only a snapshot that somebody
 	// asked for may follow it with another history.
 	sinkHistory event.History

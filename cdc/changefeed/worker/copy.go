@@ -23,6 +23,9 @@ func (a *attempt) follow() error {
 		case err == a.sourceErr:
 			err = a.retry(err)
 		}
+		if errors.Is(err, changefeed.ErrNeedsState) {
+			err = a.snapshot()
+		}
 		if err != nil {
 			return err
 		}
@@ -139,7 +142,11 @@ func (a *attempt) event(item *changefeed.Item) error {
 	if a.to.excludes(st.Position, ev.Time) {
 		return errFinished
 	}
-	if err := a.writer.Event(a.write, st, ev, item.Names); err != nil {
+	switch err := a.writer.Event(a.write, st, ev, item.Names); {
+	case errors.Is(err, changefeed.ErrNeedsState):
+		a.replaced = st.Position
+		return err
+	case err != nil:
 		return ended(a.write, asError(err))
 	}
 	a.dirty, a.last, a.time = true, *st, ev.Time
@@ -306,6 +313,9 @@ func (a *attempt) wants() (changefeed.Want, func(event.Position) event.Position)
 		want, goOn = s.Wants(), s.GoOn
 	}
 	want.AtLeast, want.MostBytes = a.at.After, a.writer.Resume().MostBytes
+	if a.replaced.Compare(want.AtLeast) > 0 {
+		want.AtLeast = a.replaced
+	}
 	return want, goOn
 }
 

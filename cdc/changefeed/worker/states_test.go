@@ -76,3 +76,34 @@ func TestLeftoversOutliveTheOwner(t *testing.T) {
 		p.stop()
 	})
 }
+
+// unable is a sink whose writers can't express any event.
+type unable struct{ *recorder }
+
+type unableWriter struct{ changefeed.Writer }
+
+func (s unable) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
+	w, err := s.recorder.Open(ctx, t)
+	return unableWriter{w}, err
+}
+
+func (unableWriter) Event(context.Context, *event.Stamp, *event.Event, event.Names) error {
+	return changefeed.ErrNeedsState
+}
+
+// A snapshot replaces an event that the sink can't express, without a failure.
+func TestSnapshotReplacesEvent(t *testing.T) {
+	in(t, 1, func(w *world) {
+		w.opener = func(*changefeed.Spec) (changefeed.Sink, error) { return unable{w.sink}, nil }
+		w.source.logs[0].add(3)
+		w.create()
+		p := w.start("a")
+		after(time.Minute)
+		w.wantState(0, changefeed.Normal, "")
+		n, ends, opens := w.source.taken(), w.sink.count(0, "end"), w.sink.opensOf(0)
+		if n != 1 || ends != 1 || opens != 1 {
+			t.Errorf("%d snapshots, %d of them complete, %d writers", n, ends, opens)
+		}
+		p.stop()
+	})
+}
