@@ -19,7 +19,7 @@ var commands = func() map[string]string {
 		"zadd", "zincrby", "zrem", "zremrangebyrank", "zremrangebyscore", "zremrangebylex", "zclear", "zmclear", "zfixkey",
 		"zexpire", "zpersist", "zpopmin", "zpopmax", "bzpopmin", "bzpopmax", "zmpop", "bzmpop",
 		"zrangestore", "zinterstore", "zunionstore", "zdiffstore",
-		"geoadd", "georadius", "georadiusbymember", "geosearchstore", "plset",
+		"geoadd", "georadius", "georadiusbymember", "geosearchstore", "plset", "delprefix",
 		"xadd", "xdel", "xtrim", "xsetid", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer",
 		"xgroup|delconsumer", "xreadgroup", "xack", "xclaim", "xautoclaim", "xackdel", "xdelex",
 		"json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.numincrby", "json.nummultby", "json.strappend", "json.arrappend",

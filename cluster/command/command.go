@@ -28,7 +28,7 @@
 //	            register and Value is empty. Before.Version and Before.Value are the row's, so
 //	            that the mutation can be applied without a read.
 //	OpExpire    Context.Expire.
-//	OpRange     FLUSHDB in other namespaces, with Count and Before.Expiring.
+//	OpRange     FLUSHDB in other namespaces, and RemoveKeys, with Count and Before.Expiring.
 //
 // Commands on collections and bitmaps emit ops on elements, such as OpHSet and OpBits.
 //

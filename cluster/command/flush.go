@@ -8,6 +8,8 @@ import (
 const (
 	flushPageKeys  = 5000
 	flushPageBytes = 1 << 20
+	// pageValueBytes bounds the values that are read with the keys of a page.
+	pageValueBytes = 8 << 20
 )
 
 // runFlushDB removes all keys of a partition. In a namespace that doesn't replicate, it emits one
@@ -20,15 +22,16 @@ func runFlushDB(c *Context) error {
 		c.Reply.Error(ErrSyntax)
 		return nil
 	}
+	var err error
 	if c.Replicates {
-		if err := c.flushPage(); err != nil {
-			return err
-		}
-	} else if err := c.flushRange(); err != nil {
-		return err
+		_, c.More, err = c.deleteKeys(c.Resume, nil, flushPageKeys)
+	} else {
+		err = c.flushRange()
 	}
-	c.Reply.OK()
-	return nil
+	if err == nil {
+		c.Reply.OK()
+	}
+	return err
 }
 
 func (c *Context) flushRange() error {
@@ -59,31 +62,48 @@ func (c *Context) expiring() (n int64, err error) {
 	return n, err
 }
 
-// flushPage emits the deletes of one page of keys, from Resume on. It collects the keys first,
-// because the view must not change during its own iteration.
-func (c *Context) flushPage() error {
+// deleteKeys emits the deletes of at most so many keys in [from, end). It returns their number and the
+// key that follows, or nil. It collects the keys first, because the view must not change during its
+// own iteration.
+func (c *Context) deleteKeys(from, end []byte, most int64) (n int64, next []byte, err error) {
 	var arena []byte
 	var ends []int
-	err := c.View.Keys(c.Resume, func(key []byte, _ *event.Meta) bool {
-		if len(ends) == flushPageKeys || len(arena) > flushPageBytes {
-			c.More = append([]byte{}, key...)
-			return false
-		}
+	room := min(flushPageBytes, c.limits().Event/4)
+	n, next, err = c.visitPage(from, end, most, func(key []byte) bool {
 		arena = append(arena, key...)
 		ends = append(ends, len(arena))
-		return true
+		return len(arena) <= room
 	})
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	start := 0
 	for _, end := range ends {
 		if err := c.flushKey(arena[start:end]); err != nil {
-			return err
+			return 0, nil, err
 		}
 		start = end
 	}
-	return nil
+	return n, next, nil
+}
+
+// visitPage visits at most so many keys in [from, end), until visit returns false. An empty end is after
+// all keys. It returns their number and the key that follows, or nil.
+func (c *Context) visitPage(from, end []byte, most int64, visit func([]byte) bool) (n int64, next []byte, err error) {
+	more, size := true, 0
+	err = c.View.Keys(from, func(key []byte, m *event.Meta) bool {
+		if len(end) > 0 && string(key) >= string(end) {
+			return false
+		}
+		if !more {
+			next = append([]byte{}, key...)
+			return false
+		}
+		n, size = n+1, size+len(m.Value)
+		more = visit(key) && n < most && size < pageValueBytes
+		return true
+	})
+	return n, next, err
 }
 
 func (c *Context) flushKey(key []byte) error {

@@ -16,6 +16,7 @@ var keyspaces = []*Spec{
 		Arity: -1, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherOK, Run: runFlushDB,
 		Categories: []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Removes all keys.", Since: "1.0.0", Group: "server", Complexity: "O(1), or O(N) for N keys in a namespace that replicates"},
+	DelPrefix,
 }
 
 // runDBSize counts rows. Like Redis, it includes expired keys that aren't removed yet.

@@ -65,5 +65,5 @@ var commands = map[string]naming{
 	"copy": {change: "copy_to", class: Generic, replaces: true}, "restore": {change: "restore", class: Generic, replaces: true},
 	"rename":   {change: "rename_to", class: Generic, moves: true, replaces: true},
 	"renamenx": {change: "rename_to", class: Generic, moves: true},
-	"flushdb":  {silent: true}, "flushall": {silent: true},
+	"flushdb":  {silent: true}, "flushall": {silent: true}, "delprefix": {silent: true},
 }

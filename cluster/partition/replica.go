@@ -97,6 +97,9 @@ type Options struct {
 	// (default: no).
 	OnApplied func(ev *event.Event, writers []command.Writer, told int64)
 	Listened  func() bool
+	// NamesKeys reports whether a reader of the feed needs the name of each key that is removed by prefix
+	// (default: no). It must not block.
+	NamesKeys func() bool
 
 	// Settings can be replaced with Configure.
 	Settings

@@ -153,6 +153,8 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 		return ""
 	case c.session.ns == nil:
 		return noNamespace
+	case spec == command.DelPrefix:
+		return c.delPrefix(args)
 	case spec.Gather == command.GatherOwn:
 		return own[spec](&c.round, spec, args)
 	case spec.Name == "script|flush":

@@ -426,6 +426,8 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 		switch {
 		case a.Refusal == forwardpb.Refusal_REFUSAL_MALFORMED && k.Peek:
 			k.Reply.Buf, k.Outcome = append(k.Reply.Buf[:0], noPeek...), command.Answered
+		case a.Refusal == forwardpb.Refusal_REFUSAL_MALFORMED && k.Spec.Name == command.DelPrefix.Name:
+			k.Reply.Buf, k.Outcome = append(k.Reply.Buf[:0], "-"+noRanges+"\r\n"...), command.Answered
 		case a.Refusal != forwardpb.Refusal_REFUSAL_NONE:
 		case !whole || int(a.Lengths[i]) > len(replies):
 			k.Outcome = command.Unknown // settle adds the error text

@@ -134,6 +134,9 @@ func (d *decoder) next() (spec *command.Spec, args [][]byte, problem string, ok 
 	if d.peek = string(args[0]) == peekWord && len(args) > 1; d.peek {
 		args = args[1:]
 	}
+	if step := command.LookupRangeStep(args); step != nil {
+		return step, args, "", true
+	}
 	spec, _, problem = command.Resolve(args, d.limits)
 	switch {
 	case problem != "":

@@ -102,6 +102,9 @@ func copyNamespace(partial bool) func(c *conn, args [][]byte) (problem string) {
 		replica := *c.describedReplica()
 		replica.Namespace, replica.Home, replica.Partial = who.mu.bound, who.mu.home, partial
 		replica.IP, _, _ = net.SplitHostPort(c.nc.RemoteAddr().String())
+		if !replica.StateOnly {
+			defer c.announceReplica(replica.Namespace)()
+		}
 		if err := who.srv.opt.Source.Copy(context.Background(), c.nc, replica); err != nil {
 			// A replica would go on with SYNC, after which it never reports its offset.
 			c.closing = replica.Server

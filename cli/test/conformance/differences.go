@@ -22,6 +22,8 @@ var stringDifferences = []Difference{
 	{Line: `setifeq k "" v`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Line: `plset a v b w a x`, Ours: "*3\r\n+OK\r\n+OK\r\n+OK\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Setup: []string{`set k v`}, Line: `delifeq k v`, Ours: ":1", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
+	{Setup: []string{`mset k v kk v l v`}, Line: `delprefix k`, Ours: ":2", Redis: "-ERR unknown command",
+		Reason: "a command of ZanKV's own"},
 	{Setup: []string{`set k v`}, Line: `stale.get k`, Ours: "$1", Redis: "-ERR unknown command", Reason: "a prefix of ZanKV's own"},
 	{Setup: []string{`set k v pxat 1`, `get k`}, Line: `dbsize`, Ours: ":1", Redis: ":0",
 		Reason: "Redis removes an expired key when it comes across it; here the removal is an event, which the leader proposes once a second. Until then DBSIZE counts it, as Redis does until it comes across it"},
@@ -29,4 +31,4 @@ var stringDifferences = []Difference{
 }
 
 var stringNewer = []string{"client|no-touch", "client|setinfo", "setifeq", "delifeq", "plset", "getnolock", "stale.getversion", "stale.getexpired",
-	"delex", "digest", "msetex"}
+	"delex", "digest", "msetex", "delprefix"}

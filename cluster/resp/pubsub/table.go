@@ -12,6 +12,9 @@ const (
 	// Changes has one topic in each namespace, without a name: the keys that change. A message without a
 	// payload says that any key may have changed. If messages are lost, the subscribers get such a one.
 	Changes Kind = 4
+	// Replicas has one topic in each namespace, without a name and without messages. Its subscribers
+	// are the replicas of Redis that follow the namespace.
+	Replicas Kind = 5
 )
 
 // Topic is what a client can subscribe to.

@@ -149,7 +149,7 @@ func (x *Interest) GetSubscribers() uint32 {
 type Topic struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// kind: 1 channel, 2 pattern of channels, 3 shard channel, 4 changes of keys.
+	// kind: 1 channel, 2 pattern of channels, 3 shard channel, 4 changes of keys, 5 replicas of Redis.
 	Kind uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// name may be any bytes.
 	Name          []byte `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
