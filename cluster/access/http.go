@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,18 @@ func (r *Rules) HTTP(host string, next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, req)
 	})
+}
+
+// Knows reports whether a request may use a namespace with this password, or "" for none. It may if it
+// comes from this machine or the cluster, or has the password in HTTP's basic authentication.
+func (r *Rules) Knows(req *http.Request, password string) bool {
+	_, given, _ := req.BasicAuth()
+	if password == "" || subtle.ConstantTimeCompare([]byte(given), []byte(password)) == 1 {
+		return true
+	}
+	to, _ := req.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	from, err := netip.ParseAddrPort(req.RemoteAddr)
+	return err == nil && to != nil && r.Member(net.TCPAddrFromAddrPort(from), to)
 }
 
 func (r *Rules) mayChange(host string, req *http.Request) error {

@@ -41,6 +41,7 @@ func (n *Node) routes() http.Handler {
 	mux.Handle("POST /loglevel/set", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))
 	mux.HandleFunc("GET /namespaces/lost", n.lostNamespaces)
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
+	mux.HandleFunc("POST /kv/delrange/{namespace}/{table}", n.deleteRange)
 	mux.Handle("GET /metrics", n.metrics())
 	n.keyStatsRoutes(mux)
 	n.memberRoutes(mux)

@@ -298,6 +298,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 			n.front.Notify(id.Namespace, ev, writers, told)
 		},
 		Listened:    func() bool { return n.front.Listened(id.Namespace) },
+		NamesKeys:   func() bool { return n.namesKeys(id.Namespace) },
 		Subscribers: func(sharded bool, channel []byte) int64 { return n.front.Subscribers(id.Namespace, sharded, channel) },
 		AnswerScript: func(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply) {
 			n.front.AnswerScript(id.Namespace, mode, spec, args, reply)

@@ -1,0 +1,212 @@
+package datanode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/resp"
+)
+
+const (
+	// databasesWait bounds the search for the databases of a namespace.
+	databasesWait = 10 * time.Second
+	// rangeReportEvery is the time between two lines of progress.
+	rangeReportEvery = 500 * time.Millisecond
+)
+
+// rangeReply is the answer to /kv/delrange, and a line of its progress.
+type rangeReply struct {
+	// Message says why the request has failed. Done says that it has succeeded.
+	Message string `json:"message,omitempty"`
+	Done    bool   `json:"done"`
+	DryRun  bool   `json:"dryrun"`
+	// Keys have been removed, or would be. Counted are about to be removed.
+	Keys           int64           `json:"keys"`
+	Counted        int64           `json:"counted,omitempty"`
+	Partitions     int             `json:"partitions"`
+	PartitionsDone int             `json:"partitions_done"`
+	Databases      []rangeDatabase `json:"databases"`
+}
+
+// rangeDatabase has the keys of one database.
+type rangeDatabase struct {
+	Database int   `json:"database"`
+	Keys     int64 `json:"keys"`
+}
+
+// deleteRange answers POST /kv/delrange/<namespace>/<table>, for all partitions of the namespace
+// and its databases. It stops when the client disconnects, and can be repeated.
+func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
+	name := req.PathValue("namespace")
+	ns := n.table.lookup(name)
+	switch {
+	case ns == nil:
+		refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
+		return
+	case !n.access.Knows(req, ns.config.Password):
+		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
+		refuse(w, http.StatusUnauthorized, errors.New("the namespace has a password: give it as in curl -u :PASSWORD"))
+		return
+	case ns.meta.Deleted():
+		refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))
+		return
+	}
+	want, err := parseRangeRequest(req, &n.opts.Limits)
+	if err == nil && want.database != allDatabases && ns.config.Database != 0 {
+		err = fmt.Errorf("namespace %s is a database, and has none of its own", name)
+	}
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	databases, err := n.currentDatabases(req.Context(), &ns.config, want.database)
+	if err != nil {
+		refuse(w, http.StatusServiceUnavailable, fmt.Errorf("nothing was removed: %w", err))
+		return
+	}
+	out := rangeOutput{w: w, lines: want.progress}
+	out.end(n.deleteFromAll(req.Context(), databases, want.keys, out.report))
+}
+
+// deleteFromAll removes a range from one database after the other.
+func (n *Node) deleteFromAll(ctx context.Context, databases []*resp.Namespace, keys resp.Range,
+	report func(*rangeReply)) (*rangeReply, error) {
+	sum := &rangeReply{DryRun: keys.DryRun, Databases: []rangeDatabase{}}
+	for _, db := range databases {
+		sum.Partitions += db.Partitions
+	}
+	for i, db := range databases {
+		before := *sum
+		sum.Databases = append(sum.Databases, rangeDatabase{Database: db.Database})
+		keys.Report = func(p resp.RangeProgress) {
+			sum.Keys, sum.Counted = before.Keys+p.Keys, p.Tallied
+			sum.PartitionsDone, sum.Databases[i].Keys = before.PartitionsDone+p.Partitions, p.Keys
+			report(sum)
+		}
+		removed, err := n.front.DeleteRange(ctx, db, keys)
+		if removed > 0 && !keys.DryRun {
+			n.opts.Logger.Info("removed a range of keys", "namespace", db.Name, "keys", removed, "complete", err == nil,
+				"start", fmt.Sprintf("%.80q", keys.Start), "end", fmt.Sprintf("%.80q", keys.End))
+		}
+		if err != nil {
+			return sum, err
+		}
+	}
+	return sum, nil
+}
+
+// currentDatabases returns a namespace and its databases, or the one with a number if it exists. This
+// node's view may lack a database that already has keys, so it asks about each that it doesn't know.
+func (n *Node) currentDatabases(ctx context.Context, home *resp.Namespace, only int) ([]*resp.Namespace, error) {
+	if home.Database != 0 || only == 0 {
+		return []*resp.Namespace{home}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, databasesWait)
+	defer cancel()
+	var all [database.Count]*resp.Namespace
+	if only == allDatabases {
+		all[0] = home
+	}
+	var group errgroup.Group
+	unused := newUnused(n)
+	for number := 1; number < database.Count; number++ {
+		if only != allDatabases && only != number {
+			continue
+		}
+		group.Go(func() error {
+			absent, err := unused.Absent(ctx, home.Name, number)
+			if err == nil && !absent {
+				err = unused.Await(ctx, home.Name, number)
+			}
+			if err != nil {
+				return fmt.Errorf("database %d of %s can't be found: %w", number, home.Name, err)
+			}
+			db := n.table.lookup(database.Name(home.Name, number))
+			if db != nil && db.config.Database == number && !db.meta.Deleted() {
+				all[number] = &db.config
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	return slices.DeleteFunc(all[:], func(db *resp.Namespace) bool { return db == nil }), err
+}
+
+// rangeOutput writes the answer. With lines, progress comes first, and each object is one line.
+type rangeOutput struct {
+	w     http.ResponseWriter
+	lines bool
+	last  time.Time // of the last line; zero before the first
+}
+
+func (o *rangeOutput) report(sum *rangeReply) {
+	if o.lines && sum.Keys+sum.Counted > 0 && time.Since(o.last) >= rangeReportEvery {
+		o.line(sum)
+	}
+}
+
+// line ignores errors: a client that has disconnected ends the request's context.
+func (o *rangeOutput) line(sum *rangeReply) {
+	o.last = time.Now()
+	o.w.Header().Set("Content-Type", "application/x-ndjson")
+	_ = json.NewEncoder(o.w).Encode(sum)
+	_ = http.NewResponseController(o.w).Flush()
+}
+
+func (o *rangeOutput) end(sum *rangeReply, err error) {
+	status := http.StatusOK
+	switch sum.Done, sum.Counted = err == nil, 0; {
+	case err == nil:
+	case strings.HasPrefix(err.Error(), command.ErrSyncerOnly):
+		status = http.StatusConflict
+		sum.Message = "only the syncer may write here: delete in the cluster that clients write to"
+	default:
+		status, sum.Message = http.StatusServiceUnavailable, strings.TrimPrefix(err.Error(), "ERR ")
+	}
+	if err != nil && sum.Keys > 0 && !sum.DryRun {
+		sum.Message += fmt.Sprintf(" (%d keys were removed before that; repeat the request for the rest)", sum.Keys)
+	}
+	if o.lines && (err == nil || !o.last.IsZero()) {
+		o.line(sum)
+		return
+	}
+	replyStatus(o.w, status, sum)
+}
+
+// namesKeys is partition.Options.NamesKeys. A reader that the node doesn't know of yet meets a range,
+// and takes the whole state again.
+func (n *Node) namesKeys(namespace string) bool {
+	if ns := n.table.lookup(namespace); ns != nil && n.front.Followed(&ns.config) {
+		return true
+	}
+	if registry := n.opts.Changefeeds.Registry; registry != nil {
+		for _, f := range registry.View().Feeds {
+			if f.Spec.Namespace == namespace && needsNames(&f.Spec) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// needsNames reports whether a changefeed's readers expect a record for each key that is removed.
+// Either they keep a table by key, or a filter by op may hide ranges from them. Changes in a
+// compacted topic always have such a filter.
+func needsNames(s *changefeed.Spec) bool {
+	_, options, _ := strings.Cut(s.SinkURI, "?")
+	query, _ := url.ParseQuery(options) // the sink has checked them
+	return s.Records == changefeed.States || s.Format == changefeed.Debezium || len(s.Filter.Ops) > 0 ||
+		s.Keyed() && query.Has("tombstones")
+}
