@@ -59,6 +59,15 @@ func inDatabases(text string, numbers ...int) (all []command) {
 	return all
 }
 
+// manyKeys returns a command that writes enough keys for a range delete, if the prefix has a hash tag.
+func manyKeys(prefix string) []command {
+	c := command{args: []any{"MSET"}}
+	for i := range 1001 {
+		c.args = append(c.args, fmt.Sprint(prefix, i), "")
+	}
+	return []command{c}
+}
+
 // The names of kinds that a path refuses.
 const (
 	streams        = "streams with groups"
@@ -96,6 +105,11 @@ var kinds = []kind{
 		lines(0, "FUNCTION LOAD REPLACE @replaced|FUNCTION DELETE gone|FUNCTION LOAD @new")},
 	{"removal by DEL", 0, lines(0, "SET r:1 a|HSET r:2 a 1"), lines(0, "DEL r:1|UNLINK r:2")},
 	{"removal by expiry", 0, lines(0, "SET p:1 a|RPUSH p:2 a"), lines(0, "PEXPIRE p:1 1|PEXPIRE p:2 1")},
+	// The first phase has a range in the log. The second names its keys, as in a namespace that replicates.
+	{"removal by prefix", 0,
+		append(manyKeys("q:{a}1:"), lines(0, "SET q:{a}1 a|SET q:{a}1; a|DELPREFIX q:{a}1:|"+
+			"SET q:{a}1:7 b|HSET q:21 a 1|SET q:22 a EX 90000")...),
+		lines(0, "DELPREFIX q:2|SADD q:22 b")},
 	{"removal by FLUSHDB", 0, lines(flushed, "SET u:1 a|SADD u:2 a|SET u:3 a"), lines(flushed, "FLUSHDB|SET u:3 b")},
 }
 

@@ -149,6 +149,16 @@ func TestRandomMoments(t *testing.T) {
 			base = save(t, a)
 			a.Client.SetBit(t.Context(), "b:bits", 9001, 1)
 		}
+		if i == 5 { // a range delete of keys from the backup and from the archive
+			pairs := []any{"MSET"}
+			for n := range 1001 {
+				pairs = append(pairs, fmt.Sprint("a:{p}", n), "")
+			}
+			err := a.Client.Do(t.Context(), pairs...).Err()
+			if err := errors.Join(err, a.Client.Do(t.Context(), "DELPREFIX", "a:").Err()); err != nil {
+				t.Fatal(err)
+			}
+		}
 		load(1 + r.IntN(60))
 		moments = append(moments, moment{restoretest.Between(t), base, restoretest.Content(t, a.Client)})
 	}
