@@ -5,6 +5,7 @@ import "strconv"
 // The turns of a round before and after those of the loads; see turnOf.
 const (
 	turnDisk     = -1
+	turnPrefix   = 97
 	turnWork     = 98
 	turnMixed    = 99
 	turnLog      = 100
@@ -89,6 +90,7 @@ func allSections(o *Options) []Section {
 		backupSection(o),
 		switchSection(o),
 		stopSection(o),
+		prefixSection(o),
 		agingSection(o, redis, one),
 		moveSection(o),
 		optimizeSection(o),
