@@ -157,6 +157,17 @@ func TestDelPrefix(t *testing.T) {
 			if got := hear(t, heard.Channel(), 1); got[0] != "del t:q" {
 				t.Errorf("the first notification is %q", got)
 			}
+
+			setMany(t, client, "n", size.strings, "v")
+			says(t, client, "SET n 1", "OK")
+			caching := newCachingClient(t, follower)
+			c.settle()
+			caching.fill()
+			says(t, client, "DELPREFIX n", fmt.Sprint(size.strings+1))
+			fmt.Fprint(caching.conn, "GET n\r\n")
+			if got := caching.line(); caching.cached != 1 || got != ">2" {
+				t.Errorf("a client with %d in its cache gets %q, want an invalidation", caching.cached, got)
+			}
 		})
 	}
 }
