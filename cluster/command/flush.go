@@ -68,11 +68,10 @@ func (c *Context) expiring() (n int64, err error) {
 func (c *Context) deleteKeys(from, end []byte, most int64) (n int64, next []byte, err error) {
 	var arena []byte
 	var ends []int
-	room := min(flushPageBytes, c.limits().Event/4)
 	n, next, err = c.visitPage(from, end, most, func(key []byte) bool {
 		arena = append(arena, key...)
 		ends = append(ends, len(arena))
-		return len(arena) <= room
+		return len(arena) <= flushPageBytes
 	})
 	if err != nil {
 		return 0, nil, err
