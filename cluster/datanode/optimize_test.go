@@ -27,10 +27,11 @@ const pieceSize = 2 << 20
 type optimizing struct {
 	t *testing.T
 	*testCluster
-	n      *testNode
-	began  chan string // the partition and the range of each compaction
-	finish chan error
-	stored atomic.Uint64 // the size of each store
+	n       *testNode
+	began   chan string // the partition and the range of each compaction
+	finish  chan error
+	stored  atomic.Uint64 // the size of each store
+	flushes atomic.Int64
 }
 
 type steppedEngine struct {
@@ -40,6 +41,11 @@ type steppedEngine struct {
 }
 
 func (e steppedEngine) Metrics() engine.Metrics { return engine.Metrics{DiskBytes: e.o.stored.Load()} }
+
+func (e steppedEngine) Flush() error {
+	e.o.flushes.Add(1)
+	return e.Engine.Flush()
+}
 
 func (e steppedEngine) Pieces(r engine.Range, _ uint64) ([]engine.Piece, error) {
 	if strings.Contains(string(r.Lower), "small") {
@@ -307,5 +313,23 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 			t.Errorf("compacts\n%s, want\n%s", got, want)
 		}
 		testkit.Eventually(t, "no range waits", func() bool { return o.status().DeletedRanges == 0 })
+	})
+}
+
+func TestDeletionByPrefixFlushesAndCompacts(t *testing.T) {
+	withOptimizing(t, func(o *optimizing) {
+		t, client := o.t, o.client()
+		o.expect(o.post("/kv/disable_optimize", ""), http.StatusOK, "")
+		setMany(t, client, "logs:{b}", manyKeys, "v") // the tag leads to partition 0
+		before := o.flushes.Load()
+		says(t, client, "DELPREFIX logs:", fmt.Sprint(manyKeys))
+		time.Sleep(time.Second)
+		if got := o.flushes.Load() - before; got != 1 {
+			t.Errorf("got %d flushes while optimising is switched off, want 1", got)
+		}
+		o.expect(o.post("/kv/enable_optimize", ""), http.StatusOK, "")
+		if got, want := o.complete(4), keyRows("default-0", "logs:", "logs;"); !slices.Equal(got, want) {
+			t.Errorf("compacts\n%s, want\n%s", got, want)
+		}
 	})
 }
