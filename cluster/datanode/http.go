@@ -111,7 +111,6 @@ type partitionStats struct {
 	// Stored counts the changes that the replica has stored, Answered the writes that it has answered.
 	Stored   writestats.Stats `json:"db_write_stats"`
 	Answered writestats.Stats `json:"cluster_write_stats"`
-	keyStats
 }
 
 type logStats struct {
@@ -169,14 +168,18 @@ func consumerJSON(c event.Consumer, members ...any) json.RawMessage {
 }
 
 func (n *Node) stats(req *http.Request) any {
-	parts, leadersOnly := []partitionStats{}, leaderOnly(req)
+	type entry struct {
+		partitionStats
+		keyStats
+	}
+	parts, leadersOnly := []entry{}, leaderOnly(req)
 	var replicas []held
 	n.table.each(func(ns *namespace, r *partition.Replica) bool {
 		if leadersOnly && !r.Leading() {
 			return true
 		}
 		if p, ok := statsOf(r, n.opts.clock()()); ok {
-			parts, replicas = append(parts, p), append(replicas, held{ns, r})
+			parts, replicas = append(parts, entry{partitionStats: p}), append(replicas, held{ns, r})
 		}
 		return true
 	})
