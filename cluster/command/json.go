@@ -30,8 +30,8 @@ func jsonExpected(want string, got []byte) string {
 	return fmt.Sprintf("WRONGTYPE wrong type of path value - expected %s but found %s", want, jsondoc.KindOf(got))
 }
 
-// jsons are the commands of RedisJSON, and json.keyexists of ZanKV. A document is the value of its key, as a
-// string is. A change of a part writes the whole document.
+// jsons are the commands of RedisJSON, and json.keyexists and json.mkget of ZanKV. A document is the
+// value of its key, as a string is. A change of a part writes the whole document.
 var jsons = []*Spec{
 	jsonSpec("json.set", "key path value [condition=(NX|XX)] [FORMAT format]", -4, Write|DenyOOM, runJSONSet, "RW update", "Writes a JSON document, or a part of it."),
 	jsonSpec("json.merge", "key path value", 4, Write|DenyOOM, runJSONMerge, "RW update", "Merges JSON into a document: null removes members."),
@@ -59,8 +59,8 @@ var jsons = []*Spec{
 	jsonSpec("json.keyexists", "key", 2, ReadOnly|Fast, runJSONKeyExists, "RO", "Says whether a key has a JSON document. A command of ZanKV's own."),
 	{Name: "json.debug", Syntax: "subcommand=(memory=(MEMORY key [path])|HELP)", Arity: -2, Flags: ReadOnly, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runJSONDebug,
 		KeyAccess: "RO", Summary: "Returns the bytes that values take in the store.", Since: "1.0.0", Group: "json", Complexity: "O(N), N being the size of the document"},
-	{Name: "json.mget", Syntax: "key... path", Arity: -3, Flags: ReadOnly, FirstKey: 1, LastKey: -2, KeyStep: 1, Scope: ScopeKeys, Run: runJSONMGet,
-		KeyAccess: "RO access", Summary: "Returns parts of several JSON documents.", Since: "1.0.0", Group: "json", Complexity: "O(N), N being the size of the documents"},
+	jsonsSpec("json.mget", "Returns parts of several JSON documents."),
+	jsonsSpec("json.mkget", "Returns parts of several JSON documents. ZanKV's own name for JSON.MGET."),
 	{Name: "json.mset", Syntax: "document=(key path value)...", Arity: -4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 3, Scope: ScopeKeys, Run: runJSONMSet,
 		KeyAccess: "RW update", Summary: "Writes several JSON documents, or parts of them.", Since: "2.6.0", Group: "json", Complexity: "O(N), N being the size of the documents"},
 }
@@ -68,6 +68,13 @@ var jsons = []*Spec{
 func jsonSpec(name, syntax string, arity int, flags Flags, run func(*Context) error, access, summary string) *Spec {
 	return &Spec{Name: name, Syntax: syntax, Arity: arity, Flags: flags, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: run,
 		KeyAccess: access, Summary: summary, Since: "1.0.0", Group: "json", Complexity: "O(N), N being the size of the document"}
+}
+
+// jsonsSpec returns JSON.MGET under a name.
+func jsonsSpec(name, summary string) *Spec {
+	s := jsonSpec(name, "key... path", -3, ReadOnly, runJSONMGet, "RO access", summary)
+	s.LastKey, s.Gather, s.Complexity = -2, GatherArray, "O(N), N being the size of the documents"
+	return s
 }
 
 // lookJSON is look for commands on documents. If the key holds another type, it replies an error and ok is
@@ -94,9 +101,13 @@ func (c *Context) path(i int) (*jsondoc.Path, bool) {
 	return p, err == nil
 }
 
-// find returns what a path finds in a document.
+// find returns what a path finds in a document, to be edited.
 func (c *Context) find(p *jsondoc.Path, doc []byte) (*jsondoc.Found, bool) {
-	found, err := p.Find(doc)
+	return c.foundOrError(p.Find(doc))
+}
+
+// foundOrError replies the error of a path, if there is one.
+func (c *Context) foundOrError(found *jsondoc.Found, err error) (*jsondoc.Found, bool) {
 	if err != nil {
 		c.Reply.Error("ERR " + err.Error())
 	}
@@ -120,7 +131,7 @@ func (c *Context) lookPath(key int) (p *jsondoc.Path, found *jsondoc.Found, ok b
 		return nil, nil, false, err
 	}
 	if p, ok = c.path(key + 1); ok && r.live {
-		found, ok = c.find(p, r.Value)
+		found, ok = c.foundOrError(p.Read(r.Value))
 	}
 	return p, found, ok, nil
 }

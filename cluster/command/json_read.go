@@ -98,7 +98,7 @@ func (c *Context) appendPaths(dst, doc []byte, paths []*jsondoc.Path) (text []by
 // appendFound appends the array of what a path finds, or the first value alone. name is the path in the
 // error for no value.
 func (c *Context) appendFound(dst, doc []byte, p *jsondoc.Path, first bool, name string) ([]byte, bool) {
-	found, ok := c.find(p, doc)
+	found, ok := c.foundOrError(p.Read(doc))
 	switch {
 	case !ok:
 	case first && found.Len() == 0:
@@ -138,7 +138,7 @@ func runJSONMGet(c *Context) error {
 		}
 		if !r.live || r.Type != event.TypeJSON {
 			c.Reply.Null()
-		} else if found, err := p.Find(r.Value); err != nil || p.Legacy && found.Len() == 0 || !p.Legacy && found.Size() > maxJSONReply {
+		} else if found, err := p.Read(r.Value); err != nil || p.Legacy && found.Len() == 0 || !p.Legacy && found.Size() > maxJSONReply {
 			c.Reply.Null()
 		} else if p.Legacy {
 			c.Reply.Bulk(found.Value(0))

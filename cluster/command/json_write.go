@@ -93,6 +93,9 @@ func (c *Context) written(doc, value []byte, p *jsondoc.Path, add, replace bool,
 		return nil, false, true
 	}
 	into, ok := c.find(parent, doc)
+	if ok && into.Len() > 0 && jsondoc.KindOf(into.Value(0)) == jsondoc.Array {
+		return c.withItem(into, p, value)
+	}
 	if !ok || into.Len() == 0 || jsondoc.KindOf(into.Value(0)) != jsondoc.Object {
 		return nil, false, ok
 	}
@@ -102,6 +105,22 @@ func (c *Context) written(doc, value []byte, p *jsondoc.Path, add, replace bool,
 		}
 		return append(append(append(append(dst, name...), ':'), value...), '}')
 	}), true, true
+}
+
+// withItem is written for a name behind the end of an array, as ZanKV's paths have them. Nulls fill
+// the gap.
+func (c *Context) withItem(array *jsondoc.Found, p *jsondoc.Path, value []byte) (next []byte, changed, ok bool) {
+	const filler = "null,"
+	length := jsondoc.Len(array.Value(0))
+	index, named := p.NewItem(length)
+	if !named {
+		return nil, false, true
+	}
+	if !c.jsonLength((index - length) * len(filler)) {
+		return nil, false, false
+	}
+	items := append(bytes.Repeat([]byte(filler), index-length), value...)
+	return array.Edit(nil, func(_ int, dst, old []byte) []byte { return insertItems(dst, old, items, length) }), true, true
 }
 
 func runJSONSet(c *Context) error {
@@ -236,7 +255,7 @@ func runJSONDel(c *Context) error {
 		c.emitDel(key, r)
 		c.Reply.Int(1)
 	default:
-		found, ok := c.find(p, r.Value)
+		found, ok := c.find(p.ToRemove(), r.Value)
 		if !ok {
 			return nil
 		}

@@ -112,7 +112,7 @@ func (p *fakePartition) Emit(m *event.Mutation) {
 func (p *fakePartition) run(req *command.Request, tx command.Tx) {
 	c := &p.context // reused, because the tests measure the front end alone
 	c.Spec, c.Args, c.Now, c.View, c.Tx, c.Reply, c.Random = req.Spec, req.Args, time.Now().UnixMilli(), p, tx, &req.Reply, rand.Uint64()
-	c.Resume, c.More = nil, nil
+	c.Resume, c.More, c.JSON = nil, nil, true
 	for {
 		if err := req.Spec.Run(c); err != nil {
 			panic(err)

@@ -56,8 +56,10 @@ func (rd *round) split(whole *call, t *target, args [][]byte, stale bool) {
 	}
 	for _, part := range whole.parts {
 		index[part.partition] = -1
-		if numKeys != 0 { // each part counts its own keys, and gets all options
+		if numKeys != 0 { // each part counts its own keys
 			part.args[numKeys] = strconv.AppendInt(nil, int64((len(part.args)-first)/step), 10)
+		}
+		if numKeys != 0 || whole.Spec.LastKey < -1 { // and gets the arguments behind the keys
 			part.args = append(part.args, args[last+step:]...)
 		}
 		part.Args = part.args

@@ -45,3 +45,25 @@ func TestSpreadMSetEX(t *testing.T) {
 		holds("4", "6", "7")
 	})
 }
+
+// TestSpreadJSONMGet: each partition gets its keys and the path.
+func TestSpreadJSONMGet(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		ns := oneNamespace(4)
+		cl := newCluster(t, 2, nil, ns)
+		c, shared := cl.nodes[0].dial(NamespacePort), cl.nodes[1].dial(SharedPort)
+		a, b, a2 := keyIn(ns, 0, "t:a"), keyIn(ns, 3, "t:b"), keyIn(ns, 0, "t:c")
+		c.want("+OK\r\n", "JSON.SET", a, "", `{"x:y":1}`)
+		c.want("+OK\r\n", "JSON.SET", b, "", `{"x:y":2}`)
+		c.want("+OK\r\n", "JSON.SET", a2, "", `{"x:y":3}`)
+		for _, name := range []string{"JSON.MGET", "json.mkget"} {
+			c.want(encode("1", "2", "3"), name, a, b, a2, "x:y")
+			shared.want(encode("2", "1"), name, "default:"+b, "default:"+a, "x:y")
+			shared.want(encode("3"), name, "default:"+a2, "x:y")
+			cl.nodes[0].dial(ClusterPort).want("-"+crossSlot+"\r\n", name, a, b, "x:y")
+			c.want("+OK\r\n", "MULTI")
+			c.want("+QUEUED\r\n", name, b, a, "x:y")
+			c.want("*1\r\n"+encode("2", "1"), "EXEC")
+		}
+	})
+}

@@ -6,7 +6,8 @@
 // needs no tree, and an edit copies all the rest as it is.
 //
 // Paths are those of RedisJSON 2.6: JSONPath, which begins with "$" and finds any number of values, and
-// legacy paths as in ".a.b", which name the first one.
+// legacy paths as in ".a.b", which name the first one. Legacy paths may also be spelled as in the
+// original ZanKV (zanpath.go).
 //
 // Bounds: a document has at most MaxDepth levels. Find gives up after it has read maxScanned bytes,
 // because a path such as $..*..* reads a document many times. No function panics, whatever the text.

@@ -120,7 +120,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s: %s, want %s", path, strings.Join(got, " "), want)
 		}
 	}
-	for _, path := range []string{``, `$.`, `$..`, `$[`, `$[]`, `$[a]`, `$["a]`, `$[1:2:0]`, `$[?]`, `$[?(@.a==)]`, `$[?(@.a]`, `$.a b`, `$.a[`, `$["a" "b"]`, `$[99999999999]`, "$.\"", `$[?(` + strings.Repeat("(", 99) + `]`} {
+	for _, path := range []string{`$.`, `$..`, `$[`, `$[]`, `$[a]`, `$["a]`, `$[1:2:0]`, `$[?]`, `$[?(@.a==)]`, `$[?(@.a]`, `$.a b`, `$.a[`, `$["a" "b"]`, `$[99999999999]`, "$.\"", `$[?(` + strings.Repeat("(", 99) + `]`} {
 		if p, err := ParsePath(path); err == nil {
 			t.Errorf("%s: %+v, want an error", path, p)
 		}

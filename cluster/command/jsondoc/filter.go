@@ -115,8 +115,13 @@ func (f *finder) holds(c *filter, at span) bool {
 	if c.op == "=~" {
 		return left != nil && KindOf(left) == String && c.pattern != nil && c.pattern.Match(Unquote(left))
 	}
+	return satisfies(left, c.op, right)
+}
+
+// satisfies reports whether a comparison of two values holds.
+func satisfies(left []byte, op string, right []byte) bool {
 	order, comparable := compare(left, right)
-	switch c.op {
+	switch op {
 	case "==":
 		return comparable && order == 0
 	case "!=":

@@ -16,23 +16,39 @@ const (
 // ErrWork is the error for a path that takes too long.
 var ErrWork = errors.New("the path visits too many values")
 
+// ErrSearches is the error for a path that can't be written to.
+var ErrSearches = errors.New("a path with a wildcard in a name or with a # query is only for reading")
+
 // Found is a set of values of a document, in the order in which a path finds them.
 type Found struct {
 	text []byte
+	made []byte // values that the document doesn't have; their spans continue those of text
 	at   []span
 }
 
 // span is a part of a text.
 type span struct{ start, end int }
 
-// Find returns the values that a path finds. It borrows the text.
+// Find returns the parts of a document that a path finds, to be edited. It borrows the text.
 func (p *Path) Find(text []byte) (*Found, error) {
-	f := finder{text: text, left: maxScanned}
-	f.walk(p.steps, span{0, len(text)})
+	if p.searches {
+		return nil, ErrSearches
+	}
+	return p.find(finder{text: text, left: maxScanned})
+}
+
+// Read is Find for values that won't be edited. They needn't be parts of the document: ZanKV's
+// paths also count and collect items.
+func (p *Path) Read(text []byte) (*Found, error) {
+	return p.find(finder{text: text, left: maxScanned, reads: true})
+}
+
+func (p *Path) find(f finder) (*Found, error) {
+	f.walk(p.steps, span{0, len(f.text)})
 	if f.left < 0 {
 		return nil, ErrWork
 	}
-	return &Found{text: text, at: f.found}, nil
+	return &Found{text: f.text, made: f.made, at: f.found}, nil
 }
 
 // Len returns the number of values.
@@ -46,13 +62,23 @@ func (f *Found) Size() (n int) {
 	return n
 }
 
-// Value returns value i, which is a part of the text.
-func (f *Found) Value(i int) []byte { return f.text[f.at[i].start:f.at[i].end] }
+// Value returns value i, without copying it.
+func (f *Found) Value(i int) []byte { return f.at[i].of(f.text, f.made) }
+
+// of returns the bytes of a span in text, or in made if it lies behind text.
+func (at span) of(text, made []byte) []byte {
+	if at.end > len(text) {
+		return made[at.start-len(text) : at.end-len(text)]
+	}
+	return text[at.start:at.end]
+}
 
 type finder struct {
 	text  []byte
+	made  []byte
 	found []span
-	left  int // bytes that may still be read
+	left  int  // bytes that may still be read
+	reads bool // values may be made
 }
 
 // each visits the parts of the value at a place.
@@ -85,10 +111,20 @@ func (f *finder) walk(steps []step, at span) {
 	case stepFilter:
 		f.pass(one.filter, rest, at)
 	case stepNames:
-		if array && one.item {
-			f.index(one.numbers[0], rest, at)
-		} else if !array {
+		if array {
+			f.items(one, rest, at)
+		} else {
 			f.members(one.names, rest, at)
+		}
+	case stepPattern:
+		f.matching(one.pattern, rest, at)
+	case stepQuery:
+		if array {
+			f.first(one.query, rest, at)
+		}
+	case stepCollect:
+		if array {
+			f.collect(one.query, rest, at)
 		}
 	case stepIndexes:
 		if array {

@@ -2,6 +2,7 @@ package jsondoc
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -14,6 +15,8 @@ type Path struct {
 	// Legacy says that Text isn't JSONPath. Commands then use the first value that the path finds.
 	Legacy bool
 	steps  []step
+	// searches says that the path has one of ZanKV's wildcards or queries, which are only for reading.
+	searches bool
 }
 
 // step leads from a value to some of its parts.
@@ -23,9 +26,11 @@ type step struct {
 	// numbers are the indexes, or start, end and stride of a slice. open says which ends are left out.
 	numbers []int
 	open    [2]bool
-	// item says that the name may be the index of an item, as in ZanKV's paths.
-	item   bool
-	filter *filter
+	filter  *filter
+	// inArray is what a name means in an array. Only ZanKV's paths give it a meaning there.
+	inArray arrayName
+	pattern *regexp.Regexp
+	query   *query
 }
 
 type stepKind uint8
@@ -37,6 +42,9 @@ const (
 	stepAll
 	stepFilter
 	stepDescend // to the value itself and everything within it
+	stepPattern // to the members whose names match
+	stepQuery   // to the first item that passes
+	stepCollect // to an array made of all items that pass
 )
 
 // ParsePath compiles a path.
@@ -45,7 +53,7 @@ func ParsePath(text string) (*Path, error) {
 	if rest, ok := strings.CutPrefix(text, "$"); !ok || rest != "" && rest[0] != '.' && rest[0] != '[' {
 		p.Legacy = true
 		switch {
-		case text == ".":
+		case text == "." || text == "":
 			p.JSONPath = "$"
 		case strings.HasPrefix(text, "."):
 			p.JSONPath = "$" + text
@@ -57,6 +65,9 @@ func ParsePath(text string) (*Path, error) {
 	p.steps = s.steps()
 	if s.skipSpace(); s.problem == "" && s.at < len(s.text) {
 		s.fail("unexpected text")
+	}
+	if s.problem != "" && p.Legacy && p.parseZanKV() {
+		return p, nil
 	}
 	if s.problem != "" {
 		return nil, fmt.Errorf("invalid path %.80q: %s at byte %d", p.JSONPath, s.problem, s.at)
@@ -167,8 +178,11 @@ func (s *pathScanner) word() step {
 	if word == "" {
 		s.fail("expected a name")
 	}
-	n, err := strconv.ParseUint(word, 10, 31)
-	return step{kind: stepNames, names: [][]byte{Quote(nil, word)}, item: s.legacy && err == nil, numbers: []int{int(n)}}
+	one := nameStep(word)
+	if !s.legacy || s.depth > 0 && one.inArray != itemAt {
+		one.inArray = noItem
+	}
+	return one
 }
 
 // bracket parses a step in brackets, after the first one.
