@@ -120,7 +120,8 @@ func (c *Context) withItem(array *jsondoc.Found, p *jsondoc.Path, value []byte) 
 		return nil, false, false
 	}
 	items := append(bytes.Repeat([]byte(filler), index-length), value...)
-	return array.Edit(nil, func(_ int, dst, old []byte) []byte { return insertItems(dst, old, items, length) }), true, true
+	next = array.Edit(nil, func(_ int, dst, old []byte) []byte { return insertItems(dst, old, items, length) })
+	return next, true, true
 }
 
 func runJSONSet(c *Context) error {

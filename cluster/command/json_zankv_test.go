@@ -26,7 +26,8 @@ func TestJSONOfZanKV(t *testing.T) {
 		{`json.mset|d|l.-1|1|d|l.-1|2`, `OK`},
 		// Counted and collected values can be read, and not changed.
 		{`json.get|d|l.#|u.#.n`, `{"l.#":2,"u.#.n":["a","b"]}`}, {`json.arrlen|d|u.#(n>a)#`, `1`},
-		{`json.type|d|l.#`, `integer`}, {`json.del|d|l.#`, `0`}, {`json.set|d|u.#.n|1`, `nil`}, {`json.clear|d|l.#`, `0`},
+		{`json.type|d|l.#`, `integer`}, {`json.del|d|l.#`, `0`}, {`json.set|d|u.#.n|1`, `nil`},
+		{`json.clear|d|l.#`, `0`},
 		{`json.numincrby|d|l.#|1`, `ERR Path '$.l.#' does not exist or does not contains a number`},
 		{`json.del|d|u.#(n=a)`, readOnly}, {`json.set|d|l*|1`, readOnly}, {`json.arrpop|d|u.#(n=a)#`, readOnly},
 		{`json.get|d|`, `{"l":[1,2],"u":[{"n":"a"},{"n":"b"}]}`},

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-const crew = `{"ship":{"name":"Ida"},"a.b":1,"x y":2,"名字":3,"a*":4,"ab":5,"[":6,"#":7,"-1":8,"tags":["p","q"],"no":[],` +
+const crew = `{"ship":{"name":"Ida"},"a.b":1,"x y":2,"名字":3,"a*":4,"ab":5,"[":6,"#":7,"-1":8,` +
+	`"tags":["p","q"],"no":[],` +
 	`"crew":[{"name":"Ann","age":44,"on":true,"pets":["cat"]},{"name":"Bo (2)","age":9,"pets":["dog","cat"]},` +
 	`{"name":"Al","age":"47"}]}`
 
@@ -46,7 +47,8 @@ func TestZanKVPaths(t *testing.T) {
 		}
 	}
 	for _, path := range []string{
-		`a.`, `x y..z`, `a\`, `a[`, `a[0`, `a]`, `a[0].名字`, `$.名字`, `a.#(`, `a.#()`, `a.#(b==1`, `a.#(b=="1)`, `a.#(b)c`,
+		`a.`, `x y..z`, `a\`, `a[`, `a[0`, `a]`, `a[0].名字`, `$.名字`,
+		`a.#(`, `a.#()`, `a.#(b==1`, `a.#(b=="1)`, `a.#(b)c`,
 		"a\xff", strings.Repeat("#(", 99) + "a" + strings.Repeat(")", 99), strings.Repeat("a*", 200),
 	} {
 		if p, err := ParsePath(path); err == nil {
