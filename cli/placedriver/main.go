@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cluster/placedriver/config"
 )
 
 // version is set by the build.
@@ -35,7 +36,7 @@ The command ctl shows the cluster and changes it, through a running placement dr
 
 Exit codes: 0 done, 1 failed or not well, 2 a mistake in the command line, 3 refused, 4 not found, 5 no answer in time.`,
 		Reader: stdin, Writer: stdout, ErrWriter: stderr,
-		Flags:    serverFlags(),
+		Flags:    append(serverFlags(), program.OriginalFlags(config.OriginalKeys...)...),
 		Commands: []*cli.Command{ctlCommand()},
 	})
 	app.Action = func(c *cli.Context) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -25,7 +26,7 @@ func unknownCommand(name string) error {
 
 func serverFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "config", Usage: "JSON `FILE` with the settings; options override it"},
+		&cli.StringFlag{Name: "config", Usage: "JSON or TOML `FILE` with the settings; options override it"},
 		&cli.StringFlag{Name: "cluster-id", Usage: "`ID` of the cluster"},
 		&cli.StringFlag{Name: "cluster-leadership-addresses", Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
 		&cli.StringFlag{Name: "http-address", Usage: "`ADDRESS` of the HTTP API (default 0.0.0.0:18001)"},
@@ -109,6 +110,7 @@ func serve(c *cli.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+	program.WarnOfIgnored(c, log, conf.Ignored)
 	listener, err := net.Listen("tcp", conf.HTTPAddress)
 	if err != nil {
 		return err

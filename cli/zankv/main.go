@@ -67,11 +67,11 @@ func app() *cli.App {
 To try ZanKV out, start a whole cluster in one process:
 
    zankv local`,
-		Flags: []cli.Flag{
+		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "run a data node with the settings in this JSON `FILE`"},
 			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the whole cluster was down, until POST /synceronly?enable=false"},
-		},
+		}, program.OriginalFlags("logage")...),
 		Action:          runNode,
 		HideHelpCommand: true,
 		Commands:        []*cli.Command{localCommand(), namespaceCommand(), etcdCommand(), inspectCommand()},

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/engine"
@@ -86,6 +87,7 @@ func runNode(c *cli.Context) (err error) {
 		return err
 	}
 	log := logger(level)
+	program.WarnOfIgnored(c, log, conf.Ignored)
 	defer limitStop(c.Context, log, time.Duration(conf.StopSeconds)*time.Second)()
 	store, err := etcdmeta.Open(etcdmeta.Options{
 		Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, Logger: log,

@@ -92,6 +92,10 @@ func parseIdentity(path, text, cluster string) (meta.NodeID, error) {
 	if err != nil || id == 0 {
 		return 0, fmt.Errorf("node id in %s: %q is no id", path, text)
 	}
+	if of == "" {
+		return 0, fmt.Errorf("%s names no cluster, so the data is the original ZanKV's, which can't be opened: "+
+			"choose an empty data_dir, and move the keys with backup and restore", path)
+	}
 	if of != cluster {
 		return 0, fmt.Errorf("%s belongs to a node of cluster %q, not of %q", filepath.Dir(path), of, cluster)
 	}

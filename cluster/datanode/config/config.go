@@ -2,19 +2,17 @@
 //
 // The file is JSON. Its keys are those that ZanKV's operators know, either at the top level or, as
 // in ZanKV's own files, within one object "server_conf". An unknown key is an error that names it,
-// so that no setting is silently ignored.
+// so that no setting is silently ignored. Keys of the original ZanKV that have no effect here are
+// listed for a warning (original.go).
 package config
 
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -103,6 +101,8 @@ type Config struct {
 	MaxScanJob int `json:"max_scan_job"`
 	CommandLimits
 	RocksDB RocksConfig `json:"rocksdb_opts"`
+	// Ignored lists the keys of the file that have no effect.
+	Ignored []string `json:"-"`
 }
 
 // EtcdConfig configures how the node uses etcd.
@@ -276,78 +276,13 @@ func Default() *Config {
 }
 
 // Parse parses a configuration, fills in the defaults and checks it.
-func Parse(b []byte) (*Config, error) {
-	c := Default()
-	if err := Decode(b, c); err != nil {
+func Parse(b []byte) (c *Config, err error) {
+	c = Default()
+	if c.Ignored, err = Decode(b, c, originalKeys); err != nil {
 		return nil, err
 	}
+	c.defaultsForZero()
 	return c, c.Validate()
-}
-
-// Decode decodes a configuration into c, which holds the defaults. An unknown key is an error.
-func Decode(b []byte, c any) error {
-	var wrapped map[string]json.RawMessage
-	if err := json.Unmarshal(b, &wrapped); err != nil {
-		return syntax(b, err)
-	}
-	if inner, ok := wrapped["server_conf"]; ok {
-		if len(wrapped) > 1 {
-			delete(wrapped, "server_conf")
-			return fmt.Errorf("keys beside server_conf: %s: put them into it", keys(wrapped))
-		}
-		b = inner
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	if err := d.Decode(c); err != nil {
-		return syntax(b, err)
-	}
-	return nil
-}
-
-func keys(m map[string]json.RawMessage) string {
-	return strings.Join(slices.Sorted(maps.Keys(m)), ", ")
-}
-
-// syntax rewrites encoding/json's errors for operators.
-func syntax(b []byte, err error) error {
-	var s *json.SyntaxError
-	var u *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &s):
-		return fmt.Errorf("line %d: %w", line(b, s.Offset), err)
-	case errors.As(err, &u):
-		return fmt.Errorf("line %d: key %s: got a JSON %s, want %s", line(b, u.Offset), u.Field, u.Value, u.Type)
-	}
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return fmt.Errorf("unknown key %s%s", name, hint(strings.Trim(name, `"`)))
-	}
-	return err
-}
-
-func line(b []byte, offset int64) int {
-	return 1 + bytes.Count(b[:min(int(offset), len(b))], []byte("\n"))
-}
-
-// unsupported maps ZanKV's keys that have no effect here to the reason.
-var unsupported = map[string]string{
-	"default_snap_count":   "snapshots are taken when a replica needs one",
-	"default_snap_catchup": "see wal_retain_seconds and wal_retain_bytes",
-	"keep_wal":             "see wal_retain_seconds, wal_retain_bytes and wal_max_disk_bytes",
-	"keep_backup":          "no backups are kept on the node",
-	"use_rocks_wal":        "all partitions of a node share one log",
-	"shared_rocks_wal":     "all partitions of a node share one log",
-	"wal_rocksdb_opts":     "all partitions of a node share one log",
-	"use_redis_v2":         "the log holds change events",
-	"metric_addr":          "metrics are at /metrics of http_api_port",
-	"namespaces":           "namespaces are in the cluster's metadata: see zankv namespace create",
-}
-
-func hint(key string) string {
-	if why, ok := unsupported[key]; ok {
-		return ": it has no effect in this version (" + why + "): remove it"
-	}
-	return ": remove it, or see the keys in the manual, under Configuration"
 }
 
 // hostPort removes an address's scheme and checks the rest.

@@ -140,7 +140,7 @@ func TestErrors(t *testing.T) {
 		`{}`:                             "cluster_id is missing",
 		`{"cluster_id":"c"}`:             "etcd_cluster_addresses is missing",
 		`{` + least + `,"redis_prot":1}`: `unknown key "redis_prot"`,
-		`{` + least + `,"keep_wal":80}`:  `"keep_wal": it has no effect`,
+		`{` + least + `,"keep_wall":80}`: `unknown key "keep_wall"`,
 		`{` + least + `,"rocksdb_opts":{"blocks":1}}`:                      `unknown key "blocks"`,
 		"{" + least + ",\n\"tick_ms\":\"fast\"}":                           "line 2: key tick_ms",
 		`{` + least + `,"tick_ms":1}`:                                      "tick_ms is 1: want 10 to 10000",

@@ -38,6 +38,7 @@ func settings(v reflect.Value, prefix string) map[string]string {
 		field, value := v.Type().Field(i), v.Field(i)
 		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch {
+		case key == "-":
 		case field.Anonymous:
 			maps.Copy(all, settings(value, prefix))
 		case value.Kind() == reflect.Struct:

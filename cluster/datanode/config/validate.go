@@ -78,7 +78,7 @@ func (c *Config) Validate() error {
 	const leastValue = 8 << 20 // unless max_value_bytes asks for less
 	between("max_event_bytes", int64(c.MaxEventBytes), 2*int64(cmp.Or(c.MaxValueBytes, leastValue)), limits.MaxEvent)
 	between("max_bit_offset", c.MaxBitOffset, 0, 8*int64(c.Limits().Value)-1)
-	between("max_scan_job", int64(c.MaxScanJob), 1, 100_000)
+	between("max_scan_job", int64(c.MaxScanJob), 0, 100_000)
 	between("changefeed_memory_bytes", c.ChangefeedMemoryBytes, 1<<20, most)
 	const year = 365 * 24 * 3600
 	between("max_clock_offset", c.MaxClockOffset, 1, year)
@@ -142,6 +142,9 @@ func (c *Config) Broadcast() (string, error) {
 // AddressOf returns the first address of a network interface.
 func AddressOf(broadcastInterface string) (string, error) {
 	i, err := net.InterfaceByName(broadcastInterface)
+	if err != nil && broadcastInterface == "lo0" { // the original's files have macOS's name for loopback
+		i, err = net.InterfaceByName("lo")
+	}
 	if err != nil {
 		return "", fmt.Errorf("config: broadcast_interface %s: %w", broadcastInterface, err)
 	}

@@ -1,7 +1,8 @@
 // Package config reads and checks a placement driver's configuration.
 //
-// The file is JSON like a data node's. Its keys are those of the original ZanKV's placement driver.
-// An unknown key is an error that names it.
+// The file is JSON like a data node's, or TOML like that of the original ZanKV's placement driver.
+// The keys are the original's. Those without an effect here are listed for a warning. An unknown key
+// is an error that names it.
 package config
 
 import (
@@ -46,6 +47,11 @@ type Config struct {
 	// ReplaceAfterSeconds is how long a data node must be away until its replicas are rebuilt on
 	// other nodes (default 960).
 	ReplaceAfterSeconds int64 `json:"replace_after_seconds"`
+	// FilterNamespaces must be empty. In the original ZanKV it keeps namespaces from other clusters,
+	// so ignoring it would send them there.
+	FilterNamespaces config.Addresses `json:"filter_namespaces,omitempty"`
+	// Ignored lists the keys of the file that have no effect.
+	Ignored []string `json:"-"`
 }
 
 // Default returns a configuration with every default. Required keys are empty.
@@ -60,7 +66,7 @@ func Load(file string) (*Config, error) {
 		return nil, err
 	}
 	c := Default()
-	if err := config.Decode(b, c); err != nil {
+	if c.Ignored, err = decode(file, b, c); err != nil {
 		return nil, fmt.Errorf("config: %s: %w", file, err)
 	}
 	return c, nil
@@ -90,6 +96,10 @@ func (c *Config) Validate() error {
 	}
 	if err := config.ValidateLearnerRole(c.LearnerRole); err != nil {
 		errs = append(errs, err)
+	}
+	if len(c.FilterNamespaces) > 0 {
+		errs = append(errs, errors.New("filter_namespaces isn't supported, and all namespaces that both clusters have "+
+			"would be replicated: remove it, or choose namespaces with zankv-cdc sync --namespace"))
 	}
 	if _, err := c.Window(); err != nil {
 		errs = append(errs, fmt.Errorf("balance_interval: %w", err))
