@@ -3,6 +3,8 @@ package datanode
 import (
 	"context"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -24,6 +26,11 @@ func (b backend) Namespace(name string) (*resp.Namespace, bool) {
 		return nil, false
 	}
 	return &ns.config, true
+}
+
+// Namespaces implements resp.Backend.
+func (b backend) Namespaces() iter.Seq[*resp.Namespace] {
+	return maps.Keys(b.n.table.current.Load().byConfig)
 }
 
 // Executor implements resp.Backend.

@@ -8,7 +8,8 @@ import (
 
 // auth binds a connection of the shared port to the namespace given as the user name. On a bound
 // port the user name must be that port's namespace or "default". A namespace without a password
-// accepts any, like Redis's nopass users.
+// accepts any, like Redis's nopass users. A password without a user name binds nothing: see
+// auth_keys.go.
 func auth(who *session, r *command.Reply, args [][]byte) {
 	user := "default"
 	switch {
@@ -17,6 +18,9 @@ func auth(who *session, r *command.Reply, args [][]byte) {
 		return
 	case len(args) == 3:
 		user = string(args[1])
+	case who.mu.home == "":
+		authKeys(who, r, args[1])
+		return
 	case who.home == nil || who.home.Password == "":
 		r.Error(noPasswordSet)
 		return

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"iter"
+
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/keyevent"
 )
@@ -103,6 +105,8 @@ type InfoField struct{ Name, Value string }
 type Backend interface {
 	// Namespace looks a namespace up. The pointer stays the same until the configuration changes.
 	Namespace(name string) (*Namespace, bool)
+	// Namespaces iterates over all namespaces, in any order.
+	Namespaces() iter.Seq[*Namespace]
 	// Executor returns this node's replica of a partition, nil if it has none. It is called once
 	// per command, so it must be O(1) and lock-free.
 	Executor(ns *Namespace, partition int) Executor

@@ -15,7 +15,7 @@ func (c *conn) command(args [][]byte) {
 	if problem != "" && c.isHTTP(args) {
 		return
 	}
-	if problem == "" && c.session.strict && spec.Flags&command.NoAuth == 0 {
+	if problem == "" && c.session.needsPassword(spec) {
 		problem = c.session.passwordNeeded()
 	}
 	if problem == "" {

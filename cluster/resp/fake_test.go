@@ -3,6 +3,8 @@ package resp
 import (
 	"bytes"
 	"context"
+	"iter"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -300,6 +302,8 @@ func (n *fakeNode) Namespace(name string) (*Namespace, bool) {
 	ns, ok := n.cluster.namespaces[name]
 	return ns, ok
 }
+
+func (n *fakeNode) Namespaces() iter.Seq[*Namespace] { return maps.Values(n.cluster.namespaces) }
 
 func (n *fakeNode) Executor(ns *Namespace, partition int) Executor {
 	if r := n.replicas[ns.Name][partition]; r != nil {

@@ -1,7 +1,9 @@
 package resp
 
 import (
+	"iter"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -15,6 +17,7 @@ type nullBackend struct {
 }
 
 func (b nullBackend) Namespace(string) (*Namespace, bool) { return b.ns, true }
+func (b nullBackend) Namespaces() iter.Seq[*Namespace]    { return slices.Values([]*Namespace{b.ns}) }
 func (b nullBackend) Executor(*Namespace, int) Executor   { return b.exec }
 func (b nullBackend) Leader(*Namespace, int) (Node, bool) { return Node{ID: 1}, true }
 func (b nullBackend) Replicas(*Namespace, int) []Node     { return nil }

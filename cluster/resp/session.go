@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"crypto/subtle"
 	"sync"
 	"time"
 
@@ -25,6 +24,7 @@ type session struct {
 	readonly bool       // READONLY
 	noLoop   uint64     // id, if the client tracks keys and doesn't want to hear of its own changes; else 0
 	prefix   string     // namespace of the last key that named one (shared port)
+	password []byte     // for keys that name their namespace (auth_keys.go); nil if the client gave none
 	mu       struct {
 		sync.Mutex
 		home                      string // namespace that the connection is bound to, or empty: it has the password, the channels and database 0
@@ -74,6 +74,7 @@ func (s *session) bind(home string, number int, authed bool) {
 	s.mu.Lock()
 	s.mu.home, s.mu.database, s.mu.bound, s.mu.authed = home, number, database.Name(home, number), authed
 	s.mu.Unlock()
+	s.password = nil
 	s.lookUp()
 }
 
@@ -88,7 +89,7 @@ func (s *session) lookUp() {
 		s.ns = s.srv.database(s.mu.bound, s.mu.database)
 	}
 	secret := s.home != nil && s.home.Password != ""
-	s.strict = secret && !s.mu.authed || !secret && s.refusal != ""
+	s.strict = secret && !s.mu.authed || !secret && s.refusal != "" && s.password == nil
 }
 
 // passwordNeeded returns the error for a client that has yet to give a password.
@@ -109,7 +110,7 @@ func (s *session) authenticate(user string, password []byte) bool {
 		return false
 	}
 	ns, known := s.srv.backend.Namespace(user)
-	if !known || ns.Password != "" && subtle.ConstantTimeCompare([]byte(ns.Password), password) != 1 {
+	if !known || ns.Password != "" && !ns.hasPassword(password) {
 		return false
 	}
 	number := s.mu.database // it stays, as in Redis
@@ -136,17 +137,22 @@ func (s *session) namespace(name, cmd, key []byte) (*Namespace, string) {
 		s.prefix = string(name)
 	}
 	ns, ok := s.srv.backend.Namespace(s.prefix)
-	switch {
-	case !ok:
+	if !ok {
 		return nil, withCommandAndKey(noNamespace, cmd, key)
-	case ns.Password != "":
-		return nil, noAuth
+	}
+	if problem := s.keysRefusal(ns); problem != "" {
+		return nil, problem
 	}
 	return ns, ""
 }
 
 // owner returns the owner of the connection's commands.
 func (s *session) owner() owner {
+	if s.password != nil {
+		if locked, _ := s.srv.opens(s.password); locked != nil {
+			return owner{locked.home(), true}
+		}
+	}
 	return owner{s.mu.home, s.home != nil && s.home.Password != ""}
 }
 
