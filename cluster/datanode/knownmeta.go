@@ -214,7 +214,7 @@ func (s *savedView) view() *meta.View {
 			b.SetPlacement(n.Placements[i].Partition, &n.Placements[i])
 		}
 		for i := range n.Leaders {
-			b.SetLeader(n.Leaders[i].Partition, &n.Leaders[i])
+			b.SetLeader(n.Leaders[i].Partition, &n.Leaders[i], 0)
 		}
 	}
 	for i := range s.Nodes {

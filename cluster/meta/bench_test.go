@@ -20,7 +20,7 @@ func BenchmarkViewLeader(b *testing.B) {
 	for b.Loop() {
 		term++
 		id := PartitionID{"e", int(term) % MaxPartitions}
-		builder.SetLeader(id, &Leader{Partition: id, Node: 1, Term: term})
+		builder.SetLeader(id, &Leader{Partition: id, Node: 1, Term: term}, 0)
 		if _, errs := builder.View(int64(term)); len(errs) > 0 {
 			b.Fatal(errs)
 		}

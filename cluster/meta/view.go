@@ -32,6 +32,8 @@ type NamespaceView struct {
 type PartitionView struct {
 	Placement Placement
 	Leader    Leader
+	// Announced is the revision at which Leader was stored; 0 if that isn't known.
+	Announced int64
 }
 
 // NodeView is a node with its latest registration.
@@ -119,7 +121,12 @@ type Builder struct {
 type raw struct {
 	meta       *Namespace
 	placements map[int]Placement
-	leaders    map[int]Leader
+	leaders    map[int]announcement
+}
+
+type announcement struct {
+	leader   Leader
+	revision int64
 }
 
 // NewBuilder returns a Builder without content.
@@ -136,7 +143,7 @@ func NewBuilder() *Builder {
 func (b *Builder) touch(ns string) *raw {
 	r := b.namespaces[ns]
 	if r == nil {
-		r = &raw{placements: map[int]Placement{}, leaders: map[int]Leader{}}
+		r = &raw{placements: map[int]Placement{}, leaders: map[int]announcement{}}
 		b.namespaces[ns] = r
 	}
 	b.touched[ns] = true
@@ -156,14 +163,14 @@ func (b *Builder) SetPlacement(id PartitionID, p *Placement) {
 	r.placements[id.Number] = *p
 }
 
-// SetLeader sets a partition's leader, or removes it if l is nil.
-func (b *Builder) SetLeader(id PartitionID, l *Leader) {
+// SetLeader sets a partition's leader, which was stored at a revision, or removes it if l is nil.
+func (b *Builder) SetLeader(id PartitionID, l *Leader, revision int64) {
 	r := b.touch(id.Namespace)
 	if l == nil {
 		delete(r.leaders, id.Number)
 		return
 	}
-	r.leaders[id.Number] = *l
+	r.leaders[id.Number] = announcement{*l, revision}
 }
 
 // SetNode sets a node's addresses, or removes the node if n is nil.
@@ -252,9 +259,9 @@ func (r *raw) view(name string) (*NamespaceView, error) {
 			return nil, fmt.Errorf("%w: namespace %s: no placement of partition %d of %d: held back", ErrCorrupt, name, i, r.meta.Partitions)
 		}
 		id := PartitionID{Namespace: name, Number: i}
-		l := r.leaders[i]
-		l.Partition = id
-		nv.Partitions[i] = PartitionView{Placement: p, Leader: l}
+		a := r.leaders[i]
+		a.leader.Partition = id
+		nv.Partitions[i] = PartitionView{Placement: p, Leader: a.leader, Announced: a.revision}
 	}
 	return nv, nil
 }

@@ -27,7 +27,7 @@ func TestBuilderHoldsBack(t *testing.T) {
 		}
 	}
 	b.SetPlacement(ids[0], &Placement{Partition: ids[0]})
-	b.SetLeader(ids[1], &Leader{Partition: ids[1], Node: 3, Term: 9})
+	b.SetLeader(ids[1], &Leader{Partition: ids[1], Node: 3, Term: 9}, 1)
 	shown(false, false)
 	b.SetNamespace("a", testNamespace("a"))
 	shown(false, true)
@@ -41,7 +41,7 @@ func TestBuilderHoldsBack(t *testing.T) {
 	b.SetNamespace("a", nil)
 	shown(false, false)
 	b.SetPlacement(ids[1], nil)
-	b.SetLeader(ids[1], nil)
+	b.SetLeader(ids[1], nil, 0)
 	shown(false, false)
 	if len(b.namespaces) != 0 {
 		t.Fatalf("%d namespaces of which nothing is left are kept", len(b.namespaces))

@@ -167,14 +167,14 @@ func applyNamespace(b *meta.Builder, rest string, c change) error {
 
 func applyLeader(b *meta.Builder, id meta.PartitionID, c change) error {
 	if c.value == nil {
-		b.SetLeader(id, nil)
+		b.SetLeader(id, nil, 0)
 		return nil
 	}
 	leader := meta.Leader{Partition: id}
 	if err := json.Unmarshal(c.value, &leader); err != nil {
 		return err
 	}
-	b.SetLeader(id, &leader)
+	b.SetLeader(id, &leader, c.revision)
 	return nil
 }
 

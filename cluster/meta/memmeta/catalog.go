@@ -93,7 +93,7 @@ func (s catalog) PurgeNamespace(ctx context.Context, name string, now time.Time)
 	for _, p := range placements {
 		delete(s.mu.leaders, p.Partition)
 		s.mu.builder.SetPlacement(p.Partition, nil)
-		s.mu.builder.SetLeader(p.Partition, nil)
+		s.mu.builder.SetLeader(p.Partition, nil, 0)
 	}
 	s.setPurgeLocked(ns.MagicCode, purge)
 	return nil

@@ -119,7 +119,7 @@ func (s *Store) SetLeader(ctx context.Context, l meta.Leader) error {
 		return err
 	}
 	s.mu.leaders[l.Partition] = l
-	s.mu.builder.SetLeader(l.Partition, &l)
+	s.mu.builder.SetLeader(l.Partition, &l, s.mu.revision+1)
 	s.changedLocked()
 	return nil
 }

@@ -449,6 +449,9 @@ func testLeader(t *testing.T, connect func(*testing.T) meta.Store) {
 	if l := v.Partition(id).Leader; l != (meta.Leader{Partition: id, Node: 3, Term: 6}) {
 		t.Fatalf("leader %+v", l)
 	}
+	if p := v.Partition(id); p.Announced <= p.Placement.Revision || p.Announced > v.Revision {
+		t.Fatalf("announced at %d, want after %d and at most %d", p.Announced, p.Placement.Revision, v.Revision)
+	}
 	if l := v.Namespaces["default"].Partitions[0].Leader; l.Node != 0 || v.LeaderNode(l.Partition) != nil {
 		t.Fatalf("partition 0 has leader %+v", l)
 	}
