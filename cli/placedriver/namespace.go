@@ -56,7 +56,7 @@ func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
 	p := params("namespace", c.Args().First(), "partition_num", strconv.Itoa(ns.Partitions), "replicator", strconv.Itoa(ns.Replicas))
 	defaults := meta.DefaultNamespace()
 	for i := range meta.Options {
-		if o := &meta.Options[i]; o.Text(ns) != o.Text(&defaults) {
+		if o := &meta.Options[i]; o.Text(ns) != o.Text(&defaults) || o.Fixed != "" && c.IsSet(o.Flag) {
 			p.Set(o.Name, o.Text(ns))
 		}
 	}

@@ -34,6 +34,7 @@ Examples:
 			&cli.IntFlag{Name: "partitions", Value: 4, Usage: "number of partitions of the namespace (fixed when it is created)"},
 			&cli.IntFlag{Name: "replicas", Value: 3, Usage: "number of replicas of each partition (fixed when the namespace is created)"},
 			&cli.StringFlag{Name: "partition-hash", Usage: "hash function for keys: crc16 or murmur3 (fixed when the namespace is created; default crc16)"},
+			&cli.BoolFlag{Name: "sdk-routing", Usage: "create the namespace with sdk_routing, for the original SDK"},
 			&cli.StringFlag{Name: "conflict-policy", Usage: "`POLICY` for concurrent writes in two clusters: default or element; if left out, the namespace keeps its own"},
 			&cli.DurationFlag{Name: "max-clock-offset", Usage: "limit for how far a change from another cluster may be ahead of the clock here (default 1m)"},
 			&cli.DurationFlag{Name: "tombstone-ttl", Usage: "how long to remember a deletion for other clusters (default 240h)"},
@@ -76,7 +77,7 @@ func runLocal(c *cli.Context) error {
 		RaftPort: c.Int("raft-port"), NamespacePort: c.Int("namespace-port"), ClusterPort: c.Int("cluster-port"), DriverPort: c.Int("driver-port"),
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
-		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
+		SDKRouting:  c.Bool("sdk-routing"), ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
 	})
 	if err != nil {
 		return err

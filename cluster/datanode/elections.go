@@ -23,6 +23,7 @@ func (n *Node) watchLeaders(ctx context.Context) error {
 	before := &meta.View{}
 	for view := range n.opts.Meta.Watch(ctx) {
 		n.front.SetNodes(nodesOf(view))
+		n.scanner.follow(view, n.id)
 		for name, ns := range view.Namespaces {
 			was := before.Namespaces[name]
 			if was == ns {

@@ -164,6 +164,7 @@ type Node struct {
 	table     table
 	refused   sync.Map // partitions and namespaces whose refusal has been logged
 	announcer announcer
+	scanner   scanner
 	stores    stores
 	access    nodeAccess
 	rejoin    rejoin
@@ -254,6 +255,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
+		OtherScanner: n.scanner.other,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)

@@ -138,7 +138,7 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 	return resp.Namespace{
 		Notify: notify, Name: m.Name, Database: m.Database, Partitions: m.Partitions, Hash: m.PartitionHash, Forward: m.Forward, Password: m.Password,
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
-		Deleted: m.Deleted(),
+		Deleted: m.Deleted(), SDKRouting: m.SDKRouting,
 	}
 }
 

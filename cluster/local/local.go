@@ -54,12 +54,14 @@ type Options struct {
 	NamespacePort, ClusterPort    int // 0: none
 	// DriverPort is the port of the placement driver, 0: none. If another process has the port, the
 	// system chooses one (see DriverAddress).
-	DriverPort                          int
-	FreePorts                           bool
-	PartitionHash, ReadMode             string
-	OptimizedFsync                      bool
-	Version                             string
-	Logger                              *slog.Logger
+	DriverPort              int
+	FreePorts               bool
+	PartitionHash, ReadMode string
+	OptimizedFsync          bool
+	Version                 string
+	Logger                  *slog.Logger
+	// SDKRouting is the setting sdk_routing of a new namespace. It makes murmur3 the default hash.
+	SDKRouting                          bool
 	RowCacheBytes                       int
 	BlockCacheBytes, MemtableTotalBytes uint64
 	ChangefeedMemoryBytes               int64 // per node; 0: 256 MiB
@@ -244,7 +246,8 @@ func (c *Cluster) namespace(ctx context.Context) error {
 	ns := meta.DefaultNamespace()
 	ns.Name, ns.Partitions, ns.Replicas = Namespace, c.opts.Partitions, c.opts.Replicas
 	ns.OptimizedFsync, ns.ReadMode = c.opts.OptimizedFsync, c.opts.ReadMode
-	ns.ConflictPolicy = c.opts.ConflictPolicy
+	ns.ConflictPolicy, ns.SDKRouting = c.opts.ConflictPolicy, c.opts.SDKRouting
+	ns.ImplyHash()
 	if c.opts.PartitionHash != "" {
 		ns.PartitionHash = c.opts.PartitionHash
 	}

@@ -117,6 +117,8 @@ type Namespace struct {
 	// RefuseCrossSlot refuses transactions and blocking commands whose keys lie in several partitions.
 	// Otherwise they run, and each partition's share takes effect by itself.
 	RefuseCrossSlot bool `json:"RefuseCrossSlot,omitempty"`
+	// SDKRouting lets ZanKV's SDK send each command to its partition's leader (see sdk.go).
+	SDKRouting bool `json:"SDKRouting,omitempty"`
 	// Password is the password for AUTH; "" means that none is needed. Metadata holds it in plain
 	// text, so keep it out of logs and replies.
 	Password string `json:"Password,omitempty"`
@@ -162,6 +164,9 @@ func (n *Namespace) Validate() error {
 		return fmt.Errorf("meta: namespace %s: %d replicas: want 1 to %d", n.Name, n.Replicas, MaxReplicas)
 	case n.PartitionHash != HashCRC16 && n.PartitionHash != HashMurmur3:
 		return fmt.Errorf("meta: namespace %s: partition hash %q: want %s or %s", n.Name, n.PartitionHash, HashCRC16, HashMurmur3)
+	case n.SDKRouting && n.PartitionHash != HashMurmur3:
+		return fmt.Errorf("meta: namespace %s: sdk_routing needs the SDK's partition hash, %s; got %s",
+			n.Name, HashMurmur3, n.PartitionHash)
 	case n.ReadMode != ReadLease && n.ReadMode != ReadQuorum:
 		return fmt.Errorf("meta: namespace %s: read mode %q: want %q (lease) or %s", n.Name, n.ReadMode, ReadLease, ReadQuorum)
 	case n.ConflictPolicy != "" && n.ConflictPolicy != ConflictDefault && n.ConflictPolicy != ConflictElement:

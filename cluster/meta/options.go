@@ -51,6 +51,8 @@ var Options = []Option{
 		field: func(ns *Namespace) any { return &ns.Forward }},
 	{Name: "refuse_cross_slot", Flag: "refuse-cross-slot", Usage: "answer CROSSSLOT to transactions and blocking commands with keys in several partitions; without it each partition's share takes effect by itself",
 		field: func(ns *Namespace) any { return &ns.RefuseCrossSlot }},
+	{Name: "sdk_routing", Flag: "sdk-routing", field: func(ns *Namespace) any { return &ns.SDKRouting },
+		Usage: "let the original SDK send commands to the leaders; needs murmur3, and selects it for a new namespace"},
 	{Name: "tags", Flag: "tags", Usage: "`NAME[=VALUE],…` that a data node must have to hold replicas", field: func(ns *Namespace) any { return &ns.Tags }},
 	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds", Usage: "how long the log is kept for readers without a registered position, as in 3600 or 72h; 0 leaves it to the nodes",
 		field: func(ns *Namespace) any { return (*seconds)(&ns.RetainSeconds) }},

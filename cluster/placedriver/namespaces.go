@@ -29,6 +29,9 @@ func (l *leader) createNamespace(r *http.Request) (any, error) {
 	if err := setOptions(r, &ns, false); err != nil {
 		return nil, err
 	}
+	if !r.Form.Has("partition_hash") {
+		ns.ImplyHash()
+	}
 	ns.Name = r.FormValue("namespace")
 	store := struct {
 		meta.Catalog

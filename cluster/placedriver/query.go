@@ -123,8 +123,11 @@ func (d *Driver) query(r *http.Request) (any, error) {
 		}
 		partitions[i] = one
 	}
+	if gateway := gatewayFor(r, v, ns); gateway != nil {
+		partitions = map[int]partitionNodes{0: behindGateway(v, ns, gateway)}
+	}
 	return map[string]any{
-		"epoch": v.Revision, "partition_num": ns.Namespace.Partitions, "replicator": ns.Replicas, "partition_hash": ns.PartitionHash,
+		"epoch": v.Revision, "partition_num": len(partitions), "replicator": ns.Replicas, "partition_hash": ns.PartitionHash,
 		"expire_policy": option(ns, "expiration_policy"), "fsync_optimized": ns.OptimizedFsync, "eng_type": option(ns, "engtype"), "partitions": partitions,
 	}, nil
 }

@@ -63,6 +63,8 @@ type Namespace struct {
 	Forward bool
 	// RefuseCrossSlot refuses transactions and blocking commands whose keys lie in several partitions.
 	RefuseCrossSlot bool
+	// SDKRouting means that the SDK sends a table scan to all leaders (see scan_sdk.go).
+	SDKRouting bool
 	// ReadQuorum makes every read ask a quorum. The executors do that; the front end only reports
 	// it.
 	ReadQuorum bool

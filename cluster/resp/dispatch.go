@@ -135,6 +135,8 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 		c.block(&t, spec, args)
 	case hasNumericCursor(spec, t.prefixed):
 		return elements(&c.round, &t, spec, args, stale)
+	case spec.Flags&command.NumericScan != 0:
+		c.round.single(&t, spec, withoutEmptyCount(args), stale)
 	default:
 		c.round.single(&t, spec, args, stale)
 	}

@@ -35,6 +35,7 @@ type lanes struct {
 	srv     *Server
 	cluster bool    // on a cluster port other nodes' partitions get MOVED
 	relay   bool    // this round is forwarded, whatever the port and the namespace say
+	hurried bool    // this round doesn't wait for a leader
 	caches  bool    // the client tracks the keys that it reads
 	all     []*lane // pool of lanes; the first open ones belong to this round
 	open    int
@@ -59,7 +60,7 @@ func (ls *lanes) reset() {
 	if ls.open > 8 {
 		clear(ls.index)
 	}
-	ls.open, ls.reads, ls.writes, ls.relay = 0, 0, false, false
+	ls.open, ls.reads, ls.writes, ls.relay, ls.hurried = 0, 0, false, false, false
 }
 
 // find returns the lane of a partition in this round, or nil.
@@ -120,7 +121,7 @@ func (ls *lanes) run() {
 			ls.runUnused(l)
 		}
 	}
-	again := retries{srv: ls.srv, backoff: leaderBackoff}
+	again := retries{srv: ls.srv, backoff: leaderBackoff, hurried: ls.hurried}
 	for {
 		if ls.wait != nil {
 			ls.wait.prepareAttempt()

@@ -93,6 +93,10 @@ type Options struct {
 	// MaxScanJobs bounds the scans of tables that run at the same time on this node (10). More are
 	// refused.
 	MaxScanJobs int
+	// OtherScanner returns the node that answers the SDK's table scans, and the partition whose
+	// leadership gives it that job. Node 0 means that this node has to answer. It must not block.
+	// It may be nil.
+	OtherScanner func(namespace string) (node uint64, partition int)
 	// Limits bounds the arguments of commands (command.DefaultLimits for fields that are 0). The
 	// node of the client's connection checks them, and the leader's node checks its own again.
 	Limits command.Limits

@@ -15,6 +15,7 @@ type retries struct {
 	backoff  pauses.Backoff
 	deadline time.Time       // zero before the first attempt
 	elected  <-chan struct{} // closed if a new leader was found since before the last attempt
+	hurried  bool            // only the attempts without a pause are made
 	last     bool            // the server closes, and the deadline allows for that
 }
 
@@ -35,7 +36,7 @@ func (r *retries) next(l *lane, started bool) bool {
 			r.deadline = limit
 		}
 	}
-	if !now.Before(r.deadline) {
+	if r.hurried || !now.Before(r.deadline) {
 		return false
 	}
 	t := time.NewTimer(r.backoff.Next())

@@ -28,6 +28,9 @@ type tableScan struct {
 	kind  []byte            // the type
 	q     command.Scan
 	full  bool
+
+	sdk    bool // see scan_sdk.go
+	begins bool // the command has no cursor
 }
 
 // partitionCursor is a partition with its text cursor, as the command layer makes it; "" means the
@@ -47,7 +50,11 @@ func tableByPrefix(rd *round, spec *command.Spec, args [][]byte) (problem string
 	if problem != "" {
 		return problem
 	}
-	return runTable(rd, ns, spec, args, rest)
+	s := &tableScan{ns: ns, sdk: isSDKScan(ns, args)}
+	if s.sdk {
+		args = withoutEmptyCount(args)
+	}
+	return s.run(rd, spec, args, rest)
 }
 
 // table scans a table of the bound namespace.
@@ -55,32 +62,48 @@ func table(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 	if table := bytes.IndexByte(args[1], ':'); table <= 0 || table > maxTable {
 		return withCommandAndKey(badTable, args[0], args[1])
 	}
-	return runTable(rd, rd.session.ns, spec, args, args[1])
+	return (&tableScan{ns: rd.session.ns}).run(rd, spec, args, args[1])
 }
 
-// runTable asks all unfinished partitions in parallel for their shares of a page.
-func runTable(rd *round, ns *Namespace, spec *command.Spec, args [][]byte, arg []byte) (problem string) {
-	s := &tableScan{ns: ns}
+// run asks all unfinished partitions in parallel for their shares of a page.
+func (s *tableScan) run(rd *round, spec *command.Spec, args [][]byte, arg []byte) (problem string) {
 	if problem := s.parse(rd.session, spec, args, arg); problem != "" {
 		return problem
 	}
 	rd.finish() // answer earlier commands first, so that their time doesn't count as a scan's
+	if s.sdk && s.begins && anotherNodeScans(rd, s.ns) {
+		rd.replies.raw([]byte(lastPage))
+		return ""
+	}
 	if rd.srv.scanJobs.Add(1) > int64(rd.srv.opt.MaxScanJobs) {
 		rd.srv.scanJobs.Add(-1)
-		return tooManyScanJobs
+		if !s.sdk {
+			return tooManyScanJobs
+		}
+		s.postpone(rd)
+		return ""
 	}
-	defer rd.srv.scanJobs.Add(-1)
+	postponed := s.ask(rd, spec)
+	rd.srv.scanJobs.Add(-1)
+	if postponed {
+		s.postpone(rd)
+	}
+	return ""
+}
+
+// ask runs the partitions' shares of a page, like answer.
+func (s *tableScan) ask(rd *round, spec *command.Spec) (postponed bool) {
 	all := rd.replies.newCall()
 	all.Spec = spec
 	for i := range s.at {
-		part := rd.newPart(all, ns, s.at[i].partition, rd.session.readonly, false)
+		part := rd.newPart(all, s.ns, s.at[i].partition, rd.session.readonly, false)
 		part.Spec = command.Lookup(s.name)
 		part.Args = s.line(&s.at[i])
 		rd.start(part)
 	}
+	rd.lanes.relay, rd.lanes.hurried = s.sdk, s.sdk
 	rd.lanes.run()
-	s.answer(rd, all)
-	return ""
+	return s.answer(rd, all)
 }
 
 // parse parses a scan's arguments. arg is table:cursor.
@@ -90,6 +113,9 @@ func (s *tableScan) parse(who *session, spec *command.Spec, args [][]byte, arg [
 	s.table, s.name, s.full = table, []byte(spec.Name), spec.Name == "fullscan"
 	if words, ok := tableWords[spec.Name]; ok {
 		s.name, s.kind = []byte(words[0]), []byte(words[1])
+		if len(options) > 0 && isWord(options[0], "kv") { // the SDK names the type here, too
+			options = options[1:]
+		}
 	} else if len(options) == 0 {
 		return command.ErrSyntax
 	} else {
@@ -111,7 +137,7 @@ func (s *tableScan) parse(who *session, spec *command.Spec, args [][]byte, arg [
 // choosePartitions finds the partitions to ask: those named in the cursor, or at the beginning all
 // that the port covers.
 func (s *tableScan) choosePartitions(who *session, text []byte) (problem string) {
-	if len(text) > 0 {
+	if s.begins = len(text) == 0; !s.begins {
 		var ok bool
 		if s.at, ok = parseTableCursor(text, s.ns.Partitions, s.full); !ok {
 			return badScanCursor
@@ -136,33 +162,43 @@ func (s *tableScan) line(at *partitionCursor) [][]byte {
 	return line
 }
 
-// answer joins the parts' replies into one page and ends the round.
-func (s *tableScan) answer(rd *round, all *call) {
+// answer joins the parts' replies into one page and ends the round. If it returns true, the command
+// has no reply yet.
+func (s *tableScan) answer(rd *round, all *call) (postponed bool) {
 	size := 0
 	for _, part := range all.parts {
 		size += len(part.Reply.Buf)
 	}
-	if !rd.srv.budget.reserve(int64(size)) {
+	failed, stalled := s.failure(all)
+	if stalled || !rd.srv.budget.reserve(int64(size)) {
 		rd.end(size)
-		rd.out.drop(errBuffersAreFull)
-		return
+		if !s.sdk {
+			rd.out.drop(errBuffersAreFull)
+		}
+		return s.sdk
 	}
 	defer rd.srv.budget.reserve(-int64(size))
 	var reply []byte
-	if failed := failure(all); failed != nil {
+	if failed != nil {
 		reply = append(reply, failed.Reply.Buf...)
 	} else {
 		reply = s.page(all, size)
 	}
 	rd.end(size)
 	rd.replies.rawLarge(reply)
+	return false
 }
 
-// page joins the parts' pages and makes the cursor for the unfinished partitions.
+// page joins the parts' pages and makes the cursor for the unfinished partitions. A partition that
+// failed keeps its cursor.
 func (s *tableScan) page(all *call, size int) []byte {
 	left, n := s.at[:0], 0
 	for i, part := range all.parts {
-		next, elements, _ := splitScan(part.Reply.Buf)
+		next, elements, ok := splitScan(part.Reply.Buf)
+		if !ok {
+			left, part.rest = append(left, s.at[i]), nil
+			continue
+		}
 		head := valueHead(elements)
 		m, _ := strconv.Atoi(string(elements[1 : head-2]))
 		n, part.rest = n+m, elements[head:]
@@ -182,6 +218,7 @@ func (s *tableScan) page(all *call, size int) []byte {
 
 // appendTableCursor appends a table's cursor in ZanKV's format: base64 of
 // `partition:base64(cursor);…`. The partitions' text cursors are base64 already, except FULLSCAN's.
+// A partition at its beginning has an empty one.
 func appendTableCursor(dst []byte, at []partitionCursor, full bool) []byte {
 	var all []byte
 	for i := range at {
@@ -207,11 +244,11 @@ func parseTableCursor(text []byte, partitions int, full bool) (at []partitionCur
 		entry, rest, ended := bytes.Cut(all, []byte{';'})
 		number, place, split := bytes.Cut(entry, []byte{':'})
 		p, known := parseInt(number)
-		if !ended || !split || !known || p <= int64(last) || p >= int64(partitions) || len(place) == 0 {
+		if !ended || !split || !known || p <= int64(last) || p >= int64(partitions) {
 			return nil, false
 		}
 		decoded, err := base64.StdEncoding.AppendDecode(nil, place)
-		if err != nil || len(decoded) == 0 {
+		if err != nil || len(decoded) == 0 && len(place) > 0 {
 			return nil, false
 		}
 		if full {

@@ -180,7 +180,7 @@ func TestTableScanErrors(t *testing.T) {
 		shared, bound := cl.nodes[0].dial(SharedPort), cl.nodes[0].dial(NamespacePort)
 		b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 		const syntax, invalid = "-ERR syntax error\r\n", "-ERR invalid scan cursor\r\n"
-		for _, bad := range []string{"x", "====", b64("0"), b64("0:;"), b64("0:YQ=="), b64("4:YQ==;"), b64("-1:YQ==;"), b64("0:?;"), b64("0:YQ==;0:YQ==;"),
+		for _, bad := range []string{"x", "====", b64("0"), b64("0:\n;"), b64("0:YQ=="), b64("4:YQ==;"), b64("-1:YQ==;"), b64("0:?;"), b64("0:YQ==;0:YQ==;"),
 			b64("1:YQ==;0:YQ==;"), b64("x:YQ==;"), b64("0:YQ==;") + ":", b64(";")} {
 			shared.want(invalid, "scan", "default:t:"+bad)
 			shared.want(invalid, "fullscan", "default:t:"+bad, "KV")

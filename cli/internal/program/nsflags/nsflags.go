@@ -22,12 +22,23 @@ func Flags(ns *meta.Namespace) []cli.Flag {
 		switch {
 		case o.Flag == "" || o.Flag == "forward": // no-forward is its opposite
 		case o.Switch():
-			flags = append(flags, &cli.BoolFlag{Name: o.Flag, Usage: o.Usage, Action: func(_ *cli.Context, on bool) error { return o.Set(ns, fmt.Sprint(on)) }})
+			flags = append(flags, &cli.BoolFlag{Name: o.Flag, Usage: o.Usage, Action: switchTo(o, ns)})
 		default:
 			flags = append(flags, &cli.GenericFlag{Name: o.Flag, Usage: o.Usage, Value: &value{o, ns}})
 		}
 	}
 	return flags
+}
+
+// switchTo returns the action of a setting that is either true or false.
+func switchTo(o *meta.Option, ns *meta.Namespace) func(*cli.Context, bool) error {
+	return func(c *cli.Context, on bool) error {
+		err := o.Set(ns, fmt.Sprint(on))
+		if !c.IsSet("partition-hash") {
+			ns.ImplyHash()
+		}
+		return err
+	}
 }
 
 // value is a setting as an option.
