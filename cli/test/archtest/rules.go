@@ -67,6 +67,7 @@ var importers = []struct {
 	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
 	{"github.com/gomodule/redigo", []string{"cdc/sink/redisstream"}, false},
 	{"github.com/BurntSushi/toml", []string{"cluster/placedriver/config"}, false},
+	{"github.com/youzan/go-zanredisdb", []string{"cli/test/e2e"}, true},
 	{"github.com/urfave/cli", []string{"cli"}, false},
 	// Only the packages that assemble a process may choose an implementation.
 	{module + "cluster/engine/rocks", []string{"cli", "cluster/local", "cluster/engine/rocks"}, false},
