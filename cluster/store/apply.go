@@ -15,6 +15,8 @@ import (
 type Apply struct {
 	// LogOnly leaves out the rows of keys: see CopyLogOnly.
 	LogOnly bool
+	// OnExpired, if set, gets each key that a page of expired keys removes. The key is borrowed.
+	OnExpired func(key []byte)
 
 	s *Store
 	projector

@@ -2,9 +2,10 @@
 // projects events to rows, and reads them.
 //
 // One replica of one partition has one engine and one Store over it. Apply turns log entries into
-// rows without reading any, except for long values that an event leaves out. Commit writes the
-// rows of several entries together with the state row, which holds the applied position, in one
-// engine write. The layout is drawn in key.go (keys), row.go and state.go (values).
+// rows without reading any, except for long values that an event leaves out and for pages of
+// expired keys (expired.go). Commit writes the rows of several entries together with the state
+// row, which holds the applied position, in one engine write. The layout is drawn in key.go (keys),
+// row.go and state.go (values).
 //
 // Invariants:
 //
@@ -36,8 +37,9 @@
 //     Count.
 //
 // Concurrency: only the goroutine that applies may call Apply, SetCaching, Caching, Clean, CleanDue,
-// Expired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything else may be
-// called from any goroutine at any time. The caller closes the engine after all calls have returned.
+// Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything
+// else may be called from any goroutine at any time. The caller closes the engine after all calls
+// have returned.
 //
 // Crash safety: the commit point is the engine's. A Commit is durable after a Flush that began
 // after the Commit returned, or after a Checkpoint. The raft log restores everything that a crash

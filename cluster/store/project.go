@@ -11,7 +11,8 @@ import (
 
 // Event projects an entry's event. It adds the event's rows to the batch and advances chain,
 // clocks, counts and cluster numbers. It reads no rows, because the event holds everything that it
-// needs. The exception is a long value that the event leaves out (event.Before.Stored).
+// needs. The exceptions are a long value that the event leaves out (event.Before.Stored), and a page
+// of expired keys (see AppliesFirst).
 // It returns an error if this program can't apply the event, or if the entry isn't the next one.
 // After an error nothing more can be applied.
 func (a *Apply) Event(pos event.Position, ev *event.Event) error {
@@ -41,7 +42,7 @@ func (a *Apply) project(pos event.Position, ev *event.Event) error {
 		a.state.Clock = max(a.state.Clock, m.Version.Time)
 	}
 	for i := range ev.Own {
-		if err := a.own(pos, &ev.Own[i]); err != nil {
+		if err := a.own(pos, ev, &ev.Own[i]); err != nil {
 			return err
 		}
 	}
@@ -79,10 +80,13 @@ func (a *Apply) name(names []event.ClusterName) error {
 	return nil
 }
 
-func (a *Apply) own(pos event.Position, o *event.OwnChange) (err error) {
+func (a *Apply) own(pos event.Position, ev *event.Event, o *event.OwnChange) (err error) {
 	a.key = appendOwnKey(a.key[:0], o.Kind, o.ID)
 	switch {
 	case a.LogOnly && o.Kind == event.OwnConflict: // it has users' values
+	case a.LogOnly && o.Kind == event.OwnExpired:
+	case o.Kind == event.OwnExpired:
+		err = a.removeExpired(pos, ev, o)
 	case o.Kind == event.OwnWatermark:
 		err = a.moveWatermark(pos, o)
 	case o.Kind == event.OwnHistory:

@@ -34,9 +34,9 @@ type Store struct {
 	queue      cleanQueue
 	reclaiming tombstoneSweep
 	tallies    []*tally
-	// soonest is at or before every row of the expiry index. So Expired reads nothing while nothing
-	// has expired, and doesn't walk over the rows that were deleted before. soonestField is the same for
-	// fields.
+	// soonest is at or before every row of the expiry index whose key exists. So Expired reads nothing
+	// while nothing has expired, and doesn't walk over the rows that were deleted before. soonestField is
+	// the same for fields.
 	soonest, soonestField []byte
 	rankings              rankings
 	// expiries counts what was put into both indexes since the store was opened.

@@ -100,6 +100,11 @@ func (s *Store) catchUp(log *wal.Group) error {
 // add adds the rows of one entry to the pending write.
 func add(apply *store.Apply, e *raftpb.Entry, conf *raftpb.ConfState) error {
 	pos := event.Position{Term: e.Term, Index: e.Index}
+	if store.AppliesFirst(e.Data) {
+		if err := apply.Commit(); err != nil {
+			return err
+		}
+	}
 	if e.Type != raftpb.EntryNormal {
 		if err := change(conf, e); err != nil {
 			return err
