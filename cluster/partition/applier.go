@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -80,6 +81,11 @@ func (a *applier) applyCommitted(c *multiraft.Committed, own func(*raftpb.Entry)
 		size += entrySize(e)
 		if e.Index <= applied { // raft began at an older position than the store (late.go)
 			continue
+		}
+		if store.AppliesFirst(e.Data) { // before own, or the write would settle the entry's batch
+			if err := a.commit(written); err != nil {
+				return err
+			}
 		}
 		if err := a.add(e, c.ConfStates[e.Index], own(e)); err != nil {
 			return fmt.Errorf("partition %s: apply %d-%d: %w", a.name, e.Term, e.Index, err)
@@ -198,6 +204,9 @@ func (a *applier) use(e engine.Engine) error {
 	a.state.engine, a.store, a.apply = e, s, s.NewApply()
 	a.apply.LogOnly = a.logOnly
 	a.activity.top.Reset(s.State().Keys == 0)
+	if a.opts.OnChange != nil {
+		a.apply.OnExpired = func(key []byte) { a.changed = append(a.changed, bytes.Clone(key)) }
+	}
 	return nil
 }
 

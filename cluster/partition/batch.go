@@ -34,10 +34,12 @@ type batch struct {
 	writers        []command.Writer // of those mutations whose client wants no word of them
 	opened         time.Time        // see withoutScripts
 	role           *store.Role      // set if the batch switches the role: gets the new one
+	expired        [][]byte         // the keys that it removes, if it is a page of expired keys
 	unknown        bool             // its clients were told that the outcome is unknown
 }
 
-// flightKey names the batch and the mutation that last changed a key.
+// flightKey names the batch and the mutation that last changed a key. A page of expired keys has no
+// mutations.
 type flightKey struct {
 	batch    *batch
 	mutation int

@@ -9,8 +9,8 @@ import (
 )
 
 // A partition that replicates keeps expired keys for minutes, because another cluster may have prolonged them.
-// Clients that listen for expired keys can't wait for the removal. So the leader tells OnApplied of such keys
-// when they expire, as if they were removed then.
+// One that removes them in pages may take as long. Clients that listen for expired keys can't wait for the
+// removal. So the leader tells OnApplied of such keys when they expire, as if they were removed then.
 const (
 	// toldAtOnce bounds the keys of one turn.
 	toldAtOnce = 20000
@@ -21,14 +21,14 @@ const (
 
 // expired says how far the leader has told of expired keys.
 type expired struct {
-	told int64  // the time in ms up to which all are told; 0 in a partition that doesn't replicate
+	told int64  // the time in ms up to which all are told; 0 in a partition that removes them at once
 	row  []byte // where the next turn continues after told; nil at the beginning
 	term uint64 // of the leadership
 }
 
 // tellExpired tells OnApplied of the keys that have expired since the last call.
 func (e *expirer) tellExpired(now time.Time) error {
-	if !e.servingNow() || !e.peers.Replicates() {
+	if !e.servingNow() || !e.peers.Replicates() && !e.inPages() {
 		return nil
 	}
 	x, until := &e.expired, now.UnixMilli()

@@ -36,6 +36,7 @@ type expirer struct {
 	// hashes are those with fields that have expired.
 	hashes  []expiredHash
 	expired expired
+	pages   pages
 }
 
 // expiredHash names fields of a hash that have expired.
@@ -62,7 +63,12 @@ func (e *expirer) expire(now time.Time) error {
 		written := e.applier.store.Expiries()
 		limit := min(expireKeys+written-e.seen, expireMost)
 		e.seen = written
-		err := e.expireUpTo(int(limit), e.peers.ExpiryCutoff(now.UnixMilli()))
+		var err error
+		if e.inPages() {
+			err = e.expirePage(e.proposer.clock.Wall(now.UnixMilli()))
+		} else {
+			err = e.expireUpTo(int(limit), e.peers.ExpiryCutoff(now.UnixMilli()))
+		}
 		if err == nil {
 			err = e.expireFields(int(limit), now.UnixMilli())
 		}

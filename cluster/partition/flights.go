@@ -22,6 +22,7 @@ type flights struct {
 	generation uint64
 	birth      *batch                  // brings the history's id
 	groups     *batch                  // has the change of a consumer group of the feed
+	page       *batch                  // is a page of expired keys
 	moves      map[string]consumerMove // consumers whose new position isn't applied yet
 
 	arena arena
@@ -99,6 +100,12 @@ func (f *flights) remove(b *batch) (movedConsumer bool) {
 		if f.keys[key].batch == b {
 			delete(f.keys, key)
 		}
+	}
+	if f.page == b {
+		for _, key := range b.expired {
+			delete(f.keys, asString(key))
+		}
+		f.page = nil
 	}
 	if b.barrier {
 		f.barrier = false

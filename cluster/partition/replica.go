@@ -129,6 +129,8 @@ type Options struct {
 	BlockedRequests int
 	// LargeWrites is shared by all partitions of a node. Nil: no bound for them together.
 	LargeWrites *LargeWrites
+	// ExpiryBudget is shared by all partitions of a node (default: one for this partition).
+	ExpiryBudget *ExpiryBudget
 	// ProposalTimeout is the time after which a client is told that the outcome of its write is
 	// unknown (default 4 s). A large event has a tenth of a second more for each MiB.
 	ProposalTimeout time.Duration
@@ -161,6 +163,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.ProposalTimeout == 0 {
 		o.ProposalTimeout = 4 * time.Second
+	}
+	if o.ExpiryBudget == nil {
+		o.ExpiryBudget = new(ExpiryBudget)
 	}
 	if o.DiskFull == nil {
 		o.DiskFull = func() string { return "" }

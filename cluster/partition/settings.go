@@ -14,6 +14,9 @@ type Settings struct {
 	// EventFormat is the format in which this replica, as leader, writes events. All replicas must know
 	// it: those that don't refuse the events, and stop.
 	EventFormat byte
+	// LocalDeletion removes expired keys in pages that name no key, so the feed doesn't show them. It
+	// needs event.ExpiredFormat.
+	LocalDeletion bool
 	// Refusal is the error that answers every command of a client. "" lets commands run.
 	Refusal string
 }

@@ -38,7 +38,9 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 	if outcome == command.Elsewhere {
 		r.lead.offerAgain(b)
 	}
-	if outcome == command.Answered {
+	if outcome == command.Answered && b.expired != nil {
+		r.expirer.pageApplied(b)
+	} else if outcome == command.Answered {
 		r.opts.OnApplied(&b.ev, b.writers, r.expirer.expired.told)
 	}
 	r.replies.resolveAnswers(b, outcome)
