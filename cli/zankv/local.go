@@ -36,6 +36,7 @@ Examples:
 			&cli.StringFlag{Name: "partition-hash", Usage: "hash function for keys: crc16 or murmur3 (fixed when the namespace is created; default crc16)"},
 			&cli.BoolFlag{Name: "sdk-routing", Usage: "create the namespace with sdk_routing, for the original SDK"},
 			&cli.StringFlag{Name: "conflict-policy", Usage: "`POLICY` for concurrent writes in two clusters: default or element; if left out, the namespace keeps its own"},
+			&cli.StringFlag{Name: "expiration-policy", Usage: "`POLICY` for expired keys: consistency_deletion (default) or local_deletion (fixed when the namespace is created)"},
 			&cli.DurationFlag{Name: "max-clock-offset", Usage: "limit for how far a change from another cluster may be ahead of the clock here (default 1m)"},
 			&cli.DurationFlag{Name: "tombstone-ttl", Usage: "how long to remember a deletion for other clusters (default 240h)"},
 			&cli.BoolFlag{Name: "syncer-write-only", Usage: "let only syncers write, until POST /synceronly?enable=false"},
@@ -77,7 +78,8 @@ func runLocal(c *cli.Context) error {
 		RaftPort: c.Int("raft-port"), NamespacePort: c.Int("namespace-port"), ClusterPort: c.Int("cluster-port"), DriverPort: c.Int("driver-port"),
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
-		SDKRouting:  c.Bool("sdk-routing"), ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
+		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
+		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
 	})
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func (n *Node) openChangefeeds() error {
 	n.cdc.source = &feedSource{n: n, far: far, patience: patience}
 	n.cdc.admin = admin.NewServer(admin.Options{
 		Registry: o.Registry, Source: n.cdc.source, Partitions: n.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: n.opts.Logger,
-		Databases: n.furtherDatabases,
+		Databases: n.furtherDatabases, LocalDeletion: n.deletesLocally,
 	})
 	n.cdc.remote = remote.NewServer(remote.ServerOptions{
 		Registry: o.Registry, Cluster: n.opts.ClusterID, Logger: n.opts.Logger,

@@ -150,6 +150,7 @@ type Node struct {
 	log       *wal.Log
 	cache     *store.Cache
 	large     *partition.LargeWrites
+	expiry    partition.ExpiryBudget
 	transport *transport.Transport
 	raft      *multiraft.Node
 	front     *resp.Server

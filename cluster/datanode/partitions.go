@@ -287,7 +287,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		RecoverIn:    recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
 		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed, Clock: n.opts.clock(),
 		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
-		DiskFull: n.space.refusal, HomeRole: n.roles.homeRole(&ns.meta),
+		DiskFull: n.space.refusal, ExpiryBudget: &n.expiry, HomeRole: n.roles.homeRole(&ns.meta),
 		OnChange: func(keys [][]byte, writers []command.Writer) {
 			n.front.KeysChanged(id.Namespace, number, keys, writers)
 		},

@@ -20,7 +20,7 @@ func (n *Node) settings(m *meta.Namespace) partition.Settings {
 		// events that it can read.
 		EventFormat: byte(min(m.EventFormat, event.ExpiredFormat)),
 	}
-	s.Replication.Policy = policyOf(m)
+	s.Replication.Policy, s.LocalDeletion = policyOf(m), m.LocalDeletion()
 	if m.TombstoneSeconds > 0 {
 		s.Replication.TombstoneTTL = time.Duration(m.TombstoneSeconds) * time.Second
 	}
@@ -56,6 +56,12 @@ func (n *Node) takeSettings(was, ns *namespace) {
 			r.Configure(settings)
 		}
 	}
+}
+
+// deletesLocally reports whether a namespace's feed lacks the removals of expired keys.
+func (n *Node) deletesLocally(namespace string) bool {
+	ns := n.opts.Meta.View().Namespaces[namespace]
+	return ns != nil && ns.LocalDeletion()
 }
 
 func policyOf(m *meta.Namespace) conflict.Policy {

@@ -10,6 +10,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,7 @@ type Options struct {
 	BlockCacheBytes, MemtableTotalBytes uint64
 	ChangefeedMemoryBytes               int64 // per node; 0: 256 MiB
 	ConflictPolicy                      string
+	ExpirationPolicy                    string                // "": the default, or what the namespace has
 	Replication                         partition.Replication // see datanode.Options
 	ReplayMemoryBytes                   int64                 // per node; 0: 256 MiB
 	ClockOffset                         time.Duration         // for tests: see datanode.Options
@@ -246,15 +248,16 @@ func (c *Cluster) namespace(ctx context.Context) error {
 	ns := meta.DefaultNamespace()
 	ns.Name, ns.Partitions, ns.Replicas = Namespace, c.opts.Partitions, c.opts.Replicas
 	ns.OptimizedFsync, ns.ReadMode = c.opts.OptimizedFsync, c.opts.ReadMode
-	ns.ConflictPolicy, ns.SDKRouting = c.opts.ConflictPolicy, c.opts.SDKRouting
+	ns.ConflictPolicy, ns.Expiration, ns.SDKRouting = c.opts.ConflictPolicy, c.opts.ExpirationPolicy, c.opts.SDKRouting
 	ns.ImplyHash()
 	if c.opts.PartitionHash != "" {
 		ns.PartitionHash = c.opts.PartitionHash
 	}
 	_, err := admin.CreateNamespace(ctx, c.metas[0], admin.CreateOptions{Namespace: ns, MinNodes: c.opts.Nodes})
-	if errors.Is(err, meta.ErrExists) && c.opts.ConflictPolicy != "" {
+	if errors.Is(err, meta.ErrExists) && c.opts.ConflictPolicy+c.opts.ExpirationPolicy != "" {
 		_, err = c.metas[0].Update(ctx, Namespace, func(ns *meta.Namespace) error {
-			ns.ConflictPolicy = c.opts.ConflictPolicy
+			ns.ConflictPolicy = cmp.Or(c.opts.ConflictPolicy, ns.ConflictPolicy)
+			ns.Expiration = cmp.Or(c.opts.ExpirationPolicy, ns.Expiration) // refused if it is another policy
 			return nil
 		})
 	}

@@ -134,6 +134,9 @@ type Namespace struct {
 	// NotifyEvents are the classes of keyspace notifications that clients get, in the letters of Redis's
 	// notify-keyspace-events.
 	NotifyEvents string `json:"NotifyEvents,omitempty"`
+	// Expiration is the expiration policy; see LocalDeletion. Old records may have the key
+	// ExpirationPolicy. It never had an effect, and must not get one.
+	Expiration string `json:"Expiration,omitempty"`
 	// EventFormat is the format in which leaders write events; 0 means 1. It only grows, when every node
 	// knows the format. Catalog.Update can change it.
 	EventFormat int `json:"EventFormat,omitempty"`
@@ -181,7 +184,7 @@ func (n *Namespace) Validate() error {
 		return fmt.Errorf("meta: namespace %s: deletions are remembered for %d s: want %d to %d, or 0 for the nodes' setting",
 			n.Name, n.TombstoneSeconds, minTombstoneSeconds, maxTombstoneSeconds)
 	}
-	return nil
+	return n.validateExpiration()
 }
 
 // ValidateNamespaceName returns an error if s can't be a namespace's name.

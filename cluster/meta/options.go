@@ -23,6 +23,8 @@ type Option struct {
 	Fixed string
 	// only is the value of a setting that has no other. Such a setting isn't stored.
 	only string
+	// unset is the name of a text's default, which is stored as "".
+	unset string
 	// field returns a pointer to the setting.
 	field func(*Namespace) any
 }
@@ -60,7 +62,10 @@ var Options = []Option{
 		field: func(ns *Namespace) any { return &ns.RetainBytes }},
 	{Name: "tombstone_ttl", Flag: "tombstone-ttl", Usage: "how long deletions are remembered for other clusters, as in 864000 or 240h; 0 leaves it to the nodes",
 		field: func(ns *Namespace) any { return (*seconds)(&ns.TombstoneSeconds) }},
-	{Name: "expiration_policy", Flag: "expiration-policy", Usage: "wait_compact, the only one: keys expire exactly, and their expiry can be changed", only: "wait_compact"},
+	{Name: "expiration_policy", Flag: "expiration-policy", unset: ExpireWaitCompact,
+		Usage: "how expired keys are removed: consistency_deletion, also called wait_compact, logs each one; " +
+			"local_deletion doesn't, so the change stream lacks them; it can't be changed later",
+		field: func(ns *Namespace) any { return &ns.Expiration }},
 	{Name: "data_version", only: "value_header_v1"},
 	{Name: "engtype", only: "rockredis"},
 }
@@ -78,14 +83,16 @@ func FindOption(name string) *Option {
 // values that depend on others.
 func (o *Option) Set(ns *Namespace, text string) error {
 	if o.field == nil {
-		if text != o.only {
+		if text != o.only && text != "" {
 			return fmt.Errorf("got %.40q, want %s, which all namespaces have", text, o.only)
 		}
 		return nil
 	}
 	switch to := o.field(ns).(type) {
 	case *string:
-		*to = text
+		if *to = text; text == o.unset {
+			*to = ""
+		}
 		return nil
 	case *bool:
 		return parse(to, text, "true or false", strconv.ParseBool)
@@ -143,6 +150,9 @@ func (o *Option) Value(ns *Namespace) any {
 	if o.field == nil {
 		return o.only
 	}
+	if o.unset != "" && o.in(ns).IsZero() {
+		return o.unset
+	}
 	return o.in(ns).Interface()
 }
 
@@ -170,6 +180,9 @@ func (o *Option) in(ns *Namespace) reflect.Value { return reflect.ValueOf(o.fiel
 // validateFixed returns an error if two versions of a namespace differ in a setting that can't
 // change after creation.
 func validateFixed(stored, ns Namespace) error {
+	if err := validateSamePolicy(&stored, &ns); err != nil {
+		return err
+	}
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
 	for i := range Options {
 		o := &Options[i]

@@ -31,6 +31,8 @@ type Options struct {
 	Partitions func(namespace string) (uint32, bool)
 	// Databases returns the numbers of a namespace's databases that exist, without 0. nil: none.
 	Databases func(namespace string) []int
+	// LocalDeletion reports whether a namespace's feed lacks the removals of expired keys. nil: none does.
+	LocalDeletion func(namespace string) bool
 	// Sinks maps a URI's scheme to the function that checks such a sink's definition.
 	Sinks map[string]func(ctx context.Context, s *changefeed.Spec) error
 	// Open opens the sinks by scheme, to try a new changefeed's. nil: they aren't tried.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placement"
 )
@@ -55,16 +56,22 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 		return ns, err
 	}
 	ns.MagicCode, ns.EventFormat = time.Now().UnixNano(), knownFormat(v)
+	if ns.LocalDeletion() && ns.EventFormat < event.ExpiredFormat {
+		return ns, fmt.Errorf("create namespace %s: expiration_policy %s needs the newest formats: "+
+			"upgrade all nodes, and run `placedriver ctl upgrade formats`", ns.Name, meta.ExpireLocally)
+	}
 	return s.CreateNamespace(ctx, ns, placements)
 }
 
 // knownFormat returns the newest format of events that every registered node knows. In a cluster that
 // hasn't switched to it, it is the format of the other namespaces: nodes can still go back to the earlier
-// release then.
+// release then. Once there are namespaces, nodes that are down don't count: the switch has judged them.
 func knownFormat(v *meta.View) int {
 	known := math.MaxInt
 	for _, n := range v.Nodes {
-		known = min(known, max(n.EventFormat, 1))
+		if n.Live || len(v.Namespaces) == 0 {
+			known = min(known, max(n.EventFormat, 1))
+		}
 	}
 	for _, ns := range v.Namespaces {
 		known = min(known, max(ns.EventFormat, 1))

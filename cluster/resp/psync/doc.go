@@ -18,6 +18,9 @@
 // Otherwise it gets an error that names the key in place of the file. If such a key comes later, the
 // connection is closed, and the replica gets the error when it asks again.
 //
+// Expiry. A namespace with local_deletion has no events for expired keys. It gives only the file, to a
+// client that asks for no more.
+//
 // Order. A namespace orders the changes of a partition, and not those of several ones. So the client gets
 // each partition's changes in order, and those of different partitions in any order.
 //

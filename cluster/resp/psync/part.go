@@ -17,6 +17,8 @@ type Directory interface {
 	// Databases returns the numbers of a namespace's databases in order, 0 first. A namespace that is
 	// itself a database of another one has only 0.
 	Databases(namespace string) []int
+	// LocalDeletion reports whether a namespace's feed lacks the removals of expired keys.
+	LocalDeletion(namespace string) bool
 }
 
 type partID struct {

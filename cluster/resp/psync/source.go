@@ -42,6 +42,9 @@ const (
 var (
 	errBusy = errors.New("this node is busy with other copies: try again later")
 	errFull = errors.New("the disk of this node has no room for a copy: ask another one")
+	// A replica removes no expired key by itself.
+	errLocalDeletion = errors.New("the namespace has expiration_policy local_deletion, so a replica would never " +
+		"remove its expired keys: take a copy with redis-cli --rdb, or with backup --format rdb")
 )
 
 // Source copies namespaces. Its methods may be called concurrently.
@@ -75,6 +78,9 @@ func (s *Source) Copy(ctx context.Context, to net.Conn, r resp.Replica) error {
 }
 
 func (s *Source) serve(ctx context.Context, to net.Conn, r resp.Replica) error {
+	if !r.StateOnly && s.directory.LocalDeletion(r.Namespace) {
+		return errLocalDeletion
+	}
 	if err := s.stillRefused(r); err != nil {
 		return err
 	}
