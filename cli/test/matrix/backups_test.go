@@ -18,6 +18,7 @@ import (
 func bySnapshot(tr *trip) end {
 	c, err := processes.Start(tr.Context(), processes.Options{
 		Binaries: tr.Binaries, Dir: tr.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, Namespace: namespace, Drivers: 1,
+		NamespaceFlags: policy(tr.kinds),
 	})
 	must(tr.T, err)
 	tr.Cleanup(c.Kill)

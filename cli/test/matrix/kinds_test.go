@@ -110,6 +110,7 @@ var kinds = []kind{
 		append(manyKeys("q:{a}1:"), lines(0, "SET q:{a}1 a|SET q:{a}1; a|DELPREFIX q:{a}1:|"+
 			"SET q:{a}1:7 b|HSET q:21 a 1|SET q:22 a EX 90000")...),
 		lines(0, "DELPREFIX q:2|SADD q:22 b")},
+	{removedLocally, 0, lines(0, toRemove+"|"+removal), lines(0, "PEXPIRE o:3 1|RPUSH o:1 newer")},
 	{"removal by FLUSHDB", 0, lines(flushed, "SET u:1 a|SADD u:2 a|SET u:3 a"), lines(flushed, "FLUSHDB|SET u:3 b")},
 }
 
@@ -130,7 +131,7 @@ func (k *kind) owns(i item) bool {
 
 func (c command) key() (key string, ok bool) {
 	switch c.args[0] {
-	case "FUNCTION", "FLUSHDB", "XREADGROUP":
+	case "FUNCTION", "FLUSHDB", "REMOVED", "XREADGROUP":
 		return "", false
 	case "XGROUP":
 		return c.args[2].(string), true

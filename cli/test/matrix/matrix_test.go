@@ -36,7 +36,7 @@ type path struct {
 type end func() (content, error)
 
 // carried returns the kinds that the path doesn't refuse.
-func (p *path) carried() []kind {
+func (p *path) carried(kinds []kind) []kind {
 	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return p.refuses[k.name] != "" })
 }
 
@@ -46,8 +46,14 @@ const pathsAtOnce = 3
 func TestMatrix(t *testing.T) {
 	testkit.NeedsProcess(t)
 	w := newWorld(t)
+	w.run(t, paths, kinds)
+	t.Run("midway", w.removeMidway)
+}
+
+// run sends kinds along paths.
+func (w *world) run(t *testing.T, paths []path, kinds []kind) {
 	var all sync.WaitGroup
-	shared := w.newStory(t, w.cluster(t, "dc-a", 2), kinds)
+	shared := w.newStory(t, w.cluster(t, "dc-a", 2, policy(kinds)...), kinds)
 	turns := make(chan struct{}, pathsAtOnce)
 	shared.pending.Add(1) // until all paths have begun
 	for _, p := range paths {
@@ -60,7 +66,7 @@ func TestMatrix(t *testing.T) {
 		all.Go(func() {
 			defer ready() // the path may fail, or -run may leave it out
 			t.Run(p.name, func(t *testing.T) {
-				tr := &trip{T: t, world: w, kinds: p.carried(), ready: ready, keysOnly: p.keysOnly}
+				tr := &trip{T: t, world: w, kinds: p.carried(kinds), ready: ready, keysOnly: p.keysOnly}
 				if shares {
 					tr.story = shared
 				} else {

@@ -10,7 +10,7 @@ var paths = []path{
 	{name: "an RDB file for Redis 7.0", run: intoRedisFile,
 		refuses: map[string]string{documents: `"j:`, expiringFields: `"f:`}},
 	{name: "a replica of Redis 7.0", run: intoRedisReplica,
-		refuses: map[string]string{documents: `key "j:1"`, expiringFields: `key "f:1"`}},
+		refuses: map[string]string{documents: `key "j:1"`, expiringFields: `key "f:1"`, removedLocally: "local_deletion"}},
 
 	{name: "the syncer, live", run: bySyncer, shares: true},
 	{name: "the syncer, by full sync", run: byFullSync, shares: true},

@@ -129,6 +129,12 @@ func (s *story) databases() []string {
 func (s *story) tell(ctx context.Context, phase func(kind) []command) (content, error) {
 	for _, k := range s.kinds {
 		for _, c := range phase(k) {
+			if c.args[0] == "REMOVED" {
+				if err := awaitRemoval(ctx, s.redis); err != nil {
+					return nil, err
+				}
+				continue
+			}
 			client := connect(s.redis, c.db)
 			if err := errors.Join(client.Do(ctx, c.args...).Err(), client.Close()); err != nil {
 				return nil, fmt.Errorf("%.40q: %w", c.args, err)
@@ -156,7 +162,7 @@ type trip struct {
 // source returns the cluster that has the first phase.
 func (tr *trip) source() *cluster {
 	if tr.story == nil {
-		tr.story = tr.newStory(tr.T, tr.cluster(tr.T, "dc-a", 2), tr.kinds)
+		tr.story = tr.newStory(tr.T, tr.cluster(tr.T, "dc-a", 2, policy(tr.kinds)...), tr.kinds)
 	}
 	return tr.story.cluster
 }

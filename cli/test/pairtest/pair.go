@@ -36,8 +36,14 @@ type Side struct {
 // NewSide starts a cluster of one node.
 func NewSide(t testing.TB, id string, partitions int) *Side {
 	t.Helper()
+	return newSide(t, id, partitions, "")
+}
+
+func newSide(t testing.TB, id string, partitions int, expirationPolicy string) *Side {
+	t.Helper()
 	c, err := local.Start(t.Context(), local.Options{
 		ClusterID: id, DataDir: t.TempDir(), Nodes: 1, Partitions: partitions, Replicas: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
+		ExpirationPolicy: expirationPolicy,
 	})
 	if err != nil {
 		t.Fatal(err)
