@@ -62,16 +62,24 @@ func (c *Context) expiring() (n int64, err error) {
 	return n, err
 }
 
-// deleteKeys emits the deletes of at most so many keys in [from, end). It returns their number and the
-// key that follows, or nil. It collects the keys first, because the view must not change during its
-// own iteration.
-func (c *Context) deleteKeys(from, end []byte, most int64) (n int64, next []byte, err error) {
+// deleteKeys emits the deletes of at most so many keys in [from, end). An empty end is after all keys.
+// It returns their number and the key that follows, or nil. It collects the keys first, because the
+// view must not change during its own iteration.
+func (c *Context) deleteKeys(from, end []byte, most int) (n int64, next []byte, err error) {
 	var arena []byte
 	var ends []int
-	n, next, err = c.visitPage(from, end, most, func(key []byte) bool {
-		arena = append(arena, key...)
+	values := 0
+	err = c.View.Keys(from, func(key []byte, m *event.Meta) bool {
+		if len(end) > 0 && string(key) >= string(end) {
+			return false
+		}
+		if len(ends) == most || len(arena) > flushPageBytes || values > pageValueBytes {
+			next = append([]byte{}, key...)
+			return false
+		}
+		arena, values = append(arena, key...), values+len(m.Value)
 		ends = append(ends, len(arena))
-		return len(arena) <= flushPageBytes
+		return true
 	})
 	if err != nil {
 		return 0, nil, err
@@ -83,26 +91,7 @@ func (c *Context) deleteKeys(from, end []byte, most int64) (n int64, next []byte
 		}
 		start = end
 	}
-	return n, next, nil
-}
-
-// visitPage visits at most so many keys in [from, end), until visit returns false. An empty end is after
-// all keys. It returns their number and the key that follows, or nil.
-func (c *Context) visitPage(from, end []byte, most int64, visit func([]byte) bool) (n int64, next []byte, err error) {
-	more, size := true, 0
-	err = c.View.Keys(from, func(key []byte, m *event.Meta) bool {
-		if len(end) > 0 && string(key) >= string(end) {
-			return false
-		}
-		if !more {
-			next = append([]byte{}, key...)
-			return false
-		}
-		n, size = n+1, size+len(m.Value)
-		more = visit(key) && n < most && size < pageValueBytes
-		return true
-	})
-	return n, next, err
+	return int64(len(ends)), next, nil
 }
 
 func (c *Context) flushKey(key []byte) error {

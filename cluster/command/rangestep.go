@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -24,13 +25,9 @@ const (
 	CountKeys  RangeStep = 4 // for a dry run
 )
 
-const (
-	// RangePageKeys is the number of keys that one step removes by name. A range delete is for
-	// more: it empties the row cache and the caches of clients, and causes a compaction.
-	RangePageKeys = 1000
-	// countPageKeys bounds CountKeys, together with pageValueBytes.
-	countPageKeys = 32 << 10
-)
+// RangePageKeys is the number of keys that one step removes by name. A range delete is for more: it
+// empties the row cache and the caches of clients, and causes a compaction.
+const RangePageKeys = 1000
 
 // Tallier is the View of a leader that counts a range in slices, while its keys change.
 type Tallier interface {
@@ -39,8 +36,12 @@ type Tallier interface {
 	Tally(start, end []byte, now int64) (keys, expiring int64, complete, ok bool, err error)
 }
 
-// EventCounter is a View that knows how many events its partition has applied.
-type EventCounter interface {
+// RangeView is the View of a real partition.
+type RangeView interface {
+	// CountSlice counts the first keys in [start, end), for some milliseconds. next is the key that
+	// follows, or nil.
+	CountSlice(start, end []byte) (keys int64, next []byte, err error)
+	// Events returns the number of events that the partition has applied.
 	Events() uint64
 }
 
@@ -60,7 +61,7 @@ func stepSpec(flags Flags, step func(c *Context, start, end []byte) (RangeResult
 		if err != nil {
 			return err
 		}
-		if v, ok := c.View.(EventCounter); ok {
+		if v, ok := c.View.(RangeView); ok {
 			r.Events = v.Events()
 		}
 		c.Reply.Bulk(r.append(nil))
@@ -166,7 +167,11 @@ func (c *Context) removeKeys(start, end []byte) (RangeResult, error) {
 }
 
 func (c *Context) countKeys(start, end []byte) (RangeResult, error) {
-	keys, next, err := c.visitPage(start, end, countPageKeys, func([]byte) bool { return true })
+	v, ok := c.View.(RangeView)
+	if !ok {
+		return RangeResult{}, errors.New("command: the view can't count keys")
+	}
+	keys, next, err := v.CountSlice(start, end)
 	return pageResult(CountKeys, keys, next), err
 }
 

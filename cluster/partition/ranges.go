@@ -20,8 +20,18 @@ func (v *flightView) Tally(start, end []byte, now int64) (keys, expiring int64, 
 	return t.Keys, t.Expiring, t.Complete, ok, err
 }
 
-// Events implements command.EventCounter.
+// CountSlice implements command.RangeView on applied state, like Keys.
+func (v *flightView) CountSlice(start, end []byte) (int64, []byte, error) {
+	return v.eval.applier.store.CountSlice(start, end)
+}
+
+// CountSlice implements command.RangeView.
+func (v *stateView) CountSlice(start, end []byte) (int64, []byte, error) {
+	return v.store.CountSlice(start, end)
+}
+
+// Events implements command.RangeView.
 func (v *flightView) Events() uint64 { return v.eval.applier.store.State().Events }
 
-// Events implements command.EventCounter.
+// Events implements command.RangeView.
 func (v *stateView) Events() uint64 { return v.store.State().Events }

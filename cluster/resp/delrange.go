@@ -17,9 +17,9 @@ import (
 const (
 	// rangesAtOnce bounds the partitions of a round.
 	rangesAtOnce = 16
-	// A pause is rangeRest times as long as the round, so writers keep four fifths of the time. A round
-	// may have waited for an election, hence longestRest.
-	rangeRest   = 4
+	// A pause is rangeRest times as long as the round, so writers keep three quarters of the time.
+	// A round may have waited for an election, hence longestRest.
+	rangeRest   = 3
 	longestRest = time.Second
 )
 

@@ -58,8 +58,8 @@ func (s *Store) Tally(start, end []byte, now int64) (count Tally, ok bool, err e
 	}
 	t.used = now
 	if !t.Complete {
-		if err := s.countSlice(t, state); err != nil {
-			return Tally{}, false, fmt.Errorf("store: count the keys from %q on: %w", clip(t.counted), err)
+		if err := t.advance(s, state); err != nil {
+			return Tally{}, false, err
 		}
 	}
 	if i < 0 && !t.Complete {
@@ -72,45 +72,63 @@ func (t *tally) is(start, end []byte) bool {
 	return bytes.Equal(t.start, start) && bytes.Equal(t.end, end)
 }
 
-// countSlice adds the next slice to a tally. It reads rows only to see whether they have an expiry.
-// If all keys of the store are alike in that, the engine counts by itself, which is twice as fast.
-func (s *Store) countSlice(t *tally, state *State) error {
-	snap := s.Sweep()
-	defer snap.Close()
-	it, err := snap.reader.NewIterator(keyRange([]byte{famMeta}, t.counted, t.end))
+// advance adds the next slice to a tally. If all keys of the store are alike in having an expiry, it
+// needn't look at their rows.
+func (t *tally) advance(s *Store, state *State) error {
+	mixed := state.Expiring != 0 && state.Expiring != state.Keys
+	keys, expiring, next, err := s.countSlice(t.counted, t.end, mixed)
 	if err != nil {
 		return err
 	}
+	if state.Expiring == state.Keys {
+		expiring = keys
+	}
+	t.Keys, t.Expiring = t.Keys+keys, t.Expiring+expiring
+	if t.counted, t.Complete = next, next == nil; t.Complete {
+		t.counted = t.end
+	}
+	return nil
+}
+
+// CountSlice counts the first slice of the keys in [start, end), including expired keys. next is the key
+// that follows, or nil. It leaves the engine's cache to clients. Any goroutine may call it.
+func (s *Store) CountSlice(start, end []byte) (keys int64, next []byte, err error) {
+	keys, _, next, err = s.countSlice(start, end, false)
+	return keys, next, err
+}
+
+// countSlice counts the keys with an expiry only on demand. Otherwise the engine counts by itself,
+// which is faster.
+func (s *Store) countSlice(start, end []byte, expiries bool) (keys, expiring int64, next []byte, err error) {
+	snap := s.Sweep()
+	defer snap.Close()
+	lower, upper := keyRange([]byte{famMeta}, start, end)
+	it, err := snap.reader.NewIterator(lower, upper)
+	if err != nil {
+		return 0, 0, nil, iterateError(lower, err)
+	}
 	defer it.Close()
-	alike := state.Expiring == 0 || state.Expiring == state.Keys
-	var keys, expiring, size int64
+	var size int64
 	var m event.Meta
 	for it.First(); it.Valid() && keys < sliceKeys && size < sliceBytes; {
 		row, n := int64(len(it.Key())+len(it.Value())), int64(1)
-		if alike {
-			n = it.Skip(skipKeys, nil)
-		} else {
+		if expiries {
 			if err := decodeMeta(&m, it.Value()); err != nil {
-				return err
+				return 0, 0, nil, fmt.Errorf("key %q: %w", clip(it.Key()[1:]), err)
 			}
 			if m.ExpireAt != 0 {
 				expiring++
 			}
 			it.Next()
+		} else {
+			n = it.Skip(skipKeys, nil)
 		}
 		keys, size = keys+n, size+n*row
 	}
-	if err := it.Err(); err != nil {
-		return err
+	if it.Valid() {
+		next = bytes.Clone(it.Key()[1:])
 	}
-	if alike && state.Expiring != 0 {
-		expiring = keys
-	}
-	t.Keys, t.Expiring = t.Keys+keys, t.Expiring+expiring
-	if t.counted, t.Complete = t.end, !it.Valid(); !t.Complete {
-		t.counted = bytes.Clone(it.Key()[1:])
-	}
-	return nil
+	return keys, expiring, next, iterateError(lower, it.Err())
 }
 
 func (s *Store) dropIdleTallies(now int64) {
