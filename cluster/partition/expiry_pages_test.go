@@ -196,8 +196,6 @@ func TestPagesAwaitOtherClusters(t *testing.T) {
 	})
 }
 
-// The tests run in a testkit.Bubble, so their sleeps take no time.
-
 // Under both policies, with clocks apart, crashes, snapshots and writes to keys that have expired,
 // replicas have equal checksums and counts, and no key goes before its time.
 func TestReplicasExpireAlike(t *testing.T) {
@@ -229,7 +227,7 @@ func expireUnderFaults(t *testing.T, local bool) {
 		behind := c.members[r.IntN(3)]
 		c.isolate(behind, round%4 == 3)
 		for range 3 { // writes are in flight at each housekeeping
-			time.Sleep(untilTick(0, time.Now().Add(8*latency)))
+			pause(int(untilTick(0, time.Now().Add(8*latency)).Milliseconds()))
 			for range 8 {
 				c.leader().pending(expiringWrites(r)...)
 				pause(1)
