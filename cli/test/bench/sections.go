@@ -92,6 +92,7 @@ func allSections(o *Options) []Section {
 		stopSection(o),
 		prefixSection(o),
 		agingSection(o, redis, one),
+		expirySection(o),
 		moveSection(o),
 		optimizeSection(o),
 		manySection(o),

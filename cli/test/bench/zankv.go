@@ -19,6 +19,7 @@ type zankvLocal struct {
 	replicas   int
 	partitions int
 	tailed     bool             // zankv-cdc is needed, too
+	flags      []string         // more flags for zankv local
 	p          *processes.Local // nil before Start
 
 	direct  *redisRoute // straight to the leaders, through their cluster ports
@@ -62,7 +63,7 @@ func (z *zankvLocal) Check() error {
 func (z *zankvLocal) Start(ctx context.Context) (err error) {
 	dir := filepath.Join(z.o.Dir, z.name)
 	z.p, err = processes.NewLocal(processes.LocalOptions{
-		Zankv: z.o.Zankv, Dir: dir, LogFile: dir + ".log", Flags: []string{"--cluster-id", z.name},
+		Zankv: z.o.Zankv, Dir: dir, LogFile: dir + ".log", Flags: append([]string{"--cluster-id", z.name}, z.flags...),
 		Nodes: z.nodes, Replicas: z.replicas, Partitions: z.partitions,
 	})
 	if err != nil {
