@@ -17,9 +17,9 @@ import (
 const (
 	// rangesAtOnce bounds the partitions of a round.
 	rangesAtOnce = 16
-	// A pause is rangeRest times as long as the round, so writers keep three quarters of the time.
+	// A pause is rangeRest times as long as the round, so writers have three fifths of the time alone.
 	// A round may have waited for an election, hence longestRest.
-	rangeRest   = 3
+	rangeRest   = 1.5
 	longestRest = time.Second
 )
 
@@ -141,7 +141,7 @@ func rangeResult(reply []byte) (command.RangeResult, error) {
 // restFromRange ends a round. It returns an error if no further one may begin.
 func (s *Server) restFromRange(ctx context.Context, busy bool, took time.Duration) error {
 	if busy {
-		s.pause(min(rangeRest*took, longestRest))
+		s.pause(min(time.Duration(rangeRest*float64(took)), longestRest))
 	}
 	if s.stopping.Load() {
 		return errors.New(rangeStopped)
