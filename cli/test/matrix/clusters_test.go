@@ -66,6 +66,7 @@ func (tr *trip) expectRole(c *cluster, open bool) {
 func bySwitchover(tr *trip) end {
 	a := tr.source()
 	b, _ := tr.standby("dc-b")
+	tr.caughtUp(b)
 	tr.sync(b, a)
 	tr.change()
 	tr.do(tr.Repair, "switchover", "--from", a.grpc, "--to", b.grpc, "--namespace", namespace, "--state", tr.file("state"))
@@ -73,6 +74,20 @@ func bySwitchover(tr *trip) end {
 	tr.expectRole(a, false)
 	tr.expectRole(b, true)
 	return far
+}
+
+// caughtUp waits until status finds nothing to lose. Equal contents don't show that the full sync of
+// each partition has ended.
+func (tr *trip) caughtUp(b *cluster) {
+	tr.await("status finds nothing to lose", func() error {
+		done := tr.try(tr.Repair, "status", "--clusters", tr.source().grpc+","+b.grpc)
+		for line := range strings.Lines(done.Stdout) {
+			if f := strings.Fields(line); len(f) > 4 && f[0] == "dc-a" && f[1] == "dc-b" && f[4] != "nothing" {
+				return errors.New(line)
+			}
+		}
+		return done.Err()
+	})
 }
 
 // failover ends the source, and opens the standby.
@@ -86,15 +101,7 @@ func (tr *trip) failover(b *cluster) {
 func byFailover(tr *trip) end {
 	b, syncer := tr.standby("dc-b")
 	tr.change()
-	tr.await("status finds nothing to lose", func() error {
-		done := tr.try(tr.Repair, "status", "--clusters", tr.source().grpc+","+b.grpc)
-		for line := range strings.Lines(done.Stdout) {
-			if f := strings.Fields(line); len(f) > 4 && f[0] == "dc-a" && f[1] == "dc-b" && f[4] != "nothing" {
-				return errors.New(line)
-			}
-		}
-		return done.Err()
-	})
+	tr.caughtUp(b)
 	syncer.Kill()
 	tr.failover(b)
 	far := tr.now(b)
@@ -106,6 +113,7 @@ func byFailover(tr *trip) end {
 func byLoss(tr *trip) end {
 	a := tr.source()
 	b, syncer := tr.standby("dc-b")
+	tr.caughtUp(b)
 	syncer.Kill()
 	tr.change()
 	tr.failover(b)
@@ -126,6 +134,7 @@ func byApply(tr *trip) end {
 	syncer := tr.sync(a, b)
 	tr.reaches(tr.at(b.redis), tr.story.before)
 	tr.sync(b, a)
+	tr.caughtUp(b)
 	syncer.Kill()
 	tr.change()
 	plan := tr.file("plan")
