@@ -40,7 +40,7 @@ dist: deps ## build an archive and a .deb for other machines, into dist/
 RACE :=
 
 test: deps deps-test ## run all tests; a skipped one fails (RACE=-race)
-	@echo 'running all tests: that takes up to 25 minutes on two cores'
+	@echo 'running all tests: that takes up to 35 minutes on two cores'
 	@.ci/test $(RACE)
 
 test-race: RACE := -race
