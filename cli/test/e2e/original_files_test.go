@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,7 +17,7 @@ import (
 // These files have the keys of the original ZanKV's examples.
 const (
 	originalNode = `{"server_conf": {
-	"cluster_id": "from-files", "etcd_cluster_addresses": %q, "data_dir": %q,
+	"cluster_id": %q, "etcd_cluster_addresses": %q, "data_dir": %q,
 	"broadcast_interface": "lo0", "broadcast_addr": "", "bind": "127.0.0.1", "tags": {"dc_info": "east", "ssd": ""},
 	"redis_api_port": %d, "http_api_port": %d, "grpc_api_port": %d, "local_raft_addr": "http://127.0.0.1:%d",
 	"profile_port": 0, "data_rsync_module": "kv", "tick_ms": 100, "election_tick": 5, "max_scan_job": 0,
@@ -25,7 +26,7 @@ const (
 		"rate_bytes_per_sec": 9000000}
 }}`
 	originalDriver = `# a placement driver
-cluster_id = "from-files"
+cluster_id = %q
 cluster_leadership_addresses = %q
 http_address = "127.0.0.1:%d"
 broadcast_interface = "lo"
@@ -43,6 +44,7 @@ auto_balance_and_migrate = true
 func TestOriginalFiles(t *testing.T) {
 	t.Parallel()
 	etcd, dir := sharedCluster(t).Nodes[0].Config.EtcdAddresses[0], t.TempDir()
+	id := fmt.Sprint("from-files-", rand.Uint32()) // the etcd outlives a repetition of the test
 	ports, err := freeport.Find(5)
 	must(t, "ports", err)
 	write := func(name, text string) string {
@@ -51,7 +53,7 @@ func TestOriginalFiles(t *testing.T) {
 		return file
 	}
 	nodeFile := func(data string) string {
-		return write("zankv.conf", fmt.Sprintf(originalNode, etcd, data, ports[0], ports[1], ports[2], ports[3]))
+		return write("zankv.conf", fmt.Sprintf(originalNode, id, etcd, data, ports[0], ports[1], ports[2], ports[3]))
 	}
 
 	write("myid", "7") // as the original writes it
@@ -72,7 +74,7 @@ func TestOriginalFiles(t *testing.T) {
 			t.Errorf("%s: want one warning about %s", p.Name, ignored)
 		}
 	}
-	start(built.Driver, write("placedriver.conf", fmt.Sprintf(originalDriver, etcd, ports[4])),
+	start(built.Driver, write("placedriver.conf", fmt.Sprintf(originalDriver, id, etcd, ports[4])),
 		"balance_ver,data_dir,log_dir,profile_port")
 	start(built.Zankv, nodeFile(filepath.Join(dir, "data")), "profile_port,keep_wal,default_snap_count,"+
 		"default_snap_catchup,rocksdb_opts.use_shared_cache,rocksdb_opts.max_manifest_file_size")
