@@ -50,15 +50,15 @@ func (n *Node) leaderships(ctx context.Context) (all []leadership) {
 	return all
 }
 
-// ready reports whether a node can take a partition over without delay: it runs, votes, answers, and has
-// everything that is committed.
+// ready reports whether a node can take a partition over without delay: it runs, votes, answers, is fit
+// to lead, and has everything that is committed.
 func (n *Node) ready(l *leadership, id meta.NodeID) bool {
 	if !n.hopeful(l, id) {
 		return false
 	}
 	recent := time.Now().Add(-n.raft.ElectionTimeout() / 2)
 	return slices.ContainsFunc(l.state.Followers, func(f multiraft.FollowerState) bool {
-		return meta.NodeID(f.Node) == id && f.Match >= l.state.Commit && f.Heard.After(recent)
+		return meta.NodeID(f.Node) == id && f.Match >= l.state.Commit && f.Heard.After(recent) && f.Unfit == 0
 	})
 }
 

@@ -35,6 +35,7 @@
 //  10. A group at rest costs raft nothing, and its lease rests on the same promises as any other:
 //     each heartbeat still goes from leader to follower and back, and raft's clock on a follower never
 //     runs ahead of the time since the last one. rest.go has the argument.
+//  11. A node that is unfit to lead does so only while no fit voter can. unfit.go has the rules.
 //
 // # Concurrency
 //

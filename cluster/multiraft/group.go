@@ -57,6 +57,7 @@ type Group struct {
 	unassigned []*Proposal        // in raft's log, but Assigned wasn't called yet
 	generation uint64             // proposals of older generations are dropped
 	turn       turn
+	resigned   resignation
 	rest       rest
 	voteGrace  int64 // no vote is granted before this time of the Node's clock
 	asked      bool  // askIfGivenUp has asked once
@@ -294,7 +295,8 @@ func (g *Group) step(m raftpb.Message, dir string) {
 
 // admits reports whether a message may reach raft. It refuses votes to replicas that were removed,
 // votes during the grace period after a restart, votes to or from nodes that haven't confirmed this
-// node's log, and entries while the state machine's backlog is too large or the disk is full.
+// node's log, the request to take over while this node is unfit, and entries while the state machine's
+// backlog is too large or the disk is full.
 func (g *Group) admits(m *raftpb.Message) bool {
 	switch m.Type {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
@@ -303,6 +305,8 @@ func (g *Group) admits(m *raftpb.Message) bool {
 			(!g.inGrace() || string(m.Context) == campaignTransfer)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 		return m.Reject || g.node.confirmed(g.cfg.Nodes[m.From])
+	case raftpb.MsgTimeoutNow:
+		return !g.passedOver(g.cfg.Replica)
 	case raftpb.MsgApp:
 		return g.cfg.Machine.Backlog() < g.node.opts.MaxBacklog && g.node.takesEntries(m.Entries)
 	}

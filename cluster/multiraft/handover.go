@@ -55,6 +55,9 @@ func (g *Group) mayLead(to uint64) error {
 	if !g.votes(to) {
 		return fmt.Errorf("%w: replica %d has no vote", ErrInvalid, to)
 	}
+	if g.passedOver(to) {
+		return fmt.Errorf("%w: the node of replica %d must not lead (%v)", ErrNotNow, to, g.unfitOf(to))
+	}
 	if g.handing != nil || g.raft.BasicStatus().LeadTransferee != raft.None {
 		return fmt.Errorf("%w: the leadership is being handed over already", ErrNotNow)
 	}
@@ -101,7 +104,8 @@ func (g *Group) endHandover(err error) {
 func (g *Group) successor(except uint64) (best uint64) {
 	most := uint64(0)
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id != g.cfg.Replica && id != except && g.votes(id) && !g.lease.pending[id] && g.answers(id) && p.Match > most {
+		if id != g.cfg.Replica && id != except && g.votes(id) && !g.lease.pending[id] && g.answers(id) &&
+			!g.passedOver(id) && p.Match > most {
 			best, most = id, p.Match
 		}
 	})

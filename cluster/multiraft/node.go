@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
@@ -117,6 +118,7 @@ type Node struct {
 	acked   chan struct{} // a follower has acknowledged entries
 	stopped chan struct{}
 	tasks   sync.WaitGroup
+	unfit   atomic.Uint32 // an Unfit
 
 	groups struct {
 		sync.RWMutex
@@ -146,6 +148,7 @@ type Node struct {
 	// extentUpdates are the extents of other nodes' logs, to be written in the next round (witness.go).
 	extentUpdates []wal.Update
 	windows       map[transport.NodeID]*window
+	toldUnfit     Unfit // the reasons that the other nodes were told last
 }
 
 // New returns a Node. It does nothing before Run.
@@ -414,6 +417,7 @@ func (n *Node) tick() {
 	n.tickWindows()
 	n.groups.RLock()
 	defer n.groups.RUnlock()
+	n.resign()
 	context := n.clock.heartbeatContext(0)
 	for _, g := range n.groups.byID {
 		if !g.rests(context) {

@@ -37,7 +37,7 @@ func (g *Group) sendMessages(first bool) {
 		if (promisesNothing(m.Type) && !g.members.alone) != first {
 			continue
 		}
-		if g.rejoin != nil && (m.Type == raftpb.MsgPreVote || m.Type == raftpb.MsgVote) {
+		if asksForVote(m.Type) && (g.rejoin != nil || g.abstains()) {
 			continue
 		}
 		to, ok := g.cfg.Nodes[m.To]

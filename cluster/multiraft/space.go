@@ -71,15 +71,7 @@ func (n *Node) takesEntries(entries []raftpb.Entry) bool {
 	return true
 }
 
-// spaceContext is the context of an extent: the sender's Space in one byte, or nothing if it has
-// enough. Older releases send none, and ignore it.
-func spaceContext(s Space) []byte {
-	if s == SpaceEnough {
-		return nil
-	}
-	return []byte{byte(s)}
-}
-
+// spaceIn returns the Space in the context of an extent.
 func spaceIn(context []byte) Space {
 	if len(context) == 0 {
 		return SpaceEnough

@@ -36,6 +36,8 @@ type FollowerState struct {
 	Heard time.Time
 	// Space is how much the replica's node can still write, as it told last.
 	Space Space
+	// Unfit are the reasons why the replica's node must not lead, as it told last.
+	Unfit Unfit
 }
 
 // Survey returns the state of all groups, taken in one round of the loop. It returns an error if
@@ -76,7 +78,7 @@ func (g *Group) state() GroupState {
 			f.Heard = g.node.clock.timeOf(sent)
 		}
 		if w := g.node.others[f.Node]; w != nil {
-			f.Space = w.space
+			f.Space, f.Unfit = w.space, w.unfit
 		}
 		s.Followers = append(s.Followers, f)
 	})

@@ -41,7 +41,7 @@ func (g *Group) takeTurn() {
 	}
 	before := 0 // replicas whose turn comes first
 	for id := range g.voters.IDs() {
-		if id < g.cfg.Replica && id != g.known.Leader {
+		if id < g.cfg.Replica && id != g.known.Leader && !g.passedOver(id) {
 			before++
 		}
 	}

@@ -34,7 +34,7 @@ import (
 //	Commit   last durable frame        -
 //	Reject   the sender knows that     the log lost frames
 //	         its log lost frames
-//	Context  the sender's Space        -
+//	Context  its Space and Unfit       -
 const extentGroup = math.MaxUint64
 
 // patience is the number of election timeouts to wait for a node that doesn't answer.
@@ -48,6 +48,7 @@ type witness struct {
 	confirmed    bool   // the other node remembers nothing of this node's log that is missing
 	groups       int    // number of groups here that have a replica there
 	space        Space  // as the other node told last
+	unfit        Unfit  // likewise
 }
 
 // trackNodesOf starts the exchange of extents with the nodes of a group's other replicas, unless
@@ -93,8 +94,10 @@ func extentGroupOf(node transport.NodeID) uint64 { return extentGroup - uint64(n
 // them.
 func (n *Node) sendExtents() {
 	due := n.ticks%n.opts.ElectionTicks == 0
+	told := n.toldUnfit
+	n.toldUnfit = n.Unfit()
 	for node, w := range n.others {
-		if w.groups > 0 && (!w.confirmed || due) {
+		if w.groups > 0 && (!w.confirmed || due || told != n.toldUnfit) {
 			n.sendExtent(node)
 		}
 		if due && w.saved != w.synced {
@@ -108,7 +111,7 @@ func (n *Node) sendExtent(to transport.NodeID) {
 	e := n.opts.Log.Extent()
 	n.queue(to, transport.Message{Group: extentGroup, Message: raftpb.Message{
 		Type: raftpb.MsgHeartbeat, LogTerm: e.Life, Index: e.Opened, Commit: e.Synced, Reject: n.lost,
-		Context: spaceContext(n.opts.Space()),
+		Context: extentContext(n.opts.Space(), n.Unfit()),
 	}})
 }
 
@@ -124,7 +127,7 @@ func (n *Node) handleExtent(from transport.NodeID, m *raftpb.Message) {
 		}
 		return
 	}
-	w.space = spaceIn(m.Context)
+	w.space, w.unfit = spaceIn(m.Context), unfitIn(m.Context)
 	lost := m.LogTerm != w.life && m.Index < w.synced && !m.Reject
 	n.queue(from, transport.Message{Group: extentGroup, Message: raftpb.Message{
 		Type: raftpb.MsgHeartbeatResp, LogTerm: m.LogTerm, Index: w.synced, Reject: lost,
