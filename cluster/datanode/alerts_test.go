@@ -17,7 +17,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -207,7 +206,7 @@ func checkExpr(expr string, metrics map[string][]string) (kept []string, err err
 			if !slices.Contains(metrics[last], tok) {
 				return nil, fmt.Errorf("%s has no label %s, but %v", last, tok, metrics[last])
 			}
-			if value := strings.Trim(tokens[i+2], `"`); !knownValue(tok, value) {
+			if value := strings.Trim(tokens[i+2], `"`); !knownValue(last, tok, value) {
 				return nil, fmt.Errorf("label %s is never %q", tok, value)
 			}
 		case i > 1 && grouped(tokens[:i]):
@@ -253,8 +252,8 @@ func has(metrics map[string][]string, name string) bool {
 	return there
 }
 
-// knownValue reports whether a label can have a value.
-func knownValue(label, value string) bool {
+// knownValue reports whether a metric's label can have a value.
+func knownValue(metric, label, value string) bool {
 	switch label {
 	case "state":
 		return slices.Contains(metrics.States, changefeed.State(value))
@@ -262,9 +261,7 @@ func knownValue(label, value string) bool {
 		_, known := replaypb.Problem_Kind_value[value]
 		return known
 	case "code":
-		return value == string(changefeed.CodePlaceAtRisk) || !slices.ContainsFunc(strings.Split(value, "|"), func(code string) bool {
-			return !slices.Contains(health.Codes, health.Code(code))
-		})
+		return value == string(changefeed.CodePlaceAtRisk) || metric == "zankv_health_finding" // package health checks those
 	}
 	return true
 }

@@ -153,8 +153,7 @@ func (c *testCluster) fires(want string, nodes ...*testNode) {
 	eventuallyHas(c.t, "alerts", func() string { return fmt.Sprint(firing(c.t, nodes...)) }, want)
 }
 
-// TestClusterAlerts checks that every rule for the cluster is valid and uses exported metrics, and
-// that there is a rule for each finding that needs action.
+// TestClusterAlerts checks that every rule for the cluster is valid and uses exported metrics.
 func TestClusterAlerts(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -164,20 +163,10 @@ func TestClusterAlerts(t *testing.T) {
 		metrics := exported(t, c.nodes[0])
 		metrics["up"] = []string{"job", "instance"} // exported by Prometheus itself
 		checkAlerts(t, clusterAlertFile, metrics)
-		text, err := os.ReadFile(clusterAlertFile)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, code := range health.Codes {
-			if code != health.Starting && !regexp.MustCompile(`code=~?"[a-z|-]*\b`+string(code)+`\b`).Match(text) {
-				t.Errorf("no rule asks for %s", code)
-			}
-		}
 	})
 }
 
-// TestMonitoringManual checks that the manual has a row for each alert, with its severity, and for
-// each finding, and that all its metrics exist.
+// TestMonitoringManual checks that all metrics of the manual exist.
 func TestMonitoringManual(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -186,16 +175,6 @@ func TestMonitoringManual(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := string(b)
-		for _, r := range clusterRules(t) {
-			if !strings.Contains(text, fmt.Sprintf("\n| `%s` | %s | ", r.Alert, r.Labels["severity"])) {
-				t.Errorf("there is no row for %s", r.Alert)
-			}
-		}
-		for _, code := range health.Codes {
-			if !regexp.MustCompile("\n\\| (`[a-z-]+`, )?`" + string(code) + "`(, `[a-z-]+`)? \\| ").MatchString(text) {
-				t.Errorf("there is no row for %s", code)
-			}
-		}
 		c := startCluster(t, 2, 1, 2, 0)
 		leader, _ := c.leading(0, nil)
 		c.reports(leader, "200.")

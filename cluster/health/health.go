@@ -17,7 +17,8 @@ const (
 	Warning Severity = "warning"
 )
 
-// Code names a kind of finding. It is stable.
+// Code names a kind of finding. It is stable. A code is a constant in any file of this package, and
+// needs an alert rule and a row in monitoring.md: TestEveryCodeIsCovered checks that.
 type Code string
 
 const (
@@ -41,10 +42,18 @@ const (
 	EtcdFull      Code = "etcd-full"
 )
 
-// Codes lists all codes in the order in which findings of equal severity are reported.
-var Codes = []Code{
-	Starting, Stalled, LostNamespace, NoReplica, NoLeader, CommitStuck, ApplyStuck, LostHistory, WriteStopped, EngineError, NodeDown, ReplicaSilent, ReplicaBehind,
-	DiskLow, DiskFull, EtcdAway, EtcdLow, EtcdFull,
+// order is the order in which findings of equal severity are reported: causes before their effects.
+// Other codes follow by name.
+var order = []Code{
+	Starting, Stalled, LostNamespace, NoReplica, NoLeader, CommitStuck, ApplyStuck, LostHistory, WriteStopped,
+	EngineError, NodeDown, ReplicaSilent, ReplicaBehind, DiskLow, DiskFull, EtcdAway, EtcdLow, EtcdFull,
+}
+
+func (c Code) rank() int {
+	if i := slices.Index(order, c); i >= 0 {
+		return i
+	}
+	return len(order)
 }
 
 // Finding is one problem.
@@ -120,8 +129,8 @@ func (w *Watch) Judge(p *Picture) *Report {
 // finish sorts the findings, the worst first, and sets the status.
 func (r *Report) finish() {
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Codes, a.Code), slices.Index(Codes, b.Code)),
-			strings.Compare(a.Partition, b.Partition), cmp.Compare(a.Node, b.Node))
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Code.rank(), b.Code.rank()),
+			cmp.Compare(a.Code, b.Code), strings.Compare(a.Partition, b.Partition), cmp.Compare(a.Node, b.Node))
 	})
 	r.Status = "ok"
 	if len(r.Findings) > 0 {

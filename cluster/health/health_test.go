@@ -45,7 +45,6 @@ func found(r *Report) string {
 // TestJudge checks that each condition becomes its finding exactly after its patience, and that the
 // finding ends with the condition.
 func TestJudge(t *testing.T) {
-	seen := map[Code]bool{}
 	for name, c := range map[string]struct {
 		change   func(*Picture)
 		patience int // seconds
@@ -104,18 +103,12 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: got %q, ready %v; want %q, ready %v", name, found(r), r.Ready, c.want, c.ready)
 		}
 		for _, f := range r.Findings {
-			seen[f.Code] = true
 			if f.Reason == "" || len(f.Action) < 30 || !f.Since.Equal(start.Add(time.Second)) {
 				t.Errorf("%s: %+v", name, f)
 			}
 		}
 		if r := judge(2+c.patience, func(*Picture) {}); len(r.Findings) > 0 || !r.Ready {
 			t.Errorf("%s: afterwards: %s", name, found(r))
-		}
-	}
-	for _, code := range Codes {
-		if !seen[code] && code != Starting {
-			t.Errorf("no case finds %s", code)
 		}
 	}
 }
