@@ -89,6 +89,10 @@ type Options struct {
 	// ClockOffset is added to the wall clock wherever it determines versions and expiries. It is
 	// for tests of clusters whose clocks disagree.
 	ClockOffset time.Duration
+	// Clock is the wall clock; nil means time.Now. Timeouts don't use it.
+	Clock func() time.Time
+	// LogFS is the file system of the log; nil means the operating system's.
+	LogFS wal.FS
 	// DiskReserveBytes is the space that should stay free on the data folder's disk. Below it the
 	// node warns, and below a fifth of it clients can't write (a seventh of the disk, at
 	// most 50 GiB).

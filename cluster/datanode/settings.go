@@ -80,10 +80,14 @@ func policyName(m *meta.Namespace) string {
 
 // clock returns the wall clock for times that are stored. Tests can give it an offset.
 func (o *Options) clock() func() time.Time {
-	if o.ClockOffset == 0 {
-		return time.Now
+	now := time.Now
+	if o.Clock != nil {
+		now = o.Clock
 	}
-	return func() time.Time { return time.Now().Add(o.ClockOffset) }
+	if o.ClockOffset == 0 {
+		return now
+	}
+	return func() time.Time { return now().Add(o.ClockOffset) }
 }
 
 // setNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.
