@@ -1,0 +1,200 @@
+package faults
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
+	"github.com/zankv/zankv/cluster/datanode"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/placedriver"
+)
+
+// Namespace is the name of the cluster's namespace.
+const Namespace = "default"
+
+const clusterID = "sim"
+
+// Options describes a cluster. A zero value means the default in parentheses.
+type Options struct {
+	Nodes      int // (3)
+	Partitions int // (1)
+	Replicas   int // (3, or Nodes if that is less)
+	// Tags holds the tags of the first nodes.
+	Tags []map[string]string
+	// Rocks selects RocksDB in place of the engine in memory.
+	Rocks bool
+	// NoDriver leaves the placement driver stopped.
+	NoDriver bool
+	// Node changes a node's options before each start, Driver the driver's, and Namespace the
+	// namespace before its creation. Each may be nil.
+	Node      func(*Node, *datanode.Options)
+	Driver    func(*placedriver.Options)
+	Namespace func(*meta.Namespace)
+}
+
+// Cluster is a simulated cluster.
+type Cluster struct {
+	T      *testing.T
+	Etcd   *Etcd
+	Driver *Driver
+	// Nodes holds all nodes in the order in which they were added, whether they run or not.
+	Nodes   []*Node
+	Network *memnet.Network
+	// Host is the machine of the clients and the operator. Web is their HTTP client.
+	Host *memnet.Host
+	Web  *http.Client
+
+	opts    Options
+	dir     string
+	journal *journal
+	log     *slog.Logger
+}
+
+// Run starts a cluster in a bubble, waits until all replicas serve, and calls scene. If the test fails,
+// Run prints the logs of all processes.
+func Run(t *testing.T, o Options, scene func(c *Cluster)) {
+	t.Helper()
+	testkit.Bubble(t, func(t *testing.T) { scene(start(t, o)) })
+}
+
+func start(t *testing.T, o Options) *Cluster {
+	o.Nodes, o.Partitions = cmp.Or(o.Nodes, 3), cmp.Or(o.Partitions, 1)
+	o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes))
+	c := &Cluster{T: t, Network: memnet.New(), opts: o, dir: scratch(t), journal: newJournal(t)}
+	// The clock stops when the test ends, and some goroutines of libraries end only after a pause.
+	t.Cleanup(func() { time.Sleep(2 * time.Minute) })
+	c.log, c.Host = c.journal.logger("TEST"), c.Network.Host()
+	c.Web = direct.HTTP(2, c.Host.Dial)
+	c.Etcd = newEtcd(c)
+	c.Driver = &Driver{c: c}
+	t.Cleanup(c.end)
+	for i := range o.Nodes {
+		var tags map[string]string
+		if i < len(o.Tags) {
+			tags = o.Tags[i]
+		}
+		c.Add(tags)
+	}
+	c.createNamespace()
+	if !o.NoDriver {
+		c.Driver.Start()
+	}
+	c.Await("all replicas", c.Settled)
+	return c
+}
+
+// scratch returns a directory for the test. It prefers one in memory, where an fsync costs nothing.
+func scratch(t *testing.T) string {
+	const memory, needed = "/dev/shm", 1 << 30
+	var fs syscall.Statfs_t
+	if syscall.Statfs(memory, &fs) != nil || fs.Bavail*uint64(fs.Bsize) < needed {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(memory, "zankv-faults-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+func (c *Cluster) createNamespace() {
+	ns := meta.DefaultNamespace()
+	ns.Name, ns.Partitions, ns.Replicas = Namespace, c.opts.Partitions, c.opts.Replicas
+	if c.opts.Namespace != nil {
+		c.opts.Namespace(&ns)
+	}
+	ctx, cancel := context.WithTimeout(c.T.Context(), testkit.Patience)
+	defer cancel()
+	_, err := admin.CreateNamespace(ctx, c.Etcd.Store(), admin.CreateOptions{Namespace: ns, MinNodes: c.opts.Nodes})
+	c.Must(err)
+}
+
+// end kills all processes and waits for them.
+func (c *Cluster) end() {
+	c.log.Info("the test ends")
+	c.Driver.Kill()
+	for _, n := range c.Nodes {
+		n.end()
+	}
+	c.Etcd.close()
+	c.Web.CloseIdleConnections()
+}
+
+// Must ends the test if err isn't nil.
+func (c *Cluster) Must(err error) {
+	c.T.Helper()
+	if err != nil {
+		c.T.Fatal(err)
+	}
+}
+
+// Logf adds a line to the logs that a failed test prints. Any goroutine may call it.
+func (c *Cluster) Logf(format string, args ...any) { c.log.Info(fmt.Sprintf(format, args...)) }
+
+// Logs returns what all processes have logged so far.
+func (c *Cluster) Logs() string { return c.journal.String() }
+
+// Sleep lets virtual time pass.
+func (c *Cluster) Sleep(d time.Duration) { time.Sleep(d) }
+
+// Await is Within with a limit of testkit.Patience.
+func (c *Cluster) Await(what string, ask func() error) {
+	c.T.Helper()
+	c.Within(testkit.Patience, what, ask)
+}
+
+// Within calls ask until it returns nil, and ends the test if that takes longer than limit. The pauses
+// grow from 50 ms to a fiftieth of the limit.
+func (c *Cluster) Within(limit time.Duration, what string, ask func() error) {
+	c.T.Helper()
+	began := time.Now()
+	for {
+		err := ask()
+		if err == nil {
+			return
+		}
+		waited := time.Since(began)
+		if waited >= limit {
+			c.Logf("gave up waiting for %s", what)
+			c.T.Fatalf("waiting %v for %s: %v", limit, what, err)
+		}
+		time.Sleep(max(50*time.Millisecond, min(waited/4, limit/50)))
+	}
+}
+
+// Running returns the nodes whose processes run.
+func (c *Cluster) Running() (running []*Node) {
+	for _, n := range c.Nodes {
+		if n.Running() {
+			running = append(running, n)
+		}
+	}
+	return running
+}
+
+// Node returns the node that has an id, or nil.
+func (c *Cluster) Node(id meta.NodeID) *Node {
+	for _, n := range c.Nodes {
+		if n.ID() == id {
+			return n
+		}
+	}
+	return nil
+}
+
+// Partition returns the id of a partition of the namespace.
+func Partition(number int) meta.PartitionID {
+	return meta.PartitionID{Namespace: Namespace, Number: number}
+}

@@ -1,0 +1,176 @@
+package faults
+
+import (
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/wal"
+)
+
+// Part is a set of the users of a disk.
+type Part int
+
+// The log waits in each write and sync, a store in each write, flush and checkpoint. Reads, and the
+// node's small files, never wait.
+const (
+	Log Part = 1 << iota
+	Stores
+	Whole = Log | Stores
+)
+
+// Disk is the disk of a node. Its state lasts over restarts.
+type Disk struct {
+	node *Node
+	mu   struct {
+		sync.Mutex
+		hung, slow Part
+		delay      time.Duration
+		changed    chan struct{} // closed at the next change; nil if nobody waits
+	}
+}
+
+// Hang makes operations wait until Thaw.
+func (d *Disk) Hang(parts Part) {
+	d.node.c.Logf("the disk of %s hangs (parts %d)", d.node, parts)
+	d.change(func() { d.mu.hung = parts })
+}
+
+// Slow adds a delay to each sync of the log, and to each flush and checkpoint of a store.
+func (d *Disk) Slow(parts Part, delay time.Duration) {
+	d.node.c.Logf("the disk of %s takes %v (parts %d)", d.node, delay, parts)
+	d.change(func() { d.mu.slow, d.mu.delay = parts, delay })
+}
+
+// Thaw ends Hang and Slow.
+func (d *Disk) Thaw() {
+	d.node.c.Logf("the disk of %s works", d.node)
+	d.change(func() { d.mu.hung, d.mu.slow = 0, 0 })
+}
+
+func (d *Disk) change(do func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	do()
+	if d.mu.changed != nil {
+		close(d.mu.changed)
+		d.mu.changed = nil
+	}
+}
+
+// wake releases the operations of a killed process.
+func (d *Disk) wake() { d.change(func() {}) }
+
+// mount is a disk as one process uses it.
+type mount struct {
+	disk    *Disk
+	process *process
+	rocks   *rocks.Shared // nil for the engine in memory
+}
+
+func (d *Disk) mount(p *process) *mount {
+	m := &mount{disk: d, process: p}
+	if d.node.c.opts.Rocks {
+		m.rocks = rocks.NewShared(rocks.SharedOptions{BlockCacheBytes: 1 << 20})
+	}
+	return m
+}
+
+func (m *mount) close() {
+	if m.rocks != nil {
+		_ = m.rocks.Close() // fails only if a node that exits with an error leaves a store open
+	}
+}
+
+// write waits while the disk hangs.
+func (m *mount) write(part Part) {
+	d := m.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for d.mu.hung&part != 0 && !m.process.killed.Load() {
+		if d.mu.changed == nil {
+			d.mu.changed = make(chan struct{})
+		}
+		changed := d.mu.changed
+		d.mu.Unlock()
+		<-changed
+		d.mu.Lock()
+	}
+}
+
+// sync waits for a slow disk, and while the disk hangs.
+func (m *mount) sync(part Part) {
+	d := m.disk
+	d.mu.Lock()
+	slow, delay := d.mu.slow&part != 0, d.mu.delay
+	d.mu.Unlock()
+	if slow && !m.process.killed.Load() {
+		time.Sleep(delay)
+	}
+	m.write(part)
+}
+
+// logFS is the operating system's file system with the disk's waits in place of fsync.
+type logFS struct {
+	wal.FS
+	*mount
+}
+
+func (f logFS) Open(name string) (wal.File, error)   { return f.wrap(f.FS.Open(name)) }
+func (f logFS) Create(name string) (wal.File, error) { return f.wrap(f.FS.Create(name)) }
+func (f logFS) SyncDir(string) error                 { f.sync(Log); return nil }
+
+func (f logFS) wrap(file wal.File, err error) (wal.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return logFile{file, f.mount}, nil
+}
+
+type logFile struct {
+	wal.File
+	*mount
+}
+
+func (f logFile) Sync() error { f.sync(Log); return nil }
+
+func (f logFile) WriteAt(b []byte, offset int64) (int, error) {
+	f.write(Log)
+	return f.File.WriteAt(b, offset)
+}
+
+func (m *mount) openEngine(dir string) (engine.Engine, error) {
+	if m.rocks != nil {
+		e, err := rocks.Open(dir, m.rocks, rocks.Options{MemtableBytes: 1 << 20})
+		if err != nil {
+			return nil, err
+		}
+		return rocksEngine{e, m}, nil
+	}
+	e, err := mem.Open(dir, mem.Options{})
+	if err != nil {
+		return nil, err
+	}
+	return memEngine{e, m}, nil
+}
+
+// memEngine and rocksEngine embed the concrete types, so that they keep the optional methods.
+type memEngine struct {
+	*mem.Engine
+	m *mount
+}
+
+func (e memEngine) Write(b *engine.Batch) error { e.m.write(Stores); return e.Engine.Write(b) }
+func (e memEngine) Flush() error                { e.m.sync(Stores); return e.Engine.Flush() }
+func (e memEngine) Checkpoint(dir string) error { e.m.sync(Stores); return e.Engine.Checkpoint(dir) }
+
+type rocksEngine struct {
+	*rocks.Engine
+	m *mount
+}
+
+func (e rocksEngine) Write(b *engine.Batch) error { e.m.write(Stores); return e.Engine.Write(b) }
+func (e rocksEngine) Flush() error                { e.m.sync(Stores); return e.Engine.Flush() }
+func (e rocksEngine) Checkpoint(dir string) error { e.m.sync(Stores); return e.Engine.Checkpoint(dir) }

@@ -1,0 +1,115 @@
+package faults
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing/synctest"
+
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/placedriver"
+)
+
+const driverPort = 18001
+
+// Driver is the machine of the placement driver.
+type Driver struct {
+	c       *Cluster
+	process *process // the latest one; nil before the first start
+}
+
+// HTTPAddress returns the address of the HTTP API.
+func (d *Driver) HTTPAddress() string { return address(driverPort) }
+
+// Running reports whether the driver's process runs.
+func (d *Driver) Running() bool { return d.process.running() }
+
+// Start starts the driver. After a kill, it is elected when the old lease has ended.
+func (d *Driver) Start() {
+	d.c.Logf("start the driver")
+	p := d.c.newProcess("driver")
+	d.process = p
+	opts := placedriver.Options{
+		ClusterID: clusterID, Meta: p.etcd, Drivers: p.etcd.Drivers(), Listener: p.listen(driverPort), Logger: p.log,
+		Self:   meta.Driver{ID: d.HTTPAddress(), BroadcastAddr: "127.0.0.1", HTTPPort: driverPort, Version: "test"},
+		Window: placedriver.Window{From: 0, To: 23}, Dial: p.dial,
+	}
+	if tune := d.c.opts.Driver; tune != nil {
+		tune(&opts)
+	}
+	p.run(placedriver.New(opts).Run)
+	synctest.Wait()
+}
+
+// Stop stops the driver as SIGTERM does.
+func (d *Driver) Stop() {
+	d.c.T.Helper()
+	d.c.Logf("stop the driver")
+	d.process.stop()
+	<-d.process.done
+	d.c.Must(d.process.err)
+}
+
+// Kill ends the driver as SIGKILL does. It does nothing if the driver doesn't run.
+func (d *Driver) Kill() {
+	if d.Running() {
+		d.c.Logf("kill the driver")
+		d.process.kill()
+		<-d.process.done
+	}
+}
+
+// Restart stops the driver and starts it.
+func (d *Driver) Restart() {
+	d.c.T.Helper()
+	d.Stop()
+	d.Start()
+}
+
+// Call sends a request to the driver: see Cluster.Call.
+func (d *Driver) Call(method, path string, answer any) error {
+	return d.c.Call(method, d.HTTPAddress(), path, answer)
+}
+
+// Command sends a change to the driver as soon as it is elected, and ends the test if it is refused.
+func (d *Driver) Command(method, path string) {
+	d.c.T.Helper()
+	d.c.Logf("%s %s", method, path)
+	var err error
+	d.c.Await("an elected driver", func() error {
+		err = d.Call(method, path, nil)
+		if r, ok := errors.AsType[*Refusal](err); ok && (r.Status == http.StatusServiceUnavailable || r.says(placedriver.NotLeader)) {
+			return err
+		}
+		return nil
+	})
+	d.c.Must(err)
+}
+
+// Drain asks the driver to move all replicas away from a node.
+func (d *Driver) Drain(n *Node) {
+	d.c.T.Helper()
+	d.Command(http.MethodPost, drainPath(n))
+}
+
+// Move asks the driver to replace a node's replica of a partition.
+func (d *Driver) Move(partition int, from *Node) {
+	d.c.T.Helper()
+	d.Command(http.MethodDelete, movePath(partition, from))
+}
+
+// SetReplicas changes the wanted number of replicas.
+func (d *Driver) SetReplicas(replicas int) {
+	d.c.T.Helper()
+	d.Command(http.MethodPost, replicasPath(replicas))
+}
+
+func drainPath(n *Node) string { return fmt.Sprintf("/cluster/node/remove?remove_node=%d", n.ID()) }
+
+func movePath(partition int, from *Node) string {
+	return fmt.Sprintf("/cluster/partition/remove_node?namespace=%s&partition=%d&node=%d", Namespace, partition, from.ID())
+}
+
+func replicasPath(replicas int) string {
+	return fmt.Sprintf("/cluster/namespace/meta/update?namespace=%s&replicator=%d", Namespace, replicas)
+}
