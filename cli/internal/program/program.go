@@ -140,14 +140,17 @@ func takesValue(c *cli.Command, name string) bool {
 	return false
 }
 
-// help is the --help option. The library gives all apps the same one and writes to it while it
-// parses a command line. This one stays as it is, so apps can run side by side.
-type help struct{ *cli.BoolFlag }
+// shared is --help or --version. The library gives all apps the same option and writes to it while
+// it parses a command line. This one stays as it is, so apps can run side by side.
+type shared struct{ *cli.BoolFlag }
 
-func init() { cli.HelpFlag = help{cli.HelpFlag.(*cli.BoolFlag)} }
+func init() {
+	cli.HelpFlag = shared{cli.HelpFlag.(*cli.BoolFlag)}
+	cli.VersionFlag = shared{cli.VersionFlag.(*cli.BoolFlag)}
+}
 
 // Apply implements cli.Flag.
-func (h help) Apply(set *flag.FlagSet) error {
-	own := *h.BoolFlag
+func (s shared) Apply(set *flag.FlagSet) error {
+	own := *s.BoolFlag
 	return own.Apply(set)
 }
