@@ -178,23 +178,29 @@ func TestPruneArchive(t *testing.T) {
 		}
 		manifests = append(manifests, backdate(t, result.Manifest, time.Now().AddDate(0, 0, -days)))
 	}
-	segments := func() int {
-		all, err := filepath.Glob(folder + "/*/*.jsonl")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(all)
+	// The archive goes on growing. What prune removes is settled once it has reached the last backup.
+	restorable(t, manifests[3])
+	before, err := filepath.Glob(folder + "/*/*.jsonl")
+	if err != nil {
+		t.Fatal(err)
 	}
-	before := segments()
+	gone := func() (n int) {
+		for _, segment := range before {
+			if _, err := os.Stat(segment); err != nil {
+				n++
+			}
+		}
+		return n
+	}
 	_, would, _ := command(t, "prune", data, "--keep", "7d", "--dry-run")
-	if segments() != before {
+	if gone() != 0 {
 		t.Error("--dry-run removed something")
 	}
 	code, stdout, stderr := command(t, "prune", data, "--keep", "7d")
-	after := segments()
-	want := fmt.Sprintf("removed %s\nremoved %s\nremoved %d segments (", filepath.Base(manifests[0]), filepath.Base(manifests[1]), before-after)
-	if code != 0 || stderr != "" || !strings.HasPrefix(stdout, want) || strings.ReplaceAll(would, "would remove", "removed") != stdout || before-after < 5 || after < 2 {
-		t.Errorf("exit %d, %d of %d segments left: %s%s", code, after, before, stdout, stderr)
+	removed := gone()
+	want := fmt.Sprintf("removed %s\nremoved %s\nremoved %d segments (", filepath.Base(manifests[0]), filepath.Base(manifests[1]), removed)
+	if code != 0 || stderr != "" || !strings.HasPrefix(stdout, want) || strings.ReplaceAll(would, "would remove", "removed") != stdout || removed < 5 || len(before)-removed < 2 {
+		t.Errorf("exit %d, %d of %d segments removed: %s%s", code, removed, len(before), stdout, stderr)
 	}
 	for i, manifest := range manifests {
 		b, err := backupdir.Open(manifest)
