@@ -12,9 +12,8 @@ import (
 
 // The times of etcdmeta.
 const (
-	leaseTTL    = 15 * time.Second
-	renewEvery  = leaseTTL / 3
-	etcdTimeout = 5 * time.Second
+	leaseTTL   = 15 * time.Second
+	renewEvery = leaseTTL / 3
 )
 
 // Etcd is a model of etcd as package etcdmeta shows it to a process. The content is a memmeta.Store,
@@ -126,7 +125,7 @@ func (e *Etcd) Lose() {
 	})
 }
 
-// SetDown begins or ends an outage. Requests time out meanwhile, and no lease ends.
+// SetDown begins or ends an outage. Requests fail meanwhile, and no lease ends.
 func (e *Etcd) SetDown(down bool) {
 	e.c.Logf("etcd is down: %t", down)
 	e.change(func() {

@@ -8,10 +8,10 @@ import (
 )
 
 // catalog is a meta.Catalog that looks for the real one at each request.
-type catalog func(context.Context) (meta.Catalog, error)
+type catalog func() (meta.Catalog, error)
 
 func (reach catalog) CreateNamespace(ctx context.Context, ns meta.Namespace, p []meta.Placement) (meta.Namespace, error) {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return ns, err
 	}
@@ -19,7 +19,7 @@ func (reach catalog) CreateNamespace(ctx context.Context, ns meta.Namespace, p [
 }
 
 func (reach catalog) RestoreNamespace(ctx context.Context, ns meta.Namespace, p []meta.Placement) error {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (reach catalog) RestoreNamespace(ctx context.Context, ns meta.Namespace, p 
 }
 
 func (reach catalog) PurgeNamespace(ctx context.Context, name string, now time.Time) error {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (reach catalog) PurgeNamespace(ctx context.Context, name string, now time.T
 }
 
 func (reach catalog) ConfirmPurge(ctx context.Context, magic int64, node meta.NodeID) error {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (reach catalog) ConfirmPurge(ctx context.Context, magic int64, node meta.No
 }
 
 func (reach catalog) Update(ctx context.Context, name string, change func(*meta.Namespace) error) (meta.Namespace, error) {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return meta.Namespace{}, err
 	}
@@ -51,7 +51,7 @@ func (reach catalog) Update(ctx context.Context, name string, change func(*meta.
 }
 
 func (reach catalog) UpdatePlacement(ctx context.Context, id meta.PartitionID, change func(*meta.Placement) error) (meta.Placement, error) {
-	c, err := reach(ctx)
+	c, err := reach()
 	if err != nil {
 		return meta.Placement{}, err
 	}

@@ -17,7 +17,6 @@ type EtcdClient struct {
 	catalog
 	etcd    *Etcd
 	drivers *meta.DriversPublisher
-	closed  chan struct{}
 
 	// Etcd.mu guards the fields below.
 	isolated    bool
@@ -32,11 +31,11 @@ var _ meta.Store = (*EtcdClient)(nil)
 // Connect returns a new client, as a program has after its start.
 func (e *Etcd) Connect() *EtcdClient {
 	c := &EtcdClient{
-		Publisher: meta.NewPublisher(), etcd: e, drivers: meta.NewDriversPublisher(), closed: make(chan struct{}),
+		Publisher: meta.NewPublisher(), etcd: e, drivers: meta.NewDriversPublisher(),
 		sessions: map[meta.NodeID]*session{},
 	}
-	c.catalog = func(ctx context.Context) (meta.Catalog, error) {
-		store, err := c.reach(ctx)
+	c.catalog = func() (meta.Catalog, error) {
+		store, err := c.reach()
 		return store, cmp.Or(err, e.refusal())
 	}
 	e.change(func() { e.mu.clients = append(e.mu.clients, c) })
@@ -50,7 +49,6 @@ func (c *EtcdClient) Close() error {
 		if i := slices.Index(e.mu.clients, c); i >= 0 {
 			e.mu.clients = slices.Delete(e.mu.clients, i, i+1)
 			c.isolated = true
-			close(c.closed)
 			c.Publisher.Close()
 			c.drivers.Close()
 		}
@@ -62,24 +60,15 @@ func (c *EtcdClient) isolate(isolated bool) { c.etcd.change(func() { c.isolated 
 
 func (c *EtcdClient) reachesLocked() bool { return !c.isolated && !c.etcd.mu.down }
 
-// reach returns the store for one request. It waits for the end of an outage as long as a request does.
-func (c *EtcdClient) reach(ctx context.Context) (*memmeta.Store, error) {
-	for began := time.Now(); time.Since(began) < etcdTimeout; {
-		c.etcd.mu.Lock()
-		store, reaches := c.etcd.mu.store, c.reachesLocked()
-		c.etcd.mu.Unlock()
-		if reaches {
-			return store, nil
-		}
-		select {
-		case <-c.closed:
-			return nil, meta.ErrClosed
-		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: %w", meta.ErrUnavailable, ctx.Err())
-		case <-time.After(time.Second):
-		}
+// reach returns the store for one request. During an outage it fails at once, and not after a timeout:
+// the driver holds a mutex during its requests, so a wait could stop the bubble's clock.
+func (c *EtcdClient) reach() (*memmeta.Store, error) {
+	c.etcd.mu.Lock()
+	defer c.etcd.mu.Unlock()
+	if !c.reachesLocked() {
+		return nil, fmt.Errorf("%w: %w", meta.ErrUnavailable, context.DeadlineExceeded)
 	}
-	return nil, fmt.Errorf("%w: %w", meta.ErrUnavailable, context.DeadlineExceeded)
+	return c.etcd.mu.store, nil
 }
 
 // followLocked brings the client's views up to date, unless etcd isn't the one that it has followed.
@@ -116,7 +105,7 @@ func (c *EtcdClient) renewLocked() {
 
 // AllocateNodeID implements meta.Registry.
 func (c *EtcdClient) AllocateNodeID(ctx context.Context) (meta.NodeID, error) {
-	store, err := c.reach(ctx)
+	store, err := c.reach()
 	if err != nil {
 		return 0, err
 	}
@@ -125,7 +114,7 @@ func (c *EtcdClient) AllocateNodeID(ctx context.Context) (meta.NodeID, error) {
 
 // RegisterNode implements meta.Registry.
 func (c *EtcdClient) RegisterNode(ctx context.Context, n meta.Node) (meta.Session, error) {
-	store, err := c.reach(ctx)
+	store, err := c.reach()
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +136,7 @@ func (c *EtcdClient) RegisterNode(ctx context.Context, n meta.Node) (meta.Sessio
 
 // SetLeader implements meta.Announcer.
 func (c *EtcdClient) SetLeader(ctx context.Context, l meta.Leader) error {
-	store, err := c.reach(ctx)
+	store, err := c.reach()
 	if err != nil {
 		return err
 	}
@@ -156,7 +145,7 @@ func (c *EtcdClient) SetLeader(ctx context.Context, l meta.Leader) error {
 
 // Usage implements meta.Gauge.
 func (c *EtcdClient) Usage(ctx context.Context) (meta.Usage, error) {
-	store, err := c.reach(ctx)
+	store, err := c.reach()
 	if err != nil {
 		return meta.Usage{}, err
 	}

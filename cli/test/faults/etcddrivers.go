@@ -79,8 +79,8 @@ func (c *candidacy) offerLocked() {
 	case inner := <-c.inner.Elected():
 		c.resignLocked()
 		o := &office{client: c.client, inner: inner, lost: make(chan struct{})}
-		o.catalog = func(ctx context.Context) (meta.Catalog, error) {
-			inner, err := o.reach(ctx)
+		o.catalog = func() (meta.Catalog, error) {
+			inner, err := o.reach()
 			return inner, cmp.Or(err, o.client.etcd.refusal())
 		}
 		c.office = o
@@ -120,8 +120,8 @@ type office struct {
 	inner  meta.Office // under Etcd.mu; nil when the office has ended
 }
 
-func (o *office) reach(ctx context.Context) (meta.Office, error) {
-	if _, err := o.client.reach(ctx); err != nil {
+func (o *office) reach() (meta.Office, error) {
+	if _, err := o.client.reach(); err != nil {
 		return nil, err
 	}
 	o.client.etcd.mu.Lock()
@@ -135,7 +135,7 @@ func (o *office) reach(ctx context.Context) (meta.Office, error) {
 func (o *office) Lost() <-chan struct{} { return o.lost }
 
 func (o *office) Record(ctx context.Context, name string, value []byte) error {
-	inner, err := o.reach(ctx)
+	inner, err := o.reach()
 	if err != nil {
 		return err
 	}
