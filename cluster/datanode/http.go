@@ -11,11 +11,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"go.etcd.io/etcd/raft/v3"
-
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/peer/writestats"
 	"github.com/zankv/zankv/cluster/store"
@@ -221,22 +220,26 @@ type raftReply struct {
 }
 
 func (n *Node) raftStats(only string, leadersOnly bool) any {
-	all := []raftReply{}
+	var replicas []held
+	var groups []*multiraft.Group
 	n.table.each(func(ns *namespace, r *partition.Replica) bool {
-		if only != "" && ns.config.Name != only || leadersOnly && !r.Leading() {
-			return true
+		if (only == "" || ns.config.Name == only) && (!leadersOnly || r.Leading()) {
+			replicas, groups = append(replicas, held{ns, r}), append(groups, r.Group())
 		}
-		status, ok := r.Group().Status()
+		return true
+	})
+	all, statuses := []raftReply{}, n.raft.Statuses(groups)
+	for i, r := range replicas {
+		status, ok := statuses[groups[i]]
 		if !ok {
-			return true
+			continue
 		}
 		nodes, conf := r.Members(), status.Conf()
 		all = append(all, raftReply{
-			Partition: r.Name(), GroupID: ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
-			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes), Conf: confReply(conf), Stat: statOf(&status.Status),
+			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
+			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes), Conf: confReply(conf), Stat: statOf(&status),
 		})
-		return true
-	})
+	}
 	return all
 }
 
@@ -247,7 +250,7 @@ func raftMembers(ids []uint64, nodes map[uint64]transport.NodeID) (all []raftMem
 	return all
 }
 
-func statOf(s *raft.Status) raftStat {
+func statOf(s *multiraft.Status) raftStat {
 	stat := raftStat{
 		ID: s.ID, Term: s.Term, Vote: s.Vote, Commit: s.Commit, Lead: s.Lead, RaftState: s.RaftState.String(),
 		Applied: s.Applied, Transfer: s.LeadTransferee,
@@ -255,6 +258,9 @@ func statOf(s *raft.Status) raftStat {
 	progress := map[string]map[string]any{}
 	for id, p := range s.Progress {
 		progress[fmt.Sprint(id)] = map[string]any{"match": p.Match, "next": p.Next, "state": p.State.String(), "active": p.RecentActive}
+		if s.Unfit[id] {
+			progress[fmt.Sprint(id)]["unfit"] = true
+		}
 	}
 	if len(progress) > 0 {
 		stat.Progress = progress

@@ -62,7 +62,7 @@ func (g *Group) limitCommit(m *raftpb.Message) bool {
 	a, applied := &g.announcements, g.cfg.Machine.Applied()
 	switch {
 	case m.Type == raftpb.MsgHeartbeat:
-		m.Commit = min(m.Commit, applied)
+		m.Commit, m.Index = min(m.Commit, applied), applied // see Group.leaderCommit
 		return true
 	case m.Type != raftpb.MsgApp:
 		return true

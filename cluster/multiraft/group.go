@@ -81,8 +81,9 @@ type Group struct {
 	handing *handover // a transfer that somebody waits for
 	// announcements tell the followers what is committed.
 	announcements announcements
-	// leaderCommit is the commit index in the latest entries from the leader. Its heartbeats name only
-	// what this replica has.
+	// leaderCommit is the highest commit index that a leader has told. A heartbeat's Commit names only
+	// what this replica has, so the leader's own index travels in its Index, which raft ignores.
+	// Otherwise a replica that waits for a snapshot would take itself to be up to date.
 	leaderCommit uint64
 	// durable holds the replicas' durable indexes during the node's write with the number durableIn.
 	durable   durable
@@ -187,35 +188,6 @@ func (g *Group) LeaseValid(term uint64) bool { return g.lease.valid(term) }
 // Wake tells the loop that the state machine has a proposal ready.
 func (g *Group) Wake() { g.node.touch(g) }
 
-// Status is raft's status with the index of the configuration.
-type Status struct {
-	raft.Status
-	ConfIndex uint64 // Conf.Index
-}
-
-// Conf returns the configuration.
-func (s *Status) Conf() Conf {
-	return Conf{Index: s.ConfIndex, Voters: sorted(s.Config.Voters.IDs()), Learners: sorted(s.Config.Learners)}
-}
-
-// Status returns the replica's status, or false if the group was removed or its node has stopped.
-// It waits for the loop.
-func (g *Group) Status() (status Status, ok bool) {
-	done := make(chan struct{})
-	g.node.do(nil, func() {
-		if ok = !g.removed; ok {
-			status = Status{Status: g.raft.Status(), ConfIndex: g.members.index}
-		}
-		close(done)
-	})
-	select {
-	case <-done:
-		return status, ok
-	case <-g.node.stopped:
-		return Status{}, false
-	}
-}
-
 // tick advances raft's clock by one tick. A leader that is the only voter needs no answers to
 // heartbeats, so tick renews its lease. If such a replica has lost history, its clock stands still:
 // raft would make it leader at once.
@@ -285,7 +257,6 @@ func (g *Group) step(m raftpb.Message, dir string) {
 		g.sendingTo(m.From, func() { _ = g.raft.Step(m) })
 		g.maybeChanged()
 	case raftpb.MsgApp:
-		g.leaderCommit = m.Commit
 		g.announcements.received(&m)
 		_ = g.raft.Step(m)
 	default:

@@ -106,6 +106,7 @@ func (g *Group) comeToRest() bool {
 		if node, ok := g.cfg.Nodes[id]; ok {
 			beats = append(beats, restBeat{node: node, current: current, message: raftpb.Message{
 				Type: raftpb.MsgHeartbeat, To: id, From: g.cfg.Replica, Term: status.Term, Commit: p.Match,
+				Index: status.Commit,
 			}})
 		}
 	})

@@ -19,13 +19,17 @@ type turn struct {
 	taken   bool // the replica has campaigned since then
 }
 
-// heard notes that the leader lives.
+// heard notes that the leader lives, and what it has committed.
 func (g *Group) heard(m *raftpb.Message) {
 	switch m.Type {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.Term >= g.known.Term {
 			g.turn = turn{}
 			g.rest.kept, g.rest.counted = 0, false
+			g.leaderCommit = max(g.leaderCommit, m.Commit)
+			if m.Type == raftpb.MsgHeartbeat {
+				g.leaderCommit = max(g.leaderCommit, m.Index)
+			}
 		}
 	}
 }
