@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/placement"
 )
 
 // How often the node checks itself, in election timeouts. Reading the stores' figures costs more
@@ -247,8 +248,8 @@ func (n *Node) followers(p *health.Picture, r *health.Replica, g *multiraft.Grou
 	return all
 }
 
-// lookAtCluster adds the nodes that should hold replicas, and the partitions none of whose nodes is
-// running.
+// lookAtCluster adds the nodes that should hold replicas, the partitions none of whose nodes is
+// running, and those that are spread poorly.
 func lookAtCluster(p *health.Picture, view *meta.View) {
 	holders := map[meta.NodeID]bool{}
 	for _, ns := range view.Namespaces {
@@ -263,6 +264,10 @@ func lookAtCluster(p *health.Picture, view *meta.View) {
 				p.Unserved = append(p.Unserved, meta.PartitionID{Namespace: ns.Name, Number: i}.String())
 			}
 		}
+	}
+	for _, e := range placement.Exposed(view) {
+		p.Exposed = append(p.Exposed,
+			health.Exposure{Partition: e.Partition.String(), DC: e.DC, There: e.There, Voters: e.Voters})
 	}
 	for id, up := range holders {
 		one := health.Node{ID: uint64(id), Up: up || uint64(id) == p.Node}

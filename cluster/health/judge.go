@@ -45,6 +45,7 @@ func conditions(p *Picture) (all []Finding) {
 				Action: "start it, or mend its way to etcd. Until then its partitions have a replica less: one more node lost may stop them"})
 		}
 	}
+	all = append(all, p.exposures()...)
 	for _, name := range p.Unserved {
 		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no node is there that holds %s", name),
 			Action: "start the nodes that hold it: its data is on them, and nowhere else"})

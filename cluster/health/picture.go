@@ -19,6 +19,8 @@ type Picture struct {
 	Nodes    []Node
 	// Unserved lists partitions none of whose nodes is running.
 	Unserved []string
+	// Exposed lists partitions whose replicas should be spread better.
+	Exposed []Exposure
 	// LostNamespaces lists namespaces that have data on this node but are unknown to etcd.
 	LostNamespaces []string
 	Disk           Disk

@@ -59,6 +59,15 @@ groups:
           summary: "Node {{ $labels.node }} is gone from the cluster"
           action: "Its partitions are served by the others, with a replica less: start it before another one fails. zankv_cluster_node_up has its address. If its disk is lost, follow the manual before you start it empty."
 
+      - alert: ZanKVPoorSpread
+        expr: max by (partition) (zankv_health_finding{code="poor-spread"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The loss of one data centre would stop partition {{ $labels.partition }}"
+          action: "A better spread is possible, and the placement driver moves two replicas at a time. placedriver ctl steps list shows the moves, and placedriver ctl health what keeps them from starting."
+
       - alert: ZanKVReplicaSilent
         expr: sum by (node) (zankv_health_finding{code="replica-silent"}) > 0
         for: 1m
