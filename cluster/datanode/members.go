@@ -173,52 +173,6 @@ func (n *Node) isSynced(w http.ResponseWriter, req *http.Request) {
 	answerReady(w, err)
 }
 
-// allReady answers GET /node/allready: 200 if every replica that metadata places here is open and
-// has what its leader has committed, and none is being removed, else 406. A replica that still
-// copies its data, to get a vote later, only has to be open.
-func (n *Node) allReady(w http.ResponseWriter, req *http.Request) {
-	answerReady(w, n.waitsFor(req.Context()))
-}
-
-func answerReady(w http.ResponseWriter, err error) {
-	if err != nil {
-		refuse(w, http.StatusNotAcceptable, err)
-		return
-	}
-	reply(w, map[string]bool{"ready": true})
-}
-
-// waitsFor returns an error that says what keeps the node from being ready, or nil.
-func (n *Node) waitsFor(ctx context.Context) error {
-	groups, err := surveyGroups(ctx, n.raft)
-	if err != nil {
-		return err
-	}
-	view := n.opts.Meta.View()
-	if view.Revision == 0 {
-		return errors.New("the node doesn't know its partitions yet")
-	}
-	for _, nv := range view.Namespaces {
-		ns := n.table.lookup(nv.Name)
-		for i := range nv.Partitions {
-			p := &nv.Partitions[i].Placement
-			if !p.HasReplica(n.id) {
-				continue
-			}
-			if ns == nil || ns.meta.MagicCode != nv.MagicCode || ns.replicas[i].Load() == nil {
-				return fmt.Errorf("the replica of %s isn't open", p.Partition)
-			}
-			if p.Has(n.id) && !synced(ns.replicas[i].Load(), groups[nv.GroupID(i)]) {
-				return fmt.Errorf("the replica of %s hasn't applied everything that its leader has committed", p.Partition)
-			}
-		}
-	}
-	if n.removals.running.Load() > 0 {
-		return errors.New("a replica is being removed")
-	}
-	return nil
-}
-
 // surveyGroups returns the state of the raft groups by their ids.
 func surveyGroups(ctx context.Context, raft *multiraft.Node) (map[uint64]*multiraft.GroupState, error) {
 	all, err := raft.Survey(ctx)

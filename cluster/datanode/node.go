@@ -431,7 +431,7 @@ func (n *Node) register(ctx context.Context) error {
 	l := n.opts.Listeners
 	node := meta.Node{
 		ID: n.id, BroadcastAddr: n.opts.Advertise, RedisPort: port(l.Redis), HTTPPort: port(l.HTTP), GRPCPort: port(l.GRPC),
-		RaftAddr: net.JoinHostPort(n.opts.Advertise, fmt.Sprint(port(l.Raft))), Version: n.opts.Version, Tags: n.opts.Tags,
+		RaftAddr: n.opts.raftAddress(), Version: n.opts.Version, Tags: n.opts.Tags,
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
