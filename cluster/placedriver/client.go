@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -26,13 +27,15 @@ const (
 // client asks data nodes.
 type client struct{ http *http.Client }
 
-// groupReport is what a partition's leader says about its raft group in GET /raft/stats.
+// groupReport is what a replica says about its raft group in GET /raft/stats.
 type groupReport struct {
 	Partition string `json:"partition"`
 	Stat      struct {
 		ID       uint64              `json:"id"`
 		Term     uint64              `json:"term"`
 		Commit   uint64              `json:"commit"`
+		Applied  uint64              `json:"applied"`
+		Lead     uint64              `json:"lead"`
 		Progress map[uint64]follower `json:"progress"`
 	} `json:"raft_stat"`
 	// Conf is nil if the node runs a release that can't change groups.
@@ -48,6 +51,7 @@ type follower struct {
 	Match  uint64 `json:"match"`
 	State  string `json:"state"`
 	Active bool   `json:"active"`
+	Unfit  bool   `json:"unfit"` // it refuses to lead
 }
 
 // nodeStats is the part of GET /stats that placement needs.
@@ -137,14 +141,15 @@ func urlOf(n *meta.Node, path string) string {
 	return "http://" + net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)) + path
 }
 
-func (c *client) send(n *meta.Node, req *http.Request, answer any) error {
+// send takes the status 200, and those in also, for an answer.
+func (c *client) send(n *meta.Node, req *http.Request, answer any, also ...int) error {
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	defer resp.Body.Close()
 	limited := io.LimitReader(resp.Body, maxAnswer)
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK && !slices.Contains(also, resp.StatusCode) {
 		var why struct {
 			Message string `json:"message"`
 		}

@@ -3,8 +3,9 @@
 // # Model
 //
 // Any number of drivers run, and the metadata store elects one. The elected driver looks at the
-// cluster every few seconds: it reads the metadata and asks each data node about the partitions that
-// it leads. Package placement derives the next steps from that picture. The driver records each step
+// cluster every few seconds: it reads the metadata and asks each data node for its findings and
+// about the partitions that it leads.
+// Package placement derives the next steps from that picture. The driver records each step
 // and carries it out: it alternately changes metadata and asks the partition's leader to change the
 // raft group. The other drivers only answer questions.
 //
@@ -19,10 +20,12 @@
 //     process did before (see next). So a step can be repeated, cut off anywhere and continued by
 //     another driver.
 //  3. At most one step changes a partition at a time.
-//  4. A replica leaves a group only if the others are a quorum that has caught up, and as many as the
-//     plan counted on. This is checked again immediately before the request, because a plan may show
-//     a partition in the middle of a step that has ended since. The exception is a partition that has
-//     lost its quorum, if an operator lets it go on with one replica (recover.go).
+//  4. A voter leaves a group only if the others are as many as the namespace wants (situation.keep has
+//     two exceptions), and a quorum of them is good: caught up, on a node that answers, and without a
+//     finding against it (sound.go). A good voter leaves only if the wanted number of good ones is
+//     left. This is checked immediately before the request, against the group, the findings and the
+//     namespace as they are then. It doesn't hold for a partition that has lost its quorum, if an
+//     operator lets it go on with one replica (recover.go).
 //  5. A raft id that has left a group never joins it again.
 //
 // # Concurrency

@@ -22,6 +22,7 @@ type group struct {
 	// changeable says that the leader's release can change the group.
 	changeable bool
 	seen       map[uint64]bool // see steady
+	doubted    map[uint64]bool // see soundness.mark
 }
 
 // newGroup returns the group that a node reported as its leader.
@@ -45,13 +46,22 @@ func (g *group) lag(id uint64) uint64 {
 	return g.commit - min(g.progress[id].Match, g.commit)
 }
 
-// near reports whether a replica is close behind the leader, or is the leader.
+// near reports whether a replica is a good copy: it leads or is close behind the leader, and nothing
+// speaks against it.
+//
+// Raft probes a follower that was unreachable until that one acknowledges a new entry. If nobody
+// writes, that never happens, although the follower has everything.
 func (g *group) near(id uint64) bool {
-	if id == g.replica {
-		return true
-	}
 	f, known := g.progress[id]
-	return known && f.Active && f.State == "StateReplicate" && g.lag(id) <= closeBehind
+	switch {
+	case g.doubted[id]:
+		return false
+	case id == g.replica:
+		return true
+	case !known || !f.Active:
+		return false
+	}
+	return f.State == "StateReplicate" && g.lag(id) <= closeBehind || f.State == "StateProbe" && g.lag(id) == 0
 }
 
 // orphan returns the raft id of a learner that metadata has given up, or 0.
@@ -86,6 +96,9 @@ func (g *group) partition(p *meta.Placement) placement.Partition {
 			part.Lost = append(part.Lost, id)
 		} else if g.near(raftID) {
 			part.CaughtUp = append(part.CaughtUp, id)
+		}
+		if g.progress[raftID].Unfit {
+			part.Unfit = append(part.Unfit, id)
 		}
 	}
 	return part

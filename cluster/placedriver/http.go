@@ -31,6 +31,7 @@ func (d *Driver) routes() http.Handler {
 		"GET /cluster/health":    d.health,
 
 		"GET /cluster/raft/forcenew/{partition}": d.recovery,
+		"GET /cluster/node/safe-to-stop":         d.safeToStop,
 	} {
 		mux.HandleFunc(pattern, answered(answer))
 	}
@@ -86,6 +87,7 @@ type refusal struct {
 	status  int
 	message string
 	leader  string // address of the elected driver, if the request is for it
+	body    any    // the answer, if it says more than the message
 }
 
 func (r *refusal) Error() string { return r.message }
@@ -110,10 +112,12 @@ func answered(answer func(*http.Request) (any, error)) http.HandlerFunc {
 		if err != nil {
 			status = statusOf(err)
 			body := map[string]string{"message": err.Error()}
+			value = body
 			if why, ok := errors.AsType[*refusal](err); ok && why.leader != "" {
 				body["leader"] = why.leader
+			} else if ok && why.body != nil {
+				value = why.body
 			}
-			value = body
 		}
 		if status == http.StatusNotModified {
 			w.WriteHeader(status)

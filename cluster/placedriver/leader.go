@@ -22,6 +22,9 @@ const (
 	// long its partition rests then.
 	impatience       = 10 * time.Minute
 	heldAfterFailure = 10 * time.Minute
+	// guardFor is the number of intervals that a step waits until the other replicas can do without
+	// one. Then it ends, so that it doesn't keep them from being repaired.
+	guardFor = 6
 )
 
 // leader is the work of the elected driver during one office.
@@ -92,6 +95,9 @@ func (l *leader) run() {
 
 // plan looks at the cluster and begins the steps that it needs.
 func (l *leader) plan() error {
+	// A step may end while the survey is made, which then shows its partition in the middle of it. So
+	// this plan takes all steps that run at this point as running.
+	running := l.situation(nil).running
 	s := l.survey.fresh(l.ctx)
 	if s.view.Revision == 0 || l.ctx.Err() != nil {
 		return l.ctx.Err()
@@ -104,6 +110,7 @@ func (l *leader) plan() error {
 		return err
 	}
 	now = l.situation(s)
+	now.running = running
 	for _, step := range placement.Next(now.picture(), l.opts.Limits) {
 		held := now.settings.Held[step.Partition.String()] != 0 && step.Kind != placement.Remove
 		part := s.view.Partition(step.Partition)
@@ -273,7 +280,11 @@ func (l *leader) abandon(r *running, hold time.Duration, why string) error {
 		}
 	}
 	l.log(r).Warn("placement: a step is given up", "reason", why)
-	return l.drop(r)
+	if err := l.drop(r); err != nil {
+		return err
+	}
+	l.again()
+	return nil
 }
 
 // giveUp ends the steps that have become pointless, and those that stand still.
@@ -282,6 +293,8 @@ func (l *leader) giveUp(p *placement.Picture) error {
 		why, hold := placement.Obsolete(p, r.Step), time.Duration(0)
 		if s := r.state.Load(); why == "" && p.Now.Sub(s.moved) > impatience {
 			why, hold = "it has stood still for too long: "+s.doing+" "+s.err, heldAfterFailure
+		} else if why == "" && s.guarded && p.Now.Sub(s.moved) > guardFor*l.opts.Interval {
+			why = s.doing
 		}
 		if why == "" {
 			continue

@@ -88,7 +88,7 @@ func learnerNodes(v *meta.View, role string) (all []meta.NodeID) {
 	return all
 }
 
-// replacedNodes returns the dead nodes of a role whose address belongs to a newer node.
+// replacedNodes returns the dead nodes of a role whose address belongs to a live one.
 func replacedNodes(s *survey, role string) (all []meta.NodeID) {
 	now := situation{survey: s}
 	for id, n := range s.view.Nodes {

@@ -81,7 +81,7 @@ func next(s *placement.Step, p *meta.Placement, g *group) action {
 		}
 	}
 	switch {
-	case !p.Has(s.Leader):
+	case !p.Has(s.Leader), s.Kind == placement.HandOver && g.progress[p.RaftIDs[s.Leader]].Unfit:
 		return action{}
 	case p.Nodes[0] != s.Leader:
 		return action{kind: prefer, node: s.Leader}
@@ -129,7 +129,7 @@ func (g *group) dismiss(p *meta.Placement, s *placement.Step) action {
 		a.kind = enrol
 	case slices.Contains(g.voters, a.replica) && len(g.voters) <= s.Keep:
 		return action{}
-	case !part.MayRemove(node):
+	case !part.MayRemove(node, s.Keep):
 		a.kind = guarding
 	case g.leader == node:
 		if a.node = g.heir(p, node, s.Leader); a.node == 0 {
@@ -143,10 +143,11 @@ func (g *group) dismiss(p *meta.Placement, s *placement.Step) action {
 }
 
 // heir returns the voter that takes over the leadership: the wanted one, or else any that has caught
-// up. It returns 0 if none has.
+// up and accepts it. It returns 0 if there is none.
 func (g *group) heir(p *meta.Placement, from, wanted meta.NodeID) meta.NodeID {
 	for _, id := range slices.Concat([]meta.NodeID{wanted}, p.Nodes) {
-		if id != from && p.Has(id) && slices.Contains(g.voters, p.RaftIDs[id]) && g.near(p.RaftIDs[id]) {
+		r := p.RaftIDs[id]
+		if id != from && p.Has(id) && slices.Contains(g.voters, r) && g.near(r) && !g.progress[r].Unfit {
 			return id
 		}
 	}

@@ -29,6 +29,9 @@ func (s *situation) picture() *placement.Picture {
 			p.Nodes = append(p.Nodes, s.node(id, n))
 		}
 	}
+	for id := range unregistered(s.view) {
+		p.Nodes = append(p.Nodes, placement.Node{ID: id, AwaySince: s.awaySince(id)})
+	}
 	for name, ns := range s.view.Namespaces {
 		p.Namespaces = append(p.Namespaces, placement.Namespace{Name: name, Replicas: ns.Replicas, Tags: ns.Tags})
 		for i := range ns.Partitions {
@@ -43,6 +46,10 @@ func (s *situation) node(id meta.NodeID, n *meta.NodeView) placement.Node {
 	if !n.Live {
 		one.AwaySince = s.awaySince(id)
 		one.ReplaceBy = s.successor(n)
+	} else if s.settings.Away[id] != 0 { // the elected driver has yet to note the return
+		one.BackSince = s.at
+	} else if ns := s.settings.Back[id]; ns != 0 {
+		one.BackSince = time.Unix(0, ns)
 	}
 	if by, draining := s.settings.Draining[id]; draining {
 		one.Draining, one.ReplaceBy = true, by
@@ -61,10 +68,12 @@ func (s *situation) awaySince(id meta.NodeID) time.Time {
 }
 
 // successor returns the live node that has taken over a dead node's address, or 0. That is a node
-// whose disk was replaced: it registers with a new id.
+// whose disk was replaced: it registers with a new id. If the disk was only not mounted, the old id
+// comes back, and succeeds the new one in turn. That loses nothing, because a replica leaves only
+// after a quorum of the others has built its replacement.
 func (s *situation) successor(dead *meta.NodeView) meta.NodeID {
 	for _, n := range s.view.LiveNodes() {
-		if n.RaftAddr == dead.RaftAddr && n.ID > dead.ID {
+		if n.RaftAddr == dead.RaftAddr && n.Role == dead.Role {
 			return n.ID
 		}
 	}

@@ -27,6 +27,8 @@ type settings struct {
 	StableNodes int `json:"stable_nodes"`
 	// Away holds the time at which each node was last seen, in ns since 1970, if it isn't live.
 	Away map[meta.NodeID]int64 `json:"away"`
+	// Back holds the time at which each live node came back, if it ever was away.
+	Back map[meta.NodeID]int64 `json:"back,omitempty"`
 	// Draining holds the nodes that are to be empty, with the node that replaces each, or 0.
 	Draining map[meta.NodeID]meta.NodeID `json:"draining"`
 	// Rebuild holds the raft ids of the replicas that are to be built anew, by partition.
@@ -47,6 +49,7 @@ func readSettings(records map[string][]byte, initial settings) (settings, error)
 		}
 	}
 	s.Away, s.Draining, s.Rebuild, s.Held = present(s.Away), present(s.Draining), present(s.Rebuild), present(s.Held)
+	s.Back = present(s.Back)
 	return s, nil
 }
 
@@ -62,6 +65,7 @@ func present[K comparable, V any](m map[K]V) map[K]V {
 func (s *settings) clone() settings {
 	c := *s
 	c.Away, c.Draining, c.Rebuild, c.Held = maps.Clone(s.Away), maps.Clone(s.Draining), maps.Clone(s.Rebuild), maps.Clone(s.Held)
+	c.Back = maps.Clone(s.Back)
 	return c
 }
 
@@ -75,8 +79,17 @@ func (s *settings) observe(v *meta.View, now time.Time) {
 		case n.Role != "":
 		case n.Live:
 			live++
+			if s.Away[id] != 0 {
+				s.Back[id] = now.UnixNano()
+			}
 			delete(s.Away, id)
 		case s.Away[id] == 0:
+			s.Away[id] = now.UnixNano()
+			delete(s.Back, id)
+		}
+	}
+	for id := range unregistered(v) {
+		if s.Away[id] == 0 {
 			s.Away[id] = now.UnixNano()
 		}
 	}
@@ -97,6 +110,22 @@ func (s *settings) observe(v *meta.View, now time.Time) {
 			delete(s.Held, name)
 		}
 	}
+}
+
+// unregistered returns the nodes that placements name and metadata doesn't know. They registered after
+// the backup that etcd was restored from, and count as away until they register again.
+func unregistered(v *meta.View) map[meta.NodeID]bool {
+	all := map[meta.NodeID]bool{}
+	for _, ns := range v.Namespaces {
+		for i := range ns.Partitions {
+			for _, id := range ns.Partitions[i].Placement.Nodes {
+				if v.Nodes[id] == nil {
+					all[id] = true
+				}
+			}
+		}
+	}
+	return all
 }
 
 // replicasOn returns how many replicas a node has, with or without a vote.

@@ -54,9 +54,11 @@ type running struct {
 
 // stepState tells people how far a step is.
 type stepState struct {
-	doing  string // what the step does
-	err    string // why its last attempt failed
-	copied int64  // bytes that have arrived
+	doing string // what the step does
+	err   string // why its last attempt failed
+	// guarded says that the step waits until the other replicas can do without one.
+	guarded bool
+	copied  int64 // bytes that have arrived
 	// first is the value of copied when the copy was measured first, since the time of that. They
 	// give the rate.
 	first int64
@@ -104,23 +106,62 @@ func (l *leader) advance(ctx context.Context, r *running) (action, error) {
 	if part == nil {
 		return action{}, nil // the namespace is gone
 	}
-	g := l.survey.find(ctx, part, r.led)
-	if g == nil {
-		return action{kind: guarding}, fmt.Errorf("partition %s has no leader that answers", r.Partition)
+	a, g, err := l.decide(ctx, r, part, nil)
+	if err == nil && a.dismisses(&r.Step) {
+		// Asking the voters' nodes may take seconds, so the group is read again afterwards.
+		a, g, err = l.decide(ctx, r, part, l.survey.examine(ctx, &part.Placement))
 	}
-	if r.led = g.leader; !g.changeable {
-		return action{kind: guarding}, fmt.Errorf("node %d runs a release that can't change raft groups: upgrade it", g.leader)
-	}
-	// This read fails if another driver was elected.
-	p, err := l.office.UpdatePlacement(ctx, r.Partition, func(*meta.Placement) error { return nil })
 	if err != nil {
 		return action{kind: guarding}, err
 	}
-	a := next(&r.Step, &p, g)
 	if a.kind == copying {
 		l.measure(ctx, r)
 	}
 	return a, l.perform(ctx, r.Partition, a, g)
+}
+
+// dismisses reports whether the action removes the step's replica, or prepares that. Such an action
+// depends on which of the voters are good.
+func (a action) dismisses(s *placement.Step) bool {
+	return s.Kind != placement.HandOver && (a.kind == guarding || a.kind == hand || a.kind == expel && a.node != 0)
+}
+
+// decide reads the group and the metadata, and returns the step's next action. sound may be nil.
+func (l *leader) decide(ctx context.Context, r *running, part *meta.PartitionView, sound *soundness) (action, *group, error) {
+	g := l.survey.find(ctx, part, r.led)
+	if g == nil {
+		return action{}, nil, fmt.Errorf("partition %s has no leader that answers", r.Partition)
+	}
+	if r.led = g.leader; !g.changeable {
+		return action{}, nil, fmt.Errorf("node %d runs a release that can't change raft groups: upgrade it", g.leader)
+	}
+	// This read fails if another driver was elected.
+	p, err := l.office.UpdatePlacement(ctx, r.Partition, func(*meta.Placement) error { return nil })
+	if err != nil {
+		return action{}, nil, err
+	}
+	if sound != nil {
+		sound.mark(g, &p)
+	}
+	step := r.Step
+	step.Keep = l.situation(&survey{view: l.opts.Meta.View()}).keep(&step, &p)
+	return next(&step, &p, g), g, nil
+}
+
+// keep returns how many voters must be left when a step removes its replica: as many as the namespace
+// wants at this moment, whatever it wanted when the step was planned. There are two exceptions, in
+// which the plan's number is enough. An operator's rebuild removes the replica first. And a move from
+// a node that is away leaves a partition with too few replicas better off than the dead voter would.
+func (s *situation) keep(step *placement.Step, p *meta.Placement) int {
+	ns, from := s.view.Namespaces[p.Partition.Namespace], s.view.Nodes[step.From]
+	switch {
+	case ns == nil:
+		return step.Keep
+	case step.Kind == placement.Remove && step.From == s.toRebuild(p),
+		step.Kind == placement.Move && (from == nil || !from.Live):
+		return min(step.Keep, ns.Replicas)
+	}
+	return ns.Replicas
 }
 
 // perform does what an action says.
@@ -183,7 +224,7 @@ func (l *leader) report(ctx context.Context, r *running, a action, err error) {
 	}
 	before := r.state.Load()
 	s := *before
-	s.err = ""
+	s.err, s.guarded = "", err == nil && a.kind == guarding
 	if err != nil {
 		s.err = err.Error()
 	} else if s.doing = a.String(); s.doing != before.doing {

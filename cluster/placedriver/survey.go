@@ -27,6 +27,7 @@ type survey struct {
 	groups map[meta.PartitionID]*group // without those whose leader didn't answer
 	silent map[meta.NodeID]error       // live nodes that didn't answer
 	sizes  map[meta.NodeID]*nodeSizes
+	soundness
 }
 
 // nodeSizes holds the sizes that a node reported.
@@ -87,7 +88,7 @@ func (s *surveyor) fresh(ctx context.Context) *survey {
 func (s *surveyor) makeLocked(ctx context.Context) *survey {
 	before := s.last.Load()
 	now := &survey{
-		at: time.Now(), view: s.meta.View(),
+		at: time.Now(), view: s.meta.View(), soundness: newSoundness(),
 		groups: map[meta.PartitionID]*group{}, silent: map[meta.NodeID]error{}, sizes: map[meta.NodeID]*nodeSizes{},
 	}
 	var mu sync.Mutex
@@ -95,13 +96,19 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 	asking.SetLimit(asked)
 	for _, n := range now.view.LiveNodes() {
 		asking.Go(func() error {
-			reports, err := s.client.groups(ctx, &n.Node, "", true)
+			var reports []groupReport
+			found, err := s.client.report(ctx, &n.Node)
+			if err == nil {
+				reports, err = s.client.groups(ctx, &n.Node, "", true)
+			}
 			sizes := s.sizes(ctx, &n.Node, before.sizes[n.ID], err == nil)
 			mu.Lock()
 			defer mu.Unlock()
 			if now.sizes[n.ID] = sizes; err != nil {
 				now.silent[n.ID] = err
+				return nil
 			}
+			now.note(n.ID, found)
 			for i := range reports {
 				now.add(n.ID, &reports[i])
 			}
@@ -111,6 +118,7 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 	_ = asking.Wait() // no question returns an error
 	for id, g := range now.groups {
 		g.steady(before.groups[id])
+		now.mark(g, &now.view.Partition(id).Placement)
 	}
 	if ctx.Err() == nil {
 		s.last.Store(now)
@@ -151,8 +159,8 @@ func (s *survey) add(from meta.NodeID, r *groupReport) {
 	}
 }
 
-// steady lets a follower count as active if it was active at the survey before. Raft forgets at
-// each election timeout which followers answered, so a single look may miss one.
+// steady lets a follower count as active if it was active at the survey before. Nodes of earlier
+// releases forget at each election timeout which followers answered, so a single look may miss one.
 func (g *group) steady(before *group) {
 	g.seen = map[uint64]bool{}
 	for id, f := range g.progress {

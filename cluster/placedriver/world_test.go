@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
@@ -37,14 +38,16 @@ type world struct {
 	// delay returns how long a request to a node, or its answer, is on its way. nil means no time.
 	delay func() time.Duration
 
-	mu      sync.Mutex
-	session map[meta.NodeID]meta.Session
-	groups  map[meta.PartitionID]*raftGroup
-	silent  map[meta.NodeID]bool
-	slow    bool // new replicas don't catch up
-	least   int  // voters that every removal must leave
-	changes int  // changes of groups so far
-	looks   int  // questions for groups so far
+	mu       sync.Mutex
+	session  map[meta.NodeID]meta.Session
+	groups   map[meta.PartitionID]*raftGroup
+	silent   map[meta.NodeID]bool
+	findings map[meta.NodeID][]health.Finding
+	unfit    meta.NodeID // refuses to lead
+	slow     bool        // new replicas don't catch up
+	least    int         // voters that every removal must leave
+	changes  int         // changes of groups so far
+	looks    int         // questions for groups so far
 	// cut is the number of the change at which the leading driver is deposed: before it takes effect
 	// if it is odd, else after.
 	cut int
@@ -171,6 +174,8 @@ func (w *world) serve(id meta.NodeID, rw http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.URL.Path == "/node/allready":
+	case r.URL.Path == "/health":
+		_ = json.NewEncoder(rw).Encode(health.Report{Node: uint64(id), Findings: w.findings[id]})
 	case r.URL.Path == "/stats":
 		w.stats(id, rw)
 	case r.URL.Path == "/raft/stats":
@@ -205,7 +210,7 @@ func (w *world) raftStats(id meta.NodeID, leadersOnly bool) []any {
 		if replica == 0 || leadersOnly && !leads {
 			continue
 		}
-		stat := map[string]any{"id": replica, "term": g.term, "commit": committed}
+		stat := map[string]any{"id": replica, "term": g.term, "commit": committed, "lead": g.leader, "applied": g.match[replica]}
 		if leads {
 			stat["id"], stat["progress"] = g.leader, w.progress(g)
 		}
@@ -222,7 +227,7 @@ func (w *world) progress(g *raftGroup) map[uint64]any {
 		if g.match[r] < committed && !w.slow && !w.silent[g.node[r]] {
 			g.match[r] += 2000
 		}
-		all[r] = map[string]any{"match": g.match[r], "state": "StateReplicate", "active": !w.silent[g.node[r]]}
+		all[r] = follower{Match: g.match[r], State: "StateReplicate", Active: !w.silent[g.node[r]], Unfit: g.node[r] == w.unfit}
 	}
 	return all
 }

@@ -48,7 +48,7 @@ func (b *board) canMove(p *part, from, to int) bool {
 }
 
 func (b *board) canLead(p *part, _, to int) bool {
-	return slices.Contains(p.voters, to) && p.space.suits[to] && b.well(p)
+	return slices.Contains(p.voters, to) && p.space.suits[to] && b.fitToLead(p, to) && b.well(p)
 }
 
 // well reports whether nothing is wrong with the partition, except for spread and balance.
@@ -186,11 +186,19 @@ func (pl *planner) spread() bool {
 	}
 	pl.refine(d)
 	for _, c := range d {
-		if more() {
+		if more() && pl.settled(c.to) {
 			pl.plan(*c)
 		}
 	}
 	return len(d) > 0 || slices.ContainsFunc(pl.Running, func(s Step) bool { return s.Cause == Spread })
+}
+
+// settled reports whether a node has been back for long enough to get replicas for spread. A data
+// centre that comes and goes would otherwise get copies again and again, and each finished move
+// would trade a working replica for one that is soon away.
+func (b *board) settled(n int) bool {
+	back := b.nodes[n].BackSince
+	return back.IsZero() || b.Now.Sub(back) >= b.Settings.Grace/patience
 }
 
 // uncrowd returns the move that spreads the partition's replicas best.
@@ -211,8 +219,8 @@ func (b *board) uncrowd(p *part) (change, bool) {
 
 // balance plans moves that make the numbers of replicas more even, but only when they are spread, and
 // handovers that make the numbers of leaders more even.
-func (pl *planner) balance() {
-	if !pl.spread() {
+func (pl *planner) balance(spreading bool) {
+	if !spreading {
 		pl.even(&pl.replicas, Move, pl.full, func(n int) bool { return min(pl.left.Copies, pl.left.Balancing) >= n })
 	}
 	pl.even(&pl.leaders, HandOver, func(int) bool { return false }, func(n int) bool { return pl.left.HandOvers >= n })

@@ -229,18 +229,24 @@ func (b *board) canChange(p *part) bool {
 	return p.step == nil && p.Leader != 0 && b.spare(p) >= 0
 }
 
-// MayRemove reports whether the group keeps a quorum of caught-up voters without the replica on
-// this node. Ask it again immediately before the removal.
-func (p *Partition) MayRemove(id meta.NodeID) bool {
-	voters, sound := 0, 0
+// MayRemove reports whether the group can do without the replica on this node. The other voters must
+// have a caught-up quorum. If the replica is a good voter, the wanted number of good voters must be
+// left, too. Ask it again immediately before the removal.
+func (p *Partition) MayRemove(id meta.NodeID, wanted int) bool {
+	voters, good, need := 0, 0, 0
 	for _, v := range p.Voters {
-		if v == id {
-			continue
-		}
-		voters++
-		if slices.Contains(p.CaughtUp, v) && !slices.Contains(p.Lost, v) {
-			sound++
+		sound := slices.Contains(p.CaughtUp, v) && !slices.Contains(p.Lost, v)
+		if v != id {
+			voters, good = voters+1, good+bit(sound)
+		} else if sound {
+			need = wanted
 		}
 	}
-	return sound >= quorum(voters)
+	return good >= max(quorum(voters), need)
 }
+
+// mayRemove is MayRemove for the number of replicas that the namespace wants.
+func (b *board) mayRemove(p *part, n int) bool { return p.MayRemove(b.nodes[n].ID, p.space.Replicas) }
+
+// fitToLead reports whether a node would accept the partition's leadership.
+func (b *board) fitToLead(p *part, n int) bool { return !slices.Contains(p.Unfit, b.nodes[n].ID) }

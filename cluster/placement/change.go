@@ -44,7 +44,7 @@ func first(voters []int, leader int) []int {
 
 func (c *change) copies() bool { return c.kind == Move || c.kind == Add }
 
-// optional reports whether the cause is served only while the cluster is calm.
+// optional reports whether the cause is served only while no other one is.
 func (c Cause) optional() bool { return c == Spread || c == Balance }
 
 // planner collects the next steps.
@@ -129,7 +129,7 @@ func (b *board) leaderAfter(c *change) int {
 	voters := c.voters()
 	best, least := voters[0], math.MaxInt
 	for _, n := range voters {
-		if n != c.to && (!b.sound(p, n) || !p.space.suits[n]) {
+		if n != c.to && (!b.sound(p, n) || !p.space.suits[n] || !b.fitToLead(p, n)) {
 			continue
 		}
 		if gain := b.leaders.gain(p.space, n); gain < least {

@@ -46,6 +46,6 @@ func (b *board) canRedraft(p *part, from, to int) bool {
 		chosen := slices.Contains(p.joining, from) || c.from != none && b.nodes[c.from].ReplaceBy == b.nodes[from].ID
 		return !chosen && to != c.from && b.takes(p, to)
 	default:
-		return to == c.from && slices.Contains(c.old, to) && p.space.suits[to] && b.sound(p, to) && p.MayRemove(b.nodes[from].ID)
+		return to == c.from && slices.Contains(c.old, to) && p.space.suits[to] && b.sound(p, to) && b.mayRemove(p, from)
 	}
 }

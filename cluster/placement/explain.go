@@ -124,7 +124,10 @@ func (b *board) explainCrowd(p *part) (string, bool) {
 	if _, ok := b.uncrowd(p); !ok {
 		return b.crowded(p) + ": " + b.obstacle(p), true
 	}
-	return b.crowded(p) + ": one will be moved in the balance window", false
+	if s := b.suspended(); s != "" {
+		return b.crowded(p) + ": nothing is moved, because " + s, true
+	}
+	return b.crowded(p) + ": one will be moved", false
 }
 
 // describe says what a running step does.

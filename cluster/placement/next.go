@@ -11,11 +11,12 @@ import (
 func Next(p *Picture, limits Limits) []Step {
 	pl := newPlanner(p, limits)
 	pl.mend()
-	if pl.suspended() != "" {
+	if pl.suspended() != "" || pl.unsettled {
 		return pl.steps
 	}
-	if pl.Settings.Balancing && !pl.unsettled && !pl.broken() {
-		pl.balance()
+	spreading := pl.spread()
+	if pl.Settings.Balancing && !pl.broken() {
+		pl.balance(spreading)
 	}
 	return pl.steps
 }
@@ -79,7 +80,7 @@ func (b *board) need(p *part, repair bool) (need, bool) {
 		if repair && node.gone && !node.leaving {
 			return need{part: p, cause: Repair, node: n}, true
 		}
-		if !p.space.suits[n] && (node.leaving || !p.space.fit[n]) && (leaving == none || !node.live) {
+		if !p.space.suits[n] && (node.leaving || !p.space.fit[n]) && (leaving == none || b.worse(p, n, leaving)) {
 			leaving = n
 		}
 	}
@@ -91,6 +92,11 @@ func (b *board) need(p *part, repair bool) (need, bool) {
 	default:
 		return need{}, false
 	}
+}
+
+// worse reports whether the voter u is of less use than v, and so should leave before it.
+func (b *board) worse(p *part, u, v int) bool {
+	return !b.nodes[u].live || !b.sound(p, u) && b.nodes[v].live
 }
 
 // urgency orders needs by their causes, and then by how many more voters the partition may lose. A
@@ -153,7 +159,7 @@ func (b *board) solve(nd need) (change, bool) {
 	case nd.node != none && !slices.Contains(p.voters, nd.node):
 		return c, true
 	case nd.node != none && (surplus > 0 || slices.Contains(p.Lost, b.nodes[nd.node].ID)):
-		return c, p.MayRemove(b.nodes[nd.node].ID)
+		return c, b.mayRemove(p, nd.node)
 	case nd.node != none:
 		c.kind, c.to = Move, b.target(p, nd.node)
 		return c, c.to != none
@@ -198,11 +204,11 @@ func (b *board) target(p *part, from int) int {
 	return best
 }
 
-// dispensable returns the voter that the partition misses least, or none if its quorum needs all.
+// dispensable returns the voter that the partition misses least, or none if it needs all.
 func (b *board) dispensable(p *part) int {
 	best, least := none, [4]int{}
 	for i, n := range p.voters {
-		if !p.MayRemove(b.nodes[n].ID) {
+		if !b.mayRemove(p, n) {
 			continue
 		}
 		score := [...]int{bit(b.sound(p, n)), -b.crowd(p.space.class, p.voters, none, n), b.replicas.lose(p.space, n), bit(i == 0)}

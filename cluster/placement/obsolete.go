@@ -6,7 +6,7 @@ import (
 )
 
 // patience is the part of the grace time, one in so many, after which a step gives up a target that
-// is away.
+// is away. A node that has come back gets replicas for spread after the same time.
 const patience = 4
 
 // Obsolete returns the reason for giving up a running step, or "". The picture is the one that the

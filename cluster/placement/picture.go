@@ -24,7 +24,7 @@ type Picture struct {
 
 // Settings are the operators' decisions and the cluster's rules.
 type Settings struct {
-	// Balancing allows the moves of healthy replicas that nobody asked for: those for spread and
+	// Balancing allows the moves of healthy replicas that nobody asked for: those for
 	// balance. It is true while the balance window is open and balancing is switched on.
 	Balancing bool
 	// Upgrading suspends everything that nobody asked for.
@@ -43,6 +43,8 @@ type Node struct {
 	Tags map[string]string
 	// AwaySince is the time at which the node was last seen. It is zero while the node is live.
 	AwaySince time.Time
+	// BackSince is the time at which a live node came back. It is zero if the node was never away.
+	BackSince time.Time
 	// Draining asks to move everything away from the node.
 	Draining bool
 	// ReplaceBy asks for the same, and names the node that gets the replicas. Those that it can't take
@@ -71,12 +73,15 @@ type Partition struct {
 	// learners.
 	Joining []meta.NodeID
 	// CaughtUp are the nodes whose replica, voter or learner, is close behind the leader, which is
-	// one of them. Only these replicas count when a step could endanger the quorum. So leave it empty
-	// if nothing is known about the group: nothing is planned for it then.
+	// one of them. Leave out replicas that rejoin, are damaged, or whose state is unknown. Only these
+	// replicas count when a step removes one. So leave it empty if nothing is known about the group:
+	// nothing is planned for it then.
 	CaughtUp []meta.NodeID
 	// Lost are the voters whose node runs, but no longer has the replica's data. They are removed in
 	// this order, so put those first that have left the group.
 	Lost []meta.NodeID
+	// Unfit are the nodes that refuse to lead, because their clock or their disk is faulty.
+	Unfit []meta.NodeID
 	// Leader is the node that leads the group, or 0.
 	Leader meta.NodeID
 	// Bytes is the size of one replica.
@@ -143,8 +148,9 @@ type Step struct {
 	// Leader is the preferred leader after the step. Put it first in the partition's nodes, and hand
 	// the leadership to it if From leads.
 	Leader meta.NodeID `json:"leader"`
-	// Keep is the number of voters that must be left when the replica on From leaves the group. If
-	// fewer would be, the picture was out of date, and the replica stays.
+	// Keep is the number of voters that the plan leaves when the replica on From has left the group.
+	// If fewer would be left, the picture was out of date, and the replica stays. Usually the number
+	// that the namespace wants by then decides instead: see the invariants of package placedriver.
 	Keep int `json:"keep,omitempty"`
 	// Reason tells people why: "node 7 is away for 17 minutes".
 	Reason string `json:"reason"`

@@ -17,8 +17,12 @@
 //     spread allows. Partitions with one replica leave no choice of leaders, so a node may then lead one
 //     more or less over all.
 //
-// Spread and balance move replicas only while balancing is allowed and nothing is broken or being
-// mended. Nothing happens by itself during an upgrade, or while half of the nodes or more are away.
+// A good replica is removed only if as many good ones as wanted are left. Spread is a repair: it moves
+// the replicas of healthy partitions whenever rules 2 to 4 have nothing to do, to nodes that have been
+// back for a quarter of the grace time. Balance moves replicas only while balancing is allowed and
+// nothing is broken or being repaired.
+//
+// Nothing happens by itself during an upgrade, or while half of the nodes or more are away.
 // Drain and count are what operators ask for, and go on.
 //
 // # Shares

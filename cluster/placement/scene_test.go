@@ -19,6 +19,7 @@ import (
 //	cluster       creates or changes what the lines name:
 //	                node 3 dc_info=a rack=r1 ssd    with these tags, or with more of them
 //	                node 3 stop | start | drain | replace=4 | lose-disk | forget | disk=100 free=20 (in GB)
+//	                node 3 back | behind | unfit    has just started again; isn't caught up; refuses to lead
 //	                namespace default replicas=3 tags=ssd
 //	                default-0 1 2 3 size=5          a partition with its voters, 5 GB
 //	                settings balancing=false upgrading=true stable=6
@@ -172,6 +173,11 @@ func (w *world) setNode(id meta.NodeID, words []string) {
 			w.stop(id)
 		case "start":
 			w.start(id)
+		case "back":
+			w.start(id)
+			n.BackSince = w.Now
+		case "behind", "unfit":
+			w.sicken(id, key)
 		case "drain":
 			n.Draining = true
 		case "replace":
@@ -186,6 +192,17 @@ func (w *world) setNode(id meta.NodeID, words []string) {
 			n.Free = int64(must(strconv.Atoi(value))) * 1e9
 		default:
 			n.Tags[key] = value
+		}
+	}
+}
+
+// sicken lets a node's replicas fall behind, or makes them refuse to lead.
+func (w *world) sicken(id meta.NodeID, how string) {
+	for i := range w.Partitions {
+		if p := &w.Partitions[i]; how == "behind" {
+			p.CaughtUp = without(p.CaughtUp, id)
+		} else {
+			p.Unfit = with(p.Unfit, id)
 		}
 	}
 }

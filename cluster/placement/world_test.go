@@ -145,8 +145,9 @@ func (w *world) phase(p *Partition, s Step) bool {
 	case slices.Contains(p.Joining, s.From):
 		p.Joining, p.CaughtUp = without(p.Joining, s.From), without(p.CaughtUp, s.From)
 	case slices.Contains(p.Voters, s.From):
-		if !p.MayRemove(s.From) || s.To != 0 && !slices.Contains(p.sound(), s.To) {
-			return false
+		i := slices.IndexFunc(w.Namespaces, func(ns Namespace) bool { return ns.Name == p.ID.Namespace })
+		if !p.MayRemove(s.From, w.Namespaces[i].Replicas) {
+			return true // the driver gives the step up, and the next plan decides
 		}
 		if p.Leader == s.From {
 			p.Leader = s.Leader
