@@ -49,6 +49,7 @@ func driversOf(c *cli.Context) (*drivers, error) {
 // refused is a placement driver's answer with another status than 200.
 type refused struct {
 	status  int
+	body    []byte
 	Message string `json:"message"`
 	Leader  string `json:"leader"`
 }
@@ -77,7 +78,7 @@ func (d *drivers) send(ctx context.Context, method, address, path string, params
 	limited := io.LimitReader(resp.Body, maxAnswer)
 	if resp.StatusCode != http.StatusOK {
 		why := &refused{status: resp.StatusCode}
-		if json.NewDecoder(limited).Decode(why) != nil || why.Message == "" {
+		if why.body, err = io.ReadAll(limited); err != nil || json.Unmarshal(why.body, why) != nil || why.Message == "" {
 			why.Message = fmt.Sprintf("%s answers %s with %s: is it a placement driver?", address, path, resp.Status)
 		}
 		return why
