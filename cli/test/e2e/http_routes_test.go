@@ -109,6 +109,7 @@ const driverRoutes = `
 200 GET /cluster/health partitions
 200 GET /cluster/raft/forcenew/PARTITION default-0
 200 GET /cluster/steps steps
+400 GET /cluster/node/safe-to-stop node is missing
 200 POST /cluster/namespace/create?namespace=other&partition_num=1&replicator=1 other
 200 POST /cluster/namespace/meta/update?namespace=other&optimizefsync=true other
 200 POST /cluster/namespace/delete?namespace=other other
