@@ -302,8 +302,8 @@ type Event struct {
 	Format byte
 	// Time is the hybrid clock's time. The version of local mutation i is Time+i.
 	Time int64
-	// Wall is the leader's wall clock in ms since 1970. Expiry is judged by it. It never runs
-	// backward within a partition.
+	// Wall is the leader's wall clock in ms since 1970. Expiry is judged by it. Within a partition
+	// it runs backward only at a repair (OwnSetBack).
 	Wall int64
 	// Term is the term in which the event was evaluated. If the entry has another term, it is
 	// rejected as a whole.
@@ -370,6 +370,9 @@ const (
 	// OwnExpired is no row. It makes each replica remove a page of expired keys, without naming
 	// them. cluster/store (expired.go) draws its Value. The entry needs ExpiredFormat.
 	OwnExpired OwnKind = 17
+	// OwnSetBack sets the partition's wall clock back after it ran ahead. cluster/store (setback.go)
+	// draws its Value. The entry needs SetBackFormat.
+	OwnSetBack OwnKind = 18
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

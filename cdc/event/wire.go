@@ -24,9 +24,13 @@ const JSONFormat = 3
 // FieldExpiryFormat is the format from which on fields of hashes may have an expiry.
 const FieldExpiryFormat = 4
 
-// ExpiredFormat is the format of entries with an OwnExpired change, and the newest that Decode
-// reads. Those entries aren't events of the feed, so only replicas have to know it.
+// ExpiredFormat is the format of entries with an OwnExpired change. Those entries aren't events of
+// the feed, so only replicas have to know it.
 const ExpiredFormat = 5
+
+// SetBackFormat is the format of entries with an OwnSetBack change, and the newest that Decode reads.
+// Only replicas have to know it, too.
+const SetBackFormat = 6
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -209,5 +213,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, ExpiredFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, SetBackFormat)
 }

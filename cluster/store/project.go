@@ -87,6 +87,8 @@ func (a *Apply) own(pos event.Position, ev *event.Event, o *event.OwnChange) (er
 	case a.LogOnly && o.Kind == event.OwnExpired:
 	case o.Kind == event.OwnExpired:
 		err = a.removeExpired(pos, ev, o)
+	case o.Kind == event.OwnSetBack:
+		err = a.setBack(ev, o)
 	case o.Kind == event.OwnWatermark:
 		err = a.moveWatermark(pos, o)
 	case o.Kind == event.OwnHistory:

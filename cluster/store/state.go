@@ -31,7 +31,7 @@ type State struct {
 	Chain     event.Chain
 	Events    uint64
 	// Clock is the highest version time seen (ns, hybrid clock). Wall is the highest wall clock (ms
-	// since 1970).
+	// since 1970) since the last SetBack.
 	Clock int64
 	Wall  int64
 	// Keys counts the meta rows, including those of expired keys. Expiring counts the meta rows

@@ -1,12 +1,13 @@
 // The logged form of change events: the data of a raft entry, which the feed sends unchanged.
 //
-// An entry's data is one byte with the format, 1 to 5, followed by one Event. Empty data is no event. If the first byte has an unknown
+// An entry's data is one byte with the format, 1 to 6, followed by one Event. Empty data is no event. If the first byte has an unknown
 // value, refuse the data by name, don't guess. Within a format the schema evolves by protobuf's rules. Fields are added, never
 // renumbered or given another meaning, and a reader skips unknown fields.
 //
 // So a new field that a replica must not skip, because it would apply the event differently, needs the next format. The whole
 // cluster switches to that at once, when all its nodes know it (meta.Namespace.EventFormat). Leaders write the field from then on.
 // Format 5 is only for entries that remove a page of expired keys (own kind 17). They have no mutations, so the feed never sends them.
+// The same holds for format 6, of entries that set the partition's wall clock back (own kind 18).
 //
 // The logged form holds no position, cluster id or partition. The reader of a log adds them.
 
