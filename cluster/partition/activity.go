@@ -105,7 +105,7 @@ func (a *applier) TopKeys(enough func() bool) (top TopKeys, err error) {
 		if err != nil {
 			return err
 		}
-		now := topkeys.State{Rows: snap, Index: state.Applied.Index, Now: a.opts.Clock().UnixMilli()}
+		now := topkeys.State{Rows: snap, Index: state.Applied.Index, Now: a.Now().UnixMilli()}
 		top.Hot = a.activity.top.Hot()
 		top.Large, top.Complete, err = a.activity.top.Largest(&now, enough)
 		return err

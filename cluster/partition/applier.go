@@ -34,7 +34,7 @@ type applier struct {
 	decoded   event.Event
 	changed   [][]byte         // keys that the pending write changes
 	writers   []command.Writer // of some of them
-	emptied   bool             // it removes ranges of keys
+	emptied   bool             // it may change any key
 	overdue   int64            // time in ms up to which tellOverdue has looked for expired keys
 	unmarked  int64            // bytes of entries applied since the last chain mark that markBytes required
 	unflushed int64            // bytes of entries applied since the last flush began
@@ -140,6 +140,9 @@ func (a *applier) noteChanges(ev *event.Event) {
 	for i := range ev.Mutations {
 		a.changed = append(a.changed, ev.Mutations[i].Key)
 		a.emptied = a.emptied || ev.Mutations[i].Op == event.OpRange
+	}
+	for i := range ev.Own {
+		a.emptied = a.emptied || ev.Own[i].Kind == event.OwnSetBack // keys may come back
 	}
 }
 

@@ -34,6 +34,7 @@ type batch struct {
 	writers        []command.Writer // of those mutations whose client wants no word of them
 	opened         time.Time        // see withoutScripts
 	role           *store.Role      // set if the batch switches the role: gets the new one
+	setBack        *store.SetBack   // set if the batch repairs the time
 	expired        [][]byte         // the keys that it removes, if it is a page of expired keys
 	unknown        bool             // its clients were told that the outcome is unknown
 }

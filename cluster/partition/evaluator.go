@@ -58,9 +58,8 @@ func (eval *evaluator) openBatch() *batch {
 	if eval.proposer.open != nil {
 		return eval.proposer.open
 	}
-	now := eval.opts.Clock()
-	b := eval.proposer.beginBatch(now)
-	b.opened = eval.withoutScripts(now)
+	b := eval.proposer.beginBatch(eval.Now())
+	b.opened = eval.withoutScripts(eval.opts.Clock())
 	eval.ctx.Forget()
 	return b
 }

@@ -51,7 +51,7 @@ func (e *expirer) expireMore() error {
 	if !e.more || !e.due(time.Now()) {
 		return nil
 	}
-	return e.expire(e.opts.Clock())
+	return e.expire(e.Now())
 }
 
 // expire runs a round. Keys that are in flight are left to a later one.
@@ -63,14 +63,15 @@ func (e *expirer) expire(now time.Time) error {
 		written := e.applier.store.Expiries()
 		limit := min(expireKeys+written-e.seen, expireMost)
 		e.seen = written
+		until := e.expiredUntil(now)
 		var err error
 		if e.inPages() {
 			err = e.expirePage(e.proposer.clock.Wall(now.UnixMilli()))
 		} else {
-			err = e.expireUpTo(int(limit), e.peers.ExpiryCutoff(now.UnixMilli()))
+			err = e.expireUpTo(int(limit), e.peers.ExpiryCutoff(until))
 		}
 		if err == nil {
-			err = e.expireFields(int(limit), now.UnixMilli())
+			err = e.expireFields(int(limit), until)
 		}
 		if err != nil {
 			return fmt.Errorf("partition %s: expiry: %w", e.name, err)

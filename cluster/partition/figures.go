@@ -54,7 +54,7 @@ const sampledExpiries = 16
 // grow with their distance from the present. If one has more keys than it reads, they count as spread evenly over
 // it. So it reads some 2000 rows at most, and is wrong by a fifth in the usual case. Any goroutine may call it.
 func (a *applier) AverageTTL() (average float64, err error) {
-	now := a.opts.Clock().UnixMilli()
+	now := a.Now().UnixMilli()
 	err = a.read(func(s *store.Store) error {
 		keys, total := 0.0, 0.0
 		for from := now; from < math.MaxInt64; {

@@ -35,7 +35,7 @@ func (r *Replica) recovery() *multiraft.Recovery {
 	if r.opts.RecoverIn == 0 {
 		return nil
 	}
-	now := r.opts.Clock().UnixNano()
+	now := r.Now().UnixNano()
 	begin := event.Event{Term: r.opts.RecoverIn, Time: now, Own: []event.OwnChange{store.RenewedHistoryChange(drawHistory(), now)}}
 	return &multiraft.Recovery{Term: r.opts.RecoverIn, Data: event.Append(nil, &begin)}
 }

@@ -89,14 +89,14 @@ func (r *Replica) dropOpen() {
 
 // startServing begins to evaluate and read as leader. It waits until an entry of the leader's own
 // term is applied, because then all entries that earlier leaders committed are applied, too. It
-// also waits until the partition's history has an id.
+// also waits until the node has compared its clock, and until the partition's history has an id.
 func (r *Replica) startServing() {
 	l := r.leadership
 	if !l.Leading || r.serving.Load() == l.Term {
 		return
 	}
 	state := r.store.State()
-	if state.Applied.Term != l.Term {
+	if state.Applied.Term != l.Term || r.awaitsClock() {
 		return
 	}
 	r.proposer.beginTerm(l.Term, &state)
@@ -117,6 +117,11 @@ func (r *Replica) readSettings() error {
 	if err := r.peers.Begin(r.proposer.clusters); err != nil {
 		return err
 	}
+	last, err := r.store.SetBack()
+	if err != nil {
+		return err
+	}
+	r.repair.last.Store(&last)
 	return r.lead.readRole()
 }
 

@@ -38,7 +38,7 @@ type proposer struct {
 func (p *proposer) beginTerm(term uint64, state *store.State) {
 	p.term = term
 	p.clock.Observe(state.Clock)
-	p.clock.Wall(state.Wall)
+	p.clock.SetWall(state.Wall) // it may have been set back since this replica led
 	p.clusters = intake.NumberClusters(p.opts.Cluster, state.Clusters)
 }
 
@@ -48,7 +48,8 @@ func (p *proposer) beginBatch(now time.Time) *batch {
 	b.ev.Time = p.clock.Next(now.UnixNano(), 1)
 	b.ev.Wall = p.clock.Wall(now.UnixMilli())
 	b.ev.Term, b.ev.Format = p.term, p.settings.Load().EventFormat
-	if b.ev.Format == event.ExpiredFormat { // it adds nothing to events, and readers of the feed may not know it
+	// These formats add nothing to events, and readers of the feed may not know them.
+	if b.ev.Format == event.ExpiredFormat || b.ev.Format == event.SetBackFormat {
 		b.ev.Format = event.Format
 	}
 	p.clusters.AssignSelf(&b.Batch, p.applier.store.State().Clusters)

@@ -69,7 +69,7 @@ func (r *Replica) Read(req *command.Request) bool {
 	moment, still := r.store.Moment()
 	rd.asOf, c.Now = req.AsOf != 0, req.AsOf
 	if !rd.asOf {
-		c.Now = r.opts.Clock().UnixMilli()
+		c.Now = r.Now().UnixMilli()
 	}
 	c.Now = max(c.Now, r.store.State().Wall)
 	c.Random = rand.Uint64()

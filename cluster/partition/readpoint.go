@@ -36,7 +36,7 @@ func (r *Replica) ReadPoint() (p command.ReadPoint, ok bool) {
 		return p, false
 	}
 	state, ok := r.State()
-	p.Index, p.Now = r.readable.Load(), max(r.opts.Clock().UnixMilli(), state.Wall)
+	p.Index, p.Now = r.readable.Load(), max(r.Now().UnixMilli(), state.Wall)
 	return p, ok
 }
 

@@ -56,8 +56,12 @@ type Options struct {
 	Log        *wal.Log
 	Node       *multiraft.Node
 	Logger     *slog.Logger
-	// Clock is the wall clock (default time.Now).
-	Clock func() time.Time
+	// Clock measures ages and waits (default time.Now). Wall is the time for versions and expiry, which
+	// may jump (default Clock).
+	Clock, Wall func() time.Time
+	// ClockChecked reports whether Wall was compared with other nodes' clocks. A leader waits a while for
+	// that before it serves; call NoteClock when it changes. It must not block (default: yes).
+	ClockChecked func() bool
 	// RecoverIn makes this replica the only one of a group that has lost its quorum, from this term on
 	// (see multiraft.Recovery). Repeating that changes nothing. 0: no.
 	RecoverIn uint64
@@ -140,6 +144,9 @@ func (o *Options) setDefaults() {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
+	if o.Wall == nil {
+		o.Wall = o.Clock
+	}
 	if o.Subscribers == nil {
 		o.Subscribers = func(bool, []byte) int64 { return 0 }
 	}
@@ -187,8 +194,11 @@ type Replica struct {
 	published atomic.Pointer[multiraft.Leadership]
 	missed    atomic.Uint64 // a read point that this replica didn't reach in time. Until it does, reads don't wait
 
+	repair timeRepair
+
 	// The replica's goroutine owns all fields below.
 	leadership multiraft.Leadership
+	unchecked  unchecked
 	returning  returning
 	flights    flights
 	proposer   proposer
@@ -211,7 +221,7 @@ func newReplica(opts Options) *Replica {
 	r.published.Store(&multiraft.Leadership{})
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
-		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Clock, Fatal: opts.Fatal,
+		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: opts.Fatal,
 	})
 	a, f, p := &r.applier, &r.flights, &r.proposer
 	*a = applier{
@@ -459,17 +469,17 @@ func (r *Replica) tick() error {
 	r.expireWaits()
 	r.flights.window.measure(time.Now())
 	r.lead.refuseOverdue()
-	now := r.opts.Clock()
-	if err := r.expirer.expire(now); err != nil {
+	now, wall := r.opts.Clock(), r.Now()
+	if err := r.expirer.expire(wall); err != nil {
 		return err
 	}
-	if err := r.expirer.tellExpired(now); err != nil {
+	if err := r.expirer.tellExpired(wall); err != nil {
 		return err
 	}
-	if err := r.tellOverdue(now); err != nil {
+	if err := r.tellOverdue(wall); err != nil {
 		return err
 	}
-	if err := r.lead.tickPeers(now); err != nil {
+	if err := r.lead.tickPeers(wall); err != nil {
 		return err
 	}
 	r.tendRankings(now)

@@ -30,6 +30,7 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 		r.evaluator.memo.oldValues = nil
 	}
 	r.lead.settleRole(b, outcome)
+	r.settleSetBack(b, outcome)
 	r.peers.Settle(&b.Batch, outcome == command.Answered)
 	if outcome != command.Answered {
 		r.evaluator.view.ends.forget()

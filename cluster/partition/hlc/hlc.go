@@ -15,7 +15,7 @@
 //  1. Next returns a time above every time issued or observed before, and reserves n times from
 //     there on.
 //  2. Next returns no time below the wall clock that it was given.
-//  3. Wall never returns less than it did before, or less than was observed.
+//  3. Wall never returns less than it did before, or less than was set, until the next SetWall.
 //
 // # Concurrency and crash safety
 //
@@ -32,7 +32,7 @@ import (
 // Clock is the clock of one partition. The zero Clock has issued and observed nothing.
 type Clock struct {
 	last int64 // highest time issued or observed, ns since 1970
-	wall int64 // latest wall clock returned or observed, ms since 1970
+	wall int64 // latest wall clock returned or set, ms since 1970
 }
 
 // Next returns the first of n consecutive times, one for each mutation of an event. wall is the
@@ -63,6 +63,6 @@ func (c *Clock) Wall(wall int64) int64 {
 	return c.wall
 }
 
-// ObserveWall makes later results of Wall at least wall, in ms since 1970, which comes from an
-// event or from the partition's rows.
-func (c *Clock) ObserveWall(wall int64) { c.wall = max(c.wall, wall) }
+// SetWall makes later results of Wall at least wall, in ms since 1970, and forgets the earlier ones.
+// wall comes from the partition's rows.
+func (c *Clock) SetWall(wall int64) { c.wall = wall }

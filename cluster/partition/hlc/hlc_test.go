@@ -41,8 +41,8 @@ func TestWallNeverRunsBackward(t *testing.T) {
 			t.Fatalf("wall %d: %d, want %d", step.wall, got, step.want)
 		}
 	}
-	c.ObserveWall(500)
-	c.ObserveWall(200)
+	c.SetWall(700)
+	c.SetWall(500)
 	if got := c.Wall(300); got != 500 {
 		t.Fatalf("got %d, want 500: what was observed", got)
 	}

@@ -28,7 +28,7 @@ func (p *replaying) reached(n event.ClusterNumber) int64 {
 	case waited.since.IsZero():
 	case r.reachedFor(cluster, waited.key) >= waited.upTo:
 		delete(r.patience, cluster)
-	case r.opts.Clock().Sub(waited.since) >= r.opts.Replication.Patience:
+	case r.opts.Clock().Sub(waited.since).Abs() >= r.opts.Replication.Patience:
 		return math.MaxInt64
 	}
 	return r.reachedFor(cluster, p.key)
@@ -112,7 +112,7 @@ func (p *replaying) awaitsParts() bool {
 	if was := r.partial[id]; was.version != o.Stored || was.count != p.st.Count {
 		r.partial[id] = partialList{o.Stored, p.st.Count, now}
 	}
-	return now.Sub(r.partial[id].since) < r.opts.Replication.Patience
+	return now.Sub(r.partial[id].since).Abs() < r.opts.Replication.Patience
 }
 
 // waits reports whether an error is the refusal of wait.

@@ -53,7 +53,8 @@ func (r Hooks) ExpiryCutoff(wall int64) int64 {
 // raiseWatermark proposes a higher watermark if it can rise and something can be forgotten below
 // it.
 func (r *Receiver) raiseWatermark(now time.Time) error {
-	if !r.replicates || now.Before(r.sinking.next) {
+	// A longer wait means that the clock was set back.
+	if left := r.sinking.next.Sub(now); !r.replicates || left > 0 && left <= watermarkEvery {
 		return nil
 	}
 	r.sinking.next = now.Add(watermarkEvery)
