@@ -74,7 +74,7 @@ func (l *Local) Next(ctx context.Context) (*Item, error) {
 
 // begin creates the cursor. If the start isn't applied yet, l.c stays nil without an error.
 func (l *Local) begin(ctx context.Context) error {
-	asOf := time.Now()
+	asOf := timeOf(l.sub.src)
 	if !led(l.sub.src) {
 		asOf = time.Time{}
 	}
@@ -108,7 +108,7 @@ func (l *Local) Wait(ctx context.Context) error {
 	if err == nil {
 		l.applied = index
 	}
-	if now := time.Now(); index <= max(l.applied, l.c.at.Index) && led(l.sub.src) {
+	if now := timeOf(l.sub.src); index <= max(l.applied, l.c.at.Index) && led(l.sub.src) {
 		l.asOf = now
 	}
 	return err

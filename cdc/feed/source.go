@@ -59,6 +59,15 @@ func led(src Source) bool {
 	return !ok || with.Led()
 }
 
+// timeOf returns the time for bookmarks. A source that has a method Now knows better than the system's
+// clock: a recovery to a point in time takes a bookmark's time on trust.
+func timeOf(src Source) time.Time {
+	if with, ok := src.(interface{ Now() time.Time }); ok {
+		return with.Now()
+	}
+	return time.Now()
+}
+
 // StateSource is a Source whose whole state can be read.
 type StateSource interface {
 	// OpenState opens the current rows of all keys above afterKey. With tombstones it includes the

@@ -111,8 +111,8 @@ func (s *subscription) copy(ctx context.Context, c *logScanner, want event.Posit
 // current records that the applied entries are the end of the log. It does so only if the replica
 // knows a leader. Otherwise others may have committed entries that it hasn't heard of.
 func (s *subscription) current() {
-	if now := time.Now(); led(s.src) {
-		s.asOf, s.led = now, now
+	if now := timeOf(s.src); led(s.src) {
+		s.asOf, s.led = now, time.Now()
 	}
 }
 

@@ -173,6 +173,7 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	groups, err := n.raft.Survey(surveying)
 	p.Stalled = err != nil
 	n.lookAtReplicas(p, groups)
+	p.Clock = n.lookAtClock()
 	if view := n.opts.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
 	}

@@ -46,6 +46,7 @@ func (c collector) health(gauge func(*prometheus.Desc, float64, ...string)) {
 		gauge(diskFree, float64(p.Disk.Free))
 		gauge(diskSize, float64(p.Disk.Size))
 	}
+	clockHealth(&p.Clock, gauge)
 	gauge(etcdUp, number(p.Etcd.Away == ""))
 	if p.Etcd.Away == "" {
 		gauge(etcdSize, float64(p.Etcd.Size))

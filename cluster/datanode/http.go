@@ -45,6 +45,7 @@ func (n *Node) routes() http.Handler {
 	n.keyStatsRoutes(mux)
 	n.memberRoutes(mux)
 	n.optimizeRoutes(mux)
+	n.timeRoutes(mux)
 	n.originalRoutes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux, n.learner)

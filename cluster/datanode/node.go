@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
+	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -157,6 +158,7 @@ type Node struct {
 	expiry    partition.ExpiryBudget
 	transport *transport.Transport
 	raft      *multiraft.Node
+	clock     *wallclock.Guard
 	front     *resp.Server
 	copies    *psync.Source
 	http      *http.Server
@@ -231,6 +233,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Log: n.log, Transport: n.transport, Logger: opts.Logger, Tick: opts.Tick, ElectionTicks: opts.ElectionTicks,
 		LostHistory: n.rejoin.asked, OnLostHistory: n.noteLostHistory, Space: n.space.now,
 	})
+	n.clock = n.newClock()
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
 	n.optimizer = n.newOptimizer()
@@ -311,6 +314,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.keepLog(ctx) })
 	group.Go(func() error { return n.watchHealth(ctx) })
 	group.Go(func() error { return n.watchEtcd(ctx) })
+	group.Go(func() error { return n.watchClock(ctx) })
 	group.Go(func() error { return n.watchSpace(ctx) })
 	group.Go(func() error { return n.followPlacement(ctx) })
 	group.Go(func() error { return n.roles.inherit(ctx) })
@@ -435,7 +439,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines, node.SharesLibraries = event.ExpiredFormat, true, true
+	node.EventFormat, node.Lines, node.SharesLibraries = event.SetBackFormat, true, true
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {
@@ -500,6 +504,7 @@ func (n *Node) raftAddress(id transport.NodeID) (string, bool) {
 type handler struct{ n *Node }
 
 func (h handler) Deliver(from transport.NodeID, msgs []transport.Message) {
+	h.n.receiveClocks(from, msgs)
 	h.n.raft.Deliver(from, msgs)
 }
 func (h handler) Unreachable(to transport.NodeID) { h.n.raft.Unreachable(to) }

@@ -285,7 +285,8 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		Dir: dir, OpenEngine: n.stores.open, StoreTurns: n.storeTurns(&ns.meta, recoverIn), Cache: n.cache, Log: n.log, Node: n.raft, Logger: n.opts.Logger, LogOnly: n.logOnly(id),
 		OnLeadership: func(l multiraft.Leadership) { n.noteLeadership(id, l) },
 		RecoverIn:    recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
-		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed, Clock: n.opts.clock(),
+		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed,
+		Wall: n.clock.Now, ClockChecked: n.clock.Checked,
 		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
 		DiskFull: n.space.refusal, ExpiryBudget: &n.expiry, HomeRole: n.roles.homeRole(&ns.meta),
 		OnChange: func(keys [][]byte, writers []command.Writer) {

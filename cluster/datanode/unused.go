@@ -131,5 +131,5 @@ func (u *unused) Answer(ns *resp.Namespace, number int, req *command.Request) bo
 		Namespace: ns.Name, Database: ns.Database, Number: uint32(number),
 		Cut: store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)},
 	}
-	return u.empty.Answer(at, req, u.n.opts.clock()().UnixMilli())
+	return u.empty.Answer(at, req, u.n.clock.Now().UnixMilli())
 }

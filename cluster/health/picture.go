@@ -25,6 +25,7 @@ type Picture struct {
 	LostNamespaces []string
 	Disk           Disk
 	Etcd           Etcd
+	Clock          Clock
 }
 
 // node returns a node's name for people, who know it by its address.

@@ -68,6 +68,33 @@ groups:
           summary: "The loss of one data centre would stop partition {{ $labels.partition }}"
           action: "A better spread is possible, and the placement driver moves two replicas at a time. placedriver ctl steps list shows the moves, and placedriver ctl health what keeps them from starting."
 
+      - alert: ZanKVTimeAhead
+        expr: max by (partition) (zankv_health_finding{code="time-ahead"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The time of {{ $labels.partition }} is ahead, and its keys don't expire on time"
+          action: "A clock was ahead when the partition was written. Check that the nodes' clocks are right, then run placedriver ctl namespace repair-time. The manual's page on clocks says what that does."
+
+      - alert: ZanKVClockOutlier
+        expr: max by (node) (zankv_health_finding{code="clock-outlier"}) > 0
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of node {{ $labels.node }} differs from those of the other nodes"
+          action: "Correct it, and check its time service. zankv_clock_offset_seconds has the offset. Until then the node uses the others' time, and leads only where no other node can."
+
+      - alert: ZanKVClocksDiffer
+        expr: max by (node) (zankv_health_finding{code="clocks-differ"}) > 0
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} finds no majority that agrees on the time"
+          action: "Find the wrong clocks and correct them, and start the nodes that are down. zankv_clock_peer_offset_seconds has the differences. A leader whose time is wrong makes keys expire early or late."
+
       - alert: ZanKVReplicaSilent
         expr: sum by (node) (zankv_health_finding{code="replica-silent"}) > 0
         for: 1m

@@ -1,0 +1,138 @@
+package datanode
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/raft/v3/raftpb"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/wallclock"
+	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/transport"
+)
+
+// clockGroup is a raft group that doesn't exist. Its messages carry a wallclock.Message, and older
+// releases drop them. They take raft's connections, so nodes that can elect a leader can compare their
+// clocks, too.
+//
+//	Type     MsgHeartbeat for a question, MsgHeartbeatResp for an answer
+//	LogTerm  Life
+//	Index    Sent
+//	Commit   Wall
+//	Reject   Steady
+const clockGroup = 1<<63 | 0xC10C
+
+var (
+	clockOffset   = desc("clock_offset_seconds", "How far this node's clock is ahead of the time that it uses")
+	clockPeer     = desc("clock_peer_offset_seconds", "How far another node's clock is ahead of this one's", "node")
+	timeAhead     = desc("partition_time_ahead_seconds", "How far a partition's time for expiry is ahead", "partition")
+	versionsAhead = desc("partition_versions_ahead_seconds", "How far a partition's versions are ahead", "partition")
+)
+
+func (n *Node) newClock() *wallclock.Guard {
+	var seen *meta.View // the Guard's lock covers both
+	var peers []uint64
+	return wallclock.New(wallclock.Options{
+		System: n.opts.clock(), Round: n.raft.ElectionTimeout(), Send: n.sendClock,
+		Peers: func() []uint64 {
+			if view := n.opts.Meta.View(); view != seen {
+				seen, peers = view, clockPeers(view, n.id)
+			}
+			return peers
+		},
+	})
+}
+
+// clockPeers returns the other data nodes that run or hold replicas, without those of releases that
+// don't compare clocks.
+func clockPeers(view *meta.View, self meta.NodeID) (peers []uint64) {
+	holds := map[meta.NodeID]bool{}
+	for _, ns := range view.Namespaces {
+		for i := range ns.Partitions {
+			for _, id := range ns.Partitions[i].Placement.Nodes {
+				holds[id] = true
+			}
+		}
+	}
+	for id, node := range view.Nodes {
+		if id != self && node.Role == "" && node.EventFormat >= event.SetBackFormat && (node.Live || holds[id]) {
+			peers = append(peers, uint64(id))
+		}
+	}
+	slices.Sort(peers)
+	return peers
+}
+
+func (n *Node) sendClock(to uint64, m wallclock.Message) {
+	out := raftpb.Message{
+		Type: raftpb.MsgHeartbeat, LogTerm: m.Life, Index: uint64(m.Sent), Commit: uint64(m.Wall), Reject: m.Steady,
+	}
+	if m.Answer {
+		out.Type = raftpb.MsgHeartbeatResp
+	}
+	n.transport.Send(transport.NodeID(to), []transport.Message{{Group: clockGroup, Message: out}})
+}
+
+// receiveClocks handles those of a node's messages that are about clocks.
+func (n *Node) receiveClocks(from transport.NodeID, msgs []transport.Message) {
+	for i := range msgs {
+		if m := &msgs[i]; m.Group == clockGroup {
+			n.clock.Receive(uint64(from), wallclock.Message{
+				Answer: m.Type == raftpb.MsgHeartbeatResp, Life: m.LogTerm, Sent: time.Duration(m.Index),
+				Wall: int64(m.Commit), Steady: m.Reject,
+			})
+		}
+	}
+}
+
+// watchClock compares the clocks until ctx ends, and keeps an outlier from leading.
+func (n *Node) watchClock(ctx context.Context) error {
+	outlier := false
+	n.clock.Run(ctx, func(s wallclock.Status) {
+		n.raft.SetUnfit(multiraft.UnfitClock, s.Outlier)
+		if s.Outlier && !outlier {
+			n.opts.Logger.Error("this node's clock differs from the others': it uses their time, and stops leading",
+				"ahead", s.Offset.Round(time.Millisecond).String())
+		} else if outlier && !s.Outlier {
+			n.opts.Logger.Info("this node's clock agrees with the others' again")
+		}
+		outlier = s.Outlier
+		n.table.each(func(_ *namespace, r *partition.Replica) bool {
+			r.NoteClock()
+			return true
+		})
+	})
+	return nil
+}
+
+func (n *Node) lookAtClock() health.Clock {
+	s := n.clock.Status()
+	c := health.Clock{Outlier: s.Outlier, Disputed: s.Disputed, Offset: s.Offset, Peers: s.Peers}
+	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+		if t := r.TimeStatus(); r.Leading() {
+			c.Partitions = append(c.Partitions, health.PartitionTime{
+				Namespace: ns.meta.Name, Partition: r.Name(),
+				Ahead: t.Ahead, VersionsAhead: t.VersionsAhead, Moving: t.Moving,
+			})
+		}
+		return true
+	})
+	return c
+}
+
+func clockHealth(c *health.Clock, gauge func(*prometheus.Desc, float64, ...string)) {
+	gauge(clockOffset, c.Offset.Seconds())
+	for id, offset := range c.Peers {
+		gauge(clockPeer, offset.Seconds(), nodeLabel(id))
+	}
+	for _, t := range c.Partitions {
+		gauge(timeAhead, t.Ahead.Seconds(), t.Partition)
+		gauge(versionsAhead, t.VersionsAhead.Seconds(), t.Partition)
+	}
+}
