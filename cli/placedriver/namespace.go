@@ -31,6 +31,7 @@ func namespaceCommand() *cli.Command {
 				&cli.StringFlag{Name: "grace", Value: "24h", Usage: "`TIME` for which the data is kept, so that undelete can bring it back; at most 720h. On a deleted namespace it counts anew"},
 				waitFlag("wait until the data is gone from all running nodes, and show progress")),
 			command("undelete", "NAME", "bring a deleted namespace back, with all its data", undeleteNamespace, waits),
+			repairTimeCommand(),
 		},
 	}
 }
