@@ -86,6 +86,8 @@ func TestCtl(t *testing.T) {
 		{"upgrade done", 0, `upgrade mode is off`},
 		{"node stable 2", 0, `complete with 2 nodes`},
 		{"node stable 9", 2, `want 1 to`},
+		{"node safe-to-stop 7", 4, `no data node 7`},
+		{"node safe-to-stop 7 --driver 127.0.0.1:1", 5, `no placement driver answers`},
 		{"node remove 7", 4, `no data node 7`},
 		{"node replace 7", 2, `by`},
 		{"partition rebuild orders --node 7", 2, `NAMESPACE-NUMBER`},
@@ -113,6 +115,24 @@ func TestCtl(t *testing.T) {
 	}
 	if err := json.Unmarshal([]byte(stdout), &h); err != nil || len(h.Partitions) != 5 || h.Partitions[0].Partition != "default-0" || len(h.Partitions[0].Replicas) != 3 {
 		t.Errorf("%v: %s", err, stdout)
+	}
+	checkSafeToStop(t)
+}
+
+// checkSafeToStop asks about a node with the only replica of a partition of orders, and again when that
+// namespace is gone.
+func checkSafeToStop(t *testing.T) {
+	t.Helper()
+	_, stdout, _ := run(t, "placedriver ctl partition list --namespace orders")
+	node := regexp.MustCompile(`orders-0 +\S+ +(\d+)`).FindStringSubmatch(stdout)[1]
+	code, stdout, stderr := run(t, "placedriver ctl node safe-to-stop --wait "+node)
+	if code != 1 || !strings.Contains(stdout, "\norders-0: its quorum is 1 of 1 replicas") {
+		t.Errorf("with one replica: exit %d\n%s%s", code, stdout, stderr)
+	}
+	run(t, "placedriver ctl namespace delete orders --yes orders --grace 0 --wait")
+	code, stdout, stderr = run(t, "placedriver ctl node safe-to-stop --wait --json "+node)
+	if code != 0 || !strings.Contains(stdout, `"safe": true`) || !strings.Contains(stdout, `"checked": 2`) {
+		t.Errorf("with three replicas: exit %d\n%s%s", code, stdout, stderr)
 	}
 }
 

@@ -131,7 +131,7 @@ func TestUnmountedDiskComesBack(t *testing.T) {
 		c.Must(os.Rename(n.Dir(), disk))
 		n.Start()
 		c.Red(health.NodeDown)
-		c.Await("the filled directory", n.allReady)
+		c.Await("the filled directory", func() error { return errors.Join(n.allReady(), c.Settled()) })
 		n.Stop()
 		c.Must(errors.Join(os.RemoveAll(n.Dir()), os.Rename(disk, n.Dir())))
 		n.Start()
@@ -147,6 +147,7 @@ func TestRestartedIdleFollowersAreCaughtUp(t *testing.T) {
 		w := c.Write()
 		w.Progress()
 		w.Stop()
+		c.Sleep(30 * time.Second) // a leader may still write an entry of its own, or hand over
 		followers := c.Followers(0)
 		for _, n := range followers {
 			n.Stop()
