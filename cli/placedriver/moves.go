@@ -61,7 +61,8 @@ func balanceCommand() *cli.Command {
 		Usage: "switch the moves of healthy replicas on or off",
 		Subcommands: []*cli.Command{
 			command("on", "", "move replicas so that all nodes have their share", func(c *cli.Context, d *drivers) error { return setBalance(c, d, true) }, window),
-			command("off", "", "move only what is lost or poorly spread, or what operators ask for", func(c *cli.Context, d *drivers) error { return setBalance(c, d, false) }),
+			command("off", "", "move only what is lost or poorly spread, or what operators ask for",
+				func(c *cli.Context, d *drivers) error { return setBalance(c, d, false) }),
 			command("status", "", "show the settings", func(c *cli.Context, d *drivers) error {
 				h, err := health(c.Context, d)
 				if err != nil {

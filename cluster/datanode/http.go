@@ -238,7 +238,8 @@ func (n *Node) raftStats(only string, leadersOnly bool) any {
 		nodes, conf := r.Members(), status.Conf()
 		all = append(all, raftReply{
 			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
-			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes), Conf: confReply(conf), Stat: statOf(&status),
+			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
+			Conf: confReply(conf), Stat: statOf(&status),
 		})
 	}
 	return all

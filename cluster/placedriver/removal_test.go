@@ -34,7 +34,9 @@ func (w *world) voters() int {
 func (w *world) elected(drivers meta.Drivers) *leader {
 	w.drive(drivers, w.store, func(o *Options) { o.Interval = time.Hour })
 	d := w.drivers[0]
-	testkit.Eventually(w.t, "a survey", func() bool { return d.leading.Load() != nil && d.survey.last.Load().groups != nil })
+	testkit.Eventually(w.t, "a survey", func() bool {
+		return d.leading.Load() != nil && d.survey.last.Load().groups != nil
+	})
 	return d.leading.Load()
 }
 

@@ -127,7 +127,9 @@ func (a action) dismisses(s *placement.Step) bool {
 }
 
 // decide reads the group and the metadata, and returns the step's next action. sound may be nil.
-func (l *leader) decide(ctx context.Context, r *running, part *meta.PartitionView, sound *soundness) (action, *group, error) {
+func (l *leader) decide(
+	ctx context.Context, r *running, part *meta.PartitionView, sound *soundness,
+) (action, *group, error) {
 	g := l.survey.find(ctx, part, r.led)
 	if g == nil {
 		return action{}, nil, fmt.Errorf("partition %s has no leader that answers", r.Partition)

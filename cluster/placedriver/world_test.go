@@ -210,7 +210,8 @@ func (w *world) raftStats(id meta.NodeID, leadersOnly bool) []any {
 		if replica == 0 || leadersOnly && !leads {
 			continue
 		}
-		stat := map[string]any{"id": replica, "term": g.term, "commit": committed, "lead": g.leader, "applied": g.match[replica]}
+		stat := map[string]any{"id": replica, "term": g.term, "commit": committed}
+		stat["lead"], stat["applied"] = g.leader, g.match[replica]
 		if leads {
 			stat["id"], stat["progress"] = g.leader, w.progress(g)
 		}
@@ -227,7 +228,9 @@ func (w *world) progress(g *raftGroup) map[uint64]any {
 		if g.match[r] < committed && !w.slow && !w.silent[g.node[r]] {
 			g.match[r] += 2000
 		}
-		all[r] = follower{Match: g.match[r], State: "StateReplicate", Active: !w.silent[g.node[r]], Unfit: g.node[r] == w.unfit}
+		all[r] = follower{
+			Match: g.match[r], State: "StateReplicate", Active: !w.silent[g.node[r]], Unfit: g.node[r] == w.unfit,
+		}
 	}
 	return all
 }
