@@ -409,6 +409,8 @@ type Watch struct {
 type ReadPoint struct {
 	Term, Index uint64
 	Now         int64
+	// History is the id of the history in which Term and Index count; 0 if it isn't known.
+	History uint64
 }
 
 // Request is one command, or one transaction, for one partition.

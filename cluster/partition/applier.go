@@ -45,6 +45,7 @@ type applier struct {
 
 	// Any goroutine may use the following fields without a lock.
 	applied        atomic.Uint64
+	history        atomic.Uint64 // the id of the state's history; 0 while the store is late
 	readable       atomic.Uint64 // index up to which reads may find entries; ahead of applied while they are written
 	appliedWaiters waiters
 	backlog        atomic.Int64  // bytes of committed entries that aren't applied
@@ -182,6 +183,7 @@ func (a *applier) commit(written func()) error {
 // noteApplied wakes everyone who waits for a position.
 func (a *applier) noteApplied() {
 	applied := a.store.State().Applied.Index
+	a.history.Store(uint64(a.store.State().History))
 	a.applied.Store(applied)
 	a.appliedWaiters.wake(applied)
 	a.fireWatches(applied)
@@ -206,6 +208,7 @@ func (a *applier) use(e engine.Engine) error {
 	}
 	a.state.engine, a.store, a.apply = e, s, s.NewApply()
 	a.apply.LogOnly = a.logOnly
+	a.history.Store(uint64(s.State().History))
 	a.activity.top.Reset(s.State().Keys == 0)
 	if a.opts.OnChange != nil {
 		a.apply.OnExpired = func(key []byte) { a.changed = append(a.changed, bytes.Clone(key)) }

@@ -37,6 +37,7 @@ func (r *Replica) ReadPoint() (p command.ReadPoint, ok bool) {
 	}
 	state, ok := r.State()
 	p.Index, p.Now = r.readable.Load(), max(r.Now().UnixMilli(), state.Wall)
+	p.History = uint64(state.History)
 	return p, ok
 }
 
@@ -51,7 +52,20 @@ const (
 // Reach waits until this replica has applied the point's index. It returns false if that takes too
 // long, or if the replica doesn't follow the leader that gave the point. The term matters when an
 // operator has given up the group's quorum: then old replicas may hold entries that never were.
+// Two groups that were founded for one partition can have equal terms, so the histories must agree too.
+// An earlier release names none.
 func (r *Replica) Reach(p command.ReadPoint) bool {
+	if !r.reachPosition(p) {
+		return false
+	}
+	if p.History == 0 || p.History == r.history.Load() {
+		return true
+	}
+	state, ok := r.State() // opens a late store
+	return ok && uint64(state.History) == p.History
+}
+
+func (r *Replica) reachPosition(p command.ReadPoint) bool {
 	l := r.published.Load()
 	if r.logOnly || l.Leader == 0 || l.Term != p.Term {
 		return false

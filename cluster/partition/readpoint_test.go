@@ -124,3 +124,27 @@ func TestTheLeadersClockDecides(t *testing.T) {
 		}
 	})
 }
+
+// TestReadPointOfAnotherHistory gives a follower points with its leader's term and index.
+func TestReadPointOfAnotherHistory(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(*Options) {})
+		leader, follower := c.members[0], c.members[1]
+		c.transfer(leader)
+		c.do("set", "k", "v")
+		var p command.ReadPoint
+		testkit.Eventually(t, "the follower reaches the leader's point", func() (ok bool) {
+			p, ok = leader.replica.ReadPoint()
+			return ok && follower.replica.Reach(p)
+		})
+		if here := follower.replica.Progress(); p.History == 0 || here.History != p.History {
+			t.Fatalf("the leader gives %+v, and the follower is at %+v", p, here)
+		}
+		if p.History++; follower.replica.Reach(p) {
+			t.Error("the follower reaches a point of another history")
+		}
+		if p.History = 0; !follower.replica.Reach(p) {
+			t.Error("the follower refuses the point of an earlier release")
+		}
+	})
+}

@@ -24,7 +24,7 @@ func (r *Replica) Progress() command.ReadPoint {
 	if r.logOnly || l.Leader == 0 {
 		return command.ReadPoint{}
 	}
-	return command.ReadPoint{Term: l.Term, Index: max(r.readable.Load(), r.applied.Load())}
+	return command.ReadPoint{Term: l.Term, Index: max(r.readable.Load(), r.applied.Load()), History: r.history.Load()}
 }
 
 // tellAllChanged reports that any key may change without an event: the state is replaced or closed.

@@ -245,7 +245,7 @@ func (a *asker) answer(points []*forwardpb.Point) {
 			continue
 		}
 		p := points[u.place]
-		u.lane.point = command.ReadPoint{Term: p.Term, Index: p.Index, Now: p.Now}
+		u.lane.point = command.ReadPoint{Term: p.Term, Index: p.Index, Now: p.Now, History: p.History}
 		u.done()
 	}
 }
@@ -306,7 +306,7 @@ func (s *Server) ReadPoints(question []byte) ([]byte, error) {
 			continue
 		}
 		if p, ok := exec.ReadPoint(); ok {
-			answer.Points[i] = &forwardpb.Point{Term: p.Term, Index: p.Index, Now: p.Now}
+			answer.Points[i] = &forwardpb.Point{Term: p.Term, Index: p.Index, Now: p.Now, History: p.History}
 		}
 	}
 	return proto.Marshal(answer)

@@ -420,7 +420,7 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 	calls, replies := fl.lane.calls, a.Replies
 	whole := len(a.Outcomes) == len(calls) && len(a.Lengths) == len(calls)
 	fl.lane.remote = a.Refusal == forwardpb.Refusal_REFUSAL_NONE
-	fl.lane.shown = command.ReadPoint{Term: a.Term, Index: a.Index}
+	fl.lane.shown = command.ReadPoint{Term: a.Term, Index: a.Index, History: a.History}
 	for i, k := range calls {
 		k.Outcome = command.Elsewhere
 		switch {

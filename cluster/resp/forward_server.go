@@ -408,7 +408,7 @@ func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *
 	}
 	a := &forwardpb.Answer{Id: id, Outcomes: make([]byte, len(reqs)), Lengths: make([]uint32, len(reqs)), Replies: make([]byte, 0, size)}
 	progress := exec.Progress()
-	a.Term, a.Index = progress.Term, progress.Index
+	a.Term, a.Index, a.History = progress.Term, progress.Index, progress.History
 	for i, r := range reqs {
 		a.Outcomes[i] = byte(r.Outcome)
 		if large[i] {

@@ -81,7 +81,7 @@ func (s *Server) status(req *forwardpb.StatusRequest) *forwardpb.Statuses {
 			continue
 		}
 		progress := exec.Progress()
-		r := &forwardpb.ReplicaStatus{Leads: exec.Leading(), Term: progress.Term, Index: progress.Index}
+		r := &forwardpb.ReplicaStatus{Leads: exec.Leading(), Term: progress.Term, Index: progress.Index, History: progress.History}
 		var ok bool
 		if r.Keys, r.Expires, ok = exec.Size(); !ok {
 			continue

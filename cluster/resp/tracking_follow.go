@@ -70,7 +70,7 @@ func (s *Server) hasApplied(at partitionName, point command.ReadPoint) bool {
 		return false
 	}
 	here := exec.Progress()
-	return here.Term == point.Term && here.Index >= point.Index
+	return here.Term == point.Term && here.Index >= point.Index && (point.History == 0 || here.History == point.History)
 }
 
 // replica returns this node's replica of a partition with its namespace, or a nil Executor.
@@ -105,7 +105,7 @@ func (s *Server) leadersProgress() map[partitionName]command.ReadPoint {
 			defer mu.Unlock()
 			for number, r := range replicas {
 				if r.Leads {
-					points[partitionName{ns.Name, number}] = command.ReadPoint{Term: r.Term, Index: r.Index}
+					points[partitionName{ns.Name, number}] = command.ReadPoint{Term: r.Term, Index: r.Index, History: r.History}
 				}
 			}
 		})

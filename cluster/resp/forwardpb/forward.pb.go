@@ -201,9 +201,10 @@ func (x *Statuses) GetReplicas() map[uint32]*ReplicaStatus {
 type ReplicaStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Leads bool                   `protobuf:"varint,1,opt,name=leads,proto3" json:"leads,omitempty"`
-	// term and index are as in Answer.
-	Term  uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Index uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// term, index and history are as in Answer.
+	Term    uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Index   uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	History uint64 `protobuf:"fixed64,7,opt,name=history,proto3" json:"history,omitempty"`
 	// keys is the number of keys, expires that of the keys with an expiry.
 	Keys    int64 `protobuf:"varint,4,opt,name=keys,proto3" json:"keys,omitempty"`
 	Expires int64 `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
@@ -260,6 +261,13 @@ func (x *ReplicaStatus) GetTerm() uint64 {
 func (x *ReplicaStatus) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetHistory() uint64 {
+	if x != nil {
+		return x.History
 	}
 	return 0
 }
@@ -445,7 +453,9 @@ type Point struct {
 	Term  uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// now is the leader's time in milliseconds. It decides which keys have expired.
-	Now           int64 `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	Now int64 `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	// history is as in Answer.
+	History       uint64 `protobuf:"fixed64,4,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -497,6 +507,13 @@ func (x *Point) GetIndex() uint64 {
 func (x *Point) GetNow() int64 {
 	if x != nil {
 		return x.Now
+	}
+	return 0
+}
+
+func (x *Point) GetHistory() uint64 {
+	if x != nil {
+		return x.History
 	}
 	return 0
 }
@@ -1048,8 +1065,10 @@ type Answer struct {
 	Traces    []*Trace     `protobuf:"bytes,12,rep,name=traces,proto3" json:"traces,omitempty"`
 	// The replies show no entry after index. term is that of the replica's leader, or 0 if it knows
 	// none or the node runs an earlier release.
-	Term          uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
-	Index         uint64 `protobuf:"varint,15,opt,name=index,proto3" json:"index,omitempty"`
+	Term  uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
+	Index uint64 `protobuf:"varint,15,opt,name=index,proto3" json:"index,omitempty"`
+	// history is the id of the history in which term and index count; 0 if the node doesn't say.
+	History       uint64 `protobuf:"fixed64,16,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1143,6 +1162,13 @@ func (x *Answer) GetTerm() uint64 {
 func (x *Answer) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
+	}
+	return 0
+}
+
+func (x *Answer) GetHistory() uint64 {
+	if x != nil {
+		return x.History
 	}
 	return 0
 }
@@ -1355,11 +1381,12 @@ const file_forward_proto_rawDesc = "" +
 	"\breplicas\x18\x01 \x03(\v2(.zankv.forward.v1.Statuses.ReplicasEntryR\breplicas\x1a\\\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x125\n" +
-	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"\xb8\x01\n" +
 	"\rReplicaStatus\x12\x14\n" +
 	"\x05leads\x18\x01 \x01(\bR\x05leads\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x18\n" +
+	"\ahistory\x18\a \x01(\x06R\ahistory\x12\x12\n" +
 	"\x04keys\x18\x04 \x01(\x03R\x04keys\x12\x18\n" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x1f\n" +
 	"\vaverage_ttl\x18\x06 \x01(\x01R\n" +
@@ -1373,11 +1400,12 @@ const file_forward_proto_rawDesc = "" +
 	"partitions\x18\x03 \x01(\rR\n" +
 	"partitions\"9\n" +
 	"\x06Points\x12/\n" +
-	"\x06points\x18\x01 \x03(\v2\x17.zankv.forward.v1.PointR\x06points\"C\n" +
+	"\x06points\x18\x01 \x03(\v2\x17.zankv.forward.v1.PointR\x06points\"]\n" +
 	"\x05Point\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x10\n" +
-	"\x03now\x18\x03 \x01(\x03R\x03now\"k\n" +
+	"\x03now\x18\x03 \x01(\x03R\x03now\x12\x18\n" +
+	"\ahistory\x18\x04 \x01(\x06R\ahistory\"k\n" +
 	"\aRequest\x12,\n" +
 	"\x05lanes\x18\x01 \x03(\v2\x16.zankv.forward.v1.LaneR\x05lanes\x122\n" +
 	"\acancels\x18\x02 \x03(\v2\x18.zankv.forward.v1.CancelR\acancels\"*\n" +
@@ -1417,7 +1445,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x10libraries_digest\x18\f \x01(\fR\x0flibrariesDigest\x12\x1c\n" +
 	"\tlibraries\x18\r \x01(\fR\tlibraries\">\n" +
 	"\bResponse\x122\n" +
-	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xb3\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xcd\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
@@ -1427,7 +1455,8 @@ const file_forward_proto_rawDesc = "" +
 	"\tpublished\x18\x06 \x03(\v2\x1b.zankv.forward.v1.PublishedR\tpublished\x12/\n" +
 	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04term\x18\x0e \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x0f \x01(\x04R\x05index\"\xa2\x01\n" +
+	"\x05index\x18\x0f \x01(\x04R\x05index\x12\x18\n" +
+	"\ahistory\x18\x10 \x01(\x06R\ahistory\"\xa2\x01\n" +
 	"\x05Trace\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x120\n" +
 	"\x06called\x18\x02 \x03(\v2\x18.zankv.forward.v1.CalledR\x06called\x12\x18\n" +
