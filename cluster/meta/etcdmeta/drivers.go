@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -34,6 +35,7 @@ type driverPresence struct {
 type Drivers struct {
 	*meta.DriversPublisher
 	store *Store
+	shift atomic.Int64 // the follower's
 }
 
 var _ meta.Drivers = (*Drivers)(nil)
@@ -46,7 +48,7 @@ func (s *Store) Drivers() *Drivers {
 		s.drivers = &Drivers{DriversPublisher: meta.NewDriversPublisher(), store: s}
 		f := &follower{
 			Store: s, what: "placement drivers", from: s.keys.drivers(), to: clientv3.GetPrefixRangeEnd(s.keys.drivers()),
-			picture: &driversPicture{keys: s.keys, publish: s.drivers.Publish},
+			picture: &driversPicture{keys: s.keys, publish: s.drivers.Publish, shift: &s.drivers.shift},
 		}
 		s.wg.Go(f.follow)
 	})
@@ -62,6 +64,7 @@ func (s *Store) Drivers() *Drivers {
 type driversPicture struct {
 	keys    layout
 	publish func(*meta.DriversView)
+	shift   *atomic.Int64
 	present map[string]meta.Driver // by key
 	records map[string][]byte
 	leader  string
@@ -73,8 +76,9 @@ func (p *driversPicture) reset() {
 
 func (p *driversPicture) pressing() bool { return true }
 
-func (p *driversPicture) show(revision int64) {
-	p.publish(meta.NewDriversView(revision, slices.Collect(maps.Values(p.present)), p.leader, p.records))
+func (p *driversPicture) show(revision, shown int64) {
+	p.shift.Store(shown - revision)
+	p.publish(meta.NewDriversView(shown, slices.Collect(maps.Values(p.present)), p.leader, p.records))
 }
 
 func (p *driversPicture) apply(c change) error {

@@ -198,7 +198,7 @@ func (c *candidacy) begin(revision int64) {
 
 // offer delivers the office as soon as the view contains everything from before the election.
 func (c *candidacy) offer() {
-	if c.office == nil || c.offered || c.drivers.View().Revision < c.office.catalog.office {
+	if c.office == nil || c.offered || c.drivers.View().Revision-c.drivers.shift.Load() < c.office.catalog.office {
 		return
 	}
 	select {

@@ -48,10 +48,10 @@ func (p *feedPicture) reset() {
 
 func (p *feedPicture) pressing() bool { return p.urgent }
 
-func (p *feedPicture) show(revision int64) {
+func (p *feedPicture) show(revision, shown int64) {
 	p.urgent = false
 	p.tenure.seen(revision)
-	p.publish(p.builder.View(revision))
+	p.publish(p.builder.View(shown))
 }
 
 func (p *feedPicture) apply(c change) error {

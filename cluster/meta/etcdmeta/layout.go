@@ -51,6 +51,8 @@ type clusterMeta struct {
 type presence struct {
 	meta.Node
 	Instance string `json:"Instance"`
+	// Since is when the process registered, in ns since 1970; 0 for earlier releases.
+	Since int64 `json:"Since,omitempty"`
 }
 
 // change is a key that was written, or removed if value is nil, at a revision.

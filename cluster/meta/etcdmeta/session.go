@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -23,14 +24,16 @@ func (s *Store) AllocateNodeID(ctx context.Context) (meta.NodeID, error) {
 
 // session is one registration of a node. One goroutine renews it.
 type session struct {
-	store  *Store
-	node   meta.Node
-	value  string // value of the presence key; unique to this registration
-	lease  clientv3.LeaseID
-	lost   chan struct{}
-	cancel context.CancelFunc
-	done   chan struct{}
-	once   sync.Once
+	store   *Store
+	node    meta.Node
+	value   string // value of the presence key; unique to this registration
+	since   int64  // presence.Since
+	written int64  // revision at which the session last wrote the presence key
+	lease   clientv3.LeaseID
+	lost    chan struct{}
+	cancel  context.CancelFunc
+	done    chan struct{}
+	once    sync.Once
 }
 
 var errTaken = fmt.Errorf("%w: another process has registered the node id", meta.ErrStale)
@@ -41,7 +44,8 @@ func (s *Store) RegisterNode(ctx context.Context, n meta.Node) (meta.Session, er
 		return nil, err
 	}
 	ses := &session{store: s, node: n, lost: make(chan struct{}), done: make(chan struct{})}
-	ses.value = encode(presence{Node: n, Instance: rand.Text()})
+	ses.since = time.Now().UnixNano()
+	ses.value = encode(presence{Node: n, Instance: rand.Text(), Since: ses.since})
 	if err := ses.put(ctx, nil); err != nil {
 		return nil, err
 	}
@@ -89,7 +93,7 @@ func (ses *session) put(ctx context.Context, expect *int64) error {
 	if !r.Succeeded {
 		return fmt.Errorf("etcdmeta: register node %d: %w", ses.node.ID, meta.ErrStale)
 	}
-	ses.lease = lease
+	ses.lease, ses.written = lease, r.Header.Revision
 	return nil
 }
 
@@ -132,10 +136,14 @@ func (ses *session) renew(ctx context.Context) error {
 	}
 	var revision int64
 	if len(r.Kvs) > 0 {
-		if string(r.Kvs[0].Value) != ses.value {
-			return fmt.Errorf("node %d: %w: %s", ses.node.ID, errTaken, who(r.Kvs[0].Value))
+		kv := r.Kvs[0]
+		revision = kv.ModRevision
+		if string(kv.Value) != ses.value && !ses.follows(kv) {
+			return fmt.Errorf("node %d: %w: %s", ses.node.ID, errTaken, who(kv.Value))
 		}
-		revision = r.Kvs[0].ModRevision
+		if string(kv.Value) != ses.value || clientv3.LeaseID(kv.Lease) != ses.lease { // it comes from a backup
+			return ses.put(ctx, &revision)
+		}
 		ctx, cancel := s.request(ctx)
 		defer cancel()
 		_, err := s.client.KeepAliveOnce(ctx, ses.lease)
@@ -147,6 +155,14 @@ func (ses *session) renew(ctx context.Context) error {
 		}
 	}
 	return ses.put(ctx, &revision)
+}
+
+// follows reports whether another presence key is older than this session. Only a restored etcd has
+// such a key. The time decides where the revisions can't, because an earlier restoration set them back.
+// If a wrong clock makes a second process look older, that process is the one that is told to stop.
+func (ses *session) follows(kv *mvccpb.KeyValue) bool {
+	var p presence
+	return kv.ModRevision < ses.written || json.Unmarshal(kv.Value, &p) == nil && p.Since != 0 && p.Since < ses.since
 }
 
 // who describes the process that holds a presence key.

@@ -28,11 +28,11 @@
 //  2. Every change is a transaction that compares the values on which the change was decided. (A
 //     namespace has up to 1023 partitions, but etcd allows only 128 operations in a transaction.
 //     Hence the claim.)
-//  3. Every view comes from one listing plus all events after its revision. After a compaction the
-//     keys are listed again.
-//  4. If etcd's revision goes back, or the UID in ClusterMeta changes, etcd was wiped or restored.
-//     The last view stays, and an error is logged, until etcd has its old content again or the
-//     process restarts. An empty etcd must not make nodes drop their partitions.
+//  3. Every view comes from one listing plus all events after its revision. After a compaction or a
+//     broken connection the keys are listed again.
+//  4. If the UID in ClusterMeta changes, etcd was wiped. The last view stays, and an error is logged,
+//     until etcd has its old content again or the process restarts. If only the revision goes back,
+//     etcd was restored from a backup. Views then show its content, and their revisions keep growing.
 //  5. A value that can't be decoded changes nothing and is logged.
 //  6. Changefeeds are followed separately, and only after the first call of Changefeeds. So their
 //     progress, which is saved all the time, wakes no watcher of the cluster. (Their keys sort

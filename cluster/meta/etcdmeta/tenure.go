@@ -213,7 +213,7 @@ func (t *claimKeeper) relist() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	clear(t.mu.owners)
-	t.mu.listing = true
+	t.mu.listing, t.mu.revision = true, 0 // a restored etcd has a lower revision
 }
 
 // seen says that all Owner keys up to revision are recorded. At the end of a listing, it finds the

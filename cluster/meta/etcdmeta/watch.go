@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -17,8 +19,12 @@ import (
 // retryEvery is the pause before the next attempt to reach etcd.
 const retryEvery = 500 * time.Millisecond
 
-// errReplaced: etcd's content isn't the one that was followed so far.
-var errReplaced = errors.New("etcd was wiped or restored: keeping the last view until it is itself again; restart the node to take over what it holds now")
+var (
+	// errReplaced: etcd's content isn't the one that was followed so far, nor a backup of it.
+	errReplaced = errors.New("etcd was wiped: keeping the last view until it is itself again; restart the node to take over what it holds now")
+	// errRestored: etcd holds an earlier state of the content that was followed so far.
+	errRestored = errors.New("etcd was restored from a backup")
+)
 
 // picture is a view under construction that a follower keeps in step with etcd. It is for one
 // goroutine.
@@ -29,7 +35,8 @@ type picture interface {
 	// pressing reports whether the changes since the last show must be shown at once. Others may
 	// wait for showWithin.
 	pressing() bool
-	show(revision int64)
+	// show publishes the picture of etcd's revision, as the view with the revision shown.
+	show(revision, shown int64)
 }
 
 // showWithin is how long a change that isn't pressing may wait, so that later ones are shown
@@ -44,8 +51,10 @@ type follower struct {
 	from, to string // the range of keys, half open
 
 	revision int64 // the picture contains every change up to here
-	uid      string
-	trouble  string // last error logged
+	// shift is added to the revisions of views, so that they grow when etcd's has gone back.
+	shift   int64
+	uid     string
+	trouble string // last error logged
 }
 
 // follow runs until the store is closed.
@@ -77,7 +86,15 @@ func (f *follower) run(log *slog.Logger) error {
 		log.Info("metadata is followed again", "revision", f.revision)
 	}
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(f.ctx))
+	var connection sync.WaitGroup
+	defer connection.Wait()
 	defer cancel()
+	connection.Go(func() {
+		// The watch would resume by itself after its last revision. If etcd was restored meanwhile and has
+		// reached that revision again, the picture would never learn what was undone.
+		f.client.ActiveConnection().WaitForStateChange(ctx, connectivity.Ready)
+		cancel()
+	})
 	changes := f.client.Watch(ctx, f.from, clientv3.WithRange(f.to), clientv3.WithRev(f.revision+1))
 	check := time.NewTicker(f.opts.CheckInterval)
 	defer check.Stop()
@@ -86,7 +103,7 @@ func (f *follower) run(log *slog.Logger) error {
 		select {
 		case r, ok := <-changes:
 			if !ok {
-				return errors.New("etcd ended the watch")
+				return errors.New("the connection to etcd broke, or etcd ended the watch")
 			}
 			if err := f.take(r); err != nil {
 				return err
@@ -108,7 +125,7 @@ func (f *follower) run(log *slog.Logger) error {
 			continue
 		}
 		soon = nil
-		f.show(f.revision)
+		f.show(f.revision, f.revision+f.shift)
 	}
 }
 
@@ -124,9 +141,6 @@ func (f *follower) checkSame() error {
 }
 
 func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
-	if revision < f.revision {
-		return fmt.Errorf("etcd's revision went back from %d to %d: %w", f.revision, revision, errReplaced)
-	}
 	var cm clusterMeta
 	for _, kv := range clusterMetas {
 		if err := json.Unmarshal(kv.Value, &cm); err != nil {
@@ -135,6 +149,13 @@ func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
 	}
 	if f.uid != "" && cm.UID != f.uid {
 		return fmt.Errorf("cluster %s had UID %s in etcd and now has %q: %w", f.opts.ClusterID, f.uid, cm.UID, errReplaced)
+	}
+	if revision < f.revision {
+		why := errRestored
+		if f.uid == "" {
+			why = errReplaced
+		}
+		return fmt.Errorf("etcd's revision went back from %d to %d: %w", f.revision, revision, why)
 	}
 	f.uid = cm.UID
 	return nil
@@ -149,7 +170,11 @@ func (f *follower) list() error {
 	if err != nil {
 		return err
 	}
-	if err := f.same(r.Header.Revision, r.Responses[0].GetResponseRange().Kvs); err != nil {
+	switch err := f.same(r.Header.Revision, r.Responses[0].GetResponseRange().Kvs); {
+	case errors.Is(err, errRestored):
+		f.log.Warn("taking over what etcd holds", "of", f.what, "reason", err)
+		f.shift += f.revision + 1 - r.Header.Revision
+	case err != nil:
 		return err
 	}
 	f.reset()
@@ -157,7 +182,7 @@ func (f *follower) list() error {
 		f.applyLogged(changeOf(kv))
 	}
 	f.revision = r.Header.Revision
-	f.show(f.revision)
+	f.show(f.revision, f.revision+f.shift)
 	return nil
 }
 
@@ -202,8 +227,8 @@ func (p *clusterPicture) reset()               { p.builder = meta.NewBuilder() }
 func (p *clusterPicture) pressing() bool       { return true }
 func (p *clusterPicture) apply(c change) error { return p.store.keys.apply(p.builder, c) }
 
-func (p *clusterPicture) show(revision int64) {
-	v, errs := p.builder.View(revision)
+func (p *clusterPicture) show(_, shown int64) {
+	v, errs := p.builder.View(shown)
 	for _, err := range errs {
 		p.store.log.Error("namespace is not shown", "err", err)
 	}
