@@ -65,6 +65,14 @@ type Purge struct {
 	// Nodes are those that may still have data of the namespace. The last one to confirm removes
 	// the order.
 	Nodes []NodeID `json:"Nodes"`
+	// Version is one above the namespace's last Version. It is 0 in the orders of earlier releases.
+	Version uint64 `json:"SettingsVersion,omitempty"`
+}
+
+// Predates reports whether the namespace was brought back after the deletion that led to this order.
+// Then the order was given by a store that was restored from a backup, and must not be followed.
+func (p *Purge) Predates(ns *Namespace) bool {
+	return p.Version != 0 && ns.Version >= p.Version && !ns.Deleted()
 }
 
 // NewPurge returns the order for a namespace. ErrStale: the namespace isn't deleted, or its data
@@ -85,6 +93,7 @@ func NewPurge(ns *Namespace, placements []Placement, now time.Time) (*Purge, err
 	}
 	return &Purge{
 		Name: ns.Name, MagicCode: ns.MagicCode, MinGID: ns.MinGID, Partitions: ns.Partitions, Time: now.UnixNano(), Nodes: slices.Sorted(maps.Keys(nodes)),
+		Version: ns.Version + 1,
 	}, nil
 }
 

@@ -145,6 +145,9 @@ type Namespace struct {
 	Tags map[string]string `json:"Tags,omitempty"`
 	// Deletion is set while the namespace is deleted and can still be brought back.
 	Deletion Deletion `json:"Deletion,omitzero"`
+	// Version counts the changes of the settings, so that those from a backup of the store can be told
+	// from newer ones. Earlier releases keep it and don't count.
+	Version uint64 `json:"SettingsVersion,omitempty"`
 }
 
 // DefaultNamespace returns a namespace with the default settings.
@@ -270,6 +273,9 @@ type Placement struct {
 	// Removings names the replicas that left the raft group and whose data their nodes shall delete.
 	Removings map[NodeID]Removal `json:"Removings,omitempty"`
 	Recovery  Recovery           `json:"Recovery,omitzero"`
+	// Corrected is when a data node last brought the placement up to date, after the store was restored
+	// from a backup, in ns since 1970.
+	Corrected int64 `json:"Corrected,omitempty"`
 	// Revision is the store's revision of the last change to this placement.
 	Revision int64 `json:"-"`
 }

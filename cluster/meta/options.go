@@ -184,6 +184,7 @@ func validateFixed(stored, ns Namespace) error {
 		return err
 	}
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
+	stored.Version = max(stored.Version, ns.Version)
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

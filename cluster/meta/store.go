@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"time"
 )
 
@@ -118,6 +119,9 @@ func Changed(stored Namespace, change func(*Namespace) error) (Namespace, error)
 	if err := validateFixed(stored, ns); err != nil {
 		return stored, err
 	}
+	if ns.Version == stored.Version && !reflect.DeepEqual(ns, stored) {
+		ns.Version++
+	}
 	return ns, ns.Validate()
 }
 
@@ -144,7 +148,8 @@ func (p *Placement) validateChange(stored *Placement) error {
 		return fmt.Errorf("meta: placement of %s: highest raft id %d after %d: want it to grow", p.Partition, p.MaxRaftID, stored.MaxRaftID)
 	}
 	for id, r := range p.RaftIDs {
-		if r != stored.RaftIDs[id] && r <= stored.MaxRaftID {
+		// A correction may take back an id that the restored store gave out a second time.
+		if r != stored.RaftIDs[id] && r <= stored.MaxRaftID && p.Corrected == stored.Corrected {
 			return fmt.Errorf("meta: placement of %s: new raft id %d of node %d was used before: want one above %d", p.Partition, r, id, stored.MaxRaftID)
 		}
 		if !p.HasReplica(id) {

@@ -96,6 +96,18 @@ func (v *View) PlacedOn(id NodeID) []*PartitionView {
 	return on
 }
 
+// HasReplicas reports whether a placement names the node, with or without a vote.
+func (v *View) HasReplicas(id NodeID) bool {
+	for _, ns := range v.Namespaces {
+		for i := range ns.Partitions {
+			if ns.Partitions[i].Placement.HasReplica(id) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Group returns the partition of a raft group.
 func (v *View) Group(gid uint64) (PartitionID, bool) {
 	for _, ns := range v.Namespaces {

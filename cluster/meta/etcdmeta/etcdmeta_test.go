@@ -323,7 +323,7 @@ func TestUpdateRewritesRecord(t *testing.T) {
 	}{
 		{"p", record, 2},
 		{"", `{"ConflictPolicy":"element","ExpirationPolicy":"local_deletion","Forward":true,"MagicCode":1766512345678901234,"MinGID":10000,"Newer":{"a":[1]},` +
-			`"OptimizedFsync":false,"PartitionHash":"crc16","PartitionNum":1,"Replica":1}`, 3},
+			`"OptimizedFsync":false,"PartitionHash":"crc16","PartitionNum":1,"Replica":1,"SettingsVersion":1}`, 3},
 	} {
 		ns, err := s.Update(t.Context(), "default", func(ns *meta.Namespace) error {
 			if ns.Password = step.password; ns.Password == "" {

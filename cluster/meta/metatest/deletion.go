@@ -35,7 +35,7 @@ func testUndelete(t *testing.T, connect func(*testing.T) meta.Store) {
 	wantIs(t, err, meta.ErrExists)
 	wantIs(t, s.PurgeNamespace(t.Context(), "default", deletedAt.Add(time.Hour-1)), meta.ErrStale)
 	again := must[meta.Namespace](t)(other.Update(t.Context(), "default", (*meta.Namespace).Undelete))
-	if !reflect.DeepEqual(again, created) {
+	if created.Version += 2; !reflect.DeepEqual(again, created) {
 		t.Errorf("brought back is %+v, want %+v", again, created)
 	}
 	wantIs(t, s.PurgeNamespace(t.Context(), "default", deletedAt.Add(2*time.Hour)), meta.ErrStale)
@@ -58,6 +58,7 @@ func testPurge(t *testing.T, connect func(*testing.T) meta.Store) {
 	}
 	want := &meta.Purge{
 		Name: "default", MagicCode: created.MagicCode, MinGID: created.MinGID, Partitions: 130, Time: now.UnixNano(), Nodes: []meta.NodeID{1, 2, 3, 9},
+		Version: 2,
 	}
 	v := Until(t, other, "no namespace", func(v *meta.View) bool {
 		if len(v.Namespaces) > 0 && v.Purges[created.MagicCode] != nil {

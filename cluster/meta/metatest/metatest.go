@@ -271,7 +271,7 @@ func testUpdate(t *testing.T, connect func(*testing.T) meta.Store) {
 	if err := changeAll(&created); err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(changed, created) {
+	if created.Version++; !reflect.DeepEqual(changed, created) {
 		t.Errorf("changed to %+v, want %+v", changed, created)
 	}
 	must[meta.Namespace](t)(s.Update(t.Context(), "default", setPolicy(meta.ConflictElement)))
