@@ -39,6 +39,8 @@
 //     node can take (handover.go). A command that gets no answer after that wasn't run.
 //  8. Without a password, nothing is read or changed for a connection from outside this machine,
 //     the cluster and Options.Allow (access.go). That includes the keys in statistics (survey.go).
+//  9. The node never goes back to older metadata, and corrects a store that has (newest.go, correct.go).
+//     It founds a raft group only while the namespace is new to it (founding.go).
 //
 // Concurrency: Open and Close are for one goroutine; everything else may be called from any.
 package datanode

@@ -177,6 +177,7 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	if view := n.opts.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
 	}
+	p.StaleNamespaces = n.staleMetadata(groups)
 	for _, l := range *n.known.lost.Load() {
 		p.LostNamespaces = append(p.LostNamespaces, l.Name)
 	}

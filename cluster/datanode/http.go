@@ -218,6 +218,7 @@ type raftReply struct {
 	Learners  []raftMember `json:"learners,omitempty"` // without a vote
 	Conf      confReply    `json:"conf"`
 	Stat      raftStat     `json:"raft_stat"`
+	Known     *knownReply  `json:"known_metadata,omitempty"`
 }
 
 func (n *Node) raftStats(only string, leadersOnly bool) any {
@@ -240,6 +241,7 @@ func (n *Node) raftStats(only string, leadersOnly bool) any {
 			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: confReply(conf), Stat: statOf(&status),
+			Known: n.knownOf(r.ns.config.Name, int(r.Partition())),
 		})
 	}
 	return all

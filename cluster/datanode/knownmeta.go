@@ -45,8 +45,9 @@ const (
 	saveLeadersEvery = time.Minute
 )
 
-// knownMeta is a meta.Store that saves its latest view on disk. It publishes the store's views. If
-// the store has none after metaPatience, it publishes the saved view until then.
+// knownMeta is a meta.Store that saves its latest view on disk. It publishes the store's views,
+// without what is older than its own knowledge (newest.go). If the store has none after metaPatience,
+// it publishes the saved view until then.
 type knownMeta struct {
 	meta.Store
 	views  *meta.Publisher
@@ -55,16 +56,26 @@ type knownMeta struct {
 	lost   atomic.Pointer[[]lostNamespace]
 	// lostChanged signals a change of lost. It has room for one signal.
 	lostChanged chan struct{}
+	// behind holds the corrections that the store needs, by namespace. fellBehind signals that there are
+	// some. It has room for one signal.
+	behind     atomic.Pointer[map[string]correction]
+	fellBehind chan struct{}
+	// onFirst is called with the store's first view, before that is saved.
+	onFirst func(*meta.View)
 
 	// The goroutine of run owns the fields below.
-	saved savedView
-	shown *meta.View // the store's latest view; nil before the first
-	dirty bool       // shown isn't saved yet
+	memory memory
+	saved  savedView
+	shown  *meta.View // the latest view with the store's content; nil before the first
+	dirty  bool       // shown isn't saved yet
 }
 
-func openKnownMeta(store meta.Store, dir, cluster string, logger *slog.Logger) (*knownMeta, error) {
+func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*knownMeta, error) {
 	k := &knownMeta{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
 	k.lost.Store(&[]lostNamespace{})
+	k.behind.Store(&map[string]correction{})
+	k.fellBehind, k.onFirst = make(chan struct{}, 1), func(*meta.View) {}
+	k.memory = memory{self: self, known: k.saved.view()}
 	k.views = meta.NewPublication(&meta.View{Namespaces: map[string]*meta.NamespaceView{}, Nodes: map[meta.NodeID]*meta.NodeView{}}, func(v *meta.View) int64 {
 		if v.Saved || v.Revision == 0 {
 			return min(v.Revision, 1)
@@ -87,6 +98,7 @@ func openKnownMeta(store meta.Store, dir, cluster string, logger *slog.Logger) (
 	}
 	nameAll(k.saved.Namespaces)
 	nameAll(k.saved.Lost)
+	k.memory.known = k.saved.view()
 	return k, nil
 }
 
@@ -134,13 +146,17 @@ func (k *knownMeta) startAlone() {
 
 // publish publishes a view of the store. If placements have changed, the view is saved first, because
 // this node may then create data for them.
-func (k *knownMeta) publish(v *meta.View) {
-	before := k.shown
+func (k *knownMeta) publish(stored *meta.View) {
+	before, v := k.shown, k.memory.combine(stored, k.saved.Lost)
+	if before == nil {
+		k.onFirst(v)
+	}
 	k.shown, k.dirty = v, true
 	if before == nil || !samePlacement(before, v) {
 		k.noteLost(v)
 		k.save()
 	}
+	k.noteBehind(k.memory.behind)
 	k.views.Publish(v)
 }
 

@@ -28,12 +28,12 @@ func TestSavedPlacement(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k, err := openKnownMeta(store, dir, "c", slog.Default())
+	k, err := openKnownMeta(store, 1, dir, "c", slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
 	k.publish(store.View())
-	if k, err = openKnownMeta(store, dir, "c", slog.Default()); err != nil {
+	if k, err = openKnownMeta(store, 1, dir, "c", slog.Default()); err != nil {
 		t.Fatal(err)
 	}
 	want.Revision = 0 // isn't saved
@@ -50,7 +50,7 @@ func TestSavedPlacementOfV1(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, placementFile), []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k, err := openKnownMeta(memmeta.New(), dir, "c", slog.Default())
+	k, err := openKnownMeta(memmeta.New(), 1, dir, "c", slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,8 +2,10 @@ package datanode
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -13,18 +15,16 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
 )
 
 // lostNamespace is a namespace that has data on this node but is unknown to metadata, or whose name
 // now belongs to a namespace created later. Its folders and its log are kept unchanged and never
 // served.
 type lostNamespace struct {
-	Name       string   `json:"namespace"`
-	Partitions []string `json:"partitions"` // the names of their folders
-	// Restorable means that this node has saved the namespace's settings, and so can restore it.
-	Restorable bool `json:"restorable"`
-	magic      int64
-	saved      savedNamespace
+	admin.Remembered
+	magic int64
+	saved savedNamespace
 }
 
 // noteLost finds the lost namespaces, logs new ones, and keeps their saved settings.
@@ -40,6 +40,7 @@ func (k *knownMeta) noteLost(v *meta.View) {
 		for _, from := range []map[string]savedNamespace{k.saved.Namespaces, k.saved.Lost} {
 			if n, ok := from[l.Name]; ok && n.Settings.MagicCode == l.magic {
 				known[l.Name], l.saved, l.Restorable = n, n, true
+				l.MagicCode, l.Version, l.Placements = l.magic, n.Settings.Version, n.Placements
 			}
 		}
 		if !slices.ContainsFunc(before, func(b lostNamespace) bool { return b.magic == l.magic }) {
@@ -71,7 +72,7 @@ func findLost(dir string, v *meta.View) ([]lostNamespace, error) {
 		}
 		l := found[name]
 		if l == nil {
-			l = &lostNamespace{Name: name, magic: f.magic}
+			l = &lostNamespace{Remembered: admin.Remembered{Name: name}, magic: f.magic}
 			found[name] = l
 		}
 		l.Partitions = append(l.Partitions, f.id.String())
@@ -154,8 +155,12 @@ func readMagic(dir string) (int64, error) {
 // lostNamespaces answers GET /namespaces/lost.
 func (n *Node) lostNamespaces(w http.ResponseWriter, _ *http.Request) { reply(w, *n.known.lost.Load()) }
 
+// maxPlacements bounds the JSON of a namespace's placements.
+const maxPlacements = 4 << 20
+
 // restoreNamespace answers POST /namespaces/lost/{namespace}. It puts the namespace back into
-// metadata with the settings saved on this node.
+// metadata with the settings saved on this node. The body may have the placements that other nodes
+// remember, as a JSON array.
 func (n *Node) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	lost := *n.known.lost.Load()
@@ -165,7 +170,16 @@ func (n *Node) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	saved := &lost[i].saved
-	err := n.opts.Meta.RestoreNamespace(req.Context(), saved.Settings, saved.Placements)
+	var others []meta.Placement
+	err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxPlacements)).Decode(&others)
+	if err == nil && len(others) != len(saved.Placements) {
+		err = fmt.Errorf("%d placements for %d partitions", len(others), len(saved.Placements))
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
+		return
+	}
+	err = n.opts.Meta.RestoreNamespace(req.Context(), saved.Settings, admin.Newest(saved.Placements, others))
 	switch {
 	case errors.Is(err, meta.ErrExists), errors.Is(err, meta.ErrStale):
 		refuse(w, http.StatusConflict, err)

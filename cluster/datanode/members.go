@@ -83,6 +83,9 @@ func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind, c *me
 	if n.groupID(r) != c.Group {
 		return conf, fmt.Errorf("%w: %s isn't raft group %d", multiraft.ErrInvalid, c.Partition, c.Group)
 	}
+	if err := n.known.refuseStale(partitionID(c.Partition).Namespace); err != nil {
+		return conf, err
+	}
 	if kind != multiraft.Remove && r.Leading() {
 		if err := n.awaitReplica(ctx, c); err != nil {
 			return conf, err

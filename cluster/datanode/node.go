@@ -178,6 +178,7 @@ type Node struct {
 	monitor   monitor
 	space     space
 	removals  removals
+	past      pastGroups
 	optimizer *optimize.Optimizer
 	surveys   surveys
 	databases sync.Mutex // held while a database is created
@@ -205,10 +206,13 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err = checkRole(opts.DataDir, opts.roleName()); err != nil {
 		return nil, err
 	}
+	if err = markEmptied(opts.DataDir); err != nil {
+		return nil, fmt.Errorf("data folder: %w", err)
+	}
 	if n.id, err = identify(ctx, opts.DataDir, opts.ClusterID, opts.Meta, opts.Logger); err != nil {
 		return nil, err
 	}
-	if n.known, err = openKnownMeta(opts.Meta, opts.DataDir, opts.ClusterID, opts.Logger); err != nil {
+	if n.known, err = openKnownMeta(opts.Meta, n.id, opts.DataDir, opts.ClusterID, opts.Logger); err != nil {
 		return nil, err
 	}
 	n.opts.Meta = n.known
@@ -218,6 +222,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err := n.openLog(); err != nil {
 		return nil, err
 	}
+	n.openPastGroups()
 	if err := n.resumeRemovals(); err != nil {
 		return nil, fmt.Errorf("removed replicas: %w", err)
 	}
@@ -307,6 +312,7 @@ func (n *Node) Run(asked context.Context) error {
 		}
 	})
 	group.Go(func() error { return n.known.run(ctx) })
+	group.Go(func() error { return n.known.correct(ctx) })
 	group.Go(func() error { return n.register(member) })
 	group.Go(func() error { return n.returnLeaderships(member) })
 	group.Go(func() error { return n.watchLeaders(ctx) })

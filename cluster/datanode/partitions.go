@@ -171,6 +171,7 @@ func (n *Node) followPlacement(ctx context.Context) error {
 		if err := n.holdReplicas(served, view.Saved); err != nil {
 			return err
 		}
+		n.noteFounded(served)
 		placed()
 	}
 	return nil
@@ -237,6 +238,9 @@ func (n *Node) holdReplica(ns *namespace, number int, p *meta.Placement, saved b
 	}
 	if !saved {
 		n.closeToRecover(ns, number, p)
+		if err := n.closeGone(ns, number, p); err != nil {
+			return fmt.Errorf("remove %s: %w", p.Partition, err)
+		}
 	}
 	if ns.replicas[number].Load() == nil && p.HasReplica(n.id) {
 		if err := n.openReplica(ns, number, p, saved); err != nil {
@@ -257,6 +261,10 @@ func (n *Node) holdReplica(ns *namespace, number int, p *meta.Placement, saved b
 
 func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
 	dir := n.replicaDir(p.Partition)
+	if err := n.checkNotGivenUp(ns, p); err != nil {
+		n.refuseReplica(filepath.Base(dir), err)
+		return nil
+	}
 	log := n.log.Group(ns.meta.GroupID(number))
 	recoverIn := n.recoverIn(p, saved)
 	known := log.LastIndex() > 0 || !raft.IsEmptyHardState(log.HardState())
@@ -271,12 +279,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 	if err != nil {
 		return err
 	}
-	var voters []uint64
-	if p.Has(n.id) { // otherwise the replica joins without a vote
-		for _, node := range p.Nodes {
-			voters = append(voters, p.RaftIDs[node])
-		}
-	}
+	voters := n.founders(ns, p)
 	id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
 	r, err := partition.Open(partition.Options{
 		Cluster: n.opts.ClusterID, Namespace: ns.meta.Name, Partition: uint32(number),

@@ -54,6 +54,7 @@ func (p *purger) follow(ctx context.Context, view *meta.View) error {
 		if err != nil {
 			return fmt.Errorf("delete the data of namespace %s, which was deleted for good: %w", order.Name, err)
 		}
+		p.n.past.forget(order.MinGID)
 		p.done[order.MagicCode] = true
 		p.confirming.Go(func() { p.confirm(ctx, order) })
 	}

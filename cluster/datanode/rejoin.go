@@ -19,7 +19,7 @@ const (
 	// rejoinFile marks a data folder whose log may lack acknowledged writes. As long as it exists,
 	// the replicas rejoin their groups at each start (multiraft's rejoin.go). An operator creates
 	// it, or the node when it learns of a loss. The node removes it when the replicas have caught
-	// up. Its content is for people.
+	// up. Its content is for people; an operator leaves it empty (acceptsLoss).
 	rejoinFile = "rejoin"
 )
 

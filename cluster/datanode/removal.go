@@ -17,7 +17,7 @@ import (
 
 // A replica that left its raft group is deleted in steps that a crash can interrupt anywhere:
 //
-//  1. The replica is closed.
+//  1. The replica is noted as given up (founding.go), and closed.
 //  2. Its folder is renamed to <partition>.removed-<raft id>-<raft group>. That commits the
 //     removal. Before it, the order stands in metadata, and the next start follows it.
 //  3. The log frees the raft group's part.
@@ -102,6 +102,7 @@ func (n *Node) removeReplica(ns *namespace, number int, upTo uint64) error {
 	}
 	n.removals.running.Add(1)
 	defer n.removals.running.Add(-1)
+	n.past.giveUp(ns.meta.MinGID, number, id.Raft)
 	n.closeReplica(ns, number)
 	n.opts.Logger.Info("this node's replica of a partition left the raft group and is deleted", "partition", filepath.Base(dir), "replica", id.Raft)
 	return n.removeFolder(dir, id)

@@ -73,6 +73,7 @@ func TestJudge(t *testing.T) {
 		"a follower lacks little":   {func(p *Picture) { p.Replicas[0].Followers[0].Entries, p.Replicas[0].Followers[0].Bytes = 9, 1<<20 }, 0, "", true},
 		"a node is down":            {func(p *Picture) { p.Nodes[2].Up = false }, 0, "node-down w 3", true},
 		"a partition has no node":   {func(p *Picture) { p.Unserved = []string{"default-7"} }, 0, "no-replica c default-7", true},
+		"stale metadata":            {func(p *Picture) { p.StaleNamespaces = []string{"old"} }, 0, "stale-metadata w old", true},
 		"a lost namespace":          {func(p *Picture) { p.LostNamespaces = []string{"old"} }, 0, "lost-namespace c old", true},
 		"little space":              {func(p *Picture) { p.Disk.Free = 14 << 30 }, 0, "disk-low w 1", true},
 		"no space":                  {func(p *Picture) { p.Disk.Free = 2 << 30 }, 0, "disk-full c 1", true},

@@ -55,6 +55,7 @@ func conditions(p *Picture) (all []Finding) {
 			Action: "etcd was emptied or restored from an older backup: zankv namespace restore brings the namespace back. The data is kept meanwhile"})
 	}
 	all = append(all, p.Clock.conditions(p)...)
+	all = append(all, staleMetadata(p)...)
 	all = append(all, p.Disk.conditions(p)...)
 	return append(all, p.Etcd.conditions()...)
 }

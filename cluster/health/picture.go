@@ -23,9 +23,11 @@ type Picture struct {
 	Exposed []Exposure
 	// LostNamespaces lists namespaces that have data on this node but are unknown to etcd.
 	LostNamespaces []string
-	Disk           Disk
-	Etcd           Etcd
-	Clock          Clock
+	// StaleNamespaces lists namespaces of which etcd has older metadata than this node.
+	StaleNamespaces []string
+	Disk            Disk
+	Etcd            Etcd
+	Clock           Clock
 }
 
 // node returns a node's name for people, who know it by its address.

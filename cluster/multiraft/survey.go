@@ -28,7 +28,8 @@ type GroupState struct {
 
 // FollowerState is the leader's view of another replica.
 type FollowerState struct {
-	Node transport.NodeID
+	Replica uint64
+	Node    transport.NodeID // 0 if metadata doesn't name the replica
 	// Match is the index up to which the replica's log is known to equal the leader's.
 	Match uint64
 	// Heard is the send time of the newest heartbeat that the replica answered in this term, zero
@@ -73,7 +74,7 @@ func (g *Group) state() GroupState {
 		if id == g.cfg.Replica {
 			return
 		}
-		f := FollowerState{Node: g.cfg.Nodes[id], Match: p.Match}
+		f := FollowerState{Replica: id, Node: g.cfg.Nodes[id], Match: p.Match}
 		if sent := g.lease.acks[id]; sent > 0 {
 			f.Heard = g.node.clock.timeOf(sent)
 		}

@@ -23,6 +23,15 @@ groups:
           summary: "No node is there that holds partition {{ $labels.partition }}"
           action: "Its data is on these nodes and nowhere else: start them. /raft/stats or zankv-cdc doctor says which they are."
 
+      - alert: ZanKVMetadataStale
+        expr: max by (partition) (zankv_health_finding{code="stale-metadata"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "etcd has older metadata of namespace {{ $labels.partition }} than the nodes"
+          action: "etcd was restored from a backup, and the nodes haven't corrected it. Start the nodes that are down, and see that etcd takes writes. No replica moves until then."
+
       - alert: ZanKVNamespaceLost
         expr: max by (partition) (zankv_health_finding{code="lost-namespace"}) > 0
         for: 1m

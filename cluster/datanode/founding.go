@@ -1,0 +1,228 @@
+package datanode
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+// A raft group is founded once, by the voters that its namespace was created with. Metadata can't
+// tell whether that has happened: a backup of it may be from the moment after the creation. Each node
+// knows it for itself, though. It founds replicas only while their namespace is new to it, and notes
+// in groupsFile when that is over. Every other replica without a state waits for the leader's snapshot.
+//
+//   - A founder that was down at the creation founds its replica later. It has promised nothing, and
+//     is a follower that lacks all entries. So is one that crashed before the note.
+//   - A node that gave a replica up never opens that raft id again, nor a lower one. It has forgotten
+//     its votes, and two such replicas would be a quorum that lacks all data.
+//   - A node that has an id and no log has forgotten everything. To it, no namespace of its first view
+//     is new, and it doesn't vote before it has caught up (rejoin.go).
+//   - In the folder of an earlier release, the namespaces of the saved placement aren't new.
+
+// groupsFile is JSON. For each namespace that isn't new, by its MinGID, it has the highest raft id that
+// the node gave up, by partition number. So it holds at most one number for a partition.
+const groupsFile = "groups.json"
+
+// pastGroups is the content of groupsFile. It names namespaces by their MinGID. All methods may be
+// called from any goroutine.
+type pastGroups struct {
+	dir    string
+	logger *slog.Logger
+	mu     struct {
+		sync.Mutex
+		givenUp map[uint64]map[int]uint64
+		blank   bool // the namespaces of the store's first view aren't new
+		dirty   bool
+	}
+}
+
+// markEmptied makes the replicas rejoin if the data folder has an id and no log. It must be called
+// before a new folder gets its id.
+func markEmptied(dir string) error {
+	hasID, err1 := exists(filepath.Join(dir, "myid"))
+	hasLog, err2 := exists(filepath.Join(dir, logFolder))
+	marked, err3 := exists(filepath.Join(dir, rejoinFile))
+	partitions, err4 := hasPartitions(dir) // then openLog notices the loss
+	if err := errors.Join(err1, err2, err3, err4); err != nil || !hasID || hasLog || marked || partitions {
+		return err
+	}
+	return writeDurably(dir, rejoinFile, "the node had its id, and neither a log nor replicas\n")
+}
+
+// openPastGroups reads groupsFile. The saved placement stands in for a file that is missing or damaged.
+func (n *Node) openPastGroups() {
+	g, saved := &n.past, &n.known.saved
+	g.dir, g.logger = n.opts.DataDir, n.opts.Logger
+	data, err := os.ReadFile(filepath.Join(g.dir, groupsFile))
+	if err == nil {
+		err = json.Unmarshal(data, &g.mu.givenUp)
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		g.logger.Warn("the record of the replicas that this node gave up is unreadable, and begins again", "err", err)
+	}
+	missing := err != nil || g.mu.givenUp == nil
+	if missing {
+		g.mu.givenUp, g.mu.dirty = map[uint64]map[int]uint64{}, true
+	}
+	if missing || n.rejoin.asked {
+		for _, all := range []map[string]savedNamespace{saved.Namespaces, saved.Lost} {
+			for _, ns := range all {
+				g.addLocked(ns.Settings.MinGID) // no other goroutine runs yet
+			}
+		}
+	}
+	g.mu.blank = n.rejoin.asked || missing && saved.Revision == 0
+	n.known.onFirst = g.begin
+}
+
+// begin takes the store's first view, before that is saved.
+func (g *pastGroups) begin(v *meta.View) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mu.blank {
+		for _, ns := range v.Namespaces {
+			g.addLocked(ns.MinGID)
+		}
+	}
+	g.saveLocked()
+}
+
+func (g *pastGroups) addLocked(namespace uint64) {
+	if g.mu.givenUp[namespace] == nil {
+		g.mu.givenUp[namespace], g.mu.dirty = map[int]uint64{}, true
+	}
+}
+
+// saveLocked writes the file if it is out of date. A failure stops nothing, because a full disk needs
+// its replicas removed. The saved placement has the same news.
+func (g *pastGroups) saveLocked() {
+	if !g.mu.dirty {
+		return
+	}
+	data, err := json.Marshal(g.mu.givenUp)
+	if err == nil {
+		err = writeDurably(g.dir, groupsFile, string(data))
+	}
+	if g.mu.dirty = err != nil; g.mu.dirty {
+		g.logger.Error("the record of this node's raft groups can't be saved", "err", err)
+	}
+}
+
+// look returns the highest raft id that the node gave up in a partition, and whether the namespace is
+// new.
+func (g *pastGroups) look(namespace uint64, number int) (givenUp uint64, isNew bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mu.givenUp[namespace][number], g.mu.givenUp[namespace] == nil
+}
+
+// giveUp notes a replica before it is deleted.
+func (g *pastGroups) giveUp(namespace uint64, number int, raftID uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.addLocked(namespace)
+	g.mu.givenUp[namespace][number], g.mu.dirty = max(g.mu.givenUp[namespace][number], raftID), true
+	g.saveLocked()
+}
+
+// forget drops a purged namespace. purgedFile keeps it from being opened again.
+func (g *pastGroups) forget(namespace uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.mu.givenUp, namespace)
+	g.mu.dirty = true
+	g.saveLocked()
+}
+
+// noteFounded ends the founding of the namespaces whose replicas are all open.
+func (n *Node) noteFounded(served map[*namespace]*meta.NamespaceView) {
+	g := &n.past
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	before := len(g.mu.givenUp)
+	for ns, nv := range served {
+		if g.mu.givenUp[nv.MinGID] == nil && n.holdsAll(ns, nv) {
+			g.addLocked(nv.MinGID)
+		}
+	}
+	if len(g.mu.givenUp) > before {
+		g.saveLocked()
+	}
+}
+
+func (n *Node) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
+	for i := range nv.Partitions {
+		if nv.Partitions[i].Placement.HasReplica(n.id) && ns.replicas[i].Load() == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// founders returns the voters with which a replica without a state founds its group, or nil if it has to
+// join. A group's first voters have the raft ids from 1 on.
+func (n *Node) founders(ns *namespace, p *meta.Placement) (voters []uint64) {
+	if !p.Has(n.id) {
+		return nil
+	}
+	if len(p.RaftIDs) == 1 && n.acceptsLoss() {
+		return []uint64{p.RaftIDs[n.id]}
+	}
+	if _, isNew := n.past.look(ns.meta.MinGID, p.Partition.Number); !isNew {
+		return nil
+	}
+	for _, node := range p.Nodes {
+		if p.RaftIDs[node] > uint64(len(p.Nodes)) {
+			return nil
+		}
+		voters = append(voters, p.RaftIDs[node])
+	}
+	return voters
+}
+
+// acceptsLoss reports whether an operator created rejoinFile, and so lets a partition whose only
+// replica is lost go on empty. The node itself never leaves that file empty.
+func (n *Node) acceptsLoss() bool {
+	info, err := os.Stat(filepath.Join(n.opts.DataDir, rejoinFile))
+	return n.rejoin.asked && err == nil && info.Size() == 0
+}
+
+// errGivenUp: only old metadata places a replica here that this node has deleted.
+var errGivenUp = errors.New("this node gave the replica up, so etcd was restored from an older backup")
+
+// checkNotGivenUp refuses a replica that this node has deleted. A folder that is still there was
+// noted just before a crash, and opens until the order comes again.
+func (n *Node) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
+	givenUp, _ := n.past.look(ns.meta.MinGID, p.Partition.Number)
+	if p.RaftIDs[n.id] > givenUp {
+		return nil
+	}
+	if has, err := exists(n.replicaDir(p.Partition)); has || err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd", errGivenUp, p.RaftIDs[n.id])
+}
+
+// closeGone closes a replica that has left its group without an order to delete it: the node opened it
+// under old metadata. It deletes the replica if that never got any state.
+func (n *Node) closeGone(ns *namespace, number int, p *meta.Placement) error {
+	r := ns.replicas[number].Load()
+	if r == nil {
+		return nil
+	}
+	id, err := readReplica(n.replicaDir(p.Partition))
+	if err != nil || id.Raft == 0 || id.Raft == p.RaftIDs[n.id] || id.Raft > p.MaxRaftID {
+		return nil // a damaged file is reported at the next start
+	}
+	if r.Applied() <= 1 && n.log.Group(id.Group).LastIndex() <= 1 {
+		return n.removeReplica(ns, number, id.Raft)
+	}
+	n.closeReplica(ns, number)
+	return nil
+}
