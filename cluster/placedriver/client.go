@@ -44,6 +44,7 @@ type groupReport struct {
 		Voters   []uint64 `json:"voters"`
 		Learners []uint64 `json:"learners"`
 	} `json:"conf"`
+	Known *knowledge `json:"known_metadata"` // nil for earlier releases
 }
 
 // follower is a replica's progress, as its leader sees it.

@@ -27,6 +27,7 @@
 //     namespace as they are then. It doesn't hold for a partition that has lost its quorum, if an
 //     operator lets it go on with one replica (recover.go).
 //  5. A raft id that has left a group never joins it again.
+//  6. A partition isn't changed while its leader knows newer metadata than the store has (stale.go).
 //
 // # Concurrency
 //

@@ -21,6 +21,7 @@ type group struct {
 	progress         map[uint64]follower
 	// changeable says that the leader's release can change the group.
 	changeable bool
+	known      *knowledge      // nil if the leader doesn't say
 	seen       map[uint64]bool // see steady
 	doubted    map[uint64]bool // see soundness.mark
 }
@@ -28,6 +29,7 @@ type group struct {
 // newGroup returns the group that a node reported as its leader.
 func newGroup(leader meta.NodeID, r *groupReport) *group {
 	g := &group{leader: leader, replica: r.Stat.ID, term: r.Stat.Term, commit: r.Stat.Commit, progress: r.Stat.Progress, changeable: r.Conf != nil}
+	g.known = r.Known
 	if r.Conf != nil {
 		g.conf, g.voters, g.learners = r.Conf.Index, r.Conf.Voters, r.Conf.Learners
 		return g

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,8 @@ type leader struct {
 	office meta.Office
 	wake   chan struct{} // asks for a new plan; has room for one signal
 	wg     sync.WaitGroup
+	// inherited holds the drains that earlier offices recorded. writing guards it.
+	inherited map[meta.NodeID]meta.NodeID
 
 	// writing serialises changes of the settings and of the set of steps. It is held while they are
 	// recorded. mu guards the fields below and is never held for long. Take writing first.
@@ -54,6 +57,7 @@ func newLeader(ctx context.Context, d *Driver, office meta.Office) (*leader, err
 	if l.mu.settings, err = readSettings(records, d.initial()); err != nil {
 		return nil, err
 	}
+	l.inherited = maps.Clone(l.mu.settings.Draining)
 	steps, err := readSteps(records)
 	if err != nil {
 		return nil, err
@@ -102,7 +106,11 @@ func (l *leader) plan() error {
 	if s.view.Revision == 0 || l.ctx.Err() != nil {
 		return l.ctx.Err()
 	}
-	if err := l.change(func(set *settings) error { set.observe(s.view, s.at); return nil }); err != nil {
+	if err := l.change(func(set *settings) error {
+		l.forgetRestored(set, s.view)
+		set.observe(withUnregistered(s.view), s.at)
+		return nil
+	}); err != nil {
 		return err
 	}
 	now := l.situation(s)
@@ -191,7 +199,7 @@ func (l *leader) steps() []*running {
 
 // begin records a step and starts it.
 func (l *leader) begin(step placement.Step) error {
-	s := stepRecord{Step: step, Began: time.Now().UnixNano()}
+	s := stepRecord{Step: step, Began: time.Now().UnixNano(), Corrected: l.corrected(step.Partition)}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.record(stepPrefix+step.Partition.String(), s); err != nil {

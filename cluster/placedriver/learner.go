@@ -106,6 +106,11 @@ func (l *leader) placeLearner(s *survey, p *meta.Placement, live, gone []meta.No
 	if stopped {
 		change = func(p *meta.Placement) { stopLearners(p, role, slices.Clone(p.Learners[role]), now) }
 	}
+	g := s.groups[p.Partition]
+	if !stopped && (g == nil || g.knowsBetter(s.view, p)) {
+		// Only the group can confirm that the next raft id is free. The learners that it has may still swap.
+		live = slices.DeleteFunc(slices.Clone(live), func(id meta.NodeID) bool { return !p.HasReplica(id) })
+	}
 	after := p.Clone()
 	if change(&after); !slices.Equal(after.Learners[role], p.Learners[role]) {
 		var err error
@@ -113,8 +118,7 @@ func (l *leader) placeLearner(s *survey, p *meta.Placement, live, gone []meta.No
 			return err
 		}
 	}
-	g := s.groups[p.Partition]
-	if !g.steerable(&after) {
+	if !g.steerable(&after) || g.knowsBetter(s.view, &after) {
 		return nil // the next look finds a leader, or an ordinary driver tells what is wrong
 	}
 	if g.orphan(&after) != 0 {

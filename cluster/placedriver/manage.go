@@ -82,6 +82,7 @@ func (l *leader) removeNode(r *http.Request) (any, error) {
 			return refuse(http.StatusBadRequest, "node %d can't replace node %d: it is being emptied itself", by, node.ID)
 		}
 		s.Draining[node.ID] = by
+		delete(l.inherited, node.ID)
 		return nil
 	})
 }

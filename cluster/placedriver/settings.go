@@ -36,6 +36,8 @@ type settings struct {
 	// Held holds the partitions whose step was cancelled, with the time until which no new one
 	// begins, in ns since 1970.
 	Held map[string]int64 `json:"held"`
+	// Corrected is the latest correction of a placement that the settings were checked for (stale.go).
+	Corrected int64 `json:"corrected,omitempty"`
 	// LearnersStopped is for drivers with a learner role: there should be no learners of it.
 	LearnersStopped bool `json:"learners_stopped,omitempty"`
 }

@@ -20,6 +20,8 @@ const stepPrefix = "steps/"
 type stepRecord struct {
 	placement.Step
 	Began int64 `json:"began"` // ns since 1970
+	// Corrected is that of the placement for which the step was planned.
+	Corrected int64 `json:"corrected,omitempty"`
 }
 
 // readSteps returns the recorded steps.
@@ -141,6 +143,9 @@ func (l *leader) decide(
 	p, err := l.office.UpdatePlacement(ctx, r.Partition, func(*meta.Placement) error { return nil })
 	if err != nil {
 		return action{}, nil, err
+	}
+	if a, overruled := l.overruled(r, &p, g); overruled {
+		return a, g, nil
 	}
 	if sound != nil {
 		sound.mark(g, &p)
