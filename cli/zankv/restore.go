@@ -1,14 +1,18 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -26,12 +30,16 @@ func restoreCommand() *cli.Command {
 		Description: `After etcd was restored from an older backup, it lacks the namespaces that were created since. The nodes still have
 their data and remember their settings. Without --name the command lists these namespaces.
 
+With --name it asks all live nodes and takes the newest placement of each partition. It refuses if no majority of a
+partition's nodes answers, because the others may know a newer one.
+
 Examples:
 
    zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a
    zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a --name orders`,
 		Flags: append(metadataFlags(),
 			&cli.StringFlag{Name: "name", Usage: "`NAME` of the namespace to restore"},
+			&cli.BoolFlag{Name: "force", Usage: "restore although most nodes of a partition are missing"},
 			&cli.DurationFlag{Name: "wait", Value: time.Minute, Usage: "how long to wait for the nodes and the leaders together"},
 		),
 		Action: func(c *cli.Context) error { return withMetadata(c, restorer{c}.run) },
@@ -55,50 +63,86 @@ func (r restorer) run(_ context.Context, store *etcdmeta.Store) error {
 	if name == "" {
 		return r.list(ctx, nodes)
 	}
-	var failures []string
-	for _, n := range nodes {
-		err := askNode(ctx, http.MethodPost, n, "/namespaces/lost/"+name, nil)
-		if err == nil {
-			if err := admin.WaitReady(ctx, store, name); err != nil {
-				return fmt.Errorf("namespace %s is restored, but not ready: %w", name, err)
-			}
-			_, err = fmt.Fprintf(r.App.Writer, "namespace %s: restored, ready\n", name)
-			return err
+	return r.restore(ctx, store, nodes, name)
+}
+
+// restore asks all nodes, and has one of them store the newest of what they remember.
+func (r restorer) restore(ctx context.Context, store *etcdmeta.Store, nodes []*meta.NodeView, name string) error {
+	lost, errs := askAll(ctx, nodes)
+	holders := map[meta.NodeID]*admin.Remembered{}
+	for i, n := range nodes {
+		if errs[i] != nil {
+			fmt.Fprintf(r.App.ErrWriter, "warning: %v\n", errs[i])
 		}
-		failures = append(failures, err.Error())
+		if at := slices.IndexFunc(lost[i], func(l admin.Remembered) bool { return l.Name == name }); at >= 0 {
+			holders[n.ID] = &lost[i][at]
+		}
 	}
-	return fmt.Errorf("namespace %s can't be restored:\n  %s", name, strings.Join(failures, "\n  "))
+	plan := admin.PlanRestoration(holders)
+	if plan.From == 0 {
+		return fmt.Errorf("namespace %s can't be restored: no node that answers has lost it and remembers its settings", name)
+	}
+	if len(plan.Doubts) > 0 && !r.Bool("force") {
+		return fmt.Errorf("namespace %s isn't restored, because a node that may know a newer placement is missing:\n  %s\n"+
+			"Start or restart the missing nodes. If they are lost for good, use --force", name, strings.Join(plan.Doubts, "\n  "))
+	}
+	for _, text := range slices.Concat(plan.Doubts, plan.Warnings) {
+		fmt.Fprintf(r.App.ErrWriter, "warning: %s\n", text)
+	}
+	from := nodes[slices.IndexFunc(nodes, func(n *meta.NodeView) bool { return n.ID == plan.From })]
+	if err := askNode(ctx, http.MethodPost, from, "/namespaces/lost/"+name, plan.Placements, nil); err != nil {
+		return fmt.Errorf("namespace %s can't be restored: %w", name, err)
+	}
+	if err := admin.WaitReady(ctx, store, name); err != nil {
+		return fmt.Errorf("namespace %s is restored, but not ready: %w", name, err)
+	}
+	_, err := fmt.Fprintf(r.App.Writer, "namespace %s: restored, ready\n", name)
+	return err
 }
 
 func (r restorer) list(ctx context.Context, nodes []*meta.NodeView) error {
+	lost, errs := askAll(ctx, nodes)
 	found := 0
-	for _, n := range nodes {
-		var lost []struct {
-			Namespace  string
-			Partitions []string
-			Restorable bool
-		}
-		if err := askNode(ctx, http.MethodGet, n, "/namespaces/lost", &lost); err != nil {
-			return err
-		}
-		for _, l := range lost {
+	for i, n := range nodes {
+		for _, l := range lost[i] {
 			found++
 			how := "can be restored from this node"
 			if !l.Restorable {
 				how = "this node doesn't remember its settings"
 			}
-			fmt.Fprintf(r.App.Writer, "namespace %s: node %d (%s) holds %s; %s\n", l.Namespace, n.ID, n.BroadcastAddr, strings.Join(l.Partitions, " "), how)
+			fmt.Fprintf(r.App.Writer, "namespace %s: node %d (%s) holds %s; %s\n", l.Name, n.ID, n.BroadcastAddr, strings.Join(l.Partitions, " "), how)
 		}
 	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
 	if found == 0 {
-		fmt.Fprintln(r.App.Writer, "no live node says that it holds data of a namespace that etcd lost; a node whose log says that etcd was wiped or restored has to be restarted first")
+		fmt.Fprintln(r.App.Writer, "no live node says that it holds data of a namespace that etcd lost; a node whose log says that etcd was wiped has to be restarted first")
 	}
 	return nil
 }
 
-// askNode calls a node's HTTP API. If into isn't nil, askNode decodes the JSON reply into it.
-func askNode(ctx context.Context, method string, n *meta.NodeView, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort))+path, nil)
+// askAll returns each node's lost namespaces, or its error.
+func askAll(ctx context.Context, nodes []*meta.NodeView) (lost [][]admin.Remembered, errs []error) {
+	lost, errs = make([][]admin.Remembered, len(nodes)), make([]error, len(nodes))
+	var group sync.WaitGroup
+	for i, n := range nodes {
+		group.Go(func() { errs[i] = askNode(ctx, http.MethodGet, n, "/namespaces/lost", nil, &lost[i]) })
+	}
+	group.Wait()
+	return lost, errs
+}
+
+// askNode calls a node's HTTP API, with the placements as the body if there are any. If into
+// isn't nil, askNode decodes the JSON reply into it.
+func askNode(ctx context.Context, method string, n *meta.NodeView, path string, placements []meta.Placement, into any) error {
+	var request bytes.Buffer
+	if len(placements) > 0 {
+		if err := json.NewEncoder(&request).Encode(placements); err != nil {
+			return err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort))+path, &request)
 	if err != nil {
 		return err
 	}
@@ -110,7 +154,7 @@ func askNode(ctx context.Context, method string, n *meta.NodeView, path string, 
 		return fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))
 	}

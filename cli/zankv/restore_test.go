@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -52,7 +53,16 @@ func run(t *testing.T, args ...string) (string, error) {
 func lostOrders(t *testing.T, store *etcdmeta.Store, id meta.NodeID) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /namespaces/lost", func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode([]map[string]any{{"namespace": "orders", "partitions": []string{"orders-0"}, "restorable": true}})
+		// The namespace stale has its only replica on another node.
+		moved := meta.Placement{Nodes: []meta.NodeID{id + 1}, RaftIDs: map[meta.NodeID]uint64{id + 1: 2}, MaxRaftID: 2}
+		_ = json.NewEncoder(w).Encode([]map[string]any{
+			{"namespace": "orders", "partitions": []string{"orders-0"}, "restorable": true},
+			{"namespace": "stale", "partitions": []string{"stale-0"}, "restorable": true, "placements": []meta.Placement{moved}},
+		})
+	})
+	mux.HandleFunc("POST /namespaces/lost/stale", func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusConflict)
+		_, _ = io.Copy(w, r.Body)
 	})
 	mux.HandleFunc("POST /namespaces/lost/orders", func(w http.ResponseWriter, r *http.Request) {
 		ns, placements := metatest.Namespace("orders", 1, 1)
@@ -90,6 +100,12 @@ func TestNamespaceRestore(t *testing.T) {
 	}
 	if _, err := run(t, append(flags, "--name", "none")...); err == nil || !strings.Contains(err.Error(), "none can't be restored") {
 		t.Errorf("a namespace that nobody lost: %v", err)
+	}
+	if _, err := run(t, append(flags, "--name", "stale")...); err == nil || !strings.Contains(err.Error(), "use --force") {
+		t.Errorf("a namespace whose node is missing: %v", err)
+	}
+	if _, err := run(t, append(flags, "--name", "stale", "--force")...); err == nil || !strings.Contains(err.Error(), `"MaxRaftID":2`) {
+		t.Errorf("with --force: %v, want the node's echo of the placements", err)
 	}
 	if out, err := run(t, append(flags, "--name", "orders")...); err != nil || out != "namespace orders: restored, ready\n" {
 		t.Errorf("restore: %q, %v", out, err)
