@@ -19,8 +19,8 @@ const (
 // Etcd is a model of etcd as package etcdmeta shows it to a process. The content is a memmeta.Store,
 // which a restore replaces. The model adds a client for each process, leases, and outages.
 //
-// A running process follows a restored etcd only when its revision has reached the one that the process
-// has seen. It never follows an etcd that was emptied. Its writes take effect in both cases. Changefeeds
+// A running process follows a restored etcd, and the revisions of its views keep growing. It never
+// follows an etcd that was emptied. Its writes take effect in both cases. Changefeeds
 // aren't part of the model.
 type Etcd struct {
 	c    *Cluster

@@ -21,6 +21,7 @@ type EtcdClient struct {
 	// Etcd.mu guards the fields below.
 	isolated    bool
 	uid         int               // of the etcd that the view is from
+	followed    *meta.View        // the store's view that Publisher shows
 	shown       *meta.DriversView // the store's view that drivers shows
 	sessions    map[meta.NodeID]*session
 	candidacies []*candidacy
@@ -74,11 +75,15 @@ func (c *EtcdClient) reach() (*memmeta.Store, error) {
 // followLocked brings the client's views up to date, unless etcd isn't the one that it has followed.
 func (c *EtcdClient) followLocked() {
 	store, seen := c.etcd.mu.store, c.View().Revision
-	if !c.reachesLocked() || store.View().Revision < seen || seen > 0 && c.uid != c.etcd.mu.uid {
+	if !c.reachesLocked() || seen > 0 && c.uid != c.etcd.mu.uid {
 		return
 	}
 	c.uid = c.etcd.mu.uid
-	c.Publish(store.View())
+	if v := store.View(); v != c.followed {
+		shown := *v
+		c.followed, shown.Revision = v, max(v.Revision, seen+1)
+		c.Publish(&shown)
+	}
 	if v := store.Drivers().View(); v != c.shown {
 		c.shown = v
 		c.drivers.Publish(meta.NewDriversView(c.drivers.View().Revision+1, v.Drivers, v.Leader, v.Records))

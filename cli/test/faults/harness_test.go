@@ -62,7 +62,7 @@ func TestWriterNoticesLossAndOldValues(t *testing.T) {
 	})
 }
 
-func TestProcessesFollowARestoredEtcdOnlyIfItsRevisionIsHigher(t *testing.T) {
+func TestProcessesFollowARestoredEtcdAndNoEmptiedOne(t *testing.T) {
 	Run(t, Options{Nodes: 1}, func(c *Cluster) {
 		backup, running := c.Etcd.Backup(), c.Etcd.Connect()
 		c.Add(nil)
@@ -76,7 +76,7 @@ func TestProcessesFollowARestoredEtcdOnlyIfItsRevisionIsHigher(t *testing.T) {
 			}
 		}
 		c.Etcd.Restore(backup, false)
-		want("restored", running, 2)
+		want("restored", running, 1)
 		want("restored and restarted", c.Etcd.Connect(), 1)
 		c.Etcd.Restore(backup, true)
 		want("restored with a higher revision", running, 1)
