@@ -14,18 +14,27 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 
 	"github.com/zankv/zankv/cluster/meta"
 )
+
+// reconnectSoon bounds the pause between two attempts to connect. gRPC's own grows to two minutes, and
+// a process would miss its lease and its election long after an outage has ended.
+func reconnectSoon() grpc.DialOption {
+	pauses := backoff.DefaultConfig
+	pauses.MaxDelay = 2 * time.Second
+	return grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: 20 * time.Second})
+}
 
 func clientConfig(o *Options) (*clientv3.Config, error) {
 	c := &clientv3.Config{
 		Endpoints:            o.Endpoints,
 		DialKeepAliveTime:    5 * time.Second,
 		DialKeepAliveTimeout: 5 * time.Second,
-		DialOptions:          []grpc.DialOption{grpc.WithNoProxy()}, // see cdc/base/direct
-		Logger:               zap.NewNop(),                          // this package logs everything that concerns operators
+		DialOptions:          []grpc.DialOption{grpc.WithNoProxy(), reconnectSoon()}, // see cdc/base/direct
+		Logger:               zap.NewNop(),                                           // this package logs everything that concerns operators
 	}
 	var err error
 	if strings.HasPrefix(o.Endpoints[0], "https://") {
