@@ -3,6 +3,7 @@ package faults
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -169,8 +170,56 @@ func TestEmptiedNodesFoundNothing(t *testing.T) {
 			n.Start()
 		}
 		c.Sleep(15 * time.Second)
-		if got, err := c.Nodes[0].Do("SET", "k", "lost"); err == nil {
-			c.T.Fatalf("an empty group answers %q", got)
+		for _, n := range c.Running() {
+			var led []any
+			if c.Must(n.Call(http.MethodGet, "/raft/stats", &led)); len(led) > 0 {
+				c.T.Errorf("%s leads an empty group: %v", n, led)
+			}
 		}
+	})
+}
+
+// TestEtcdRestoredWithAnOldDrain restores a backup with an order to drain a node. Since then the node was
+// drained, and has got a new replica. That replica stays.
+func TestEtcdRestoredWithAnOldDrain(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Nodes: 2, Partitions: 1, Replicas: 2}, func(c *Cluster) {
+		back := c.Nodes[0]
+		c.Driver.Drain(back) // no node can take the replica yet
+		backup, spare := c.Etcd.Backup(), c.Add(nil)
+		etcdReplace(c, back, spare)
+		c.Driver.Command(http.MethodPost, drainPath(back)+"&restore=true")
+		etcdReplace(c, spare, back)
+		want := c.Etcd.Placement(0).RaftIDs
+		c.Driver.Stop()
+		c.Etcd.Restore(backup, true)
+		c.Driver.Start()
+		c.Driver.SetReplicas(2) // returns when the driver is elected
+		c.Sleep(30 * time.Second)
+		if got := c.Etcd.Placement(0).RaftIDs; !maps.Equal(got, want) {
+			c.T.Errorf("the replicas are %v, want %v", got, want)
+		}
+		c.Green()
+	})
+}
+
+// TestFounderDownAtCreation creates a namespace on two nodes, one of which has just died. The partition
+// gets its leader when that node is back.
+func TestFounderDownAtCreation(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Nodes: 2, Partitions: 1, Replicas: 2, NoDriver: true}, func(c *Cluster) {
+		c.Nodes[1].Kill()
+		ns := meta.DefaultNamespace()
+		ns.Name, ns.Partitions, ns.Replicas = "later", 1, 2
+		_, err := admin.CreateNamespace(c.T.Context(), c.Etcd.Store(), admin.CreateOptions{Namespace: ns, Wait: time.Second})
+		c.Must(err)
+		c.Nodes[0].Restart()
+		c.Nodes[1].Start()
+		c.Await("a leader", func() error {
+			if c.Etcd.Store().View().LeaderNode(meta.PartitionID{Namespace: "later"}) == nil {
+				return errors.New("none is announced")
+			}
+			return nil
+		})
 	})
 }
