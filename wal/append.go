@@ -2,7 +2,6 @@ package wal
 
 import (
 	"fmt"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/raft/v3"
@@ -32,7 +31,7 @@ type Update struct {
 
 // writer writes frames. mu guards all its fields.
 type writer struct {
-	mu     sync.Mutex
+	mu     ioLock
 	l      *Log
 	life   uint64
 	first  bool   // the next frame is the first of this life

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io"
 	"path/filepath"
-	"sync"
 )
 
 // The bound is a small file outside the log's folder. It records how much of the log is durable at
@@ -46,7 +45,7 @@ type bound struct {
 	name string
 	f    File // nil if the log has no bound
 	mu   struct {
-		sync.Mutex
+		ioLock
 		boundValue
 		released uint64 // oldest as it is on the disk
 		buf      [boundSize]byte

@@ -29,8 +29,8 @@
 //
 // # Concurrency
 //
-// One lock serializes Append, Rewrite, RemoveGroup and Close. Group's methods may be called at any
-// time from any goroutine. They lock the memory of one group for a short time, and no file is read
+// One lock serializes Append, Rewrite, Reclaim, RemoveGroup and Close. Group's methods may be called at
+// any time from any goroutine. They lock the memory of one group for a short time, and no file is read
 // or written under that lock. The Log owns one goroutine, which prepares the next segment and
 // recycles retired ones. The order in which locks nest is written at Log.
 //

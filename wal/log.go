@@ -36,7 +36,7 @@ type Options struct {
 	IndexBytes int64
 	// MaxDiskBytes is the disk cap that GroupStats.CapIndex and Stats.OverCap refer to; 0 means
 	// none. The log itself drops nothing to stay below it: the caller decides on retention and
-	// truncates.
+	// truncates. Log.SetMaxDiskBytes changes it later.
 	MaxDiskBytes int64
 	// RecycleSegments is the number of retired segment files kept for reuse: 2 by default, none if
 	// negative.
@@ -83,6 +83,7 @@ type Log struct {
 	keeper  keeper
 	index   indexBudget
 	cached  atomic.Int64
+	diskCap atomic.Int64  // Options.MaxDiskBytes, or what has replaced it
 	synced  atomic.Uint64 // last frame known durable
 	opened  uint64        // last frame that Open found
 	started bool
@@ -111,6 +112,7 @@ func Open(o Options) (*Log, error) {
 	}
 	l := &Log{opts: o}
 	l.groups.m = make(map[uint64]*Group)
+	l.diskCap.Store(o.MaxDiskBytes)
 	l.index.max, l.index.min = o.IndexBytes, minMarkDistance
 	l.index.dist.Store(minMarkDistance)
 	l.keeper = keeper{

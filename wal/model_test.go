@@ -169,6 +169,8 @@ func (r *modelRun) step() error {
 		return r.append()
 	case n < 88:
 		return r.truncate()
+	case n < 90:
+		return r.reclaim()
 	case n < 95:
 		return r.rewrite()
 	case n < 97:
@@ -259,6 +261,18 @@ func (r *modelRun) rewrite() error {
 	if r.l.Stats().Frames > before {
 		r.written(m, true)
 	}
+	return nil
+}
+
+// reclaim puts all but the active segment over the cap. Like a rewrite, it changes no content.
+func (r *modelRun) reclaim() error {
+	m := r.now().apply(nil)
+	r.doing = m
+	r.l.SetMaxDiskBytes(1)
+	if err := r.l.Reclaim(); err != nil {
+		return err
+	}
+	r.written(m, true)
 	return nil
 }
 

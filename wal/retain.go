@@ -130,7 +130,7 @@ func (g *Group) Tail(index uint64) Tail {
 		}
 	}
 	g.mu.RUnlock()
-	if g.log.opts.MaxDiskBytes > 0 {
+	if g.log.diskCap.Load() > 0 {
 		t.DiskLeft = max(g.log.diskLeft(from), 0)
 	}
 	return t
@@ -139,7 +139,7 @@ func (g *Group) Tail(index uint64) Tail {
 // diskLeft returns by how much the log may grow before the disk cap takes the segment from. nil
 // stands for the segment after the active one.
 func (l *Log) diskLeft(from *segment) int64 {
-	left := l.opts.MaxDiskBytes
+	left := l.diskCap.Load()
 	for _, s := range l.segs.snapshot() {
 		if from != nil && s.id >= from.id {
 			left -= max(l.opts.SegmentBytes, s.written.Load())

@@ -65,8 +65,8 @@ func (l *Log) Stats() Stats {
 		IndexBytes: l.index.count.Load() * markBytes, Frames: c.frames.Load(), Entries: c.entries.Load(), Bytes: c.bytes.Load(),
 		Syncs: c.syncs.Load(), SyncTime: time.Duration(c.syncNanos.Load()),
 	}
-	if l.opts.MaxDiskBytes > 0 {
-		s.OverCap = max(0, s.DiskBytes-l.opts.MaxDiskBytes)
+	if most := l.diskCap.Load(); most > 0 {
+		s.OverCap = max(0, s.DiskBytes-most)
 	}
 	for i := range c.buckets {
 		s.SyncBuckets[i] = c.buckets[i].Load()
@@ -104,11 +104,12 @@ func (k *keeper) bytes() (n int64) {
 // capSegment returns the id of the newest segment that has to go to bring the log below its disk
 // cap, 0 if it is below. The active segment never has to go.
 func (l *Log) capSegment() (id uint64) {
-	if l.opts.MaxDiskBytes <= 0 {
+	most := l.diskCap.Load()
+	if most <= 0 {
 		return 0
 	}
 	live := l.segs.snapshot()
-	over := l.diskBytes(live) - l.opts.MaxDiskBytes
+	over := l.diskBytes(live) - most
 	for i := 0; i < len(live)-1 && over > 0; i++ {
 		id = live[i].id
 		over -= max(l.opts.SegmentBytes, live[i].written.Load())
