@@ -10,6 +10,7 @@ import (
 // A large write, or a slow disk, may occupy the log for longer than an election timeout. If the
 // loop did nothing meanwhile, its groups' leaders would fall silent, and its followers wouldn't
 // answer: leaderships would change although every node works. So heartbeats go on beside the log.
+// hung.go says what happens if the write doesn't end.
 //
 // Raft itself stands still until the log is written. The loop sends the heartbeats of the terms
 // that it leads, and answers those of the leaders that it follows. These messages promise nothing
@@ -33,9 +34,11 @@ import (
 // write appends updates to the log. Meanwhile heartbeats and commits go on.
 func (n *Node) write(updates []wal.Update) error {
 	n.writes++
+	n.disks.beginWrite(n.writes, updates)
+	defer n.disks.writing.Store(0)
 	done := make(chan error, 1)
 	go func() { done <- n.opts.Log.Append(updates) }()
-	for seen := 0; ; {
+	for seen, ticks := 0, 0; ; {
 		select {
 		case err := <-done:
 			return err
@@ -43,6 +46,8 @@ func (n *Node) write(updates []wal.Update) error {
 			seen = n.commitBeside(seen)
 		case <-n.ticker:
 			n.ticked = true // raft counts it in the next round
+			ticks++
+			n.tellBeside(ticks)
 			n.beat()
 			n.answerBeats()
 			n.flush()
@@ -64,12 +69,12 @@ func (n *Node) announceBeside() {
 	}
 }
 
-// beat sends a heartbeat for each group that is led here.
+// beat sends a heartbeat for each group that is led here, unless it gives way.
 func (n *Node) beat() {
 	n.groups.RLock()
 	defer n.groups.RUnlock()
 	for _, g := range n.groups.byID {
-		if !g.known.Leading || g.members.alone || g.held != nil {
+		if !g.known.Leading || g.members.alone || g.held != nil || g.givesWay() {
 			continue
 		}
 		for id, node := range g.cfg.Nodes {
@@ -89,14 +94,15 @@ func (n *Node) answerBeats() {
 	n.inbox.Lock()
 	defer n.inbox.Unlock()
 	var undecided map[*Group]bool // groups with a message that raft has to decide first
-	for i := range n.inbox.msgs {
-		g, m := n.inbox.msgs[i].group, &n.inbox.msgs[i].msg
+	look := func(in *inbound) {
+		g, m := in.group, &in.msg
 		switch m.Type {
 		case raftpb.MsgApp, raftpb.MsgAppResp:
 		case raftpb.MsgHeartbeatResp:
 			g.noteAnswer(m)
 		case raftpb.MsgHeartbeat:
-			if !undecided[g] && g.follows(m) {
+			if !in.beside && !undecided[g] && g.follows(m) {
+				in.beside = true
 				g.answerBeat(m)
 			}
 		default:
@@ -105,6 +111,12 @@ func (n *Node) answerBeats() {
 			}
 			undecided[g] = true
 		}
+	}
+	for i := range n.inbox.msgs {
+		look(&n.inbox.msgs[i])
+	}
+	for _, in := range n.inbox.latest {
+		look(in)
 	}
 }
 

@@ -85,6 +85,8 @@ type inbound struct {
 	from  transport.NodeID // 0 for a snapshot
 	msg   raftpb.Message
 	dir   string // folder of the snapshot's files
+	// beside says that the heartbeat was answered while the log was written.
+	beside bool
 }
 
 type task struct {
@@ -119,6 +121,7 @@ type Node struct {
 	stopped chan struct{}
 	tasks   sync.WaitGroup
 	unfit   atomic.Uint32 // an Unfit
+	disks   disks
 
 	groups struct {
 		sync.RWMutex
@@ -130,6 +133,10 @@ type Node struct {
 		sync.Mutex
 		arrivals
 		err error
+		// since is when the first of the messages came, or 0. latest has those that came when it was
+		// overdue (hung.go).
+		since  int64
+		latest map[sender]*inbound
 	}
 
 	// Only the loop uses the fields below.
@@ -149,6 +156,7 @@ type Node struct {
 	extentUpdates []wal.Update
 	windows       map[transport.NodeID]*window
 	toldUnfit     Unfit // the reasons that the other nodes were told last
+	toldStrained  bool
 }
 
 // New returns a Node. It does nothing before Run.
@@ -274,11 +282,23 @@ func (n *Node) Deliver(from transport.NodeID, msgs []transport.Message) {
 	defer n.groups.RUnlock()
 	n.inbox.Lock()
 	defer n.inbox.Unlock()
+	now := n.clock.now()
+	overdue := n.overdueLocked(now)
+	if n.inbox.since == 0 {
+		n.inbox.since = now
+	}
 	for i := range msgs {
 		if msgs[i].Group == extentGroup {
 			m := msgs[i].Message
-			n.inbox.tasks = append(n.inbox.tasks, task{do: func() { n.handleExtent(from, &m) }})
-		} else if g := n.groups.byID[msgs[i].Group]; g != nil {
+			if m.Type == raftpb.MsgHeartbeat {
+				n.disks.note(from, m.Context, now)
+			}
+			if !overdue {
+				n.inbox.tasks = append(n.inbox.tasks, task{do: func() { n.handleExtent(from, &m) }})
+			}
+		} else if g := n.groups.byID[msgs[i].Group]; g != nil && overdue {
+			n.keepLatestLocked(&inbound{group: g, from: from, msg: msgs[i].Message})
+		} else if g != nil {
 			n.inbox.msgs = append(n.inbox.msgs, inbound{group: g, from: from, msg: msgs[i].Message})
 			if msgs[i].Type == raftpb.MsgAppResp {
 				signal(n.acked)
@@ -438,6 +458,7 @@ func (n *Node) include(g *Group) {
 
 func (n *Node) takeInbox() error {
 	n.inbox.Lock()
+	n.endOverdueLocked()
 	work, err := n.inbox.arrivals, n.inbox.err
 	n.inbox.arrivals = n.spare
 	n.inbox.Unlock()

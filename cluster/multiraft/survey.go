@@ -42,8 +42,11 @@ type FollowerState struct {
 }
 
 // Survey returns the state of all groups, taken in one round of the loop. It returns an error if
-// ctx ends first or the node has stopped.
+// ctx ends first, or if the node has stopped or is stuck.
 func (n *Node) Survey(ctx context.Context) ([]GroupState, error) {
+	if n.Stuck() {
+		return nil, ErrStuck
+	}
 	done := make(chan []GroupState, 1)
 	n.do(nil, func() {
 		n.groups.RLock()

@@ -111,6 +111,9 @@ func (g *Group) maybeResign() bool {
 		last.term == g.known.Term && n.ticks-last.tick < resignAgain*n.opts.ElectionTicks {
 		return false
 	}
+	if n.Unfit()&UnfitDisk != 0 && !g.replaceable() { // the election would need this disk (hung.go)
+		return false
+	}
 	next := g.successor(raft.None)
 	if next == raft.None || g.mayLead(next) != nil {
 		return false
@@ -136,14 +139,19 @@ func (n *Node) resign() {
 	}
 }
 
-// extentContext returns the context of an extent: the sender's Space and Unfit in a byte each, or
-// nothing if both are 0. Older releases send and read fewer bytes.
-func extentContext(s Space, u Unfit) []byte {
-	if s == SpaceEnough && u == 0 {
+// extentContext returns the context of an extent: the sender's Space, its Unfit and whether its disk is
+// strained, in a byte each. Zeros at the end may be missing. Older releases send and read fewer bytes.
+func extentContext(s Space, u Unfit, strained bool) []byte {
+	switch {
+	case strained:
+		return []byte{byte(s), byte(u), 1}
+	case s == SpaceEnough && u == 0:
 		return nil
 	}
 	return []byte{byte(s), byte(u)}
 }
+
+func strainedIn(context []byte) bool { return len(context) > 2 && context[2] != 0 }
 
 func unfitIn(context []byte) Unfit {
 	if len(context) < 2 {

@@ -34,7 +34,7 @@ import (
 //	Commit   last durable frame        -
 //	Reject   the sender knows that     the log lost frames
 //	         its log lost frames
-//	Context  its Space and Unfit       -
+//	Context  see extentContext         -
 const extentGroup = math.MaxUint64
 
 // patience is the number of election timeouts to wait for a node that doesn't answer.
@@ -94,10 +94,9 @@ func extentGroupOf(node transport.NodeID) uint64 { return extentGroup - uint64(n
 // them.
 func (n *Node) sendExtents() {
 	due := n.ticks%n.opts.ElectionTicks == 0
-	told := n.toldUnfit
-	n.toldUnfit = n.Unfit()
+	changed := n.fitnessChanged()
 	for node, w := range n.others {
-		if w.groups > 0 && (!w.confirmed || due || told != n.toldUnfit) {
+		if w.groups > 0 && (!w.confirmed || due || changed) {
 			n.sendExtent(node)
 		}
 		if due && w.saved != w.synced {
@@ -107,11 +106,19 @@ func (n *Node) sendExtents() {
 	}
 }
 
+// fitnessChanged reports whether the other nodes have yet to hear that this node has become unfit or
+// strained, or the opposite. The caller tells them.
+func (n *Node) fitnessChanged() bool {
+	unfit, strained := n.toldUnfit, n.toldStrained
+	n.toldUnfit, n.toldStrained = n.Unfit(), n.disks.strained.Load()
+	return unfit != n.toldUnfit || strained != n.toldStrained
+}
+
 func (n *Node) sendExtent(to transport.NodeID) {
 	e := n.opts.Log.Extent()
 	n.queue(to, transport.Message{Group: extentGroup, Message: raftpb.Message{
 		Type: raftpb.MsgHeartbeat, LogTerm: e.Life, Index: e.Opened, Commit: e.Synced, Reject: n.lost,
-		Context: extentContext(n.opts.Space(), n.Unfit()),
+		Context: extentContext(n.opts.Space(), n.Unfit(), n.disks.strained.Load()),
 	}})
 }
 
