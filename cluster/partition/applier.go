@@ -56,6 +56,7 @@ type applier struct {
 	needed         chan struct{}
 	readers        stateReaders
 	demand         demand
+	calls          storeCalls
 	done           chan struct{} // closed when nothing more will be applied
 }
 
@@ -167,7 +168,7 @@ func (a *applier) commit(written func()) error {
 	a.tellChanges()
 	a.readable.Store(a.store.State().Applied.Index + uint64(a.apply.Count()))
 	began := time.Now()
-	if err := a.apply.Commit(); err != nil {
+	if err := a.write(); err != nil {
 		return fmt.Errorf("partition %s: %w", a.name, err)
 	}
 	a.activity.stored.Record(&a.activity.pending, time.Since(began))
@@ -280,6 +281,9 @@ func (a *applier) close() error {
 
 // flush makes applied state durable. The caller holds the state lock.
 func (a *applier) flush() error {
+	a.calls.flushing.Add(1)
+	defer a.calls.flushing.Add(-1)
+	defer a.calls.flushes.Add(1)
 	state := a.store.State()
 	if _, err := a.store.Flush(); err != nil {
 		return fmt.Errorf("partition %s: flush: %w", a.name, err)

@@ -44,6 +44,7 @@ type mailbox struct {
 	requests int // unanswered requests, without those of blocked lanes
 	limit    int
 	closed   bool // no lane is accepted
+	refusal  refusal
 	wake     chan struct{}
 }
 
@@ -58,13 +59,18 @@ func (m *mailbox) poke() {
 	}
 }
 
-// addLane queues a lane. It refuses the lane if too many requests wait already or the replica is
-// closed.
-func (m *mailbox) addLane(l *lane) (added, closed bool) {
+// addLane queues a lane. If it doesn't, problem is the error for the lane's requests, or "" if they
+// should go elsewhere.
+func (m *mailbox) addLane(l *lane) (added bool, problem string) {
 	m.Lock()
-	added = !m.closed && m.requests+len(l.reqs) <= m.limit
-	closed = m.closed
-	if added {
+	switch {
+	case m.closed || m.refusal == refuseReplaced:
+	case m.refusal == refuseStuck:
+		problem = hungText
+	case m.requests+len(l.reqs) > m.limit:
+		problem = busyText
+	default:
+		added = true
 		m.lanes = append(m.lanes, l)
 		m.requests += len(l.reqs)
 	}
@@ -72,7 +78,7 @@ func (m *mailbox) addLane(l *lane) (added, closed bool) {
 	if added {
 		m.poke()
 	}
-	return added, closed
+	return added, problem
 }
 
 // close returns the lanes that are still queued, and makes addLane refuse all later ones.

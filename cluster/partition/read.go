@@ -124,16 +124,16 @@ func (a *applier) untilReplaced(spill func([]byte) error) func([]byte) error {
 // submit is Submit without the bound for large writes.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
 	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
-	added, closed := r.box.addLane(l)
+	added, problem := r.box.addLane(l)
 	if added {
 		return
 	}
-	if closed {
+	if problem == "" {
 		l.fail(0)
 		done()
 		return
 	}
-	refuseLane(reqs, busyText)
+	refuseLane(reqs, problem)
 	done()
 }
 

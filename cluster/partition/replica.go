@@ -189,6 +189,7 @@ type Replica struct {
 
 	stop      chan struct{}
 	snapshots snapshots
+	hang      hang
 
 	// Any goroutine may use the following fields without a lock.
 	published atomic.Pointer[multiraft.Leadership]
@@ -207,6 +208,7 @@ type Replica struct {
 	lead       leader
 	expirer    expirer
 	retainer   retainer
+	arrived    []*lane   // this round's lanes, until they are evaluated
 	armed      time.Time // deadline to which the timer of blocked commands is set
 }
 
@@ -427,6 +429,7 @@ func (r *Replica) run() {
 
 // handle processes one round of arrivals.
 func (r *Replica) handle(work *arrivals, tick bool) error {
+	r.arrived = work.lanes
 	for _, a := range work.assigned {
 		r.flights.assign(a)
 	}
@@ -452,7 +455,8 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 		f()
 	}
 	r.lead.endOverdue()
-	r.lead.evaluateLanes(work.lanes)
+	r.lead.evaluateLanes(r.arrived)
+	r.arrived = nil
 	r.lead.unblockAll(work.unblocks)
 	if tick {
 		if err := r.tick(); err != nil {
