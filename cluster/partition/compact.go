@@ -90,6 +90,25 @@ func (a *applier) Compact(ctx context.Context, rows engine.Range) error {
 	}
 }
 
+// HoldsLess reports whether the keys and values of all rows that can be read take less than limit bytes.
+// It reads at most that much.
+func (a *applier) HoldsLess(limit uint64) (less bool, err error) {
+	err = a.read(func(*store.Store) error {
+		rows, err := a.state.engine.NewIterator(nil, nil)
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+		size := uint64(0)
+		for rows.First(); rows.Valid() && size < limit && !a.replacing.Load(); rows.Next() {
+			size += uint64(len(rows.Key()) + len(rows.Value()))
+		}
+		less = !rows.Valid() && size < limit
+		return rows.Err()
+	})
+	return less && err == nil, err
+}
+
 func (a *applier) withCompacter(f func(engine.Compacter) error) error {
 	return a.read(func(*store.Store) error {
 		if c, ok := a.state.engine.(engine.Compacter); ok {

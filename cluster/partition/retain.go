@@ -1,8 +1,10 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -70,13 +72,24 @@ type retainer struct {
 // retain truncates entries that nobody needs, and flushes the store when the log waits for that.
 func (rt *retainer) retain(now time.Time) error {
 	stats := rt.log.Stats()
-	if rt.applier.unflushed > flushBytes || rt.applier.compaction.flushDue || stats.CapIndex > rt.applier.flushed.Load() {
+	capMark, err := rt.markFrom(stats.CapIndex)
+	if err != nil {
+		return fmt.Errorf("partition %s: chain mark from %d: %w", rt.name, stats.CapIndex, err)
+	}
+	capWaits := stats.CapIndex > 0 && capMark == 0 && !rt.applier.flushing.Load()
+	if capWaits {
+		rt.applier.apply.Mark()
+		if err := rt.applier.write(); err != nil {
+			return fmt.Errorf("partition %s: %w", rt.name, err)
+		}
+	}
+	if rt.applier.unflushed > flushBytes || rt.applier.compaction.flushDue || capWaits {
 		rt.applier.flushSoon()
 	}
-	if now.Sub(rt.lastRetain) < retainEvery {
+	if now.Sub(rt.lastRetain) < retainEvery && capMark == 0 {
 		return nil
 	}
-	rt.lastRetain = now
+	rt.lastRetain, stats.CapIndex = now, max(stats.CapIndex, capMark)
 	index, err := rt.retainIndex(now, stats)
 	if err != nil || index < stats.First {
 		return err
@@ -102,7 +115,7 @@ func (rt *retainer) tellLost(furthest uint64) error {
 	for _, c := range all {
 		if c.Position.Index >= furthest && c.Position.Index < base.Index {
 			rt.opts.Logger.Warn("a consumer lost its place in the log: it has to read a snapshot; raise wal_consumer_bytes, wal_consumer_seconds or "+
-				"wal_max_disk_bytes, or remove the consumer if it is gone",
+				"wal_max_disk_bytes, make room on the disk, or remove the consumer if it is gone",
 				"partition", rt.name, "consumer", c.ID, "position", c.Position.String(), "oldest", base.String(), "leading", rt.servingNow())
 		}
 	}
@@ -123,10 +136,35 @@ func (rt *retainer) retainIndex(now time.Time, stats wal.GroupStats) (uint64, er
 		Now: now, Applied: rt.applier.store.State().Applied.Index, Flushed: rt.applier.flushed.Load(),
 		Positions: positions, Stats: stats, Outline: rt.log.Outline(outlinePoints),
 	})
-	if pinned := rt.snapshots.pinned(); pinned > 0 {
+	// On a full disk, the follower that gets a snapshot may need another one.
+	if pinned := rt.snapshots.pinned(); pinned > 0 && (stats.CapIndex <= pinned || rt.opts.DiskFull() == "") {
 		index = min(index, pinned)
 	}
 	return min(index, rt.group.Reported()), nil
+}
+
+// A truncation ends at a chain mark. The last one before the cap's index would leave some entries in the
+// segments that have to go, and one entry keeps a whole segment. So the cap truncates to the next mark.
+
+// markFrom returns the index of the first chain mark at or after index that is flushed, or 0. If there is
+// none and the store is flushed, it returns the applied index, which truncate marks.
+func (rt *retainer) markFrom(index uint64) (found uint64, err error) {
+	flushed := rt.applier.flushed.Load()
+	if index == 0 || flushed < index {
+		return 0, nil
+	}
+	if flushed == rt.applier.store.State().Applied.Index {
+		found = flushed
+	}
+	sort.Search(int(flushed-index+1), func(i int) bool {
+		mark, ok, markErr := rt.applier.store.MarkAtOrBefore(index + uint64(i))
+		err = cmp.Or(err, markErr)
+		if ok = ok && mark.Index >= index; ok {
+			found = mark.Index
+		}
+		return ok
+	})
+	return found, err
 }
 
 // heldPositions returns the indexes that consumers hold. A consumer that has lost its position
@@ -156,7 +194,7 @@ func (rt *retainer) heldPositions() (positions []uint64, err error) {
 func (rt *retainer) truncate(index uint64) error {
 	if index == rt.applier.store.State().Applied.Index {
 		rt.applier.apply.Mark()
-		if err := rt.applier.apply.Commit(); err != nil {
+		if err := rt.applier.write(); err != nil {
 			return fmt.Errorf("partition %s: %w", rt.name, err)
 		}
 	}
@@ -173,7 +211,7 @@ func (rt *retainer) truncate(index uint64) error {
 	if err := rt.applier.apply.TrimMarks(mark.Index); err != nil {
 		return fmt.Errorf("partition %s: %w", rt.name, err)
 	}
-	return rt.applier.apply.Commit()
+	return rt.applier.write()
 }
 
 // flushSoon starts a flush of the store on another goroutine, one at a time.

@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -160,9 +161,27 @@ func (o *Optimizer) compactDeleted(ctx context.Context, name string, ranges []ke
 		if piece.Bytes < leastBytes {
 			continue
 		}
-		if err := o.compact(ctx, r, piece.Range); err != nil {
+		if err := o.compact(ctx, r, piece.Range); errors.Is(err, errNoRoom) {
+			return o.compactSmall(ctx, r, err)
+		} else if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// compactSmall compacts a whole store at once if the rows that are left fit on the disk, however large
+// its files are. Otherwise it returns noRoom.
+func (o *Optimizer) compactSmall(ctx context.Context, r *partition.Replica, noRoom error) error {
+	return o.inTurn(ctx, func() error {
+		if fits, err := r.HoldsLess(o.opts.Room()); !fits {
+			return cmp.Or(err, noRoom)
+		}
+		for _, rows := range store.AllRows() {
+			if err := r.Compact(ctx, rows); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
