@@ -35,6 +35,7 @@ type conn struct {
 	until     time.Time            // when the client of a closing server must have sent its command
 	killed    atomic.Bool          // CLIENT KILL
 	blocked   atomic.Pointer[wait] // the wait for which the connection counts as blocked, or nil
+	hung      hungRound            // Server.sweep owns it
 }
 
 func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {

@@ -56,6 +56,8 @@ type Options struct {
 	// Version is ZanKV's own version, reported by INFO.
 	Version string
 	Logger  *slog.Logger
+	// DiskHangs reports whether the node's disk has hung for a while (never). It must not block.
+	DiskHangs func() bool
 
 	// MaxClients is the number of connections over all ports (10000). Further ones get an error and
 	// are closed.

@@ -222,11 +222,14 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) sweep(tick int64) {
 	idle := s.settings.idleTimeout.Load() / int64(tickEvery)
 	stuck := max(int64(s.opt.OutputTimeout/tickEvery), 1)
+	hangs := s.opt.DiskHangs != nil && s.opt.DiskHangs()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.mu.conns {
 		since := c.out.writing.Load()
 		switch {
+		case hangs && c.waitsForDisk(tick):
+			c.nc.Close()
 		case (c.subs.any() || c.tracking.broadcasts() || c.copying.Load()) && c.excluded():
 			c.nc.Close()
 		case since > 0 && tick-since > stuck:
