@@ -57,6 +57,8 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, p.Clock.conditions(p)...)
 	all = append(all, staleMetadata(p)...)
 	all = append(all, p.Disk.conditions(p)...)
+	all = append(all, p.Pace.conditions(p)...)
+	all = append(all, retentionCut(p)...)
 	return append(all, p.Etcd.conditions()...)
 }
 
@@ -145,7 +147,7 @@ func (d *Disk) conditions(p *Picture) []Finding {
 		return nil
 	}
 	f := Finding{Node: p.Node, Reason: fmt.Sprintf("%s of %s are free on the disk of %s, folder %s", size(d.Free), size(d.Size), p.node(p.Node), d.Folder),
-		Action: "make room or enlarge the disk: what the log keeps is bounded by wal_max_disk_bytes and wal_consumer_bytes"}
+		Action: "make room, enlarge the disk or delete keys. The log gives up its space by itself before writes are refused"}
 	switch {
 	case d.Free < d.Full():
 		f.Code, f.Severity = DiskFull, Critical

@@ -28,6 +28,9 @@ type Picture struct {
 	Disk            Disk
 	Etcd            Etcd
 	Clock           Clock
+	Pace            Pace
+	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
+	LogCutTo uint64
 }
 
 // node returns a node's name for people, who know it by its address.

@@ -165,13 +165,38 @@ groups:
           summary: "Node {{ $labels.node }} has stopped taking part in its partitions"
           action: "Mostly a disk that doesn't answer: dmesg and iostat -x on that machine. The other nodes take over what it led. Restart it when its disk is well."
 
+      - alert: ZanKVDiskHung
+        expr: max by (node) (zankv_health_finding{code="disk-hung"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of node {{ $labels.node }} doesn't answer"
+          action: "Other nodes take over where they have a majority. Look at dmesg and iostat -x on that machine. The node catches up by itself when the disk answers."
+
+      - alert: ZanKVDiskSlow
+        expr: max by (node) (zankv_health_finding{code="disk-slow"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of node {{ $labels.node }} stalls again and again"
+          action: "The node avoids leading. Compare zankv_wal_sync_seconds of the nodes, and give data_dir a faster disk or one of its own."
+
+      - alert: ZanKVRetentionCut
+        expr: max by (node) (zankv_health_finding{code="retention-cut"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The log of node {{ $labels.node }} drops entries for lack of space"
+          action: "Consumers may lose their place. Make room or enlarge the disk, or lower wal_max_disk_bytes."
+
       - alert: ZanKVDiskFull
         expr: max by (node) (zankv_health_finding{code="disk-full"}) > 0
         labels:
           severity: critical
         annotations:
           summary: "The disk of node {{ $labels.node }} is full"
-          action: "Clients can read and delete on this node, but not write, and the others fill up as fast. Enlarge the disk or remove what isn't ZanKV's; never delete files in data_dir. A lower wal_max_disk_bytes frees log after a restart."
+          action: "Clients can read and delete on this node, but not write, and the others fill up as fast. Enlarge the disk or remove what isn't ZanKV's; never delete files in data_dir."
 
       - alert: ZanKVDiskLow
         expr: max by (node) (zankv_health_finding{code="disk-low"}) > 0
