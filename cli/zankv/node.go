@@ -28,7 +28,7 @@ import (
 )
 
 func logger(level slog.Leveler) *slog.Logger {
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	return slog.New(slog.NewTextHandler(&patientWriter{to: os.Stderr}, &slog.HandlerOptions{Level: level}))
 }
 
 // logLevel returns the level of --log-level, or else the configured one.
@@ -121,7 +121,7 @@ func runNode(c *cli.Context) (err error) {
 	node, err := datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared, conf),
-		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes),
+		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes), ProbeDisk: true,
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: time.Duration(conf.WALRetainSeconds) * time.Second, Bytes: conf.WALRetainBytes,

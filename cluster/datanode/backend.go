@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -44,7 +45,7 @@ func (b backend) Executor(c *resp.Namespace, number int) resp.Executor {
 			return nil
 		}
 	}
-	if r := ns.replica(number); r != nil {
+	if r := ns.replica(number); r != nil && b.n.replacement(ns, number) == 0 {
 		return r
 	}
 	return nil
@@ -59,6 +60,11 @@ func (b backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 		return resp.Node{}, false
 	}
 	leader := b.n.table.leaderOf(c.Name, number, &ns.Partitions[number])
+	if b.n.pace.hung() {
+		if here := b.n.table.lookup(c.Name); here != nil && number < len(here.replicas) {
+			leader = cmp.Or(b.n.replacement(here, number), leader)
+		}
+	}
 	return b.node(view, leader, c.Name)
 }
 

@@ -126,7 +126,7 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
 func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
-	if r := s.n.table.replica(namespace, number); r != nil && r.Leading() {
+	if r := s.n.table.replica(namespace, number); r != nil && r.Leading() && !s.n.pace.hung() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err
@@ -236,7 +236,7 @@ func (s *nearStream) near(ctx context.Context) (*changefeed.Item, error) {
 // bookmark returns the replica's position. It returns nil while the replica knows no leader,
 // because other replicas may be further.
 func (s *nearStream) bookmark() *feed.Item {
-	if s.replica.Leadership().Leader == 0 {
+	if !(source{s.replica, s.source.n}).Led() {
 		return nil
 	}
 	s.led = time.Now()

@@ -29,7 +29,7 @@ func (d directory) Source(namespace string, number uint32) (feed.Source, error) 
 		return nil, deletedFeed(&ns.meta)
 	}
 	r := ns.replica(int(number))
-	if r == nil {
+	if r == nil || d.n.replacement(ns, int(number)) != 0 {
 		return nil, feed.ErrNotHere
 	}
 	return source{r, d.n}, nil
@@ -81,8 +81,8 @@ type source struct {
 // ClusterID implements feed.Source.
 func (s source) ClusterID() string { return s.n.opts.ClusterID }
 
-// Led implements feed.LedSource.
-func (s source) Led() bool { return s.Leadership().Leader != 0 }
+// Led implements feed.LedSource. While the disk hangs, the replica may miss entries and elections.
+func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.n.pace.hung() }
 
 // State implements feed.Source.
 func (s source) State() (feed.State, error) {

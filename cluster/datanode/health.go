@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/zankv/zankv/cluster/health"
@@ -132,11 +131,12 @@ func (n *Node) health() *health.Report {
 		return n.monitor.last.Load().report
 	case <-timeout.C:
 	}
-	if time.Since(s.picture.Now) < outdated*n.raft.ElectionTimeout() {
+	pace := n.pace.now() // the check may wait for the disk itself
+	if time.Since(s.picture.Now) < outdated*n.raft.ElectionTimeout() && (pace.Hung == "" || s.picture.Pace.Hung != "") {
 		return s.report
 	}
 	var w health.Watch
-	return w.Judge(&health.Picture{Node: uint64(n.id), Now: time.Now(), Stalled: true})
+	return w.Judge(&health.Picture{Node: uint64(n.id), Now: time.Now(), Stalled: true, Pace: pace})
 }
 
 // healthy answers GET /health: 200 if the node can serve clients, else 503.
@@ -163,6 +163,7 @@ func (n *Node) ping(w http.ResponseWriter, _ *http.Request) {
 // look makes a new picture of the node.
 func (n *Node) look(ctx context.Context) *health.Picture {
 	p := &health.Picture{Node: uint64(n.id), Now: time.Now(), Election: n.raft.ElectionTimeout(), Disk: n.disk(), Etcd: *n.monitor.etcd.Load()}
+	p.Pace, p.LogCutTo = n.pace.now(), n.logCap.cutTo()
 	select {
 	case <-n.placed:
 	default:
@@ -190,7 +191,7 @@ func (n *Node) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) 
 	for i := range groups {
 		byID[groups[i].Group] = &groups[i]
 	}
-	if p.Now.Sub(m.storeAt) >= lookStoresEvery*p.Election {
+	if p.Now.Sub(m.storeAt) >= lookStoresEvery*p.Election && p.Pace.Hung == "" { // a store may not answer
 		m.storeAt, m.stores = p.Now, n.lookAtStores()
 	}
 	ends := make(map[string]uint64, len(groups))
@@ -285,14 +286,4 @@ func lookAtCluster(p *health.Picture, view *meta.View) {
 func (n *Node) hasRoom() bool {
 	d := n.disk()
 	return d.Free > 2*d.Full()
-}
-
-// disk returns the state of the data folder's file system; zero if it can't be read.
-func (n *Node) disk() health.Disk {
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(n.opts.DataDir, &s); err != nil {
-		return health.Disk{}
-	}
-	unit := uint64(s.Bsize)
-	return health.Disk{Folder: n.opts.DataDir, Free: s.Bavail * unit, Size: s.Blocks * unit, Reserve: uint64(n.opts.DiskReserveBytes)}
 }

@@ -47,7 +47,7 @@ func (n *Node) unpin() error {
 			if err := r.Flush(); err != nil {
 				return err
 			}
-			r.Release(pin.Behind >= n.opts.LogDiskBytes/farShare)
+			r.Release(pin.Behind >= n.logCap.bytes.Load()/farShare)
 		}
 		if !pin.Rewritable {
 			continue

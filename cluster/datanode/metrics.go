@@ -92,6 +92,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.log(out, gauge)
 	active := c.n.clusters.activities()
 	c.n.table.each(func(ns *namespace, r *partition.Replica) bool {
+		if c.n.hungLong() { // reading a store would keep the findings from Prometheus
+			return false
+		}
 		c.partition(r, gauge)
 		c.n.clusters.collectPartition(ns, r, out, active, gauge)
 		return true

@@ -65,10 +65,10 @@ type Options struct {
 	// (default 256 MiB). LogCacheBytes bounds the cache of recent log entries (default 64 MiB).
 	RowCacheBytes int
 	LogCacheBytes int64
-	// LogDiskBytes caps the log's disk space (default 16 GiB). It overrides every reason to keep
-	// entries.
+	// LogDiskBytes caps the log's disk space (default: a quarter of the disk, at most 16 GiB). It
+	// overrides every reason to keep entries. A lack of free space lowers it.
 	LogDiskBytes int64
-	// LogSegmentBytes is the size of each of the log's files (default 64 MiB).
+	// LogSegmentBytes is the size of each of the log's files (default 64 MiB, less on a small disk).
 	LogSegmentBytes int64
 	Retention       partition.Retention
 	// Limits bounds the arguments of commands (command.DefaultLimits for fields that are 0).
@@ -94,6 +94,11 @@ type Options struct {
 	Clock func() time.Time
 	// LogFS is the file system of the log; nil means the operating system's.
 	LogFS wal.FS
+	// ProbeDisk makes an idle node sync a small file twice a second, to notice a disk that hangs.
+	ProbeDisk bool
+	// DiskSpace returns the free bytes and the size of a folder's disk, or zeros. nil asks the operating
+	// system.
+	DiskSpace func(dir string) (free, size uint64)
 	// DiskReserveBytes is the space that should stay free on the data folder's disk. Below it the
 	// node warns, and below a fifth of it clients can't write (a seventh of the disk, at
 	// most 50 GiB).
@@ -137,11 +142,8 @@ func (o *Options) setDefaults() {
 	if o.Replication.ConflictBytes == 0 {
 		o.Replication.ConflictBytes = 256 << 20
 	}
-	if o.LogDiskBytes == 0 {
-		o.LogDiskBytes = 16 << 30
-	}
-	if o.LogSegmentBytes == 0 {
-		o.LogSegmentBytes = 64 << 20
+	if o.DiskSpace == nil {
+		o.DiskSpace = statfs
 	}
 }
 
@@ -177,6 +179,8 @@ type Node struct {
 	rejoin    rejoin
 	monitor   monitor
 	space     space
+	logCap    logCap
+	pace      diskPace
 	removals  removals
 	past      pastGroups
 	optimizer *optimize.Optimizer
@@ -199,6 +203,10 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	}()
 	if err := os.MkdirAll(opts.DataDir, 0o755); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)
+	}
+	if opts.LogSegmentBytes == 0 {
+		_, size := opts.DiskSpace(opts.DataDir)
+		n.opts.LogSegmentBytes = segmentBytesFor(size)
 	}
 	if n.lock, err = lockDir(opts.DataDir); err != nil {
 		return nil, err
@@ -268,12 +276,12 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
-		OtherScanner: n.scanner.other,
+		OtherScanner: n.scanner.other, DiskHangs: n.hungLong,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
-	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.routes()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
+	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.unlessStuck(n.routes())), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
 	n.grpc = n.services()
 	return n, nil
 }
@@ -322,6 +330,10 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.watchEtcd(ctx) })
 	group.Go(func() error { return n.watchClock(ctx) })
 	group.Go(func() error { return n.watchSpace(ctx) })
+	group.Go(func() error { return n.reclaimLog(ctx) })
+	group.Go(func() error { return n.reclaimStores(ctx) })
+	group.Go(func() error { return n.watchPace(ctx) })
+	group.Go(func() error { return n.probeDisk(ctx) })
 	group.Go(func() error { return n.followPlacement(ctx) })
 	group.Go(func() error { return n.roles.inherit(ctx) })
 	group.Go(func() error { return n.openLateStores(ctx) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/zankv/zankv/cluster/health"
@@ -23,6 +24,7 @@ const (
 type space struct{ last atomic.Pointer[spaceState] }
 
 type spaceState struct {
+	disk    health.Disk
 	space   multiraft.Space
 	refusal string
 }
@@ -31,6 +33,28 @@ func (s *space) now() multiraft.Space { return s.last.Load().space }
 
 // refusal returns the reply to a write that the disk has no space for, or "".
 func (s *space) refusal() string { return s.last.Load().refusal }
+
+// disk returns the latest state of the data folder's file system; zero if it can't be read. It never
+// waits.
+func (n *Node) disk() health.Disk { return n.space.last.Load().disk }
+
+func (n *Node) askDisk() health.Disk {
+	var free, size uint64
+	n.pace.statfs.do(func() { free, size = n.opts.DiskSpace(n.opts.DataDir) })
+	if size == 0 {
+		return health.Disk{}
+	}
+	return health.Disk{Folder: n.opts.DataDir, Free: free, Size: size, Reserve: uint64(n.opts.DiskReserveBytes)}
+}
+
+// statfs is the default of Options.DiskSpace.
+func statfs(dir string) (free, size uint64) {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(dir, &s); err != nil {
+		return 0, 0
+	}
+	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
+}
 
 // watchSpace reads the free space until ctx ends.
 func (n *Node) watchSpace(ctx context.Context) error {
@@ -47,12 +71,13 @@ func (n *Node) watchSpace(ctx context.Context) error {
 }
 
 func (n *Node) lookAtSpace() {
-	disk, was := n.disk(), n.space.last.Load()
+	disk, was := n.askDisk(), n.space.last.Load()
+	n.fitLog(&disk)
 	before := multiraft.SpaceEnough
 	if was != nil {
 		before = was.space
 	}
-	now := &spaceState{space: spaceOf(&disk, before)}
+	now := &spaceState{disk: disk, space: spaceOf(&disk, before)}
 	if now.space != multiraft.SpaceEnough {
 		now.refusal = fmt.Sprintf("MISCONF the disk of %s is full: %d MiB are free, and writes need %d MiB (see disk_reserve_bytes)",
 			disk.Folder, disk.Free>>20, disk.Full()>>20)

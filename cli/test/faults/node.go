@@ -126,7 +126,7 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: disk.openEngine, EngineName: "test", LogFS: logFS{wal.OS, disk},
 		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
 		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
-		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
+		ProbeDisk: true, RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
 		DiskReserveBytes: 1, // whatever this machine's disk has left
 	}
 	if tune := n.c.opts.Node; tune != nil {

@@ -62,7 +62,8 @@ type Config struct {
 	// election timeout in ticks, 5 to 1000 (default 10).
 	TickMS       int `json:"tick_ms"`
 	ElectionTick int `json:"election_tick"`
-	// WALMaxDiskBytes caps the log's disk space and overrides every retention. 0 means 16 GiB.
+	// WALMaxDiskBytes caps the log's disk space and overrides every retention. 0 means a quarter
+	// of the disk, at most 16 GiB. A lack of free space lowers it.
 	WALMaxDiskBytes int64 `json:"wal_max_disk_bytes,omitempty"`
 	// WALRetainSeconds and WALRetainBytes (per partition) are how much of the log is kept for
 	// consumers without a registered position: all entries younger than that, and at least the

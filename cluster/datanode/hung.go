@@ -1,0 +1,131 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/wal"
+)
+
+// While its disk hangs (pace.go), a node serves its clients like one without replicas: it forwards their
+// commands. Only the partitions that no other node leads are still served here, as far as possible.
+
+const (
+	// probeFile is written and synced when the log isn't, so that an idle node notices a hang, too. Its
+	// content means nothing.
+	probeFile = "probe"
+	// The disk is probed after quietTicks without a sync, and the limit has probeTicks. So an idle
+	// follower is strained before its leader's disk counts as hung.
+	quietTicks, probeTicks = 2, 8
+	// longHang is the number of limits after which reads of the stores are expected to hang as well.
+	longHang = 5
+)
+
+// probeDisk writes probeFile until ctx ends. It ignores errors: those end at once, and the log reports
+// its own.
+func (n *Node) probeDisk(ctx context.Context) error {
+	if !n.opts.ProbeDisk {
+		return nil
+	}
+	fs := n.opts.LogFS
+	if fs == nil {
+		fs = wal.OS
+	}
+	var file wal.File
+	write := func() {
+		if file == nil {
+			file, _ = fs.Create(filepath.Join(n.opts.DataDir, probeFile))
+		}
+		if file != nil {
+			_, _ = file.WriteAt([]byte("\n"), 0)
+			_ = file.Sync()
+		}
+	}
+	ticker := time.NewTicker(n.hangLimit() / probeTicks)
+	defer ticker.Stop()
+	for quiet := 0; ; {
+		synced := n.log.Extent().Synced
+		select {
+		case <-ctx.Done():
+			if file != nil {
+				_ = file.Close()
+			}
+			return nil
+		case <-ticker.C:
+		}
+		if quiet++; n.log.Extent().Synced != synced {
+			quiet = 0
+		} else if quiet == quietTicks {
+			quiet = 0
+			n.pace.probe.do(write)
+		}
+	}
+}
+
+// hungLong reports whether the disk has hung for so long that nothing which reads it should be waited
+// for.
+func (n *Node) hungLong() bool {
+	p := n.pace.now()
+	return p.Hung != "" && time.Since(p.Since) > longHang*n.hangLimit()
+}
+
+// replacement returns the node that leads a partition instead of this one while the disk hangs, or 0.
+//
+// The replica here may not have heard of the election. The node's own view may be old, too, because
+// it is saved before it is used. So the store's view is asked. Like any news of a leader it is only a
+// hint: the node that gets a command decides whether it may answer.
+func (n *Node) replacement(ns *namespace, number int) meta.NodeID {
+	if !n.pace.hung() {
+		return 0
+	}
+	r, shown := ns.replica(number), n.known.Store.View().Namespaces[ns.meta.Name]
+	if r == nil {
+		return 0
+	}
+	here := r.Leadership()
+	leader := meta.NodeID(r.Members()[here.Leader])
+	if shown != nil && shown.MagicCode == ns.meta.MagicCode && number < len(shown.Partitions) {
+		if l := shown.Partitions[number].Leader; l.Term > here.Term || l.Term == here.Term && leader == 0 {
+			leader = l.Node
+		}
+	}
+	if leader == n.id {
+		return 0
+	}
+	return leader
+}
+
+// tellReplicas tells the replicas that the disk still hangs, or that it has answered.
+func (n *Node) tellReplicas(hung bool) {
+	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+		if hung {
+			r.DiskHangs(n.replacement(ns, int(r.Partition())) != 0)
+		} else {
+			r.DiskWorks()
+		}
+		return true
+	})
+}
+
+var errStuck = errors.New("this node waits for its disk: see GET /health")
+
+// unlessStuck refuses requests while the raft loop is stuck, except those of monitoring. Most others ask
+// the loop or a store, and would pile up until the disk answers.
+func (n *Node) unlessStuck(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/ping", "/health", "/metrics", "/info":
+		default:
+			if n.pace.hung() && n.raft.Stuck() {
+				refuse(w, http.StatusServiceUnavailable, errStuck)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
