@@ -48,7 +48,7 @@ func TestUnfitNodeIsTheLastResort(t *testing.T) {
 		c.commit("before")
 		old := c.leader()
 		unfit, behind := c.hosts[old.id%3], c.hosts[(old.id+1)%3]
-		unfit.node.Load().SetUnfit(UnfitDisk, true)
+		unfit.node.Load().SetUnfit(UnfitClock, true)
 		c.isolate(behind, true)
 		old.offer(old.machine.leadership().Term, c.generation.Add(1), "missed")
 		testkit.Eventually(t, "the entry is committed", func() bool { return unfit.machine.has("missed") })
