@@ -252,8 +252,8 @@ func TestHealthOfADisk(t *testing.T) {
 			"200 disk-low.":  func(free uint64) uint64 { return 2 * free },
 		} {
 			c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-				n := Node{opts: Options{DataDir: o.DataDir}}
-				o.DiskReserveBytes = int64(reserve(n.disk().Free))
+				free, _ := statfs(o.DataDir)
+				o.DiskReserveBytes = int64(reserve(free))
 			})
 			c.reports(c.nodes[0], want)
 			refused := strings.HasPrefix(ask(t, c.nodes[0], "SET", "default:t:k", "v"), "-MISCONF the disk of "+c.nodes[0].opts.DataDir+" is full: ")
