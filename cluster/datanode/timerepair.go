@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	timeRepairPath = "/cluster/time/repair"
 	// timeRepairTurn is how long a leader works on one request. It is well below peerTimeout.
 	timeRepairTurn = 2 * time.Second
 	// timeRepairWait bounds a request for several partitions.
@@ -29,8 +28,8 @@ const (
 var errClocksDiffer = errors.New("no majority of the nodes agrees on the time: correct their clocks first")
 
 func (n *Node) timeRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+timeRepairPath, n.repairTimes)
-	mux.HandleFunc("POST "+timeRepairPath+"/{partition}", n.repairTimeHere)
+	mux.HandleFunc("POST /cluster/time/repair", n.repairTimes)
+	mux.HandleFunc("POST /cluster/time/repair/{partition}", n.repairTimeHere)
 }
 
 // timeReply is what one request has done to a partition. See partition.TimeRepair.
@@ -152,7 +151,7 @@ func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bo
 		return timeReply{Partition: id.String(), Error: why}, nil
 	}
 	query := url.Values{"keep_deadlines": {strconv.FormatBool(keep)}}
-	err = askPeer(ctx, n.roles.nodes, http.MethodPost, leader, timeRepairPath+"/"+id.String(), query, &got)
+	err = askPeer(ctx, n.roles.nodes, http.MethodPost, leader, "/cluster/time/repair/"+id.String(), query, &got)
 	return got, err
 }
 

@@ -54,6 +54,8 @@ const nodeRoutes = `
 200 DELETE /kv/optimize "running": false
 200 POST /kv/disable_optimize "enabled": false
 200 POST /kv/enable_optimize "enabled": true
+200 POST /cluster/time/repair?namespace=NAMESPACE default-0
+200 POST /cluster/time/repair/PARTITION "complete": true
 400 POST /cluster/node/addlearner body
 400 POST /cluster/node/add body
 400 POST /cluster/node/remove body
