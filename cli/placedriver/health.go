@@ -9,35 +9,30 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
+	findings "github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
 func healthCommand() *cli.Command {
-	return command("health", "", "say what isn't well, and what to do about it; exit 1 if anything is", func(c *cli.Context, d *drivers) error {
+	const usage = "say what isn't well, and what to do about it; exit 1 if somebody has to act, or a node isn't checked"
+	return command("health", "", usage, func(c *cli.Context, d *drivers) error {
 		h, err := health(c.Context, d)
 		if err != nil {
 			return err
+		}
+		if h.Verdict == nil {
+			h.Verdict = findings.OlderDriver()
 		}
 		if c.Bool("json") {
 			err = printJSON(c.App.Writer, h)
 		} else {
 			err = printHealth(c.App.Writer, h)
 		}
-		if err == nil && !well(h) {
+		if err == nil && !h.Verdict.Healthy() {
 			return failure.New(failure.Unhealthy, "", "")
 		}
 		return err
 	})
-}
-
-// well reports whether nothing is wrong. Replicas may be moving.
-func well(h *placedriver.Health) bool {
-	for _, p := range h.Partitions {
-		if !p.Quorum || p.Leader == 0 || p.Finding != nil && p.Action != "" {
-			return false
-		}
-	}
-	return len(h.Findings) == 0
 }
 
 func printHealth(w io.Writer, h *placedriver.Health) error {
@@ -54,7 +49,12 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %s live, %d of %s well\n", live, term.Count(len(h.Nodes), "data node"), partitions, term.Count(len(h.Partitions), "partition"))
+	told := map[string]bool{}
 	tell := func(about string, f *placedriver.Finding) {
+		if told[about+f.Text] {
+			return
+		}
+		told[about+f.Text] = true
 		fmt.Fprintf(&b, "%s%s\n", about, term.Plain(f.Text))
 		if f.Action != "" {
 			fmt.Fprintf(&b, "    → %s\n", term.Plain(f.Action))
@@ -70,8 +70,47 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 			tell(p.Name+": ", &placedriver.Finding{Text: "no leader answers"})
 		}
 	}
+	type kind struct {
+		code findings.Code
+		node uint64
+	}
+	alike := map[kind]int{}
+	for _, f := range h.Verdict.Findings {
+		k, about := kind{f.Code, f.Node}, ""
+		if f.Partition != "" && !told[f.Reason] {
+			about = f.Partition + ": "
+		}
+		if alike[k]++; alike[k] <= alikeShown {
+			tell(about, &placedriver.Finding{Text: f.Reason, Action: f.Action})
+		}
+	}
+	b.WriteString(summary(h.Verdict))
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// alikeShown bounds the further lines about findings with the same code and node. A node that is down
+// is missing in hundreds of partitions.
+const alikeShown = 3
+
+// summary returns a line with the status and the number of findings of each code, or "" if there are
+// none.
+func summary(r *findings.Report) string {
+	var codes []findings.Code
+	counts := map[findings.Code]int{}
+	for _, f := range r.Findings {
+		if counts[f.Code]++; counts[f.Code] == 1 {
+			codes = append(codes, f.Code)
+		}
+	}
+	if len(codes) == 0 {
+		return ""
+	}
+	var parts []string
+	for _, code := range codes {
+		parts = append(parts, fmt.Sprintf("%s (%d)", code, counts[code]))
+	}
+	return term.Plain(r.Status+": "+strings.Join(parts, ", ")) + "\n"
 }
 
 func partitionCommand() *cli.Command {

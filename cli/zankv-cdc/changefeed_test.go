@@ -180,8 +180,9 @@ func TestStatisticsWithoutAReader(t *testing.T) {
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, logOf(0, 20), logOf(1, 20))
 	t.Setenv("ZANKV_NODES", c.Address)
-	if out := must(t, "doctor"); out != "0 changefeeds, 0 partitions: nothing holds them back\n" {
-		t.Error(out)
+	// This node has no health report.
+	if err := command(t, "doctor").check(1, "cluster: cluster, not-checked (warning)\n", ""); err != nil {
+		t.Error(err)
 	}
 	must(t, "changefeed create -c orders --sink-uri file:///backup")
 	well := changefeed.Progress{Position: at(7), State: changefeed.Normal}
@@ -210,12 +211,12 @@ func TestDoctor(t *testing.T) {
 		Findings []struct{ Stage, Code string }
 	}
 	// The registry's view shows new progress with a delay.
-	testkit.Eventually(t, "three findings", func() bool {
+	testkit.Eventually(t, "three findings, and the node that isn't checked", func() bool {
 		r = command(t, "doctor --json")
 		if err := json.Unmarshal([]byte(r.stdout), &report); err != nil || r.code != 1 || r.stderr != "" {
 			t.Fatalf("%v: %+v", err, r)
 		}
-		return len(report.Findings) == 3
+		return len(report.Findings) == 4
 	})
 	if report.Well || report.Findings[1].Code != "broker-down" && report.Findings[0].Code != "broker-down" {
 		t.Errorf("%+v", report)

@@ -9,13 +9,14 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	nodes "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 )
 
 const doctorDescription = `Shows the cluster's problems as the nodes report them at GET /health: a node that is down, a partition without a leader, replicas that are silent
-or behind, writes that nobody confirms, disks and etcd that fill up. For each partition of a changefeed that isn't well, it shows the stage that holds
-it back, the cause, and what to do. Stages:
+or behind, writes that nobody confirms, disks and etcd that fill up, and what the placement driver finds. A node that couldn't be checked is a problem, too.
+For each partition of a changefeed that isn't well, it shows the stage that holds it back, the cause, and what to do. Stages:
    owner       no process runs the changefeed, or the process hangs
    log-read    reading the partition's feed
    decode      decoding, filtering and encoding: the owner's processor is the limit
@@ -66,7 +67,9 @@ func runDoctor(c *cli.Context) error {
 		report.Databases(ctx, asked, covered, program.List(c.StringSlice("leave-out"), false))
 		if !c.IsSet("changefeed-id") {
 			report.Links(ctx, asked, all, time.Now())
-			err = report.Cluster(ctx, asked, err)
+			cluster := nodes.Dial(asked)
+			defer cluster.Close()
+			err = report.Cluster(ctx, cluster, err)
 		}
 		if err != nil {
 			return err

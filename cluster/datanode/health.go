@@ -40,6 +40,8 @@ type monitor struct {
 	last atomic.Pointer[checkResult]
 	etcd atomic.Pointer[health.Etcd]
 	wake chan struct{}
+	// driver has the placement driver's last message; nil before the first.
+	driver atomic.Pointer[health.Driver]
 
 	// The goroutine of watchHealth owns the fields below.
 	watch   health.Watch
@@ -139,9 +141,13 @@ func (n *Node) health() *health.Report {
 	return w.Judge(&health.Picture{Node: uint64(n.id), Now: time.Now(), Stalled: true, Pace: pace})
 }
 
-// healthy answers GET /health: 200 if the node can serve clients, else 503.
-func (n *Node) healthy(w http.ResponseWriter, _ *http.Request) {
+// healthy answers GET /health: 200 if the node can serve clients, else 503. Placement drivers ask
+// with brief=true.
+func (n *Node) healthy(w http.ResponseWriter, r *http.Request) {
 	report, status := n.health(), http.StatusOK
+	if r.URL.Query().Get("brief") == "true" {
+		report = report.Brief()
+	}
 	if !report.Ready {
 		status = http.StatusServiceUnavailable
 	}
@@ -175,8 +181,12 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	p.Stalled = err != nil
 	n.lookAtReplicas(p, groups)
 	p.Clock = n.lookAtClock()
+	if d := n.monitor.driver.Load(); d != nil {
+		p.Driver = *d
+	}
 	if view := n.opts.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
+		n.lookAtPlacement(p, view)
 	}
 	p.StaleNamespaces = n.staleMetadata(groups)
 	for _, l := range *n.known.lost.Load() {

@@ -26,6 +26,7 @@ func (n *Node) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ping", n.ping)
 	mux.HandleFunc("GET /health", n.healthy)
+	mux.HandleFunc("POST /health/driver", n.hearDriver)
 	mux.HandleFunc("GET /info", func(w http.ResponseWriter, _ *http.Request) { reply(w, n.info()) })
 	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { reply(w, n.stats(r)) })
 	mux.HandleFunc("GET /raft/stats", func(w http.ResponseWriter, r *http.Request) {

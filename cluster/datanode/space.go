@@ -42,7 +42,7 @@ func (n *Node) askDisk() health.Disk {
 	var free, size uint64
 	n.pace.statfs.do(func() { free, size = n.opts.DiskSpace(n.opts.DataDir) })
 	if size == 0 {
-		return health.Disk{}
+		return health.Disk{Unreadable: true}
 	}
 	return health.Disk{Folder: n.opts.DataDir, Free: free, Size: size, Reserve: uint64(n.opts.DiskReserveBytes)}
 }

@@ -45,8 +45,9 @@ const (
 // order is the order in which findings of equal severity are reported: causes before their effects.
 // Other codes follow by name.
 var order = []Code{
-	Starting, Stalled, LostNamespace, NoReplica, NoLeader, CommitStuck, ApplyStuck, LostHistory, WriteStopped,
-	EngineError, NodeDown, ReplicaSilent, ReplicaBehind, DiskLow, DiskFull, EtcdAway, EtcdLow, EtcdFull,
+	MovesSuspended, Starting, Stalled, LostNamespace, NoReplica, NoLeader, CommitStuck, ApplyStuck, LostHistory,
+	WriteStopped, EngineError, NodeDown, ReplicaSilent, ReplicaBehind, DiskLow, DiskFull, EtcdAway, EtcdLow,
+	EtcdFull,
 }
 
 func (c Code) rank() int {
@@ -66,11 +67,19 @@ type Finding struct {
 	Node   uint64    `json:"node_id,omitempty"`
 	Reason string    `json:"reason"`
 	Action string    `json:"action"`
-	Since  time.Time `json:"since"`
+	Since  time.Time `json:"since,omitzero"`
+	// Fails marks a warning that counts like a critical finding: something wasn't checked, or stays
+	// wrong until an operator acts.
+	Fails bool `json:"fails,omitempty"`
+	// Told means that the node has the finding from the placement driver.
+	Told bool `json:"from_driver,omitempty"`
 
 	patience int    // election timeouts that the condition must last
 	progress uint64 // if this value changes, the condition has begun anew
 }
+
+// Serious reports whether the finding makes the cluster unhealthy.
+func (f *Finding) Serious() bool { return f.Severity == Critical || f.Fails }
 
 // Report is the state of one node, or of several.
 type Report struct {
@@ -81,6 +90,14 @@ type Report struct {
 	// Ready reports whether the node can serve clients: see invariant 3.
 	Ready    bool      `json:"ready"`
 	Findings []Finding `json:"findings"`
+	// Checks is the version of the node's set of checks; 0 for several nodes and for older releases.
+	Checks int `json:"checks,omitempty"`
+}
+
+// Healthy reports whether no finding is serious. It decides the exit code of every command that
+// checks the cluster.
+func (r *Report) Healthy() bool {
+	return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Serious() })
 }
 
 // Watch remembers when each condition began. The zero Watch is ready for use.
@@ -99,12 +116,22 @@ type conditionKey struct {
 
 // Judge turns the next picture into a report.
 func (w *Watch) Judge(p *Picture) *Report {
-	r := &Report{Node: p.Node, Findings: []Finding{}}
-	since := make(map[conditionKey]time.Time)
 	found := conditions(p)
 	if !w.served {
 		found = append(found, starting(p)...)
 	}
+	r := w.judge(p, found)
+	r.Checks, r.Ready = checks, ready(p, r.Findings)
+	w.served = w.served || r.Ready
+	r.Findings = append(r.Findings, p.Driver.told(p.Now)...) // they never make a node unready
+	r.finish()
+	return r
+}
+
+// judge returns an unfinished report with the conditions that have lasted long enough.
+func (w *Watch) judge(p *Picture, found []Finding) *Report {
+	r := &Report{Node: p.Node, Findings: []Finding{}}
+	since := make(map[conditionKey]time.Time)
 	for _, f := range found {
 		at := conditionKey{f.Code, f.Partition, f.Node, f.progress}
 		began, known := w.since[at]
@@ -120,14 +147,13 @@ func (w *Watch) Judge(p *Picture) *Report {
 		}
 	}
 	w.since = since
-	r.Ready = ready(p, r.Findings)
-	w.served = w.served || r.Ready
-	r.finish()
 	return r
 }
 
-// finish sorts the findings, the worst first, and sets the status.
+// finish sorts the findings, the worst first, and sets the status. Of findings with the same code
+// and place one stays: Prometheus refuses a whole scrape that has a series twice.
 func (r *Report) finish() {
+	r.Findings = distinct(r.Findings)
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Code.rank(), b.Code.rank()),
 			cmp.Compare(a.Code, b.Code), strings.Compare(a.Partition, b.Partition), cmp.Compare(a.Node, b.Node))
@@ -166,7 +192,7 @@ func ready(p *Picture, findings []Finding) bool {
 // Why returns the reason why the node isn't ready.
 func (r *Report) Why() string {
 	for _, f := range r.Findings {
-		if f.Code == Starting || f.Code == Stalled || f.Code == NoLeader {
+		if !f.Told && (f.Code == Starting || f.Code == Stalled || f.Code == NoLeader) {
 			return f.Reason
 		}
 	}
@@ -176,21 +202,37 @@ func (r *Report) Why() string {
 // Merge combines the reports of several nodes. A problem that several of them found appears once,
 // with its earliest time. The result is ready if every node is.
 func Merge(reports []*Report) *Report {
-	all := &Report{Ready: true, Findings: []Finding{}}
-	at := make(map[conditionKey]int)
+	all := &Report{Ready: true}
 	for _, r := range reports {
 		all.Ready = all.Ready && r.Ready
-		for _, f := range r.Findings {
-			where := conditionKey{code: f.Code, partition: f.Partition, node: f.Node}
-			i, known := at[where]
-			if !known {
-				at[where] = len(all.Findings)
-				all.Findings = append(all.Findings, f)
-			} else if f.Since.Before(all.Findings[i].Since) {
-				all.Findings[i] = f
-			}
-		}
+		all.Findings = append(all.Findings, r.Findings...)
 	}
 	all.finish()
 	return all
+}
+
+// distinct returns one finding for each code and place: the worst, or else the first, with the
+// earliest time.
+func distinct(findings []Finding) []Finding {
+	kept := []Finding{}
+	at := make(map[conditionKey]int)
+	for _, f := range findings {
+		where := conditionKey{code: f.Code, partition: f.Partition, node: f.Node}
+		i, known := at[where]
+		if !known {
+			at[where] = len(kept)
+			kept = append(kept, f)
+			continue
+		}
+		k := &kept[i]
+		since := k.Since
+		if since.IsZero() || !f.Since.IsZero() && f.Since.Before(since) {
+			since = f.Since
+		}
+		if f.Severity == Critical && k.Severity != Critical || f.Serious() && !k.Serious() {
+			*k = f
+		}
+		k.Since = since
+	}
+	return kept
 }

@@ -39,17 +39,7 @@ func conditions(p *Picture) (all []Finding) {
 	for i := range p.Replicas {
 		all = append(all, p.Replicas[i].conditions(p)...)
 	}
-	for _, n := range p.Nodes {
-		if !n.Up {
-			all = append(all, Finding{Code: NodeDown, Severity: Warning, Node: n.ID, Reason: p.node(n.ID) + " isn't there",
-				Action: "start it, or mend its way to etcd. Until then its partitions have a replica less: one more node lost may stop them"})
-		}
-	}
-	all = append(all, p.exposures()...)
-	for _, name := range p.Unserved {
-		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no node is there that holds %s", name),
-			Action: "start the nodes that hold it: its data is on them, and nowhere else"})
-	}
+	all = slices.Concat(all, membership(p), p.exposures(), missing(p), p.Driver.conditions(p))
 	for _, name := range p.LostNamespaces {
 		all = append(all, Finding{Code: LostNamespace, Severity: Critical, Partition: name, Reason: fmt.Sprintf("etcd doesn't know namespace %s, whose data is on %s", name, p.node(p.Node)),
 			Action: "etcd was emptied or restored from an older backup: zankv namespace restore brings the namespace back. The data is kept meanwhile"})
@@ -60,6 +50,21 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, retentionCut(p)...)
 	return append(all, p.Etcd.conditions()...)
+}
+
+// membership returns the nodes that are down, and the partitions that have no other.
+func membership(p *Picture) (all []Finding) {
+	for _, n := range p.Nodes {
+		if !n.Up {
+			all = append(all, Finding{Code: NodeDown, Severity: Warning, Node: n.ID, Reason: p.node(n.ID) + " isn't there",
+				Action: "start it, or mend its way to etcd. Until then its partitions have a replica less: one more node lost may stop them"})
+		}
+	}
+	for _, name := range p.Unserved {
+		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no node is there that holds %s", name),
+			Action: "start the nodes that hold it: its data is on them, and nowhere else"})
+	}
+	return all
 }
 
 // starting returns the reason why a node that was never ready isn't ready yet. After that first
@@ -82,7 +87,7 @@ func starting(p *Picture) []Finding {
 	if reason == "" {
 		return nil
 	}
-	return []Finding{{Code: Starting, Severity: Warning, Node: p.Node, Reason: p.node(p.Node) + " is starting: " + reason,
+	return []Finding{{Code: Starting, Severity: Warning, Fails: true, Node: p.Node, Reason: p.node(p.Node) + " is starting: " + reason,
 		Action: "wait; the node's log tells how far it is. If etcd or the nodes that hold the same partitions don't run, start them"}}
 }
 
@@ -143,6 +148,11 @@ func (f *Follower) condition(r *Replica, p *Picture) (Finding, bool) {
 }
 
 func (d *Disk) conditions(p *Picture) []Finding {
+	if d.Unreadable {
+		return []Finding{{Code: NotChecked, Severity: Warning, Fails: true, Node: p.Node,
+			Reason: "the free space of " + p.node(p.Node) + " is not checked: its file system doesn't tell it",
+			Action: "see that data_dir is there and mounted, and look at its disk (dmesg)"}}
+	}
 	if d.Size == 0 {
 		return nil
 	}
@@ -162,7 +172,7 @@ func (d *Disk) conditions(p *Picture) []Finding {
 
 func (e *Etcd) conditions() []Finding {
 	if e.Away != "" {
-		return []Finding{{Code: EtcdAway, Severity: Warning, patience: patienceElection, Reason: "etcd can't be asked: " + e.Away,
+		return []Finding{{Code: EtcdAway, Severity: Warning, Fails: true, patience: patienceElection, Reason: "etcd can't be asked: " + e.Away,
 			Action: "start etcd, or mend the way to it. Data is served meanwhile, but changefeeds don't save their progress, and nothing can be created"}}
 	}
 	f := Finding{Reason: fmt.Sprintf("etcd's database takes %s of its quota of %s, and %s of that hold content", size(e.Size), size(e.Quota), size(e.Used)),

@@ -16,7 +16,10 @@ type Picture struct {
 	// Stalled means that the raft loop didn't answer. The replicas' figures are then older.
 	Stalled  bool
 	Replicas []Replica
-	Nodes    []Node
+	// Missing lists the partitions that should have a voting replica here, and aren't in Replicas.
+	Missing []string
+	Driver  Driver
+	Nodes   []Node
 	// Unserved lists partitions none of whose nodes is running.
 	Unserved []string
 	// Exposed lists partitions whose replicas should be spread better.
@@ -36,11 +39,11 @@ type Picture struct {
 // node returns a node's name for people, who know it by its address.
 func (p *Picture) node(id uint64) string {
 	for _, n := range p.Nodes {
-		if n.ID == id && n.Address != "" {
-			return fmt.Sprintf("node %d (%s)", id, n.Address)
+		if n.ID == id {
+			return n.name()
 		}
 	}
-	return fmt.Sprintf("node %d", id)
+	return Node{ID: id}.name()
 }
 
 // Replica is a partition's replica on this node.
@@ -80,12 +83,24 @@ type Node struct {
 	Up      bool
 }
 
+func (n Node) name() string {
+	if n.ID == 0 {
+		return "the cluster"
+	}
+	if n.Address == "" {
+		return fmt.Sprintf("node %d", n.ID)
+	}
+	return fmt.Sprintf("node %d (%s)", n.ID, n.Address)
+}
+
 // Disk is the file system of the data folder.
 type Disk struct {
 	Folder     string
 	Free, Size uint64
 	// Reserve is the space that should stay free. 0 means a seventh of the disk, at most 50 GiB.
 	Reserve uint64
+	// Unreadable means that the node has tried to read the sizes, and failed.
+	Unreadable bool
 }
 
 const (

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 
@@ -138,19 +137,35 @@ func (c *client) do(ctx context.Context, within time.Duration, method string, n 
 	return c.send(n, req, answer)
 }
 
+// exchange sends one request, and returns the answer whatever its status.
+func (c *client) exchange(ctx context.Context, method string, n *meta.Node, path string, body []byte) (int, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, urlOf(n, path), bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	return resp.StatusCode, answer, err
+}
+
 func urlOf(n *meta.Node, path string) string {
 	return "http://" + net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)) + path
 }
 
-// send takes the status 200, and those in also, for an answer.
-func (c *client) send(n *meta.Node, req *http.Request, answer any, also ...int) error {
+func (c *client) send(n *meta.Node, req *http.Request, answer any) error {
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	defer resp.Body.Close()
 	limited := io.LimitReader(resp.Body, maxAnswer)
-	if resp.StatusCode != http.StatusOK && !slices.Contains(also, resp.StatusCode) {
+	if resp.StatusCode != http.StatusOK {
 		var why struct {
 			Message string `json:"message"`
 		}

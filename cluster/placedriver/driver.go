@@ -55,6 +55,7 @@ type Driver struct {
 	client  *client
 	rules   *access.Rules
 	survey  surveyor
+	judging judging
 	leading atomic.Pointer[leader] // nil while another driver is the elected one
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placement"
 )
@@ -19,12 +20,15 @@ type Health struct {
 	// Stable says that nothing is wrong and nothing moves.
 	Stable   bool          `json:"stable"`
 	Settings shownSettings `json:"settings"`
-	// Findings are about the whole cluster.
+	// Findings are the serious ones that aren't about a partition.
 	Findings   []Finding         `json:"findings"`
 	Nodes      []NodeHealth      `json:"nodes"`
 	Namespaces []NamespaceHealth `json:"namespaces"`
 	Partitions []PartitionHealth `json:"partitions"`
 	Purges     []PurgeHealth     `json:"purges,omitempty"`
+	// Verdict has the findings of the driver and of all nodes, with their codes. The fields above are
+	// derived from it. It is nil in the answer of an older release.
+	Verdict *health.Report `json:"verdict"`
 }
 
 // Finding says what isn't as it should be, and what to do. Action is "" if nothing has to be done.
@@ -104,6 +108,9 @@ func (d *Driver) look(ctx context.Context) (*situation, error) {
 		return nil, err
 	}
 	recent := *d.survey.recent(ctx)
+	if !recent.covers(d.opts.Meta.View()) {
+		recent = *d.survey.fresh(ctx)
+	}
 	recent.view = d.opts.Meta.View() // so that changes of the metadata show at once
 	s := &recent
 	if l := d.leading.Load(); l != nil {
@@ -124,7 +131,7 @@ func (d *Driver) look(ctx context.Context) (*situation, error) {
 
 // stats answers GET /cluster/stats.
 func (d *Driver) stats(r *http.Request) (any, error) {
-	now, err := d.look(r.Context())
+	now, err := d.verdict(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -132,46 +139,53 @@ func (d *Driver) stats(r *http.Request) (any, error) {
 }
 
 func (d *Driver) health(r *http.Request) (any, error) {
-	now, err := d.look(r.Context())
+	now, err := d.verdict(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	return now.health(), nil
 }
 
-func (s *situation) health() *Health {
-	h := &Health{Settings: s.settings.shown(), Findings: []Finding{}, Nodes: []NodeHealth{}, Namespaces: []NamespaceHealth{}, Partitions: []PartitionHealth{}}
-	picture := s.picture()
-	found := map[meta.PartitionID]*Finding{}
-	for _, f := range placement.Explain(picture) {
-		if f.Partition == (meta.PartitionID{}) {
-			h.Findings = append(h.Findings, Finding{Text: f.Text, Action: s.remedy()})
-			continue
+func (v *verdict) health() *Health {
+	h := &Health{
+		Settings: v.settings.shown(), Findings: []Finding{}, Namespaces: []NamespaceHealth{}, Partitions: []PartitionHealth{},
+		Nodes: v.nodes(), Purges: v.purges(), Verdict: health.Verdict(v.answers, v.own),
+	}
+	found := map[meta.PartitionID][]health.Finding{}
+	for _, f := range h.Verdict.Findings {
+		if id, err := meta.ParsePartitionID(f.Partition); err == nil && v.view.Partition(id) != nil {
+			found[id] = append(found[id], f)
+		} else if f.Serious() {
+			h.Findings = append(h.Findings, shown(&f))
 		}
-		found[f.Partition] = &Finding{Text: f.Text, Action: s.advice(&f)}
 	}
-	parts := map[meta.PartitionID]placement.Partition{}
-	for _, p := range picture.Partitions {
-		parts[p.ID] = p
+	for _, name := range slices.Sorted(maps.Keys(v.view.Namespaces)) {
+		v.addNamespace(h, v.view.Namespaces[name], found)
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.view.Namespaces)) {
-		s.addNamespace(h, s.view.Namespaces[name], parts, found)
-	}
-	h.Nodes, h.Purges = s.nodes(), s.purges()
-	h.Stable = len(h.Findings)+len(found)+len(s.running) == 0 &&
+	// A rolling upgrade may wait for stable after each node, so nodes of an older release don't count.
+	unsettled := func(f health.Finding) bool { return f.Serious() && f.Code != health.NotChecked }
+	h.Stable = len(v.running) == 0 && !slices.ContainsFunc(h.Verdict.Findings, unsettled) &&
 		!slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Replicas > 0 && n.State != "ok" }) &&
 		!slices.ContainsFunc(h.Partitions, func(p PartitionHealth) bool { return !p.Well })
 	return h
 }
 
-func (s *situation) addNamespace(h *Health, ns *meta.NamespaceView, parts map[meta.PartitionID]placement.Partition, found map[meta.PartitionID]*Finding) {
+// shown gives an action only to a serious finding: that decides the exit code of older tools.
+func shown(f *health.Finding) Finding {
+	if !f.Serious() {
+		return Finding{Text: f.Reason}
+	}
+	return Finding{Text: f.Reason, Action: f.Action}
+}
+
+func (v *verdict) addNamespace(h *Health, ns *meta.NamespaceView, found map[meta.PartitionID][]health.Finding) {
 	sum := NamespaceHealth{Name: ns.Name, Partitions: ns.Namespace.Partitions, Replicas: ns.Replicas, Deleted: ns.Deleted(), Options: options(&ns.Namespace)}
 	if sum.Deleted {
-		sum.KeptSeconds = max(0, int64(time.Unix(0, ns.Deletion.Until).Sub(s.at)/time.Second))
+		sum.KeptSeconds = max(0, int64(time.Unix(0, ns.Deletion.Until).Sub(v.at)/time.Second))
 	}
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i].Placement
-		one := s.partitionHealth(p, parts[p.Partition], found[p.Partition])
+		one := v.partitionHealth(p, found[p.Partition])
 		h.Partitions = append(h.Partitions, one)
 		sum.Bytes += one.Bytes
 		if one.Leader != 0 {
@@ -184,15 +198,15 @@ func (s *situation) addNamespace(h *Health, ns *meta.NamespaceView, parts map[me
 	h.Namespaces = append(h.Namespaces, sum)
 }
 
-func (s *situation) partitionHealth(p *meta.Placement, part placement.Partition, finding *Finding) PartitionHealth {
-	g := s.groups[p.Partition]
-	one := PartitionHealth{Name: p.Partition.String(), Bytes: part.Bytes, Replicas: []ReplicaHealth{}, Finding: finding}
-	sound := 0
+func (v *verdict) partitionHealth(p *meta.Placement, found []health.Finding) PartitionHealth {
+	g, explained := v.groups[p.Partition], v.explained[p.Partition]
+	one := PartitionHealth{
+		Name: p.Partition.String(), Bytes: v.parts[p.Partition].Bytes, Replicas: []ReplicaHealth{},
+		Quorum: explained.Fault != placement.NoQuorum, Finding: foremost(explained.Text, found),
+	}
 	add := func(id meta.NodeID, role string) {
-		r := s.replicaHealth(g, id, p.RaftIDs[id])
-		if r.Role = role; role == "voter" && (r.State == "leader" || r.State == "ok") {
-			sound++
-		}
+		r := v.replicaHealth(g, id, p.RaftIDs[id])
+		r.Role = role
 		one.Replicas = append(one.Replicas, r)
 	}
 	for _, id := range p.Nodes {
@@ -206,12 +220,24 @@ func (s *situation) partitionHealth(p *meta.Placement, part placement.Partition,
 	if g != nil {
 		one.Leader = g.leader
 	}
-	one.Quorum = sound > len(p.Nodes)/2
-	if one.Finding == nil && g != nil && g.newer(p) {
-		one.Finding = &Finding{Text: action{kind: outdated}.String(), Action: "restore a newer backup of etcd"}
-	}
-	one.Well = one.Finding == nil && one.Leader != 0 && one.Quorum
+	one.Well = one.Finding == nil
 	return one
+}
+
+// foremost chooses the finding that stands for a partition, or nil. The planner's sentence says most,
+// so it comes first unless only another finding is serious.
+func foremost(planned string, found []health.Finding) *Finding {
+	i := slices.IndexFunc(found, func(f health.Finding) bool { return f.Serious() && f.Reason == planned })
+	if i < 0 {
+		i = slices.IndexFunc(found, func(f health.Finding) bool { return f.Serious() })
+	}
+	switch {
+	case i < 0 && planned != "":
+		return &Finding{Text: planned}
+	case len(found) == 0:
+		return nil
+	}
+	return new(shown(&found[max(i, 0)]))
 }
 
 func (s *situation) replicaHealth(g *group, node meta.NodeID, raftID uint64) ReplicaHealth {
@@ -276,25 +302,6 @@ func (s *situation) state(n *NodeHealth) string {
 	default:
 		return "ok"
 	}
-}
-
-// remedy says how to end the suspension of all moves.
-func (s *situation) remedy() string {
-	if s.settings.Upgrading {
-		return "after the upgrade: placedriver ctl upgrade done"
-	}
-	return "start the nodes that are away. If they are gone for good, tell how many nodes there are: placedriver ctl node stable NUMBER"
-}
-
-// advice says what to do about a partition.
-func (s *situation) advice(f *placement.Finding) string {
-	if !f.Stuck {
-		return ""
-	}
-	if s.recoverable(f.Partition) {
-		return "start the nodes that are away. If their data is lost for good: placedriver ctl partition recover " + f.Partition.String()
-	}
-	return "start the nodes that are away, or another data node; if a node's disk is lost: placedriver ctl node replace ID --by OTHER"
 }
 
 // ShownStep is a step in the answer to GET /cluster/steps.

@@ -45,7 +45,7 @@ func TestShapes(t *testing.T) {
 		for path, want := range map[string]string{
 			"/info": "cluster_id leads version", "/namespaces": "namespaces", "/datanodes": "nodes", "/listpd": "pdleader pdnodes",
 			"/query/default": "eng_type epoch expire_policy fsync_optimized partition_hash partition_num partitions replicator",
-			"/cluster/stats": "stable", "/cluster/steps": "steps", "/cluster/health": "findings namespaces nodes partitions settings stable",
+			"/cluster/stats": "stable", "/cluster/steps": "steps", "/cluster/health": "findings namespaces nodes partitions settings stable verdict",
 		} {
 			if got := keys(t, get(path, 200)); got != want {
 				t.Errorf("%s has %s, want %s", path, got, want)

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -35,6 +36,7 @@ type leader struct {
 	office meta.Office
 	wake   chan struct{} // asks for a new plan; has room for one signal
 	wg     sync.WaitGroup
+	deaf   atomic.Pointer[map[uint64]error] // nodes that refused the last findings
 	// inherited holds the drains that earlier offices recorded. writing guards it.
 	inherited map[meta.NodeID]meta.NodeID
 
@@ -74,6 +76,7 @@ func (d *Driver) initial() settings { return settings{Balance: d.opts.Balance, W
 func (l *leader) run() {
 	l.opts.Logger.Info("this placement driver leads", "steps", len(l.steps()))
 	defer l.wg.Wait()
+	l.wg.Go(l.tellNodes)
 	ticker := time.NewTicker(l.opts.Interval)
 	defer ticker.Stop()
 	trouble := ""

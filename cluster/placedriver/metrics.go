@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/placement"
 )
 
@@ -56,7 +57,7 @@ func (d *Driver) gauges(ctx context.Context) (g gauges) {
 	if d.opts.LearnerRole != "" {
 		return g
 	}
-	now, err := d.look(ctx)
+	now, err := d.verdict(ctx)
 	if g.flag("cluster_known", "1 if this placement driver has read the cluster's metadata", err == nil); err != nil {
 		return g
 	}
@@ -65,6 +66,7 @@ func (d *Driver) gauges(ctx context.Context) (g gauges) {
 	g.flag("balance", "1 if balancing is switched on", now.settings.Balance)
 	g.flag("upgrading", "1 if moves are suspended for an upgrade", now.settings.Upgrading)
 	g.add("stable_nodes", "Data nodes that the cluster normally has", int64(now.settings.StableNodes), nil)
+	g.findings(now.own)
 	g.nodes(h)
 	g.namespaces(h)
 	steps := map[placement.Kind]int64{placement.Move: 0, placement.Add: 0, placement.Remove: 0, placement.HandOver: 0}
@@ -75,6 +77,21 @@ func (d *Driver) gauges(ctx context.Context) (g gauges) {
 		g.add("steps", "Steps under way", n, prometheus.Labels{"kind": strings.ReplaceAll(string(kind), " ", "_")})
 	}
 	return g
+}
+
+// findings adds the driver's own findings under the name that the nodes use. So the alerts also fire
+// when no node is left to show them.
+func (g *gauges) findings(own *health.Report) {
+	d := prometheus.NewDesc("zankv_health_finding", "1 for each finding of this placement driver",
+		[]string{"code", "severity", "partition", "node"}, nil)
+	for _, f := range own.Findings {
+		node := ""
+		if f.Node != 0 {
+			node = strconv.FormatUint(f.Node, 10)
+		}
+		*g = append(*g, prometheus.MustNewConstMetric(d, prometheus.GaugeValue, 1,
+			string(f.Code), string(f.Severity), f.Partition, node))
+	}
 }
 
 func (g *gauges) nodes(h *Health) {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -27,6 +28,8 @@ type survey struct {
 	groups map[meta.PartitionID]*group // without those whose leader didn't answer
 	silent map[meta.NodeID]error       // live nodes that didn't answer
 	sizes  map[meta.NodeID]*nodeSizes
+	// unfinished has the reports of silent nodes that still gave one, as when their disk hangs; else nil.
+	unfinished map[meta.NodeID]*health.Report
 	soundness
 }
 
@@ -90,6 +93,7 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 	now := &survey{
 		at: time.Now(), view: s.meta.View(), soundness: newSoundness(),
 		groups: map[meta.PartitionID]*group{}, silent: map[meta.NodeID]error{}, sizes: map[meta.NodeID]*nodeSizes{},
+		unfinished: map[meta.NodeID]*health.Report{},
 	}
 	var mu sync.Mutex
 	var asking errgroup.Group
@@ -105,7 +109,7 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 			mu.Lock()
 			defer mu.Unlock()
 			if now.sizes[n.ID] = sizes; err != nil {
-				now.silent[n.ID] = err
+				now.silent[n.ID], now.unfinished[n.ID] = err, found
 				return nil
 			}
 			now.note(n.ID, found)

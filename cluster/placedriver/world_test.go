@@ -43,11 +43,13 @@ type world struct {
 	groups   map[meta.PartitionID]*raftGroup
 	silent   map[meta.NodeID]bool
 	findings map[meta.NodeID][]health.Finding
-	unfit    meta.NodeID // refuses to lead
-	slow     bool        // new replicas don't catch up
-	least    int         // voters that every removal must leave
-	changes  int         // changes of groups so far
-	looks    int         // questions for groups so far
+	told     map[meta.NodeID][]health.Finding // by the driver
+	older    meta.NodeID                      // runs the last release
+	unfit    meta.NodeID                      // refuses to lead
+	slow     bool                             // new replicas don't catch up
+	least    int                              // voters that every removal must leave
+	changes  int                              // changes of groups so far
+	looks    int                              // questions for groups so far
 	// cut is the number of the change at which the leading driver is deposed: before it takes effect
 	// if it is odd, else after.
 	cut int
@@ -66,7 +68,7 @@ const committed = 5000
 // newWorld creates nodes 1 to n and a namespace with its replicas on the first nodes.
 func newWorld(t *testing.T, store meta.Store, depose func(), nodes, partitions, replicas int) *world {
 	w := &world{t: t, store: store, depose: depose, session: map[meta.NodeID]meta.Session{}, groups: map[meta.PartitionID]*raftGroup{}, silent: map[meta.NodeID]bool{}}
-	w.network = memnet.New()
+	w.network, w.told = memnet.New(), map[meta.NodeID][]health.Finding{}
 	operator := w.network.Host()
 	w.client = &http.Client{Transport: &http.Transport{ // without the header that direct.HTTP adds
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return operator.Dial(ctx, addr) },
@@ -174,8 +176,8 @@ func (w *world) serve(id meta.NodeID, rw http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.URL.Path == "/node/allready":
-	case r.URL.Path == "/health":
-		_ = json.NewEncoder(rw).Encode(health.Report{Node: uint64(id), Findings: w.findings[id]})
+	case strings.HasPrefix(r.URL.Path, "/health"):
+		w.serveHealth(id, rw, r)
 	case r.URL.Path == "/stats":
 		w.stats(id, rw)
 	case r.URL.Path == "/raft/stats":

@@ -19,6 +19,8 @@ type Finding struct {
 	Text string
 	// Stuck means that it stays like this until somebody acts.
 	Stuck bool
+	// Fault is NoFault if the finding is about the whole cluster.
+	Fault Fault
 }
 
 // Explain says what isn't as wanted, first about the cluster and then for each partition. It leaves
@@ -32,20 +34,20 @@ func Explain(p *Picture) []Finding {
 	for i := range b.parts {
 		p := &b.parts[i]
 		if text, stuck := b.explain(p); text != "" {
-			findings = append(findings, Finding{p.ID, text, stuck})
+			findings = append(findings, Finding{p.ID, text, stuck, b.fault(p)})
 		}
 	}
 	return findings
 }
 
 func (b *board) explain(p *part) (text string, stuck bool) {
-	switch {
-	case p.step != nil:
-		return p.step.Reason + ": " + p.step.describe(), false
-	case b.spare(p) < 0:
-		return b.explainQuorum(p)
+	switch now := b.present(p); {
+	case b.spare(now) < 0:
+		return b.explainQuorum(now)
 	case p.Leader == 0:
 		return "it has no leader: its replicas are electing one", false
+	case p.step != nil:
+		return p.step.Reason + ": " + p.step.describe(), false
 	}
 	if nd, ok := b.need(p, true); ok {
 		return b.explainNeed(nd)

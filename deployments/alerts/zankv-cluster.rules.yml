@@ -14,6 +14,15 @@ groups:
           summary: "Partition {{ $labels.partition }} has no leader: it can neither be read nor written"
           action: "A majority of the nodes that hold it has to run and to reach each other's raft port. zankv-cdc doctor names the nodes that are missing; start them. Don't empty the data folder of any."
 
+      - alert: ZanKVPartitionWithoutQuorum
+        expr: max by (partition) (zankv_health_finding{code="no-quorum"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "Partition {{ $labels.partition }} has no majority of replicas that are up to date"
+          action: "placedriver ctl health names the replicas that are missing; start their nodes. Only if their data is lost for good: placedriver ctl partition recover."
+
       - alert: ZanKVPartitionWithoutNode
         expr: max by (partition) (zankv_health_finding{code="no-replica"}) > 0
         for: 15s
@@ -58,6 +67,78 @@ groups:
         annotations:
           summary: "Prometheus can't reach node {{ $labels.instance }}"
           action: "Look whether the process runs and what its log ends with. If ZanKVNodeDown is silent about it, the node works, and only the way from Prometheus to its HTTP port is broken."
+
+      - alert: ZanKVHealthUnreachable
+        expr: max by (node) (zankv_health_finding{code="health-unreachable"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The placement driver can't read the health of node {{ $labels.node }}"
+          action: "The node is registered, but GET /health gives no report. Look whether its process hangs, and whether the driver reaches its HTTP port."
+
+      - alert: ZanKVNotChecked
+        expr: max by (node) (zankv_health_finding{code="not-checked"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} isn't checked completely"
+          action: "placedriver ctl health says why. Mostly the node runs an older release: finish the upgrade."
+
+      - alert: ZanKVUnderReplicated
+        expr: max by (code) (zankv_health_finding{code="under-replicated"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Partitions have had fewer replicas than wanted for 30 minutes"
+          action: "placedriver ctl health names them, and says whether a repair is under way or what it lacks. Mostly a node has to be started or added."
+
+      - alert: ZanKVReplicaMissing
+        expr: max by (node) (zankv_health_finding{code="replica-missing"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} doesn't run replicas that it should have"
+          action: "GET /health on the node names them. A replica that is being rebuilt comes back by itself; else the node's log tells why it isn't open."
+
+      - alert: ZanKVReplicasMisplaced
+        expr: max by (code) (zankv_health_finding{code="misplaced"}) > 0
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Replicas have waited 6 hours to be moved or removed"
+          action: "placedriver ctl health says what they wait for, and placedriver ctl steps list what is under way. Emptying a large node may take this long."
+
+      - alert: ZanKVStepStuck
+        expr: max by (partition) (zankv_health_finding{code="step-stuck"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A step of partition {{ $labels.partition }} stands still"
+          action: "placedriver ctl steps list shows what it waits for. The driver gives it up after 10 minutes; placedriver ctl steps cancel does so at once."
+
+      - alert: ZanKVMovesSuspended
+        expr: max by (code) (zankv_health_finding{code="moves-suspended"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The placement driver has repaired nothing for an hour"
+          action: "After an upgrade: placedriver ctl upgrade done. If half of the nodes are away, start them, or tell their number: placedriver ctl node stable."
+
+      - alert: ZanKVNoPlacementDriver
+        expr: max by (code) (zankv_health_finding{code="no-driver"}) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No placement driver repairs the cluster"
+          action: "Start a placement driver. If one runs, see that it reaches etcd, and that allow in the nodes' configuration has its address."
 
       - alert: ZanKVNodeDown
         expr: max by (node) (zankv_health_finding{code="node-down"}) > 0
@@ -230,5 +311,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} can't reach etcd"
+          summary: "{{ $labels.instance }} can't reach etcd"
           action: "Data is served meanwhile. Namespaces can't be created, changefeeds don't save their progress, and what moves between nodes waits. Start etcd, or mend the way to it."

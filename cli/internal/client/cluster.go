@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/cluster/peer/problem"
@@ -37,9 +38,12 @@ type Cluster struct{ nodes *client.Client }
 
 // Dial returns a Cluster, given the gRPC addresses (host:port) of some nodes. It connects at the
 // first call. The caller must close it.
-func Dial(nodes []string) *Cluster {
+func Dial(nodes []string) *Cluster { return DialThrough(nil, nodes) }
+
+// DialThrough is Dial for another network than TCP.
+func DialThrough(dial direct.Dial, nodes []string) *Cluster {
 	return &Cluster{client.New(client.Options{
-		Nodes: nodes, AskWithin: askWithin, Patience: leaderWithin,
+		Dial: dial, Nodes: nodes, AskWithin: askWithin, Patience: leaderWithin,
 		GRPC: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))},
 	})}
 }

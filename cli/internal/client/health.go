@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -16,53 +15,44 @@ import (
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
-// NodeHealth is a node's health report, which also covers the cluster as the node sees it.
-type NodeHealth struct {
-	Node   *replaypb.Node
-	Report *health.Report
-	Err    error // set if there is no report
-}
-
-// ErrNoHealth means that the nodes run a version without health reports.
-var ErrNoHealth = errors.New("the nodes don't know of /health: they are of an older version")
-
-// Health asks all live nodes of the cluster at the same time. If no node counts as alive, because
-// etcd doesn't tell, it asks all configured nodes.
-func (c *Cluster) Health(ctx context.Context) ([]NodeHealth, error) {
+// Health asks all live nodes of the cluster for their reports, at the same time. If no node counts
+// as alive, because etcd doesn't tell, it asks all configured nodes. It returns health.ErrNoReports
+// if the nodes are too old to name each other.
+func (c *Cluster) Health(ctx context.Context) ([]health.Answer, error) {
 	top, err := c.nodes.Topology(ctx, "")
 	if silent, ok := errors.AsType[client.Unanswered](err); ok {
 		err = silent[len(silent)-1].Err
 	}
 	if status.Code(err) == codes.Unimplemented {
-		return nil, ErrNoHealth
+		return nil, health.ErrNoReports
 	}
 	if err != nil {
 		return nil, err
 	}
 	known := slices.ContainsFunc(top.Nodes, func(n *replaypb.Node) bool { return n.Alive })
-	var all []NodeHealth
+	var all []health.Answer
 	for _, n := range top.Nodes {
-		if (n.Alive || !known) && n.Http != "" {
-			all = append(all, NodeHealth{Node: n, Report: &health.Report{}})
+		if n.Alive || !known {
+			all = append(all, health.Answer{Node: health.Node{ID: n.Id, Address: n.Http}})
 		}
 	}
 	var group sync.WaitGroup
 	for i := range all {
-		group.Go(func() { all[i].Err = c.askHealth(ctx, all[i].Node.Http, all[i].Report) })
+		group.Go(func() { all[i].Report, all[i].Err = c.askHealth(ctx, all[i].Node) })
 	}
 	group.Wait()
 	return all, ctx.Err()
 }
 
-func (c *Cluster) askHealth(ctx context.Context, address string, into *health.Report) error {
+func (c *Cluster) askHealth(ctx context.Context, n health.Node) (*health.Report, error) {
+	if n.Address == "" {
+		return nil, errors.New("it has registered no HTTP port")
+	}
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	code, err := c.call(ctx, http.MethodGet, address, "/health", into)
-	switch {
-	case code == http.StatusNotFound:
-		return ErrNoHealth
-	case err == nil && code != http.StatusOK && code != http.StatusServiceUnavailable:
-		return fmt.Errorf("status %d", code)
+	resp, body, err := c.nodes.HTTP(ctx, http.MethodGet, n.Address, "/health")
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return health.Read(n.ID, resp.StatusCode, body)
 }

@@ -24,6 +24,7 @@ import (
 const nodeRoutes = `
 200 GET /ping OK
 200 GET /health "ready": true
+400 POST /health/driver body
 200 GET /info cluster_id
 200 GET /stats ns_stats
 200 GET /raft/stats raft_stat

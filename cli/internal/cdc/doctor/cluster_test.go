@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -49,18 +50,25 @@ func serve(t *testing.T, answers ...http.HandlerFunc) string {
 	return l.Addr().String()
 }
 
+func dial(t *testing.T, addresses ...string) *client.Cluster {
+	c := client.Dial(addresses)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
 func says(status int, text string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status); fmt.Fprint(w, text) }
 }
 
-// Each finding of the nodes appears once, with partition, time and action. An unreachable health
-// report is a note, and so is a warning.
+// Each finding of the nodes appears once, with partition, time and action. A warning is a note.
+// A node that isn't checked is more than that.
 func TestCluster(t *testing.T) {
 	const leader = `{"code":"no-leader","severity":"critical","partition":"default-3","reason":"none","action":"start","since":"2026-11-21T10:00:00Z"}`
 	const down = `{"code":"node-down","severity":"warning","node_id":9,"reason":"gone","action":"start","since":"2026-11-21T10:00:00Z"}`
-	at := serve(t, says(503, `{"findings":[`+leader+`,`+down+`]}`), says(200, `{"findings":[`+down+`]}`), says(404, "404 page not found"), says(500, "no"))
+	at := serve(t, says(503, `{"node_id":1,"status":"critical","checks":1,"findings":[`+leader+`,`+down+`]}`),
+		says(200, `{"node_id":2,"status":"warning","checks":1,"findings":[`+down+`]}`), says(404, "404 page not found"), says(500, "no"))
 	r := Report{Well: true}
-	if err := r.Cluster(t.Context(), []string{"127.0.0.1:1", at}, nil); err != nil {
+	if err := r.Cluster(t.Context(), dial(t, "127.0.0.1:1", at), nil); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
@@ -71,10 +79,11 @@ func TestCluster(t *testing.T) {
   what: none
   do:   start
 
-cluster node 4: cluster, health-unreachable (note)
+cluster node 4: cluster, health-unreachable (warning)
 `
 	if got := b.String(); r.Well || !strings.HasPrefix(got, want) || strings.Count(got, "cluster node 9: cluster, node-down (note for 1 min)\n  what: gone\n") != 1 ||
-		!strings.HasSuffix(got, "0 changefeeds, 0 partitions: not all is well\n") || len(r.Findings) != 3 {
+		!strings.HasSuffix(got, "0 changefeeds, 0 partitions: not all is well\n") || len(r.Findings) != 4 ||
+		!strings.Contains(got, "cluster node 3: cluster, not-checked (warning)\n") {
 		t.Errorf("well: %v\n%s", r.Well, got)
 	}
 }
@@ -84,10 +93,10 @@ cluster node 4: cluster, health-unreachable (note)
 func TestClusterWithoutChangefeeds(t *testing.T) {
 	unlisted := errors.New("no registry")
 	r := Report{Well: true}
-	if err := r.Cluster(t.Context(), []string{serve(t, says(200, `{}`))}, unlisted); err != nil || r.Well || len(r.Findings) != 1 || r.Findings[0].Code != changefeed.CodeRegistry {
+	if err := r.Cluster(t.Context(), dial(t, serve(t, says(200, `{"node_id":1,"status":"ok","checks":1}`))), unlisted); err != nil || r.Well || len(r.Findings) != 1 || r.Findings[0].Code != changefeed.CodeRegistry {
 		t.Errorf("%v: %+v", err, r)
 	}
-	if err := r.Cluster(t.Context(), []string{"127.0.0.1:1"}, unlisted); !errors.Is(err, unlisted) {
+	if err := r.Cluster(t.Context(), dial(t, "127.0.0.1:1"), unlisted); !errors.Is(err, unlisted) {
 		t.Error(err)
 	}
 }

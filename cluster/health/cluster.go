@@ -1,0 +1,110 @@
+package health
+
+import (
+	"slices"
+	"time"
+)
+
+// The codes of what a placement driver finds.
+const (
+	NoQuorum        Code = "no-quorum"
+	UnderReplicated Code = "under-replicated"
+	Misplaced       Code = "misplaced"
+	StepStuck       Code = "step-stuck"
+	MovesSuspended  Code = "moves-suspended"
+	NoDriver        Code = "no-driver"
+)
+
+// Cluster is a placement driver's view of the cluster at one moment.
+type Cluster struct {
+	Now time.Time
+	// Nodes and Unserved are as in a Picture.
+	Nodes    []Node
+	Unserved []string
+	// Answers are those of the live nodes.
+	Answers []Answer
+	Flaws   []Flaw
+	// Suspended says why no replica is repaired or balanced, or is empty. Upgrading is one reason.
+	Suspended string
+	Upgrading bool
+	// Leaderless means that no driver is elected.
+	Leaderless bool
+	// EtcdAway is the reason why the driver can't reach etcd, or empty.
+	EtcdAway string
+	// Deaf has the error of each node that didn't accept the driver's last Message.
+	Deaf map[uint64]error
+}
+
+// Flaw is a partition that isn't as wanted, in the words of the planner.
+type Flaw struct {
+	Code      Code // NoQuorum, UnderReplicated, Misplaced, PoorSpread, StepStuck or StaleMetadata
+	Partition string
+	Reason    string
+	// Stuck means that it stays like this until somebody acts.
+	Stuck bool
+	// Recoverable means that the partition can be made to go on with one replica.
+	Recoverable bool
+}
+
+// JudgeCluster returns a driver's own findings. They have no patience, because scripts rely on a
+// healthy verdict to mean that each partition has its leader. See Report.Lasting.
+func (w *Watch) JudgeCluster(c *Cluster) *Report {
+	p := &Picture{Now: c.Now, Nodes: c.Nodes, Unserved: c.Unserved}
+	var found []Finding
+	for _, f := range c.Flaws {
+		found = append(found, f.finding())
+	}
+	if c.Leaderless {
+		found = append(found, Finding{Code: NoDriver, Severity: Warning, Fails: len(found) > 0,
+			Reason: "no placement driver is elected: no replica is repaired or moved",
+			Action: "see that the placement drivers reach etcd; their logs tell why none leads"})
+	}
+	if c.Suspended != "" {
+		found = append(found, c.suspension())
+	}
+	if c.EtcdAway != "" {
+		found = append(found, (&Etcd{Away: "from the placement driver, " + c.EtcdAway}).conditions()...)
+	}
+	for id, err := range c.Deaf {
+		found = append(found, Finding{Code: NoDriver, Severity: Warning, Node: id,
+			Reason: p.node(id) + " accepts no requests of the placement driver: " + err.Error(),
+			Action: "add the placement drivers' addresses to allow in the node's configuration"})
+	}
+	r := w.judge(p, slices.Concat(found, membership(p), gaps(c.Answers)))
+	r.Ready = true
+	r.finish()
+	return r
+}
+
+func (c *Cluster) suspension() Finding {
+	f := Finding{Code: MovesSuspended, Severity: Warning, Fails: true, Reason: c.Suspended,
+		Action: "start the nodes that are away. If they are gone for good, tell how many nodes there are: " +
+			"placedriver ctl node stable NUMBER"}
+	if c.Upgrading {
+		f.Action = "after the upgrade: placedriver ctl upgrade done"
+	}
+	return f
+}
+
+func (f *Flaw) finding() Finding {
+	one := Finding{Code: f.Code, Severity: Warning, Fails: f.Stuck, Partition: f.Partition, Reason: f.Reason}
+	if f.Code == NoQuorum {
+		one.Severity, one.Fails = Critical, false
+	}
+	switch {
+	case f.Code == StepStuck:
+		one.Action = "placedriver ctl steps list shows what it waits for; " +
+			"to give it up: placedriver ctl steps cancel " + f.Partition
+	case f.Stuck && f.Recoverable:
+		one.Action = "start the nodes that are away. If their data is lost for good: " +
+			"placedriver ctl partition recover " + f.Partition
+	case f.Stuck:
+		one.Action = "start the nodes that are away, or another data node; if a node's disk is lost: " +
+			"placedriver ctl node replace ID --by OTHER"
+	case f.Code == NoQuorum:
+		one.Action = "an election ends within seconds. If this lasts, see what else is found on the partition's nodes"
+	default:
+		one.Action = "wait: the cluster repairs this by itself. placedriver ctl steps list shows what is under way"
+	}
+	return one
+}
