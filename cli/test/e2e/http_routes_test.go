@@ -158,6 +158,7 @@ func TestAllHTTPRoutes(t *testing.T) {
 		)
 		return err == nil && is.Leads && is.Stable && is.Ready
 	})
+	oneVerdict(t, c)
 	root, err := testkit.Root()
 	must(t, "root", err)
 	page, err := os.ReadFile(filepath.Join(root, "deployments/manual/http.md"))
