@@ -14,7 +14,7 @@ var (
 	// ErrNoSpace means a full disk or an exhausted quota. Nothing is damaged: opened again once
 	// there is space, the engine holds a prefix of the batches.
 	ErrNoSpace = errors.New("engine: no space left on the device")
-	// ErrCorrupt means that a file doesn't have the content that was written to it. It is never
-	// repaired silently: the replica must be recreated.
+	// ErrCorrupt means that a file is missing, can't be read, or doesn't have the content that was
+	// written to it. The engine never repairs that: the replica must be recreated.
 	ErrCorrupt = errors.New("engine: corrupt")
 )

@@ -41,7 +41,7 @@ func (e *Engine) Pieces(r engine.Range, size uint64) ([]engine.Piece, error) {
 	cuts = append(cuts, grocksdb.Range{Start: lower, Limit: r.Upper})
 	sizes, err := e.db.GetApproximateSizes(cuts)
 	if err != nil {
-		return nil, failure("measure", e.dir, err)
+		return nil, e.failure("measure", err)
 	}
 	pieces := make([]engine.Piece, len(cuts))
 	for i, cut := range cuts {

@@ -34,13 +34,24 @@ var classes = []struct {
 	{"/LOCK: Resource temporarily unavailable", engine.ErrInUse},
 }
 
+const corruption = "Corruption: "
+
+// damaged reports whether an error's text means that a file is garbled, missing, or can't be read from
+// the disk. A failed write or sync isn't damage: the files before it are intact.
+func damaged(text string) bool {
+	has := func(words string) bool { return strings.Contains(text, words) }
+	missing := has("No such file or directory") && (has(".sst") || has("/MANIFEST-"))
+	unreadable := has("Input/output error") && (has("While pread") || has("While reading file"))
+	return strings.HasPrefix(text, corruption) || missing || unreadable
+}
+
 // failure adds the operation, the directory and the error's class to err; nil stays nil.
 func failure(operation, dir string, err error) error {
 	if err == nil {
 		return nil
 	}
 	text := err.Error()
-	if strings.HasPrefix(text, "Corruption: ") {
+	if damaged(text) {
 		return fmt.Errorf("engine/rocks: %s %s: %w: %w", operation, dir, engine.ErrCorrupt, err)
 	}
 	for _, c := range classes {

@@ -16,6 +16,8 @@ func TestClasses(t *testing.T) {
 		{"IO error: No space left on device: While appending to file: /data/db/000012.sst: No space left on device", engine.ErrNoSpace},
 		{"IO error: While appending to file: /data/db/000012.sst: Disk quota exceeded", engine.ErrNoSpace},
 		{"Corruption: block checksum mismatch: stored = 1, computed = 2  in /data/db/000012.sst offset 0 size 10", engine.ErrCorrupt},
+		{"IO error: While pread offset 0 len 8197: /data/db/000012.sst: Input/output error", engine.ErrCorrupt},
+		{"IO error: No such file or directory: While open a file for random read: /data/db/000012.sst", engine.ErrCorrupt},
 		{"IO error: lock hold by current process, acquire time 1 acquiring thread 2: /data/db/LOCK: No locks available", engine.ErrInUse},
 		{"IO error: While lock file: /data/db/LOCK: Resource temporarily unavailable", engine.ErrInUse},
 		{"IO error: While fdatasync: /data/db/000012.sst: Input/output error", nil},

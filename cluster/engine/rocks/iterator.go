@@ -74,7 +74,7 @@ func (it *iterator) Err() error {
 	if it.c == nil {
 		return nil
 	}
-	return failure("iterate", it.engine.dir, fromC(C.zankv_iterator_error(it.c)))
+	return it.engine.failure("iterate", fromC(C.zankv_iterator_error(it.c)))
 }
 
 func (it *iterator) Close() {

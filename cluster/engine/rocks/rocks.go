@@ -62,6 +62,7 @@ type Engine struct {
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
+	damage atomic.Pointer[broken] // the first engine.ErrCorrupt
 
 	// Every call holds life shared. Close holds it exclusively.
 	life struct {
@@ -102,6 +103,11 @@ func (e *Engine) open(options Options) error {
 	}
 	_, err := os.Stat(filepath.Join(e.dir, "CURRENT"))
 	isNew := errors.Is(err, os.ErrNotExist)
+	if isNew {
+		if err := checkNew(e.dir); err != nil {
+			return err
+		}
+	}
 	if e.opts, err = e.shared.native(options); err != nil {
 		return err
 	}
@@ -161,7 +167,7 @@ func get(e *Engine, options *C.rocksdb_readoptions_t, dst, key []byte) ([]byte, 
 	v := C.zankv_get(e.c, options, chars(key), C.size_t(len(key)), chars(free), C.size_t(len(free)))
 	switch {
 	case v.error != nil:
-		return dst, false, failure("get", e.dir, fromC(v.error))
+		return dst, false, e.failure("get", fromC(v.error))
 	case v.found == 0:
 		return dst, false, nil
 	case v.large == nil:
@@ -233,7 +239,7 @@ func (e *Engine) insert(b *engine.Batch) error {
 // fail records err as the engine's first failure, unless there already is one. It returns the first
 // failure.
 func (e *Engine) fail(operation string, err error) error {
-	e.failed.CompareAndSwap(nil, &broken{failure(operation, e.dir, err)})
+	e.failed.CompareAndSwap(nil, &broken{e.failure(operation, err)})
 	return e.failed.Load().err
 }
 
@@ -280,7 +286,7 @@ func (e *Engine) Checkpoint(dir string) error {
 	if err != nil {
 		err = errors.Join(err, os.RemoveAll(dir))
 	}
-	return failure("checkpoint to "+dir+" of", e.dir, err)
+	return e.failure("checkpoint to "+dir+" of", err)
 }
 
 func (e *Engine) link(dir string) error {

@@ -20,5 +20,5 @@ func (e *Engine) Size(lower, upper []byte) (uint64, error) {
 	}
 	var size C.uint64_t
 	text := C.zankv_size(e.c, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), &size)
-	return uint64(size), failure("measure", e.dir, fromC(text))
+	return uint64(size), e.failure("measure", fromC(text))
 }

@@ -1,0 +1,98 @@
+package rocks
+
+// #include "shim.h"
+import "C"
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/linxGnu/grocksdb"
+
+	"github.com/zankv/zankv/cluster/engine"
+)
+
+var _ engine.Checker = (*Engine)(nil)
+
+// failure is the function failure for this engine's directory. It remembers the first damage.
+func (e *Engine) failure(operation string, err error) error {
+	err = failure(operation, e.dir, err)
+	if errors.Is(err, engine.ErrCorrupt) {
+		e.damage.CompareAndSwap(nil, &broken{err})
+	}
+	return err
+}
+
+// Damage implements engine.Checker.
+func (e *Engine) Damage() error {
+	if e.enter() == nil {
+		_ = e.failure("flush or compact", fromC(C.zankv_health_error(e.health)))
+		e.leave()
+	}
+	if d := e.damage.Load(); d != nil {
+		return d.err
+	}
+	return nil
+}
+
+// Verify implements engine.Checker. RocksDB's C interface has no function for that, so it iterates. A
+// block's key in the cache is the same in every copy of its file, and a cached block would hide damage on
+// the disk. So Verify opens the files a second time, without a cache.
+func (e *Engine) Verify(ctx context.Context) error {
+	if err := e.enter(); err != nil {
+		return err
+	}
+	defer e.leave()
+	if err := e.db.DisableFileDeletions(); err != nil {
+		return e.failure("verify", err)
+	}
+	err := readAll(ctx, e.dir)
+	if enabled := e.db.EnableFileDeletions(); err == nil {
+		err = enabled
+	}
+	return e.failure("verify", err)
+}
+
+// verifyFiles bounds the table files that Verify keeps open.
+const verifyFiles = 64
+
+func readAll(ctx context.Context, dir string) error {
+	table := grocksdb.NewDefaultBlockBasedTableOptions()
+	defer table.Destroy()
+	table.SetNoBlockCache(true)
+	opts := grocksdb.NewDefaultOptions()
+	defer opts.Destroy()
+	opts.SetBlockBasedTableFactory(table)
+	opts.SetMaxOpenFiles(verifyFiles)
+	opts.SetMaxFileOpeningThreads(1)
+	db, err := grocksdb.OpenDbForReadOnly(opts, dir, false)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	read := grocksdb.NewDefaultReadOptions()
+	defer read.Destroy()
+	read.SetIgnoreRangeDeletions(true) // a compaction may read the blocks below a deleted range
+	it := db.NewIterator(read)
+	defer it.Close()
+	for it.SeekToFirst(); it.Valid() && ctx.Err() == nil; {
+		it.Next()
+	}
+	if err := it.Err(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// checkNew refuses a directory that has table files, but lacks the file CURRENT. RocksDB would create an
+// empty database there, and delete them.
+func checkNew(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".sst" }) {
+		return errors.New(corruption + "there are table files, and the file CURRENT is missing")
+	}
+	return err
+}
