@@ -185,7 +185,7 @@ func (g *Group) quorumAfter(c *Change) bool {
 	}
 	votes := map[uint64]bool{}
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == g.cfg.Replica || p.Match >= g.changes.commits[1] && g.answers(id) {
+		if id == g.cfg.Replica || p.Match >= g.changes.commits[1] && g.answers(id) && !lacksState(&p) {
 			votes[id] = true
 		}
 	})

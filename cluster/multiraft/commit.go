@@ -111,7 +111,7 @@ func (g *Group) hand(entries []raftpb.Entry) {
 	for len(entries) > 0 && entries[0].Index <= g.handed {
 		entries = entries[1:]
 	}
-	if len(entries) > 0 {
+	if len(entries) > 0 && !g.cfg.Stateless {
 		g.handed = entries[len(entries)-1].Index
 		g.cfg.Machine.Committed(g.committed(entries))
 	}

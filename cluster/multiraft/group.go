@@ -41,6 +41,9 @@ type GroupConfig struct {
 	// Recovery makes the replica the only one of its group. Replica must be above all ids that the
 	// group has used, and Nodes must name no other replica.
 	Recovery *Recovery
+	// Stateless says that the state machine has lost its content (stateless.go). Applied, AppliedTerm
+	// and ConfState must be zero.
+	Stateless bool
 }
 
 // Group is one replica of one group on this node.
@@ -70,6 +73,7 @@ type Group struct {
 	inRound    bool
 	removed    bool
 	rejoin     *rejoin // nil unless history was lost
+	ledUntil   int     // a tick; see GroupState.Led
 	placed     bool    // SetNodes was called
 	givenUp    bool    // the group goes on without this replica
 	// sending is the follower that raft reads the log for, or everyone. It is 0 while raft isn't
@@ -92,12 +96,16 @@ type Group struct {
 	reported    atomic.Uint64
 	quorumSpace atomic.Uint32 // a Space
 	rejoining   atomic.Bool
+	wantsState  atomic.Bool // see AskForState
 	member      atomic.Bool // this replica is in the configuration that it has applied
 }
 
 var discard = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
 
 func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
+	if cfg.Stateless {
+		cfg.Applied, cfg.AppliedTerm = lastCommitted(n.opts.Log.Group(cfg.ID))
+	}
 	g := &Group{node: n, cfg: cfg, log: n.opts.Log.Group(cfg.ID), arrears: make(map[uint64]*catchUpShare)}
 	g.lease.clock, g.lease.duration = n.clock, leaseDuration(n.opts.Tick, n.opts.ElectionTicks)
 	g.lease.acks, g.lease.pending = make(map[uint64]int64), make(map[uint64]bool)
@@ -222,7 +230,7 @@ func (g *Group) step(m raftpb.Message, dir string) {
 	if m.Type == givenUpMessage {
 		g.giveUp()
 	}
-	if g.givenUp {
+	if g.givenUp || g.cfg.Stateless && m.Type == raftpb.MsgSnap {
 		if dir != "" {
 			g.discardDir(dir)
 		}
@@ -247,6 +255,9 @@ func (g *Group) step(m raftpb.Message, dir string) {
 		return
 	}
 	g.heard(&m)
+	if g.cfg.Stateless && !g.admitsStateless(&m) {
+		return
+	}
 	// Raft returns errors for messages that it ignores (unknown peers, old terms). Nobody needs
 	// them.
 	switch m.Type {
@@ -457,6 +468,9 @@ func (g *Group) install() {
 		defer g.installing.Done()
 		err := g.cfg.Machine.Install(meta, dir)
 		g.node.do(g, func() { // doesn't run if the group was removed meanwhile
+			if errors.Is(err, ErrStateLost) { // the Ready stays held until the group is removed
+				return
+			}
 			if err != nil {
 				g.node.fail(fmt.Errorf("multiraft: group %d: install snapshot %d-%d: %w", g.cfg.ID, meta.Term, meta.Index, err))
 				return
@@ -468,7 +482,7 @@ func (g *Group) install() {
 
 var errNoFiles = errors.New("a snapshot message came without its files")
 
-// A replica doesn't start if either its state or its log was lost.
+// A replica doesn't start if either its state or its log was lost. See stateless.go and rejoin.go.
 var (
 	ErrStateLost = errors.New("the state was lost")
 	ErrLogLost   = errors.New("the log was lost")

@@ -44,6 +44,16 @@ func (g *Group) HandOver(to uint64) (outcome func(context.Context) error) {
 	}
 }
 
+// Resign hands the leadership to the voter that is best prepared, and waits for the outcome. It returns
+// an error if this replica doesn't lead, or no other can.
+func (g *Group) Resign(ctx context.Context) error {
+	var to uint64
+	if err := g.node.wait(func() error { to = g.successor(raft.None); return nil }); err != nil {
+		return err
+	}
+	return g.HandOver(to)(ctx)
+}
+
 // mayLead returns an error if the leadership can't be handed over to a replica.
 func (g *Group) mayLead(to uint64) error {
 	if g.known.Leader == to && to != 0 {
@@ -63,7 +73,7 @@ func (g *Group) mayLead(to uint64) error {
 	}
 	match := uint64(0)
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == to {
+		if id == to && !lacksState(&p) {
 			match = p.Match
 		}
 	})
@@ -105,7 +115,7 @@ func (g *Group) successor(except uint64) (best uint64) {
 	most := uint64(0)
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id != g.cfg.Replica && id != except && g.votes(id) && !g.lease.pending[id] && g.answers(id) &&
-			!g.passedOver(id) && p.Match > most {
+			!g.passedOver(id) && !lacksState(&p) && p.Match > most {
 			best, most = id, p.Match
 		}
 	})

@@ -62,7 +62,7 @@ type StateMachine interface {
 	IncomingDir() (string, error)
 	// Install replaces the state by the snapshot whose files are in dir. It runs in its own
 	// goroutine, and no entries are handed over meanwhile. The state machine owns dir from this
-	// point on.
+	// point on. An error ends the node, except ErrStateLost: then the group must be removed.
 	Install(snapshot raftpb.SnapshotMetadata, dir string) error
 	// Installed reports that the log was reset to the installed snapshot.
 	Installed()

@@ -86,6 +86,15 @@ func (n *Node) lostHistory(reason string) {
 	}
 }
 
+// LoseHistory makes all replicas rejoin, because the caller has found that the log lacks acknowledged
+// entries or votes. It waits for the loop.
+func (n *Node) LoseHistory(reason string) error {
+	return n.wait(func() error {
+		n.lostHistory(reason)
+		return nil
+	})
+}
+
 func (g *Group) beginRejoin() {
 	if g.members.alone && len(g.others()) == 0 {
 		return

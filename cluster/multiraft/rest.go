@@ -120,7 +120,7 @@ func (g *Group) comeToRest() bool {
 
 // takesAtRest handles a heartbeat or the answer to one, if it changes nothing for raft.
 func (g *Group) takesAtRest(m *raftpb.Message) bool {
-	if g.inRound {
+	if g.inRound || g.cfg.Stateless {
 		return false
 	}
 	switch m.Type {

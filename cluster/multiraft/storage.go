@@ -47,5 +47,5 @@ func (s *storage) FirstIndex() (uint64, error) { return s.log.FirstIndex(), nil 
 // Snapshot implements raft.Storage. An older snapshot than the configuration may lack the replica
 // that needs it, and raft would refuse it there.
 func (s *storage) Snapshot() (raftpb.Snapshot, error) {
-	return s.machine.Snapshot(s.group.members.index)
+	return s.machine.Snapshot(max(s.group.members.index, s.group.refusedUpTo()))
 }

@@ -22,6 +22,8 @@ type GroupState struct {
 	LeaderCommit uint64
 	// Rejoining is the result of Group.Rejoining.
 	Rejoining bool
+	// Led says that a stateless replica has heard from a leader within an election timeout.
+	Led bool
 	// Followers are the other replicas. Only a leader fills it in.
 	Followers []FollowerState
 }
@@ -69,6 +71,7 @@ func (n *Node) Survey(ctx context.Context) ([]GroupState, error) {
 
 func (g *Group) state() GroupState {
 	s := GroupState{Group: g.cfg.ID, Leadership: g.known, Last: g.log.LastIndex(), Commit: g.raft.BasicStatus().Commit, LeaderCommit: g.leaderCommit, Rejoining: g.Rejoining()}
+	s.Led = g.node.ticks < g.ledUntil
 	if !s.Leading {
 		return s
 	}
