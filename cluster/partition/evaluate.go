@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine"
 )
 
 // Limits on batches that aren't applied yet.
@@ -242,13 +243,21 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	ld.proposer.closeFull(b)
 }
 
-// unreadable handles an engine error during an evaluation: it discards the request's changes,
-// answers with the error, and ends the replica.
+// unreadable handles an engine error during an evaluation: it discards the request's changes, and
+// sends the request to another replica. If there is none, or the error isn't damage, it answers with the
+// error. The replica ends, unless it is the last one and has only failed to read a damaged block.
 func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
 	ld.evaluator.rollback(b, before)
 	req.Reply.Buf = req.Reply.Buf[:0]
+	if damaged := errors.Is(err, engine.ErrCorrupt); damaged && ld.NoteDamage(err) {
+		req.Published = nil
+		l.postpone(req)
+		l.fail(0)
+		return
+	} else if !damaged || ld.opts.OnDamage == nil {
+		ld.opts.Fatal(err)
+	}
 	l.refuse(req, "ERR the state can't be read: "+err.Error())
-	ld.opts.Fatal(err)
 }
 
 const tooLargeText = "ERR the command needs an event larger than max_event_bytes; nothing was changed"

@@ -11,6 +11,9 @@ import (
 
 // TakeProposal implements multiraft.StateMachine.
 func (r *Replica) TakeProposal() *multiraft.Proposal {
+	if r.Retired() { // an evaluation may have gone on after a read that failed
+		return nil
+	}
 	b := r.proposer.take()
 	if b == nil {
 		return nil
@@ -92,7 +95,7 @@ func (r *Replica) dropOpen() {
 // also waits until the node has compared its clock, and until the partition's history has an id.
 func (r *Replica) startServing() {
 	l := r.leadership
-	if !l.Leading || r.serving.Load() == l.Term {
+	if !l.Leading || r.serving.Load() == l.Term || r.Retired() {
 		return
 	}
 	state := r.store.State()

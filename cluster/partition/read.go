@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine"
 )
 
 // reader holds the memory for the evaluation of a read. It is reused.
@@ -47,6 +48,9 @@ var readers = sync.Pool{New: func() any { return new(reader) }}
 func (r *Replica) Read(req *command.Request) bool {
 	if isTransaction(req) || req.Spec == command.WatchRead || req.Spec.Flags&command.Scripted != 0 {
 		return false // only the replica's goroutine can run these
+	}
+	if r.Retired() {
+		return false
 	}
 	if r.refuseAll(&req.Reply) {
 		req.Outcome = command.Answered
@@ -101,6 +105,9 @@ func (r *Replica) Read(req *command.Request) bool {
 	}
 	if err != nil {
 		req.Reply.Buf = req.Reply.Buf[:n]
+		if errors.Is(err, engine.ErrCorrupt) && r.NoteDamage(err) {
+			return false
+		}
 		req.Reply.Error("ERR the state can't be read: " + err.Error())
 	}
 	req.Outcome = command.Answered

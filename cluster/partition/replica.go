@@ -68,8 +68,12 @@ type Options struct {
 	// OnLeadership is called with each change of leader or term. The replica's goroutine calls it,
 	// so it must not block.
 	OnLeadership func(multiraft.Leadership)
-	// Fatal is called when the replica can't continue. It should end the process.
+	// Fatal is called when the replica can't continue, except for damage. It should end the process.
 	Fatal func(error)
+	// OnDamage is called when Damage or Retired changes (damage.go). Replaceable reports whether another
+	// replica can take over. Neither may block. Without them, damage goes to Fatal.
+	OnDamage    func()
+	Replaceable func() bool
 	// DiskFull returns the error text for writes that this node's disk has no space for. The
 	// replica asks for it when its group is short of space; "" means that other nodes are.
 	// Default: always "".
@@ -217,13 +221,14 @@ func newReplica(opts Options) *Replica {
 	opts.setDefaults()
 	w := &wiring{opts: opts, name: fmt.Sprintf("%s-%d", opts.Namespace, opts.Partition)}
 	w.box = newMailbox(opts.QueuedRequests)
+	w.catchDamage()
 	w.settings.Store(&opts.Settings)
 	w.members.Store(&opts.Members)
 	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(), replies: newReplies(w)}
 	r.published.Store(&multiraft.Leadership{})
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
-		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: opts.Fatal,
+		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: w.opts.Fatal,
 	})
 	a, f, p := &r.applier, &r.flights, &r.proposer
 	*a = applier{
@@ -449,6 +454,9 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	for _, l := range work.leadership {
 		r.noteLeadership(l)
 	}
+	if r.Retired() && r.servingNow() {
+		r.stopServing()
+	}
 	r.startServing()
 	r.lead.giveRole()
 	for _, f := range work.calls {
@@ -458,6 +466,9 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	r.lead.evaluateLanes(r.arrived)
 	r.arrived = nil
 	r.lead.unblockAll(work.unblocks)
+	if r.Retired() {
+		return nil
+	}
 	if tick {
 		if err := r.tick(); err != nil {
 			return err
@@ -470,6 +481,7 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 }
 
 func (r *Replica) tick() error {
+	r.lookForDamage()
 	r.expireWaits()
 	r.flights.window.measure(time.Now())
 	r.lead.refuseOverdue()

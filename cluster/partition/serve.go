@@ -143,6 +143,7 @@ func (ld *leader) runWaiter(w *wait, o offer) {
 	switch {
 	case err != nil:
 		ld.leaveWait(w)
+		ld.resumed = append(ld.resumed, w.lane)
 		ld.unreadable(w.lane, w.req, b, before, err)
 		return
 	case ctx.Block.Wanted:

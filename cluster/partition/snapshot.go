@@ -69,6 +69,9 @@ func (r *Replica) Snapshot(from uint64) (raftpb.Snapshot, error) { return r.snap
 func (s *snapshots) latest(from uint64) (raftpb.Snapshot, error) {
 	s.Lock()
 	defer s.Unlock()
+	if s.Damage() != nil {
+		return raftpb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+	}
 	if c := s.current; c != nil && c.meta.Index+1 >= s.log.FirstIndex() && c.meta.Index >= from {
 		c.used = s.opts.Clock()
 		return raftpb.Snapshot{Metadata: c.meta}, nil
@@ -92,6 +95,9 @@ func (s *snapshots) makeCheckpoint(dir string, from uint64) {
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
 		s.opts.Logger.Error("can't make a snapshot; followers that are behind have to wait", "partition", s.name, "error", err)
+	}
+	if IsDamage(err) {
+		s.applier.verify(context.Background())
 	}
 	s.Lock()
 	defer s.Unlock()
@@ -249,9 +255,9 @@ func (s *snapshots) incomingDir() string {
 	return filepath.Join(s.opts.Dir, fmt.Sprintf("%s%d", inPrefix, s.number))
 }
 
-// Install implements multiraft.StateMachine. The files are durable already. Once dir is renamed to
+// install installs a snapshot. The files are durable and verified already. Once dir is renamed to
 // store.new, a crash at any later moment ends with the new state (finishInstall).
-func (r *Replica) Install(meta raftpb.SnapshotMetadata, dir string) error {
+func (r *Replica) install(meta raftpb.SnapshotMetadata, dir string) error {
 	state, err := r.snapshots.stateOf(dir, "")
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ type wiring struct {
 	settings atomic.Pointer[Settings]
 	members  atomic.Pointer[map[uint64]transport.NodeID]
 	tasks    sync.WaitGroup // the goroutines that Close waits for
+	damage   damage
 	figures  figures
 	activity activity
 }
