@@ -44,6 +44,7 @@ func conditions(p *Picture) (all []Finding) {
 		all = append(all, Finding{Code: LostNamespace, Severity: Critical, Partition: name, Reason: fmt.Sprintf("etcd doesn't know namespace %s, whose data is on %s", name, p.node(p.Node)),
 			Action: "etcd was emptied or restored from an older backup: zankv namespace restore brings the namespace back. The data is kept meanwhile"})
 	}
+	all = append(all, damagedReplicas(p)...)
 	all = append(all, p.Clock.conditions(p)...)
 	all = append(all, staleMetadata(p)...)
 	all = append(all, p.Disk.conditions(p)...)

@@ -26,6 +26,7 @@ type Picture struct {
 	Exposed []Exposure
 	// LostNamespaces lists namespaces that have data on this node but are unknown to etcd.
 	LostNamespaces []string
+	Damaged        []Damaged
 	// StaleNamespaces lists namespaces of which etcd has older metadata than this node.
 	StaleNamespaces []string
 	Disk            Disk

@@ -229,6 +229,22 @@ groups:
           summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} applies nothing"
           action: "Its store takes no writes: compare zankv_engine_compaction_pending_bytes and zankv_engine_write_stopped, look at the node's disk and log, then restart the node."
 
+      - alert: ZanKVReplicaDamaged
+        expr: max by (partition, node) (zankv_health_finding{code="replica-damaged"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} is damaged"
+          action: "The node rebuilds it from another replica. Check the node's disk with dmesg and smartctl; the damaged files are kept in the directory damaged of its data_dir."
+
+      - alert: ZanKVRebuildStuck
+        expr: max by (partition, node) (zankv_health_finding{code="rebuild-stuck"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The damaged replica of {{ $labels.partition }} on node {{ $labels.node }} isn't rebuilt"
+          action: "GET /health on the node says why: it is the last copy, no other replica leads, or the disk goes bad again and again. The manual on disks has the steps for each case."
+
       - alert: ZanKVStoreTrouble
         expr: max by (partition, node) (zankv_health_finding{code=~"write-stopped|engine-error"}) > 0
         for: 1m
