@@ -34,7 +34,8 @@
 //  5. A namespace's data is deleted only if metadata orders that for its magic code (purge.go). Data
 //     of a namespace that metadata doesn't know is kept (lost.go).
 //  6. The first error that a replica, the raft loop or the log can't recover from ends the node:
-//     Run returns it.
+//     Run returns it. A damaged store stops only its replica. That is rebuilt, and its files are
+//     given up only for a verified copy (rebuild.go, verify.go; lostlog.go for the log).
 //  7. A node that is asked to stop serves until it has handed over every leadership that another
 //     node can take (handover.go). A command that gets no answer after that wasn't run.
 //  8. Without a password, nothing is read or changed for a connection from outside this machine,

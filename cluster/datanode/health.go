@@ -181,6 +181,7 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	p.Stalled = err != nil
 	n.lookAtReplicas(p, groups)
 	p.Clock = n.lookAtClock()
+	p.Damaged = n.lookAtDamage(groups)
 	if d := n.monitor.driver.Load(); d != nil {
 		p.Driver = *d
 	}

@@ -44,10 +44,12 @@ func (n *Node) unpin() error {
 			return nil // the list is sorted, the furthest behind first
 		}
 		if r := n.replicaOfGroup(pin.Group); r != nil {
-			if err := r.Flush(); err != nil {
+			if err := r.Flush(); err != nil && !partition.IsDamage(err) { // the replica notices damage itself
 				return err
 			}
 			r.Release(pin.Behind >= n.logCap.bytes.Load()/farShare)
+		} else if pin.Behind >= n.logCap.bytes.Load()/farShare {
+			n.releaseDamaged(pin.Group)
 		}
 		if !pin.Rewritable {
 			continue

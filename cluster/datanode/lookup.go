@@ -55,6 +55,10 @@ func (t *table) leaderOf(namespace string, number int, p *meta.PartitionView) me
 			if l := r.Leadership(); l.Term >= p.Leader.Term {
 				return p.Placement.NodeOf(l.Leader)
 			}
+		} else if s, ok := t.standIns.Load(p.Placement.Partition); ok {
+			if l := s.(*partition.StandIn).Leadership(); l.Leader != 0 && l.Term >= p.Leader.Term {
+				return p.Placement.NodeOf(l.Leader)
+			}
 		}
 	}
 	return p.Leader.Node

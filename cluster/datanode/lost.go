@@ -147,7 +147,7 @@ func readMagic(dir string) (int64, error) {
 	}
 	code, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s is damaged: %w: it holds the magic code of the namespace, as etcd has it in NamespaceMeta", path, err)
+		return 0, fmt.Errorf("%s %w: %w: it holds the magic code of the namespace, as etcd has it in NamespaceMeta", path, errGarbled, err)
 	}
 	return code, nil
 }

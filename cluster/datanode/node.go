@@ -177,6 +177,8 @@ type Node struct {
 	stores    stores
 	access    nodeAccess
 	rejoin    rejoin
+	rebuilds  rebuilds
+	verifier  verifier
 	monitor   monitor
 	space     space
 	logCap    logCap
@@ -243,12 +245,13 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	opts.Snapshots.configure(&link, opts.DataDir)
 	n.transport = transport.New(link, handler{n})
 	n.raft = multiraft.New(multiraft.Options{
-		Log: n.log, Transport: n.transport, Logger: opts.Logger, Tick: opts.Tick, ElectionTicks: opts.ElectionTicks,
+		Log: n.log, Transport: sender{n.transport, n}, Logger: opts.Logger, Tick: opts.Tick, ElectionTicks: opts.ElectionTicks,
 		LostHistory: n.rejoin.asked, OnLostHistory: n.noteLostHistory, Space: n.space.now,
 	})
 	n.clock = n.newClock()
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
+	n.rebuilds.init()
 	n.optimizer = n.newOptimizer()
 	n.surveys.init()
 	n.announcer.init()
@@ -296,6 +299,7 @@ func (n *Node) Run(asked context.Context) error {
 	inner, stopInner := context.WithCancel(context.WithoutCancel(asked))
 	defer stopInner()
 	core, inner := errgroup.WithContext(inner)
+	n.verifier.ctx = inner
 	core.Go(func() error { return n.raft.Run(inner) })
 	core.Go(func() error { return n.transport.Run(inner) })
 
@@ -338,6 +342,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.roles.inherit(ctx) })
 	group.Go(func() error { return n.openLateStores(ctx) })
 	group.Go(func() error { return n.deleteRemoved(ctx) })
+	group.Go(func() error { return n.boundKept(ctx) })
 	group.Go(func() error { n.optimizer.Run(ctx); return nil })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })
 	group.Go(func() error { return n.runChangefeeds(ctx) })
@@ -533,7 +538,7 @@ func (h handler) BeginSnapshot(_ transport.NodeID, s transport.SnapshotHeader) (
 }
 
 func (h handler) FinishSnapshot(_ transport.NodeID, s transport.SnapshotHeader, dir string) error {
-	return h.n.raft.DeliverSnapshot(s.Group, s.Message, dir)
+	return h.n.takeCopy(s, dir)
 }
 
 func (h handler) AbortSnapshot(from transport.NodeID, s transport.SnapshotHeader, _ string, err error) {

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"go.etcd.io/etcd/raft/v3"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -49,9 +48,10 @@ func (ns *namespace) replica(number int) *partition.Replica {
 // table holds the namespaces that are served. It is replaced as a whole when a namespace is added
 // or changes, so that readers need no lock.
 type table struct {
-	current atomic.Pointer[tables]
-	writing sync.Mutex
-	changed chan struct{} // closed at the next change; under writing
+	current  atomic.Pointer[tables]
+	standIns sync.Map // meta.PartitionID → *partition.StandIn, for replicas that are rebuilt
+	writing  sync.Mutex
+	changed  chan struct{} // closed at the next change; under writing
 }
 
 type tables struct {
@@ -162,7 +162,7 @@ func (n *Node) followPlacement(ctx context.Context) error {
 	purger := purger{n: n, done: map[int64]bool{}}
 	defer purger.confirming.Wait()
 	defer cancel()
-	for view := range n.opts.Meta.Watch(ctx) {
+	for view := range n.viewsToFollow(ctx) {
 		if err := purger.follow(ctx, view); err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func (n *Node) holdReplicas(served map[*namespace]*meta.NamespaceView, saved boo
 		for i := range nv.Partitions {
 			p := &nv.Partitions[i].Placement
 			r := ns.replicas[i].Load()
-			if ns.followed[i] != p.Revision || r == nil && p.HasReplica(n.id) {
+			if ns.followed[i] != p.Revision || r == nil && p.HasReplica(n.id) || r != nil && r.Damage() != nil {
 				group.Go(func() error { return n.holdReplica(ns, i, p, saved) })
 			}
 			if r != nil && r.Leading() {
@@ -242,7 +242,7 @@ func (n *Node) holdReplica(ns *namespace, number int, p *meta.Placement, saved b
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
-	if ns.replicas[number].Load() == nil && p.HasReplica(n.id) {
+	if closed := n.tendDamage(ns, number, p, saved); !closed && ns.replicas[number].Load() == nil && p.HasReplica(n.id) {
 		if err := n.openReplica(ns, number, p, saved); err != nil {
 			return err
 		}
@@ -267,12 +267,15 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 	}
 	log := n.log.Group(ns.meta.GroupID(number))
 	recoverIn := n.recoverIn(p, saved)
-	known := log.LastIndex() > 0 || !raft.IsEmptyHardState(log.HardState())
+	known := logKnows(log)
 	err := checkMagic(dir, ns.meta.MagicCode, known && !n.rejoin.asked)
 	if err == nil && recoverIn == 0 {
 		err = checkReplica(dir, replicaID{Raft: p.RaftIDs[n.id], Group: log.ID()})
 	}
-	if errors.Is(err, errOtherNamespace) || errors.Is(err, errOtherReplica) || errors.Is(err, multiraft.ErrStateLost) {
+	if n.awaitsCopy(ns, number, p, saved, err) {
+		return nil
+	}
+	if errors.Is(err, errOtherNamespace) || errors.Is(err, errOtherReplica) {
 		n.refuseReplica(filepath.Base(dir), n.withRemedy(err))
 		return nil
 	}
@@ -287,7 +290,8 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		Group: ns.meta.GroupID(number), Replica: p.RaftIDs[n.id], Members: membersOf(p), Voters: voters, Preferred: p.Nodes[0] == n.id,
 		Dir: dir, OpenEngine: n.stores.open, StoreTurns: n.storeTurns(&ns.meta, recoverIn), Cache: n.cache, Log: n.log, Node: n.raft, Logger: n.opts.Logger, LogOnly: n.logOnly(id),
 		OnLeadership: func(l multiraft.Leadership) { n.noteLeadership(id, l) },
-		RecoverIn:    recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
+		OnDamage:     n.rebuilds.poke, Replaceable: func() bool { return n.replaceable(id) },
+		RecoverIn: recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
 		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed,
 		Wall: n.clock.Now, ClockChecked: n.clock.Checked,
 		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
@@ -308,10 +312,14 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 			n.front.AnswerScript(id.Namespace, mode, spec, args, reply)
 		},
 	})
+	if err != nil && n.awaitsCopy(ns, number, p, saved, err) {
+		return nil
+	}
 	if err != nil {
 		return n.withRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
 	ns.replicas[number].Store(r)
+	n.noteOpened(r, log.ID(), dir)
 	if recoverIn > 0 {
 		return n.noteRecovered(dir, p, log.ID())
 	}

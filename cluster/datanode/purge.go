@@ -117,6 +117,7 @@ func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	p.n.purgeKept(order.Name)
 	if len(dirs) > 0 {
 		p.n.opts.Logger.Info("this node's data of a namespace that was deleted for good is deleted", "namespace", order.Name, "partitions", len(dirs))
 	}

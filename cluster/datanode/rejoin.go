@@ -29,8 +29,8 @@ type rejoin struct {
 	mu    sync.Mutex
 }
 
-// openLog opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
-func (n *Node) openLog() error {
+// openLogOnce opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
+func (n *Node) openLogOnce() error {
 	dir := n.opts.DataDir
 	partitions, err := hasPartitions(dir)
 	if err != nil {
@@ -54,7 +54,7 @@ func (n *Node) openLog() error {
 		Logger: n.opts.Logger, FS: n.opts.LogFS,
 	})
 	if err != nil {
-		return n.withRemedy(fmt.Errorf("log: %w", err))
+		return fmt.Errorf("log: %w", err)
 	}
 	return nil
 }
@@ -94,8 +94,10 @@ func hasPartitions(dir string) (bool, error) {
 		if _, err := meta.ParsePartitionID(e.Name()); err != nil || !e.IsDir() {
 			continue
 		}
-		if has, err := exists(filepath.Join(dir, e.Name(), "store")); has || err != nil {
-			return has, err
+		if has, err := exists(filepath.Join(dir, e.Name(), "store")); has || unreadable(err) {
+			return true, nil
+		} else if err != nil {
+			return false, err
 		}
 	}
 	return false, nil
@@ -120,7 +122,7 @@ func (n *Node) maybeRejoined() error {
 	}
 	n.rejoin.mu.Lock()
 	defer n.rejoin.mu.Unlock()
-	if n.raft.Rejoining() {
+	if n.raft.Rejoining() || n.rebuilds.any() { // a replica that is rebuilt is out of its group at times
 		return nil
 	}
 	path := filepath.Join(n.opts.DataDir, rejoinFile)

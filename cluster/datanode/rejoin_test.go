@@ -35,9 +35,9 @@ func (c *testCluster) refused(dir string) error {
 	return err
 }
 
-// TestNodeThatLostItsLog checks that a node without its log doesn't start, with or without the
-// bound file, and says what to do. After that the node recovers the lost entries from the others,
-// and is an ordinary member again.
+// TestNodeThatLostItsLog checks that a node whose log's directory is empty, like a disk that isn't
+// mounted, doesn't start, with or without the bound file, and says what to do. After that the node
+// recovers the lost entries from the others, and is an ordinary member again.
 func TestNodeThatLostItsLog(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -48,19 +48,13 @@ func TestNodeThatLostItsLog(t *testing.T) {
 		lost.end(t)
 		c.fill(c.nodes[0], 50, 60)
 		bound := filepath.Join(dir, "wal.bound")
-		content, err := os.ReadFile(bound)
-		must(t, err)
-		must(t, os.WriteFile(bound, content[1:], 0o600))
-		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") {
-			t.Errorf("with a damaged bound: %v, want its own remedy", err)
-		}
-		must(t, os.WriteFile(bound, content, 0o600))
 		must(t, os.RemoveAll(filepath.Join(dir, "wal")))
 		marker := filepath.Join(dir, "rejoin")
 		for _, bounded := range []bool{true, false} {
 			if !bounded {
 				must(t, os.Remove(bound))
 			}
+			must(t, os.Mkdir(filepath.Join(dir, "wal"), 0o755))
 			err := c.refused(dir)
 			if !errors.Is(err, wal.ErrLost) || !strings.Contains(err.Error(), filepath.Join(dir, "wal")) || !strings.Contains(err.Error(), marker) {
 				t.Fatalf("%v, want an error that names the log and the file %s", err, marker)
@@ -84,20 +78,40 @@ func TestNodeThatLostItsLog(t *testing.T) {
 	})
 }
 
-// TestNodeThatLostAFolder checks that a partition whose folder is gone isn't created anew while the
-// log still has its raft group. The node serves its other partitions.
+// TestNodeThatLostAFolder checks that the only replica of a partition isn't created again, empty, when
+// its folder is gone. The node serves its other partitions.
 func TestNodeThatLostAFolder(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		c := startCluster(t, 3, 2, 3, 0)
+		c := startCluster(t, 1, 2, 1, 0)
 		c.fill(c.nodes[0], 0, 50)
-		dir := c.nodes[2].opts.DataDir
-		c.nodes[2].end(t)
+		dir := c.nodes[0].opts.DataDir
+		c.nodes[0].end(t)
 		must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
-		c.nodes[2] = c.start(dir, false)
-		<-c.nodes[2].placed
-		if here := c.nodes[2].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
+		c.nodes[0] = c.start(dir, false)
+		<-c.nodes[0].placed
+		if here := c.nodes[0].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
 			t.Fatal("want partition 0 open, and 1 not")
+		}
+		c.reports(c.nodes[0], " rebuild-stuck ")
+		if hasFile(dir, "default-1") {
+			t.Error("the folder was created")
+		}
+	})
+}
+
+// TestOnlyReplicaWithADamagedBound checks that the node keeps its log, and names the small remedy.
+func TestOnlyReplicaWithADamagedBound(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1, 1, 0)
+		dir := c.nodes[0].opts.DataDir
+		c.nodes[0].end(t)
+		content, err := os.ReadFile(filepath.Join(dir, boundFile))
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(dir, boundFile), content[1:], 0o600))
+		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") || hasFile(dir, rejoinFile) {
+			t.Errorf("%v, want the bound's own remedy, and no file %s", err, rejoinFile)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func readReplica(dir string) (id replicaID, err error) {
 		return id, err
 	}
 	if _, err := fmt.Sscanf(string(data), "%d %d\n", &id.Raft, &id.Group); err != nil {
-		return id, fmt.Errorf("%s is damaged: %w: it holds the replica's raft id and its raft group", path, err)
+		return id, fmt.Errorf("%s %w: %w: it holds the replica's raft id and its raft group", path, errGarbled, err)
 	}
 	return id, nil
 }
@@ -110,6 +110,7 @@ func (n *Node) removeReplica(ns *namespace, number int, upTo uint64) error {
 
 // closeReplica closes a replica that is to be deleted, if it is open.
 func (n *Node) closeReplica(ns *namespace, number int) {
+	n.endRebuild(ns.meta.GroupID(number))
 	if r := ns.replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
 			n.opts.Logger.Warn("a replica that is to be deleted closed with an error", "partition", r.Name(), "error", err)

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/transport"
 )
 
@@ -24,7 +23,7 @@ type Snapshots struct {
 
 // configure sets the options of a transport.
 func (s *Snapshots) configure(o *transport.Options, dataDir string) {
-	o.SnapshotRate, o.Stored = s.KiBPerSecond<<10, partition.StoredFile
+	o.SnapshotRate, o.Stored = s.KiBPerSecond<<10, storedFile
 	if s.RsyncModule != "" {
 		o.Rsync = &transport.Rsync{Port: s.RsyncPort, Module: s.RsyncModule, Root: dataDir}
 	}
