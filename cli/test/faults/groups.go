@@ -122,7 +122,8 @@ func (g *Group) settled(wanted int, p *meta.Placement) error {
 		if id := r.Node.ID(); !p.Has(id) || p.RaftIDs[id] != r.Raft.ID {
 			return fmt.Errorf("the group has %s; etcd has %+v", g, *p)
 		}
-		if r.Raft.Lead != g.Leader.Raft.ID || r.Conf.Index != conf.Index {
+		if r.Raft.Lead != g.Leader.Raft.ID || !slices.Equal(r.Conf.Voters, conf.Voters) ||
+			len(r.Conf.Learners) > 0 {
 			return fmt.Errorf("%s doesn't follow: %s", r.Node, g)
 		}
 	}
