@@ -84,7 +84,7 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 			tell(about, &placedriver.Finding{Text: f.Reason, Action: f.Action})
 		}
 	}
-	b.WriteString(summary(h.Verdict))
+	b.WriteString(tally(h.Verdict))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -93,9 +93,9 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 // is missing in hundreds of partitions.
 const alikeShown = 3
 
-// summary returns a line with the status and the number of findings of each code, or "" if there are
+// tally returns a line with the status and the number of findings of each code, or "" if there are
 // none.
-func summary(r *findings.Report) string {
+func tally(r *findings.Report) string {
 	var codes []findings.Code
 	counts := map[findings.Code]int{}
 	for _, f := range r.Findings {
