@@ -25,7 +25,7 @@ func damageOptions(o Options) Options {
 
 func damageValue(i int) string {
 	var value strings.Builder
-	for part := range 96 {
+	for part := range 256 {
 		fmt.Fprintf(&value, "%x", sha256.Sum256(fmt.Append(nil, i, part)))
 	}
 	return value.String()
@@ -84,8 +84,8 @@ func damageHealed(c *Cluster, rebuilt map[*Node]int) {
 	}
 }
 
-func TestDamagedLeaderIsRebuiltWithoutEtcd(t *testing.T) {
-	Run(t, damageOptions(Options{Rocks: true, Partitions: 2}), func(c *Cluster) {
+func TestDamagedLeaderIsRebuiltWithoutEtcdOrDriver(t *testing.T) {
+	Run(t, damageOptions(Options{Rocks: true, Partitions: 2, NoDriver: true}), func(c *Cluster) {
 		damageFill(c)
 		bad, w := c.Leader(0), c.Write()
 		c.Etcd.SetDown(true)
