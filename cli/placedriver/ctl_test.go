@@ -71,7 +71,8 @@ func TestCtl(t *testing.T) {
 		{"namespace undelete orders", 4, `not found`},
 		{"namespace create orders --partitions 3 --replicas 1 --wait", 0, `^namespace orders: created: 3 partitions × 1 replica\n$`},
 		{"namespace list", 0, `(?m)^NAMESPACE +PARTITIONS +REPLICAS +SIZE +WELL +STATE\ndefault +2 +3 .* 2 +ok\norders +3 +1 .* 3 +ok$`},
-		{"health", 0, `^3 of 3 data nodes live, 5 of 5 partitions well\n$`},
+		// The nodes warn if this machine's disk is nearly full.
+		{"health", 0, `^3 of 3 data nodes live, 5 of 5 partitions well\n((.* are free on the disk .*\n    → .*\n)+warning: disk-low \(\d\)\n)?$`},
 		{"node list", 0, `(?m)^ *NODE +ADDRESS +DC +REPLICAS +LEADERS +FREE +DISK +STATE\n( *\d+ +127.0.0.1:\d+ .* ok\n){3}$`},
 		{"partition list", 0, `(?m)^default-0 +\d+ +\d+, \d+, \d+ .* ok$`},
 		{"partition list --namespace orders", 0, `^PARTITION +LEADER +REPLICAS +SIZE +STATE\norders-0 +\d+ +\d+ +.* ok\norders-1 .*\norders-2 .*\n$`},
