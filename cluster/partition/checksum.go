@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -126,14 +127,52 @@ func (a *applier) Checksum(ctx context.Context, at event.Position) (store.Checks
 }
 
 // ChecksumOf is Checksum with more options.
-func (a *applier) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum, error) {
+func (a *applier) ChecksumOf(ctx context.Context, of ChecksumOf) (sum store.Checksum, err error) {
+	err = a.readAt(ctx, of.At, of.Wait, func(ctx context.Context, view *fixedView) (err error) {
+		sum, err = view.store.ChecksumAbove(ctx, view.snap, of.Watermark, of.Wall)
+		return err
+	})
+	return sum, err
+}
+
+// PartOf selects a part of the state at a position.
+type PartOf struct {
+	// At and Wait are as in ChecksumOf.
+	At   event.Position
+	Wait time.Duration
+	// From, To and Limit are the arguments of store.Snapshot.ChecksumPart.
+	From, To []byte
+	Limit    int64
+	// Audit also checks the files of the part on the disk. Damage gives engine.ErrCorrupt.
+	Audit bool
+}
+
+// ChecksumPart is ChecksumOf for a part. So the time for which it holds up the installation of a
+// snapshot, and keeps files, depends on Limit and not on the partition's size.
+func (a *applier) ChecksumPart(ctx context.Context, of PartOf) (part store.Part, err error) {
+	err = a.readAt(ctx, of.At, of.Wait, func(ctx context.Context, view *fixedView) (err error) {
+		if part, err = view.snap.ChecksumPart(ctx, of.From, of.To, of.Limit); err != nil {
+			return err
+		}
+		if files, ok := a.state.engine.(engine.Auditor); ok && of.Audit && ctx.Err() == nil {
+			return files.Audit(of.From, part.End)
+		}
+		return ctx.Err()
+	})
+	return part, err
+}
+
+// readAt calls read with a view of the state at a position. Closing the replica ends read's
+// context.
+func (a *applier) readAt(
+	ctx context.Context, at event.Position, wait time.Duration, read func(context.Context, *fixedView) error,
+) error {
 	if a.logOnly {
-		return store.Checksum{}, ErrLogOnly
+		return ErrLogOnly
 	}
-	at := of.At
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // closing the replica ends a running checksum
+	go func() {
 		select {
 		case <-a.done:
 			cancel()
@@ -141,27 +180,26 @@ func (a *applier) ChecksumOf(ctx context.Context, of ChecksumOf) (store.Checksum
 		}
 	}()
 	waiting, stop := ctx, context.CancelFunc(func() {})
-	if of.Wait > 0 {
-		waiting, stop = context.WithTimeout(ctx, of.Wait)
+	if wait > 0 {
+		waiting, stop = context.WithTimeout(ctx, wait)
 	}
 	defer stop()
 	view, err := a.viewAt(waiting, at)
 	if err != nil {
-		return store.Checksum{}, fmt.Errorf("partition %s: checksum at %s: %w", a.name, at, err)
+		return fmt.Errorf("partition %s: checksum at %s: %w", a.name, at, err)
 	}
 	defer view.close()
 	state, err := view.snap.State()
 	if err != nil {
-		return store.Checksum{}, err
+		return err
 	}
 	if !at.IsZero() && state.Applied != at {
-		return store.Checksum{}, fmt.Errorf("partition %s: index %d was committed as %s, not as %s", a.name, at.Index, state.Applied, at)
+		return fmt.Errorf("partition %s: index %d was committed as %s, not as %s", a.name, at.Index, state.Applied, at)
 	}
-	sum, err := view.store.ChecksumAbove(ctx, view.snap, of.Watermark, of.Wall)
-	if err != nil && a.ended() {
-		err = ErrClosed
+	if err = read(ctx, view); err != nil && a.ended() {
+		return ErrClosed
 	}
-	return sum, err
+	return err
 }
 
 func (a *applier) viewAt(ctx context.Context, at event.Position) (*fixedView, error) {

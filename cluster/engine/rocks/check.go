@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/linxGnu/grocksdb"
-
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -49,42 +47,11 @@ func (e *Engine) Verify(ctx context.Context) error {
 	if err := e.db.DisableFileDeletions(); err != nil {
 		return e.failure("verify", err)
 	}
-	err := readAll(ctx, e.dir)
+	err := readFiles(ctx, e.dir, reading{deleted: true})
 	if enabled := e.db.EnableFileDeletions(); err == nil {
 		err = enabled
 	}
 	return e.failure("verify", err)
-}
-
-// verifyFiles bounds the table files that Verify keeps open.
-const verifyFiles = 64
-
-func readAll(ctx context.Context, dir string) error {
-	table := grocksdb.NewDefaultBlockBasedTableOptions()
-	defer table.Destroy()
-	table.SetNoBlockCache(true)
-	opts := grocksdb.NewDefaultOptions()
-	defer opts.Destroy()
-	opts.SetBlockBasedTableFactory(table)
-	opts.SetMaxOpenFiles(verifyFiles)
-	opts.SetMaxFileOpeningThreads(1)
-	db, err := grocksdb.OpenDbForReadOnly(opts, dir, false)
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	read := grocksdb.NewDefaultReadOptions()
-	defer read.Destroy()
-	read.SetIgnoreRangeDeletions(true) // a compaction may read the blocks below a deleted range
-	it := db.NewIterator(read)
-	defer it.Close()
-	for it.SeekToFirst(); it.Valid() && ctx.Err() == nil; {
-		it.Next()
-	}
-	if err := it.Err(); err != nil {
-		return err
-	}
-	return ctx.Err()
 }
 
 // checkNew refuses a directory that has table files, but lacks the file CURRENT. RocksDB would create an
