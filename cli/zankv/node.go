@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/loglevel"
@@ -131,6 +132,10 @@ func runNode(c *cli.Context) (err error) {
 		Replication: conf.Replication(), ReplayMemoryBytes: conf.ReplayMemoryBytes, ClockOffset: offset,
 		Allow: allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
 		Snapshots: datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
+		Scrub: scrub.Settings{
+			Off: conf.ScrubSeconds == 0, Period: time.Duration(conf.ScrubSeconds) * time.Second,
+			BytesPerSecond: conf.ScrubBytesPerSecond,
+		},
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 			MemoryBytes: conf.ChangefeedMemoryBytes, Off: !conf.RunChangefeeds,

@@ -17,6 +17,7 @@
 // who may write to partitions (role.go), clusters is the node's part in replication with other
 // clusters (clusters.go), and learner runs the syncer of a node with a SyncRole (learner.go). They
 // find replicas and leaders in the table (lookup.go). Package optimize compacts the stores on request.
+// Package scrub compares the replicas of each partition.
 //
 // # Invariants
 //

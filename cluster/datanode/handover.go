@@ -211,6 +211,9 @@ func (r *returning) choose(n *Node, led []leadership, now time.Time) *leadership
 	for i := range led {
 		l := &led[i]
 		id := l.placement.Partition
+		if n.scrubber.Differs(id.String()) { // the preferred leader may be the odd one
+			continue
+		}
 		if to := l.placement.Nodes[0]; to == n.id || !n.ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*n.opts.LeaderReturn {
 			continue
 		}

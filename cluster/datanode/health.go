@@ -185,6 +185,7 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	if d := n.monitor.driver.Load(); d != nil {
 		p.Driver = *d
 	}
+	n.lookAtScrubs(p)
 	if view := n.opts.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
 		n.lookAtPlacement(p, view)

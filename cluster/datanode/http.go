@@ -48,6 +48,7 @@ func (n *Node) routes() http.Handler {
 	n.optimizeRoutes(mux)
 	n.timeRoutes(mux)
 	n.originalRoutes(mux)
+	n.scrubRoutes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux, n.learner)
 	return mux

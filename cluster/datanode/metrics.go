@@ -90,6 +90,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	gauge(up, time.Since(c.n.started).Seconds())
 	c.health(gauge)
 	c.log(out, gauge)
+	c.scrub(out, gauge)
 	active := c.n.clusters.activities()
 	c.n.table.each(func(ns *namespace, r *partition.Replica) bool {
 		if c.n.hungLong() { // reading a store would keep the findings from Prometheus

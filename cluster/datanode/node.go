@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
+	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
@@ -118,6 +119,8 @@ type Options struct {
 	LeaderReturn time.Duration
 	// Snapshots configures how the files of partitions reach other nodes.
 	Snapshots Snapshots
+	// Scrub configures how replicas are compared in the background.
+	Scrub scrub.Settings
 	// Dial connects to the nodes of this cluster and of others; nil means TCP. Sinks and rsync make
 	// their own connections.
 	Dial direct.Dial
@@ -186,6 +189,7 @@ type Node struct {
 	removals  removals
 	past      pastGroups
 	optimizer *optimize.Optimizer
+	scrubber  *scrub.Scrubber
 	surveys   surveys
 	databases sync.Mutex // held while a database is created
 	// routed is closed when the node knows the namespaces, placed when all partitions placed here at
@@ -253,6 +257,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.stores.init(opts.OpenEngine)
 	n.rebuilds.init()
 	n.optimizer = n.newOptimizer()
+	n.scrubber = n.openScrubber()
 	n.surveys.init()
 	n.announcer.init()
 	n.monitor.init(n.id)
@@ -344,6 +349,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.deleteRemoved(ctx) })
 	group.Go(func() error { return n.boundKept(ctx) })
 	group.Go(func() error { n.optimizer.Run(ctx); return nil })
+	group.Go(func() error { return n.runScrubber(ctx) })
 	group.Go(func() error { return n.announcer.run(ctx, n.opts.Meta, n.opts.Logger) })
 	group.Go(func() error { return n.runChangefeeds(ctx) })
 	group.Go(func() error { return n.keepChildFeeds(ctx) })

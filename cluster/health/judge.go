@@ -39,6 +39,9 @@ func conditions(p *Picture) (all []Finding) {
 	for i := range p.Replicas {
 		all = append(all, p.Replicas[i].conditions(p)...)
 	}
+	for i := range p.Comparisons {
+		all = append(all, p.Comparisons[i].conditions(p)...)
+	}
 	all = slices.Concat(all, membership(p), p.exposures(), missing(p), p.Driver.conditions(p))
 	for _, name := range p.LostNamespaces {
 		all = append(all, Finding{Code: LostNamespace, Severity: Critical, Partition: name, Reason: fmt.Sprintf("etcd doesn't know namespace %s, whose data is on %s", name, p.node(p.Node)),

@@ -20,6 +20,8 @@ type Picture struct {
 	Missing []string
 	Driver  Driver
 	Nodes   []Node
+	// Comparisons lists the partitions whose replicas differ, or weren't compared for too long.
+	Comparisons []Comparison
 	// Unserved lists partitions none of whose nodes is running.
 	Unserved []string
 	// Exposed lists partitions whose replicas should be spread better.

@@ -203,6 +203,31 @@ groups:
           summary: "{{ $value }} replicas on node {{ $labels.node }} have been behind for 10 minutes"
           action: "zankv_follower_lag_bytes says whether they catch up. If not, the node's disk or network takes less than is written: zankv_wal_sync_seconds compares the disks."
 
+      - alert: ZanKVReplicaDiffers
+        expr: max by (partition, node) (zankv_health_finding{code="replica-differs"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} has other content than the others"
+          action: "It is rebuilt by itself. Check that node's memory and disk. placedriver ctl partition compared names the key."
+
+      - alert: ZanKVReplicasDisagree
+        expr: max by (partition) (zankv_health_finding{code="replicas-disagree"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The replicas of {{ $labels.partition }} differ, and no majority says which is right"
+          action: "Start the replicas that are away. If all are there, choose the right one with placedriver ctl partition compare --keep."
+
+      - alert: ZanKVComparisonOverdue
+        expr: max by (partition) (zankv_health_finding{code="comparison-overdue"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replicas of {{ $labels.partition }} weren't compared for three periods"
+          action: "placedriver ctl partition compared says which replica was missing. If none was, raise scrub_bytes_per_second or scrub_seconds."
+
       - alert: ZanKVReplicaLostHistory
         expr: max by (partition, node) (zankv_health_finding{code="lost-history"}) > 0
         labels:

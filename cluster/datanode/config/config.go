@@ -49,6 +49,7 @@ type Config struct {
 	ClusterPorts   map[string]int `json:"cluster_ports,omitempty"`
 	AccessConfig
 	SyncRoleConfig
+	ScrubConfig
 	// StopSeconds bounds a planned stop (default 30). After that the process ends as it is.
 	StopSeconds int64 `json:"stop_seconds"`
 	// LeaderReturnSeconds is the pause after which a node gives one partition back to its preferred leader
@@ -273,6 +274,7 @@ func Default() *Config {
 		WALConsumerSeconds: 72 * 3600, WALConsumerBytes: 256 << 20,
 		TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, ChangefeedMemoryBytes: 256 << 20, CommandLimits: defaultLimits(),
 		ReplicationConfig: defaultReplication(), EtcdConfig: defaultEtcd(), SnapshotConfig: defaultSnapshots(),
+		ScrubConfig: defaultScrub(),
 	}
 }
 

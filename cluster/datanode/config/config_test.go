@@ -30,6 +30,7 @@ func TestDefaults(t *testing.T) {
 				MaxClockOffset: 60, TombstoneTTL: 864000, ConflictLogSeconds: 2592000, ConflictLogBytes: 268435456, ConflictContentBytes: 16384, ReplayMemoryBytes: 268435456,
 			},
 			SnapshotConfig: SnapshotConfig{SnapshotTransfer: "builtin", DataRsyncModule: "zanredisdb", DataRsyncPort: 873, RsyncLimit: 51200},
+			ScrubConfig:    ScrubConfig{ScrubSeconds: 86400, ScrubBytesPerSecond: 16777216},
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %+v, want %+v", got, want)
@@ -54,7 +55,7 @@ func TestEverything(t *testing.T) {
 		"wal_max_disk_bytes":1000,"wal_retain_seconds":60,"wal_retain_bytes":500,"wal_consumer_seconds":3600,"wal_consumer_bytes":2000000,
 		"max_key_bytes":20,"max_subkey_bytes":21,"max_value_bytes":22,"max_batch":23,"max_pfadd":24,"max_scan_count":25,"max_bit_offset":26,"max_keys":27,"max_event_bytes":33554432,"max_scan_job":28,"disk_reserve_bytes":29,"run_changefeeds":false,"changefeed_memory_bytes":2097152,"syncer_write_only":true,
 		"max_clock_offset":5,"tombstone_ttl":3600,"conflict_log_seconds":7200,"conflict_log_bytes":3000000,"conflict_content_bytes":100,"replay_memory_bytes":110000000,
-		"snapshot_transfer":"rsync","data_rsync_module":"m","data_rsync_port":31,"rsync_limit":64,
+		"snapshot_transfer":"rsync","data_rsync_module":"m","data_rsync_port":31,"rsync_limit":64,"scrub_seconds":60,"scrub_bytes_per_second":70000,
 		"etcd_user":"u","etcd_password_file":"f","etcd_compact_seconds":0,"etcd_quota_bytes":8589934592,
 		"rocksdb_opts":{"block_cache":1,"write_buffer_size":2,"rate_bytes_per_sec":3}}`
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
