@@ -122,6 +122,7 @@ func partitionCommand() *cli.Command {
 			command("rebuild", "PARTITION", "remove a replica, and build a new one on the node that suits best", rebuildReplica,
 				&cli.StringFlag{Name: "node", Usage: "`ID` of the replica's node"}),
 			recoverCommand(),
+			compareCommand(), comparedCommand(),
 		},
 	}
 }
