@@ -95,6 +95,7 @@ func allSections(o *Options) []Section {
 		expirySection(o),
 		moveSection(o),
 		optimizeSection(o),
+		scrubSection(o),
 		manySection(o),
 		scriptsSection(o, redis, one),
 		publishSection(o, redis, one),
