@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
@@ -38,6 +39,7 @@ type Node struct {
 	dir       string
 	id        atomic.Uint64
 	offset    atomic.Int64 // of the clock, in ns
+	engines   sync.Map     // the last one opened in each directory
 	isolated  bool
 	process   *process   // the latest one; nil before the first start
 	processes []*process // all
@@ -123,7 +125,7 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 			Redis: listen(redisPort), HTTP: listen(httpPort), GRPC: listen(grpcPort), Raft: listen(raftPort),
 			Namespace: map[string]net.Listener{Namespace: listen(namespacePort)},
 		},
-		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: disk.openEngine, EngineName: "test", LogFS: logFS{wal.OS, disk},
+		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: n.noting(disk.openEngine), EngineName: "test", LogFS: logFS{wal.OS, disk},
 		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
 		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
 		ProbeDisk: true, RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
