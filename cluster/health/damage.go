@@ -47,7 +47,8 @@ func damagedReplicas(p *Picture) (all []Finding) {
 			state = "serves what it can read"
 		}
 		replica := fmt.Sprintf("the replica of %s on %s", d.Partition, p.node(p.Node))
-		all = append(all, Finding{Code: ReplicaDamaged, Severity: Warning, Partition: d.Partition, Node: p.Node,
+		all = append(all, Finding{Code: ReplicaDamaged, Severity: Warning, Fails: true,
+			Partition: d.Partition, Node: p.Node,
 			Reason: fmt.Sprintf("%s is damaged and %s: %s", replica, state, d.Reason),
 			Action: "check the node's disk (dmesg, smartctl). If another replica is healthy, this one is rebuilt " +
 				"from it; that needs space for a second copy"})

@@ -23,7 +23,10 @@ func damageOptions(o Options) Options {
 	return o
 }
 
-func damageValue(i int) string {
+func damageValue(c *Cluster, i int) string {
+	if !c.opts.Rocks {
+		return fmt.Sprint(i)
+	}
 	var value strings.Builder
 	for part := range 256 {
 		fmt.Fprintf(&value, "%x", sha256.Sum256(fmt.Append(nil, i, part)))
@@ -34,7 +37,7 @@ func damageValue(i int) string {
 // damageFill gives partition 0 a table file on each node, and restarts the nodes to empty their caches.
 func damageFill(c *Cluster) {
 	for i := range damageKeys {
-		c.Leader(0).Must("SET", c.Key(0, fmt.Sprint("d", i)), damageValue(i))
+		c.Leader(0).Must("SET", c.Key(0, fmt.Sprint("d", i)), damageValue(c, i))
 	}
 	c.Await("equal replicas", c.Equal)
 	for _, n := range c.Nodes {
@@ -51,7 +54,7 @@ func damageRead(c *Cluster, n *Node) (failed int) {
 		if got, err := n.Do("GET", c.Key(0, fmt.Sprint("d", i))); err != nil {
 			c.Logf("GET %d: %v", i, err)
 			failed++
-		} else if got != damageValue(i) {
+		} else if got != damageValue(c, i) {
 			c.T.Fatalf("key %d has a wrong value on %s: %.20q", i, n, got)
 		}
 	}
@@ -180,6 +183,13 @@ func TestOnlyReplicaServesWhatItCanRead(t *testing.T) {
 			n.Restart()
 			c.Red(health.RebuildStuck)
 		}
+		if n.Call(http.MethodPost, "/kv/optimize", nil) == nil {
+			c.T.Fatal("a compaction reads the damaged file")
+		}
+		if _, err := n.Do("SET", c.Key(0, "after"), "x"); err == nil || !n.Running() {
+			c.T.Errorf("after the compaction: SET: %v, the node runs: %t; want an error, and true", err, n.Running())
+		}
+		c.Red(health.RebuildStuck)
 	})
 }
 
