@@ -44,5 +44,7 @@
 //  9. The node never goes back to older metadata, and corrects a store that has (newest.go, correct.go).
 //     It founds a raft group only while the namespace is new to it (founding.go).
 //
+// The node watches how its disk answers (pace.go, hung.go), and fits the log to its space (logcap.go).
+//
 // Concurrency: Open and Close are for one goroutine; everything else may be called from any.
 package datanode

@@ -112,6 +112,15 @@ func (n *Node) tellReplicas(hung bool) {
 	})
 }
 
+// dismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
+// ends in an error. The node can't end before its clients have their answers.
+func (n *Node) dismissClients() {
+	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+		r.DiskHangs(true)
+		return true
+	})
+}
+
 var errStuck = errors.New("this node waits for its disk: see GET /health")
 
 // unlessStuck refuses requests while the raft loop is stuck, except those of monitoring. Most others ask

@@ -307,6 +307,7 @@ func (n *Node) Run(asked context.Context) error {
 	n.verifier.ctx = inner
 	core.Go(func() error { return n.raft.Run(inner) })
 	core.Go(func() error { return n.transport.Run(inner) })
+	core.Go(func() error { return n.watchPace(inner) })
 
 	serving, stop := context.WithCancel(context.WithoutCancel(asked))
 	defer stop()
@@ -341,7 +342,6 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.watchSpace(ctx) })
 	group.Go(func() error { return n.reclaimLog(ctx) })
 	group.Go(func() error { return n.reclaimStores(ctx) })
-	group.Go(func() error { return n.watchPace(ctx) })
 	group.Go(func() error { return n.probeDisk(ctx) })
 	group.Go(func() error { return n.followPlacement(ctx) })
 	group.Go(func() error { return n.roles.inherit(ctx) })

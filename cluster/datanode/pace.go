@@ -163,7 +163,7 @@ func (p *diskPace) hung() bool {
 // hangLimit returns the age at which an operation hangs.
 func (n *Node) hangLimit() time.Duration { return max(leastHang, 2*n.raft.ElectionTimeout()) }
 
-// watchPace judges the disk until ctx ends.
+// watchPace judges the disk until ctx ends, which it does together with the raft loop.
 func (n *Node) watchPace(ctx context.Context) error {
 	ticker := time.NewTicker(paceEvery)
 	defer ticker.Stop()
@@ -172,6 +172,7 @@ func (n *Node) watchPace(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
+			n.dismissClients()
 			return nil
 		case <-ticker.C:
 		}

@@ -146,6 +146,29 @@ func TestHungLeaderStaysIfOthersNeedItsVote(t *testing.T) {
 	}
 }
 
+// The end of the test waits for the killed process, and that for the clients behind the hung write.
+func TestNodeKilledDuringAHangEnds(t *testing.T) {
+	Run(t, Options{Nodes: 2}, func(c *Cluster) {
+		hung := c.Leader(0)
+		hung.Must("SET", "old", "1")
+		hung.Disk.Hang(Log)
+		for range 2 {
+			conn, err := hung.Connect(time.Second)
+			c.Must(err)
+			if reply, err := conn.Do(500*time.Millisecond, "INCR", "k"); err == nil {
+				c.T.Errorf("got %q from a hung disk", reply)
+			}
+			conn.Close()
+		}
+		hung.Kill()
+		select {
+		case <-hung.process.done:
+		case <-time.After(time.Minute):
+			c.T.Error("the process hasn't ended")
+		}
+	})
+}
+
 // hangSmallDisk returns options for nodes on a disk of this size.
 func hangSmallDisk(size uint64, logBytes int64) func(*Node, *datanode.Options) {
 	return func(_ *Node, o *datanode.Options) {
