@@ -148,8 +148,9 @@ func (d *Driver) health(r *http.Request) (any, error) {
 
 func (v *verdict) health() *Health {
 	h := &Health{
-		Settings: v.settings.shown(), Findings: []Finding{}, Namespaces: []NamespaceHealth{}, Partitions: []PartitionHealth{},
-		Nodes: v.nodes(), Purges: v.purges(), Verdict: health.Verdict(v.answers, v.own),
+		Settings: v.settings.shown(), Findings: []Finding{}, Nodes: v.nodes(),
+		Namespaces: []NamespaceHealth{}, Partitions: []PartitionHealth{},
+		Purges: v.purges(), Verdict: health.Verdict(v.answers, v.own),
 	}
 	found := map[meta.PartitionID][]health.Finding{}
 	for _, f := range h.Verdict.Findings {

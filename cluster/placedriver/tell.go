@@ -80,10 +80,10 @@ func (l *leader) send(n *meta.Node, findings []health.Finding, valid time.Durati
 func (v *verdict) ofLearners() (all []health.Finding) {
 	for id, r := range v.reports {
 		if v.view.Nodes[id].Role != "" {
-			all = append(all, slices.DeleteFunc(slices.Clone(r.Findings), func(f health.Finding) bool { return f.Told })...)
+			all = append(all, r.Findings...)
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(f health.Finding) bool { return f.Told })
 }
 
 // share returns the findings for each data node that answers and can show them.
@@ -103,7 +103,8 @@ func (v *verdict) share(findings []health.Finding) map[meta.NodeID][]health.Find
 		if id, err := meta.ParsePartitionID(f.Partition); err == nil && len(findings) > toEveryNode {
 			to = []meta.NodeID{listeners[i%len(listeners)]}
 			voters := v.parts[id].Voters
-			if at := slices.IndexFunc(voters, func(n meta.NodeID) bool { return slices.Contains(listeners, n) }); at >= 0 {
+			at := slices.IndexFunc(voters, func(n meta.NodeID) bool { return slices.Contains(listeners, n) })
+			if at >= 0 {
 				to[0] = voters[at]
 			}
 		}
