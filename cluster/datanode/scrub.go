@@ -67,9 +67,9 @@ func (n *Node) runScrubber(ctx context.Context) error {
 
 // scrubRoutes adds the routes that compare replicas.
 func (n *Node) scrubRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+scrub.Path, n.tellScrubs)
-	mux.HandleFunc("POST "+scrub.Path+"/{partition}", n.withScrubbed(n.askScrub))
-	mux.HandleFunc("POST "+scrub.Path+"/{partition}/replica", n.withScrubbed(n.answerScrub))
+	mux.HandleFunc("GET /cluster/scrub", n.tellScrubs)
+	mux.HandleFunc("POST /cluster/scrub/{partition}", n.withScrubbed(n.askScrub))
+	mux.HandleFunc("POST /cluster/scrub/{partition}/replica", n.withScrubbed(n.answerScrub))
 }
 
 // withScrubbed makes the handler of a route whose answers can hold keys of the partition in its
