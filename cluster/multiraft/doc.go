@@ -36,7 +36,7 @@
 //     each heartbeat still goes from leader to follower and back, and raft's clock on a follower never
 //     runs ahead of the time since the last one. rest.go has the argument.
 //  11. A node that is unfit to lead does so only while no fit voter can. unfit.go has the rules.
-//  11. A replica that lost its state, but not its log, keeps its promises and never leads.
+//  12. A replica that lost its state, but not its log, keeps its promises and never leads.
 //     stateless.go has the argument.
 //
 // # Concurrency
