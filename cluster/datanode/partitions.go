@@ -290,7 +290,6 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		Group: ns.meta.GroupID(number), Replica: p.RaftIDs[n.id], Members: membersOf(p), Voters: voters, Preferred: p.Nodes[0] == n.id,
 		Dir: dir, OpenEngine: n.stores.open, StoreTurns: n.storeTurns(&ns.meta, recoverIn), Cache: n.cache, Log: n.log, Node: n.raft, Logger: n.opts.Logger, LogOnly: n.logOnly(id),
 		OnLeadership: func(l multiraft.Leadership) { n.noteLeadership(id, l) },
-		Unborn:       voters != nil && n.rejoin.over.Load(),
 		OnDamage:     n.rebuilds.poke, Replaceable: func() bool { return n.replaceable(id) },
 		RecoverIn: recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
 		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed,

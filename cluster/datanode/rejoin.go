@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -27,10 +26,7 @@ const (
 // rejoin is the node's state after it has lost a part of its folder.
 type rejoin struct {
 	asked bool // rejoinFile existed at the start
-	// over says that the replicas have rejoined. Groups that are founded from then on have lost nothing.
-	// If they rejoined too, those on a majority of such nodes would never get a leader.
-	over atomic.Bool
-	mu   sync.Mutex
+	mu    sync.Mutex
 }
 
 // openLogOnce opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
@@ -112,7 +108,6 @@ func hasPartitions(dir string) (bool, error) {
 func (n *Node) noteLostHistory() error {
 	n.rejoin.mu.Lock()
 	defer n.rejoin.mu.Unlock()
-	n.rejoin.over.Store(false)
 	return writeDurably(n.opts.DataDir, rejoinFile, "another node remembers more of this node's log than there was\n")
 }
 
@@ -137,7 +132,6 @@ func (n *Node) maybeRejoined() error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	n.rejoin.over.Store(true)
 	n.opts.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
 	return syncDir(n.opts.DataDir)
 }

@@ -44,8 +44,6 @@ type GroupConfig struct {
 	// Stateless says that the state machine has lost its content (stateless.go). Applied, AppliedTerm
 	// and ConfState must be zero.
 	Stateless bool
-	// Unborn says that the replica didn't exist when the log lost its history. It doesn't rejoin.
-	Unborn bool
 }
 
 // Group is one replica of one group on this node.
@@ -143,7 +141,7 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 	g.raft, g.handed, g.durable = r, cfg.Applied, durable{}
 	g.reported.Store(cfg.Applied)
 	g.noteConf(cfg.Applied)
-	if n.lost && !cfg.Unborn {
+	if n.lost {
 		g.beginRejoin()
 	}
 	return g, nil

@@ -42,7 +42,6 @@ type Options struct {
 	// exists: it waits for a snapshot from the leader, who adds it to the group.
 	Voters    []uint64
 	Preferred bool // this replica stands for election at once when the group is new
-	Unborn    bool // see multiraft.GroupConfig
 	// LogOnly reports whether a replica of the group, maybe this one, keeps only the log, without
 	// keys. It serves the feed, and never gets a vote. nil means that none does.
 	LogOnly func(replica uint64) bool
@@ -283,7 +282,7 @@ func (r *Replica) join(state *store.State) error {
 		ID: r.opts.Group, Replica: r.opts.Replica, Nodes: r.opts.Members,
 		Applied: state.Applied.Index, AppliedTerm: state.Applied.Term, ConfState: conf, NeverVotes: r.opts.LogOnly,
 		Machine: r, Campaign: fresh && r.opts.Preferred || slices.Equal(conf.Voters, []uint64{r.opts.Replica}), Unsynced: r.opts.Unsynced,
-		Recovery: r.recovery(), Unborn: r.opts.Unborn,
+		Recovery: r.recovery(),
 	})
 	if err != nil {
 		return err
