@@ -123,7 +123,7 @@ func (c *Cluster) createNamespace() {
 
 // end kills all processes and waits for them.
 func (c *Cluster) end() {
-	c.log.Info("the test ends")
+	c.journal.end()
 	c.Driver.Kill()
 	for _, n := range c.Nodes {
 		n.end()

@@ -21,6 +21,8 @@ type Replica struct {
 	Raft struct {
 		ID, Term, Commit, Applied, Lead uint64
 		State                           string `json:"raft_state"`
+		// Progress is a leader's view of the others, by raft id.
+		Progress map[uint64]struct{ Unfit bool }
 	} `json:"raft_stat"`
 }
 

@@ -15,6 +15,7 @@ type journal struct {
 	began time.Time
 	mu    sync.Mutex
 	text  bytes.Buffer
+	ended bool
 }
 
 // newJournal returns a journal that is printed if the test fails, or if ZANKV_LOGS is set.
@@ -32,6 +33,13 @@ func (j *journal) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.String()
+}
+
+// end drops all later lines.
+func (j *journal) end() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.ended = true
 }
 
 // logger returns the logger of one process.
@@ -55,6 +63,8 @@ type journalWriter struct {
 func (w journalWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	fmt.Fprintf(&w.text, "%8.3f %-6s %s", time.Since(w.began).Seconds(), w.process, line)
+	if !w.ended {
+		fmt.Fprintf(&w.text, "%8.3f %-6s %s", time.Since(w.began).Seconds(), w.process, line)
+	}
 	return len(line), nil
 }

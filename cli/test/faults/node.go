@@ -29,7 +29,7 @@ const (
 
 // Node is the machine of a data node. It keeps its addresses, disk and clock over restarts.
 type Node struct {
-	// Name is n1, n2 and so on. The number is also the node's id, until a disk is wiped.
+	// Name is n1, n2 and so on.
 	Name string
 	Tags map[string]string
 	Disk *Disk
