@@ -18,7 +18,8 @@
 //  2. A node is an outlier only if a majority agrees on another time. It then uses that time. So it
 //     does no harm where it has to lead, as in a partition with one replica.
 //  3. Without a majority nobody becomes an outlier. A node keeps the time that it has. One that has
-//     just started has none to keep, and takes that of a peer which a majority had confirmed.
+//     just started has none to keep, and takes that of a peer which a majority had confirmed, or
+//     else that of most nodes that answer.
 //  4. Checked is false from the start until a comparison has decided which time to use.
 //
 // # Concurrency and crash safety

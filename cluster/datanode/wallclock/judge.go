@@ -112,6 +112,10 @@ func (j *judge) decideTie(friends int) {
 			return
 		}
 	}
+	// All nodes have just started, and a minority of them may already be a partition's quorum.
+	if theirs, found := j.majority(len(j.samples) + 1); found {
+		j.used, j.confirmed = theirs.shift, true
+	}
 }
 
 // Status is the result of the comparison.
