@@ -95,7 +95,7 @@ func (g *group) partition(p *meta.Placement) placement.Partition {
 	part.Leader = g.leader
 	for id, raftID := range p.RaftIDs {
 		if p.Has(id) && !slices.Contains(g.voters, raftID) {
-			part.Lost = append(part.Lost, id)
+			part.Lost, part.Left = append(part.Lost, id), append(part.Left, id)
 		} else if g.near(raftID) {
 			part.CaughtUp = append(part.CaughtUp, id)
 		}

@@ -218,7 +218,16 @@ func (b *board) spare(p *part) int {
 			sound++
 		}
 	}
-	return sound - quorum(len(p.voters))
+	return sound - b.needed(p)
+}
+
+// needed returns the size of the partition's quorum.
+func (b *board) needed(p *part) int {
+	members := 0
+	for _, n := range p.voters {
+		members += bit(!slices.Contains(p.Left, b.nodes[n].ID))
+	}
+	return quorum(members)
 }
 
 func quorum(voters int) int { return voters/2 + 1 }

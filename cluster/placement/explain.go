@@ -81,7 +81,7 @@ func (b *board) explainQuorum(p *part) (string, bool) {
 		}
 	}
 	return fmt.Sprintf("it has %d of the %d replicas that it needs for a quorum: %s",
-		len(p.voters)-len(states), quorum(len(p.voters)), strings.Join(states, ", ")), b.spare(p)+behind < 0
+		len(p.voters)-len(states), b.needed(p), strings.Join(states, ", ")), b.spare(p)+behind < 0
 }
 
 func (b *board) explainNeed(nd need) (string, bool) {

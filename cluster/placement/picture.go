@@ -80,6 +80,8 @@ type Partition struct {
 	// Lost are the voters whose node runs, but no longer has the replica's data. They are removed in
 	// this order, so put those first that have left the group.
 	Lost []meta.NodeID
+	// Left are the lost voters that have left the group. Its quorum doesn't count them.
+	Left []meta.NodeID
 	// Unfit are the nodes that refuse to lead, because their clock or their disk is faulty.
 	Unfit []meta.NodeID
 	// Leader is the node that leads the group, or 0.
