@@ -385,6 +385,16 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 }
 
+// Stopped reports whether Run has returned.
+func (n *Node) Stopped() bool {
+	select {
+	case <-n.stopped:
+		return true
+	default:
+		return false
+	}
+}
+
 // runRound does all available work, with at most one sync of the log.
 func (n *Node) runRound(tick bool) error {
 	if tick {

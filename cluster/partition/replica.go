@@ -408,6 +408,10 @@ func (r *Replica) run() {
 			r.abandon(nil)
 			return
 		case <-ticks.C:
+			if r.opts.Node.Stopped() { // the node can't exit while requests wait for the raft loop
+				r.abandon(nil)
+				return
+			}
 			ticks.Reset(untilTick(r.opts.Partition, time.Now()))
 			tick = true
 		case <-r.cleaning.wake():
