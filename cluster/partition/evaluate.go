@@ -28,6 +28,7 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 		return
 	}
 	ld.proposer.takeBackOffer()
+	ld.evaluator.closeOld()
 	waiting := ld.waiting
 	if ld.retry {
 		ld.retry = false

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
@@ -62,6 +63,17 @@ func (eval *evaluator) openBatch() *batch {
 	b.opened = eval.withoutScripts(eval.opts.Clock())
 	eval.ctx.Forget()
 	return b
+}
+
+// batchAge is how long commands may join a batch.
+const batchAge = 100 * time.Millisecond
+
+// closeOld closes the open batch if it has waited long for a slow log. Commands run at their batch's
+// time, so a TTL would otherwise begin that long before its command.
+func (eval *evaluator) closeOld() {
+	if b := eval.proposer.open; b != nil && eval.withoutScripts(eval.opts.Clock()).Sub(b.opened) > batchAge {
+		eval.proposer.closeBatch()
+	}
 }
 
 // evaluate runs the command of a request, or all commands of a transaction.
