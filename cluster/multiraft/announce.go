@@ -57,7 +57,7 @@ func (g *Group) Applied() {
 }
 
 // limitCommit lowers the commit index in a leader's message to the state machine's applied index. It
-// returns false if the message isn't to be sent, because announce does that later.
+// returns false if the message isn't to be sent, or if announce does that later.
 func (g *Group) limitCommit(m *raftpb.Message) bool {
 	a, applied := &g.announcements, g.cfg.Machine.Applied()
 	switch {
@@ -66,6 +66,8 @@ func (g *Group) limitCommit(m *raftpb.Message) bool {
 		return true
 	case m.Type != raftpb.MsgApp:
 		return true
+	case m.Term != g.known.Term: // deposed in this round: announce would speak for the next term's leader
+		return false
 	case applied < g.members.index || len(a.waiting) > 0:
 		a.waiting = append(a.waiting, *m)
 		a.owed.Store(true)

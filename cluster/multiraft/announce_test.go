@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
@@ -164,5 +165,32 @@ func TestEntriesWaitForTheConfiguration(t *testing.T) {
 		for _, h := range c.hosts[:3] {
 			testkit.Eventually(t, "it has the entry", func() bool { return h.machine.has("later") })
 		}
+	})
+}
+
+// TestDeposedLeaderAnnouncesNothing lets a leader send entries and learn of a later term in one round.
+// If it announced their commit in that term, its followers would take it for the leader.
+func TestDeposedLeaderAnnouncesNothing(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.commit("before")
+		leader := c.leader()
+		g, term := leader.group.Load(), leader.machine.leadership().Term
+		resume := leader.machine.pause()
+		leader.offer(term, 1<<40, "slow")
+		testkit.Eventually(t, "it is committed", func() bool { return leader.machine.has("slow") })
+		c.see(func(from, _ transport.NodeID, m *raftpb.Message) {
+			if from == leader.id && m.Type == raftpb.MsgApp && m.Term == term+1 {
+				t.Errorf("node %d acts as the leader of term %d", from, m.Term)
+			}
+		})
+		g.node.do(g, func() {
+			self := g.cfg.Replica
+			_ = g.raft.Propose(nil)
+			_ = g.raft.Step(raftpb.Message{Type: raftpb.MsgHeartbeat, From: self%3 + 1, To: self, Term: term + 1})
+		})
+		synctest.Wait()
+		resume()
+		c.commit("after")
 	})
 }
