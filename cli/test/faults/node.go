@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
@@ -229,7 +230,11 @@ func (n *Node) end() {
 		n.Disk.wake()
 	}
 	for _, p := range n.processes {
-		<-p.done
+		select {
+		case <-p.done:
+		case <-time.After(testkit.Patience):
+			n.c.T.Errorf("a process of %s doesn't end", n)
+		}
 	}
 }
 
