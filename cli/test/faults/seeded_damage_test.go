@@ -1,0 +1,108 @@
+package faults
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+)
+
+// stormCaughtUp reports whether a replica has all that its leader has committed, and may vote.
+func stormCaughtUp(r, leader *Replica) bool {
+	return r.Raft.Applied >= leader.Raft.Commit && !leader.Raft.Progress[r.Raft.ID].Unfit
+}
+
+// garble inverts 16 bytes in the first half of a random file that matches a pattern. It returns the file's
+// name and new content, or "" if there is no such file.
+//
+// It spares the first 16 bytes. They hold a log's format version, and a node refuses to start rather than
+// replace a log that a later release may have written.
+func (s *storm) garble(r *rand.Rand, pattern string) (string, []byte) {
+	paths, err := filepath.Glob(pattern)
+	if s.Must(err); len(paths) == 0 {
+		return "", nil
+	}
+	path := stormPick(r, paths)
+	content, err := os.ReadFile(path)
+	s.Must(err)
+	used := len(bytes.TrimRight(content, "\x00"))
+	if used < 64 {
+		return "", nil
+	}
+	for i, at := 0, 16+r.IntN(used/2); i < 16; i++ {
+		content[at+i] ^= 0xff
+	}
+	s.Must(os.WriteFile(path, content, 0o600))
+	return filepath.Base(path), content
+}
+
+func (s *storm) damageLog(r *rand.Rand) string {
+	n := s.victim(r)
+	if len(s.held(n)) == 0 || !s.mayHarm(s.held(n)...) {
+		return ""
+	}
+	s.down(r, n)
+	n.Kill()
+	s.harm(n, stormCaughtUp, s.held(n)...)
+	dir := filepath.Join(n.Dir(), "wal")
+	if r.IntN(2) == 0 {
+		s.Must(os.RemoveAll(dir))
+		return fmt.Sprintf("kill %s, and remove its log", n)
+	}
+	name, _ := s.garble(r, filepath.Join(dir, "*"))
+	return fmt.Sprintf("kill %s, and garble its log file %q", n, name)
+}
+
+func (s *storm) damageStore(r *rand.Rand) string {
+	n, p := s.victim(r), r.IntN(s.opts.Partitions)
+	if !s.mayHarm(p) || stormRaftID(n, p) == 0 {
+		return ""
+	}
+	_, _ = n.Do("SAVE") // writes table files, if the node is able to
+	if !s.mayHarm(p) || stormRaftID(n, p) == 0 {
+		return ""
+	}
+	s.down(r, n)
+	n.Kill()
+	if !s.opts.Rocks || r.IntN(4) == 0 {
+		s.harm(n, stormCaughtUp, p)
+		s.Must(os.RemoveAll(n.ReplicaDir(p)))
+		return fmt.Sprintf("kill %s, and remove its %s", n, Partition(p))
+	}
+	name, content := s.garble(r, filepath.Join(n.ReplicaDir(p), "store", "*.sst"))
+	s.harm(n, func(r, leader *Replica) bool {
+		now, _ := os.ReadFile(filepath.Join(n.ReplicaDir(p), "store", name)) // nil if the file is gone
+		return (name == "" || !bytes.Equal(now, content)) && stormCaughtUp(r, leader)
+	}, p)
+	return fmt.Sprintf("kill %s, and garble the table file %q of %s", n, name, Partition(p))
+}
+
+// Each partition has a key with the value stormCanary. alter changes only that key: until the replicas
+// are compared, nothing can keep the writer from reading an altered value.
+const stormCanary = "canary=good"
+
+func (s *storm) writeCanaries() {
+	for p := range s.opts.Partitions {
+		s.Leader(p).Must("SET", s.Key(p, "canary"), stormCanary)
+	}
+}
+
+func (s *storm) checkCanaries() {
+	for p := range s.opts.Partitions {
+		for _, n := range s.Nodes {
+			if got := n.Must("GET", s.Key(p, "canary")); got != stormCanary {
+				s.T.Errorf("%s reads the altered value %q in %s", n, got, Partition(p))
+			}
+		}
+	}
+}
+
+func (s *storm) alter(r *rand.Rand) string {
+	n, p := s.victim(r), r.IntN(s.opts.Partitions)
+	if !s.mayHarm(p) || !n.Running() || s.busy["disk of "+n.Name] || n.Alter(p, stormCanary, "canary=evil") != nil {
+		return ""
+	}
+	s.harmed = append(s.harmed, &stormHarm{partition: p, raftID: stormAnyReplica})
+	return fmt.Sprintf("alter a value of %s on %s", Partition(p), n)
+}
