@@ -129,6 +129,7 @@ func (n *Node) maybeRejoined() error {
 	if has, err := exists(path); !has || err != nil {
 		return err
 	}
+	n.raft.Rejoined()
 	if err := os.Remove(path); err != nil {
 		return err
 	}

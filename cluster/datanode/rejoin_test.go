@@ -13,6 +13,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/meta"
+	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -113,5 +115,29 @@ func TestOnlyReplicaWithADamagedBound(t *testing.T) {
 		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") || hasFile(dir, rejoinFile) {
 			t.Errorf("%v, want the bound's own remedy, and no file %s", err, rejoinFile)
 		}
+	})
+}
+
+// TestNewNamespaceAfterRejoining checks that two of three nodes that have rejoined, one after the other,
+// found a later namespace as usual.
+func TestNewNamespaceAfterRejoining(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1, 3, 0)
+		for i := range 2 {
+			dir := c.nodes[i].opts.DataDir
+			c.nodes[i].end(t)
+			must(t, os.RemoveAll(filepath.Join(dir, logFolder)))
+			c.nodes[i] = c.start(dir, false)
+			testkit.Eventually(t, "the node has rejoined", func() bool {
+				must(t, c.nodes[i].maybeRejoined())
+				return !hasFile(dir, rejoinFile)
+			})
+		}
+		ns := meta.DefaultNamespace()
+		ns.Name, ns.Partitions, ns.Replicas = "later", 1, 3
+		_, err := metaadmin.CreateNamespace(t.Context(), c.store, metaadmin.CreateOptions{Namespace: ns, MinNodes: 3})
+		must(t, err)
+		eventuallyHas(t, "SET", func() string { return ask(t, c.nodes[0], "SET", "later:t:a", "x") }, "+OK")
 	})
 }

@@ -109,7 +109,7 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 	g := &Group{node: n, cfg: cfg, log: n.opts.Log.Group(cfg.ID), arrears: make(map[uint64]*catchUpShare)}
 	g.lease.clock, g.lease.duration = n.clock, leaseDuration(n.opts.Tick, n.opts.ElectionTicks)
 	g.lease.acks, g.lease.pending = make(map[uint64]int64), make(map[uint64]bool)
-	if n.lost || !raft.IsEmptyHardState(g.log.HardState()) {
+	if n.doubtsLog() || !raft.IsEmptyHardState(g.log.HardState()) {
 		g.voteGrace = n.clock.now() + int64(n.opts.Tick)*int64(n.opts.ElectionTicks)
 	}
 	if err := g.alignLog(); err != nil {
@@ -141,7 +141,7 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 	g.raft, g.handed, g.durable = r, cfg.Applied, durable{}
 	g.reported.Store(cfg.Applied)
 	g.noteConf(cfg.Applied)
-	if n.lost {
+	if n.doubtsLog() {
 		g.beginRejoin()
 	}
 	return g, nil
@@ -166,7 +166,7 @@ func (g *Group) alignLog() error {
 	}
 	hard := g.log.HardState()
 	switch first := g.log.FirstIndex(); {
-	case g.node.lost:
+	case g.node.doubtsLog():
 	case g.cfg.Applied+1 < first:
 		return fmt.Errorf("multiraft: group %d: %w: it holds %d-%d, and the log goes on with %d",
 			g.cfg.ID, ErrStateLost, g.cfg.AppliedTerm, g.cfg.Applied, first)

@@ -122,6 +122,8 @@ type Node struct {
 	tasks   sync.WaitGroup
 	unfit   atomic.Uint32 // an Unfit
 	disks   disks
+	// rejoined is set by Rejoined, until the next loss.
+	rejoined atomic.Bool
 
 	groups struct {
 		sync.RWMutex

@@ -66,10 +66,11 @@ type rejoin struct {
 // lostHistory handles the discovery, while the node runs, that its log lacks acknowledged entries
 // or votes. All groups share the log, so all of them rejoin.
 func (n *Node) lostHistory(reason string) {
-	if n.lost {
+	if n.doubtsLog() {
 		return
 	}
 	n.lost = true
+	n.rejoined.Store(false)
 	n.opts.Logger.Error("this node's log has lost writes that it had acknowledged: was its folder restored from an older copy? Its replicas neither vote nor lead until the other replicas have brought them up to date",
 		"reason", reason)
 	n.groups.RLock()
@@ -94,6 +95,14 @@ func (n *Node) LoseHistory(reason string) error {
 		return nil
 	})
 }
+
+// Rejoined says that every replica which the log had served has rejoined. Groups that are added later
+// vote at once, as they would after a restart. Otherwise a new group whose majority is on such nodes
+// would never elect a leader.
+func (n *Node) Rejoined() { n.rejoined.Store(true) }
+
+// doubtsLog reports whether a group that is added has to rejoin.
+func (n *Node) doubtsLog() bool { return n.lost && !n.rejoined.Load() }
 
 func (g *Group) beginRejoin() {
 	if g.members.alone && len(g.others()) == 0 {
