@@ -6,6 +6,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/zankv/zankv/cluster/meta"
 )
 
 // stormCaughtUp reports whether a replica has all that its leader has committed, and may vote.
@@ -104,5 +109,35 @@ func (s *storm) alter(r *rand.Rand) string {
 		return ""
 	}
 	s.harmed = append(s.harmed, &stormHarm{partition: p, raftID: stormAnyReplica})
+	s.altered = append(s.altered, stormAlteration{n, n.ID(), p, len(s.Logs())})
 	return fmt.Sprintf("alter a value of %s on %s", Partition(p), n)
+}
+
+// stormAlteration is a value that alter has changed.
+type stormAlteration struct {
+	node      *Node
+	id        meta.NodeID
+	partition int
+	logged    int // the length of the logs at that time
+}
+
+// copied reports whether the odd replica has sent a snapshot before it was rebuilt.
+func (a stormAlteration) copied(logs string, group uint64) bool {
+	rebuilt := fmt.Sprintf(`%-6s level=INFO msg="a damaged replica was rebuilt" partition=%s`, a.node, Partition(a.partition))
+	odd, _, _ := strings.Cut(logs[a.logged:], rebuilt)
+	return regexp.MustCompile(fmt.Sprintf(`"snapshot received".* from=%d group=%d `, a.id, group)).MatchString(odd)
+}
+
+// forgiveCopies writes an altered key again if the odd replica was copied. The cluster can't repair that
+// by itself, because the copy counts as a second witness: see disks.md.
+func (s *storm) forgiveCopies() {
+	ns := s.Etcd.Store().View().Namespaces[Namespace]
+	s.altered = slices.DeleteFunc(s.altered, func(a stormAlteration) bool {
+		if !a.copied(s.Logs(), ns.GroupID(a.partition)) {
+			return false
+		}
+		s.note("write the key again that was altered and copied in " + Partition(a.partition).String())
+		_, err := s.Leader(a.partition).Do("SET", s.Key(a.partition, "canary"), stormCanary)
+		return err == nil
+	})
 }

@@ -53,8 +53,9 @@ type storm struct {
 
 	ends    []stormEnd // of the faults that last, in order
 	backups []*Backup
-	drains  []string        // paths of all drains that the driver was asked for
-	harmed  []*stormHarm    // replicas that don't count as intact
+	drains  []string     // paths of all drains that the driver was asked for
+	harmed  []*stormHarm // replicas that don't count as intact
+	altered []stormAlteration
 	busy    map[string]bool // the things that a lasting fault occupies
 }
 
@@ -134,6 +135,7 @@ func (s *storm) repaired() error {
 	if err := s.Settled(); err != nil {
 		return err
 	}
+	s.forgiveCopies()
 	if err := s.Equal(); err != nil {
 		return err
 	}
