@@ -24,7 +24,8 @@
 //     of wal and multiraft cover the loss of power.
 //   - The clock advances only while all goroutines are blocked, and a wait for a sync.Mutex doesn't
 //     count. If a goroutine waits for a mutex whose holder waits for a hung or slow disk, the test
-//     hangs. go test's -timeout then shows both.
+//     hangs. go test's -timeout then shows both. For that reason a disk never holds up the opening or
+//     replacing of a store.
 //   - The Go scheduler and raft's election timeouts don't follow a seed. So a seed repeats the
 //     faults, but not every interleaving.
 //
