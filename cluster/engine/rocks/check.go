@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,7 +60,7 @@ func (e *Engine) Verify(ctx context.Context) error {
 func checkNew(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".sst" }) {
-		return errors.New(corruption + "there are table files, and the file CURRENT is missing")
+		return fmt.Errorf("%w: there are table files, and the file CURRENT is missing", engine.ErrCorrupt)
 	}
 	return err
 }

@@ -34,15 +34,13 @@ var classes = []struct {
 	{"/LOCK: Resource temporarily unavailable", engine.ErrInUse},
 }
 
-const corruption = "Corruption: "
-
 // damaged reports whether an error's text means that a file is garbled, missing, or can't be read from
 // the disk. A failed write or sync isn't damage: the files before it are intact.
 func damaged(text string) bool {
 	has := func(words string) bool { return strings.Contains(text, words) }
 	missing := has("No such file or directory") && (has(".sst") || has("/MANIFEST-"))
 	unreadable := has("Input/output error") && (has("While pread") || has("While reading file"))
-	return strings.HasPrefix(text, corruption) || missing || unreadable
+	return strings.HasPrefix(text, "Corruption: ") || missing || unreadable
 }
 
 // failure adds the operation, the directory and the error's class to err; nil stays nil.
