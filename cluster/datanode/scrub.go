@@ -2,6 +2,7 @@ package datanode
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,12 +21,29 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-// scrubFile holds the progress and the results of comparing replicas.
-const scrubFile = "scrub.json"
+const (
+	// scrubFile holds the progress and the results of comparing replicas.
+	scrubFile = "scrub.json"
+	// copyFile, in a replica's directory, has a random name for the last snapshot that has arrived.
+	copyFile = "copy"
+)
+
+// nameCopy is called before a snapshot is installed in a replica's directory.
+func nameCopy(dir string) error { return writeDurably(dir, copyFile, rand.Text()) }
+
+// copyName is scrub.Options.Copy. A name that can't be read equals no earlier one.
+func (n *Node) copyName(r scrub.Replica) string {
+	name, err := os.ReadFile(filepath.Join(n.replicaDir(partitionID(r.Name())), copyFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return rand.Text()
+	}
+	return string(name)
+}
 
 func (n *Node) openScrubber() *scrub.Scrubber {
 	return scrub.Open(scrub.Options{
 		Settings: n.opts.Scrub, Node: n.id, Rebuild: n.rebuild, Dial: n.opts.Dial, Logger: n.opts.Logger,
+		Copy: n.copyName,
 		Replicas: func() (all []scrub.Replica) {
 			n.table.each(func(ns *namespace, r *partition.Replica) bool {
 				all = append(all, scrubbed(ns, r))

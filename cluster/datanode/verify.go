@@ -51,6 +51,9 @@ func (n *Node) takeCopy(s transport.SnapshotHeader, dir string) error {
 	if err == nil && b.standIn != nil {
 		err = b.standIn.Fits(dir)
 	}
+	if err == nil {
+		err = nameCopy(filepath.Dir(dir))
+	}
 	switch {
 	case partition.IsDamage(err):
 		return fmt.Errorf("%w: the copy is damaged: %w", transport.ErrCorrupt, err)

@@ -111,6 +111,50 @@ func TestOddLeaderAndOddFollowerAreRebuiltFromTheThird(t *testing.T) {
 	})
 }
 
+// scrubMove drains a follower onto a new node, whose replica is a copy of the leader's.
+func scrubMove(c *Cluster) {
+	leaving := c.Followers(0)[0]
+	c.Add(nil)
+	c.Driver.Drain(leaving)
+	c.Await("the move", func() error {
+		if len(c.Etcd.Store().View().PlacedOn(leaving.ID())) > 0 {
+			return fmt.Errorf("%s has replicas", leaving)
+		}
+		return c.Settled()
+	})
+}
+
+func TestOddLeaderAndItsCopyDoNotOutvoteTheLastGoodReplica(t *testing.T) {
+	Run(t, Options{Node: scrubbing(0)}, func(c *Cluster) {
+		scrubFill(c)
+		good := c.Followers(0)[1]
+		c.Must(c.Leader(0).Alter(0, "a=100", "a=900"))
+		scrubMove(c)
+		scrubAsk(c, "")
+		c.Red(health.ReplicasDisagree)
+		c.Sleep(20 * time.Second)
+		if s := scrubState(c, scrub.Undecided); s.Rebuilt != nil || s.Pass != 1 {
+			c.T.Fatalf("%+v", s)
+		}
+		scrubAsk(c, fmt.Sprint("?keep=", good.ID()))
+		scrubRepaired(c)
+	})
+}
+
+func TestCopyCountsOnceItWasFoundEqual(t *testing.T) {
+	Run(t, Options{Node: scrubbing(0)}, func(c *Cluster) {
+		scrubFill(c)
+		odd := c.Followers(0)[1]
+		scrubMove(c)
+		scrubAsk(c, "")
+		scrubState(c, scrub.Equal)
+		c.Must(odd.Alter(0, "a=100", "a=900"))
+		scrubAsk(c, "")
+		scrubUntil(c, "a rebuild", func(s *scrub.Status) bool { return s.Rebuilt != nil })
+		scrubRepaired(c)
+	})
+}
+
 func TestTieIsLeftToTheOperator(t *testing.T) {
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {

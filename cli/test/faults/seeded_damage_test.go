@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -129,12 +131,21 @@ func (a stormAlteration) copied(logs string, group uint64) bool {
 	return regexp.MustCompile(fmt.Sprintf(`"snapshot received".* from=%d group=%d `, a.id, group)).MatchString(odd)
 }
 
-// forgiveCopies writes an altered key again if the odd replica was copied. The cluster can't repair that
-// by itself, because the copy counts as a second witness: see disks.md.
+// undecided reports whether a comparison has ended in a tie, in a group that has had a snapshot.
+func (s *storm) undecided(partition int, group uint64) bool {
+	var answer struct{ Partitions []scrub.Status }
+	err := s.Leader(partition).Call(http.MethodGet, scrub.Path, &answer)
+	return err == nil && slices.ContainsFunc(answer.Partitions, func(st scrub.Status) bool {
+		return st.Partition == Partition(partition).String() && st.State == scrub.Undecided
+	}) && regexp.MustCompile(fmt.Sprintf(`"snapshot received".* group=%d `, group)).MatchString(s.Logs())
+}
+
+// forgiveCopies does the operator's part: it writes an altered key again if the odd replica was copied,
+// or if a recent copy has left the comparison without a majority. disks.md has both limits.
 func (s *storm) forgiveCopies() {
 	ns := s.Etcd.Store().View().Namespaces[Namespace]
 	s.altered = slices.DeleteFunc(s.altered, func(a stormAlteration) bool {
-		if !a.copied(s.Logs(), ns.GroupID(a.partition)) {
+		if group := ns.GroupID(a.partition); !a.copied(s.Logs(), group) && !s.undecided(a.partition, group) {
 			return false
 		}
 		s.note("write the key again that was altered and copied in " + Partition(a.partition).String())

@@ -19,7 +19,8 @@
 //  1. Sums are compared only if their position, history, range and rules are the same. Any other
 //     answer counts as none, and a pass with a missing answer never says "equal".
 //  2. A replica is odd only if more than half of all voters agree against it, or an operator has
-//     named the right one. Everything else is a tie, which is only reported.
+//     named the right one. Everything else is a tie, which is only reported. So is a majority
+//     that depends on a recent copy (witness.go).
 //  3. A replica is rebuilt only after three comparisons of the same range have found it odd. The
 //     last is made just before the order, by the leader that gives it. The order is void if the
 //     term has changed or the replica was reopened since.

@@ -162,6 +162,8 @@ type answer struct {
 	Version int
 	// Instance changes when the replica is opened again.
 	Instance string
+	// Copy names the last snapshot that the replica has received; empty if there was none.
+	Copy string
 }
 
 func (a *answer) comparable(with *answer) error {

@@ -114,7 +114,10 @@ func (t *turn) advance(ctx context.Context) bool {
 	if why := o.missing(); why != "" {
 		rec.Missing = why
 	}
-	right := o.right(len(t.voters), rec.Keep)
+	if len(rec.Next) == 0 {
+		rec.Copies = o.copies()
+	}
+	right := o.proven(len(t.voters), rec)
 	rec.Good = common(rec.Good, right)
 	switch {
 	case right == nil && o.differs():

@@ -186,7 +186,7 @@ func (s *Scrubber) sum(ctx context.Context, r Replica, of partition.PartOf) (*an
 		return nil, err
 	}
 	s.bytes.Add(part.Bytes)
-	return &answer{Part: part, Version: store.PartVersion, Instance: s.instanceOf(r)}, nil
+	return &answer{Part: part, Version: store.PartVersion, Instance: s.instanceOf(r), Copy: s.opts.Copy(r)}, nil
 }
 
 // instance names one opening of a replica.

@@ -22,6 +22,8 @@ type record struct {
 	Since    time.Time `json:"since,omitzero"`
 	Ended    time.Time `json:"ended,omitzero"`
 	Compared time.Time `json:"compared,omitzero"`
+	// Witnesses has the Copies of the last pass that found all voters equal (witness.go).
+	Witnesses map[meta.NodeID]string `json:"witnesses,omitempty"`
 
 	// The fields below describe the last pass, which may be running.
 	Pass    uint64 `json:"pass"`
@@ -38,6 +40,8 @@ type record struct {
 	Answered []meta.NodeID `json:"answered,omitempty"`
 	Good     []meta.NodeID `json:"good,omitempty"`
 	Missing  string        `json:"missing,omitempty"`
+	// Copies names the voters' snapshots at the first part. Nobody changes the map.
+	Copies map[meta.NodeID]string `json:"copies,omitempty"`
 
 	// Found has the first difference of each odd replica, and the first tie.
 	Found []difference `json:"found,omitempty"`
@@ -93,6 +97,9 @@ func (r *record) end(voters []meta.NodeID, now time.Time) {
 	if r.Missing == "" {
 		r.Compared = now
 		r.Found = slices.DeleteFunc(r.Found, func(d difference) bool { return d.Pass != r.Pass })
+		if len(r.Found) == 0 {
+			r.Witnesses = r.Copies
+		}
 	}
 }
 

@@ -26,7 +26,10 @@ func (t *turn) repair(ctx context.Context) bool {
 		return false
 	}
 	t.read += o.bytes
-	right := o.right(len(t.voters), rec.Keep)
+	right := o.right(len(t.voters), rec.Keep) // the pass has proven who is good, and copies of those count
+	if d.Odd == 0 {
+		right = o.proven(len(t.voters), rec)
+	}
 	switch {
 	case right == nil:
 		return false

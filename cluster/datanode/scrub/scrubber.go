@@ -61,6 +61,8 @@ type Options struct {
 	Replicas func() []Replica
 	// Address returns the address of a node's HTTP port, or "".
 	Address func(meta.NodeID) string
+	// Copy returns a name that changes with each snapshot that a replica receives; "" before the first.
+	Copy func(Replica) string
 	// Rebuild replaces a replica of this node by a copy of the leader's. It must not block.
 	Rebuild func(r *partition.Replica, reason error)
 	// Save writes the file that Load reads. Load returns nothing if there is none.
