@@ -111,7 +111,7 @@ func (l *leader) plan() error {
 	}
 	if err := l.change(func(set *settings) error {
 		l.forgetRestored(set, s.view)
-		set.observe(withUnregistered(s.view), s.at)
+		set.observe(s.view, s.at)
 		return nil
 	}); err != nil {
 		return err

@@ -24,7 +24,7 @@ func (s *situation) picture() *placement.Picture {
 			StableNodes: s.settings.StableNodes, Grace: s.grace,
 		},
 	}
-	for id, n := range withUnregistered(s.view).Nodes {
+	for id, n := range s.view.Nodes {
 		if n.Role == "" {
 			p.Nodes = append(p.Nodes, s.node(id, n))
 		}

@@ -71,21 +71,3 @@ func (l *leader) forgetRestored(s *settings, v *meta.View) {
 		return inherited
 	})
 }
-
-// withUnregistered returns the view with the nodes that have replicas but no registration. They
-// registered after the store's backup was made, so they are away and get the usual grace time.
-func withUnregistered(v *meta.View) *meta.View {
-	all := *v
-	for _, ns := range v.Namespaces {
-		for i := range ns.Partitions {
-			p := &ns.Partitions[i].Placement
-			for _, id := range p.Nodes {
-				if all.Nodes[id] == nil {
-					all.Nodes = maps.Clone(all.Nodes)
-					all.Nodes[id] = &meta.NodeView{Node: meta.Node{ID: id}}
-				}
-			}
-		}
-	}
-	return &all
-}
