@@ -23,6 +23,18 @@ func hangTerm(c *Cluster) uint64 {
 	return c.Etcd.Store().View().Partition(Partition(0)).Leader.Term
 }
 
+// hangPreferred waits until the preferred replica leads. Another one may win the first election, and
+// would begin a new term later by giving the partition back.
+func hangPreferred(c *Cluster) {
+	c.Await("the preferred leader", func() error {
+		p := c.Etcd.Store().View().Partition(Partition(0))
+		if p.Leader.Node != p.Placement.Nodes[0] {
+			return fmt.Errorf("node %d leads", p.Leader.Node)
+		}
+		return nil
+	})
+}
+
 // hangAnswers sends a command, and fails the test unless a reply or an error reply comes in time.
 func hangAnswers(c *Cluster, n *Node, limit time.Duration, args ...string) (string, error) {
 	c.T.Helper()
@@ -40,6 +52,7 @@ func TestLeaderWithAHungDiskIsReplaced(t *testing.T) {
 	for name, parts := range map[string]Part{"log": Log, "store": Stores, "both": Whole} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Options{}, func(c *Cluster) {
+				hangPreferred(c)
 				w := c.WriteLoad(Load{Every: 400 * time.Millisecond})
 				w.Progress()
 				hung, began := c.Leader(0), time.Now()
@@ -80,6 +93,7 @@ func TestIdleLeaderWithAHungDiskIsReplaced(t *testing.T) {
 
 func TestClientsOfAHungFollowerAreServed(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
+		hangPreferred(c)
 		hung, term := c.Followers(0)[0], hangTerm(c)
 		hung.Disk.Hang(Whole)
 		for i := range 12 {
@@ -102,6 +116,7 @@ func TestClientsOfAHungFollowerAreServed(t *testing.T) {
 
 func TestSlowDisksCauseNoElection(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
+		hangPreferred(c)
 		leader, term := c.Leader(0), hangTerm(c)
 		for _, n := range c.Nodes {
 			n.Disk.Slow(Whole, 3*time.Second)
@@ -124,6 +139,7 @@ func TestHungLeaderStaysIfOthersNeedItsVote(t *testing.T) {
 	for nodes, parts := range map[int]Part{1: Stores, 2: Log} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			Run(t, Options{Nodes: nodes}, func(c *Cluster) {
+				hangPreferred(c)
 				hung, term := c.Leader(0), hangTerm(c)
 				hung.Must("SET", "old", "1")
 				hung.Disk.Hang(parts)
