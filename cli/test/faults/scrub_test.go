@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -271,10 +272,15 @@ func TestComparisonFindsDamageBehindTheCache(t *testing.T) {
 	Run(t, Options{Rocks: true, Node: scrubbing(0)}, func(c *Cluster) {
 		scrubFill(c)
 		sick := c.Followers(0)[0]
-		c.Must(sick.Alter(0, "a=100", "a=100")) // flushes
+		// Compacting flushes, and leaves RocksDB no reason to replace a file in the background.
+		store, _ := sick.engines.Load(filepath.Join(sick.ReplicaDir(0), "store"))
+		c.Must(store.(engine.Compacter).Compact(c.T.Context(), engine.Range{Lower: []byte{0}, Upper: []byte{0xff}}))
 		files, err := filepath.Glob(filepath.Join(sick.ReplicaDir(0), "store", "*.sst"))
 		c.Must(err)
-		c.Must(sick.Alter(0, "a=100", "a=100")) // reads all blocks of those files into the cache
+		// This reads all blocks into the cache. It writes nothing: another flush could start a compaction.
+		if sick.Alter(0, "no value has this", "") == nil {
+			c.T.Fatal("a value was changed")
+		}
 		for _, name := range files {
 			f, err := os.OpenFile(name, os.O_WRONLY, 0)
 			c.Must(err)
