@@ -1,7 +1,8 @@
 // Package library orders the versions of a library of functions, so that all partitions of all
 // clusters agree on one.
 //
-// A library is one register, and its latest write wins. A deletion is a version without code.
+// A library is one register, and its latest write wins. A deletion is a version without code. The
+// definition of a secondary index is such a register too, with a name that ForIndex makes.
 // replay/DESIGN.md explains how versions travel.
 package library
 

@@ -33,7 +33,7 @@ var rows = [][]string{
 	{"cluster/command/script"},
 	{"cluster/command"},
 	{"cluster/store"},
-	{"cluster/engine", "cluster/store/rowcache", "cluster/library"},
+	{"cluster/engine", "cluster/store/rowcache"},
 	{"cluster/transport"},
 	// placement uses the types of meta, and meta/admin asks placement where replicas go.
 	{"cluster/meta", "cluster/placement"},
@@ -43,7 +43,8 @@ var rows = [][]string{
 	{"conflict"},
 	{"cluster/command/rdb", "cluster/keyevent"},
 	{"cluster/partition/topkeys", "cluster/peer/writestats", "cluster/tablestats"},
-	{"cluster/command/jsondoc"},
+	{"cluster/index"},
+	{"cluster/command/jsondoc", "cluster/library"},
 	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
 	{"cluster/loglevel"},
 }
@@ -94,7 +95,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/library", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/index", "cluster/library", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}
