@@ -373,6 +373,9 @@ const (
 	// OwnSetBack sets the partition's wall clock back after it ran ahead. cluster/store (setback.go)
 	// draws its Value. The entry needs SetBackFormat.
 	OwnSetBack OwnKind = 18
+	// OwnIndex is the definition of a secondary index. cluster/store (index.go) describes it. The entry
+	// needs IndexFormat.
+	OwnIndex OwnKind = 19
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -28,9 +28,12 @@ const FieldExpiryFormat = 4
 // the feed, so only replicas have to know it.
 const ExpiredFormat = 5
 
-// SetBackFormat is the format of entries with an OwnSetBack change, and the newest that Decode reads.
-// Only replicas have to know it, too.
+// SetBackFormat is the format of entries with an OwnSetBack change. Only replicas have to know it, too.
 const SetBackFormat = 6
+
+// IndexFormat is the format of entries with an OwnIndex change, and the newest that Decode reads. Only
+// replicas have to know it, too.
+const IndexFormat = 7
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -213,5 +216,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, SetBackFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, IndexFormat)
 }

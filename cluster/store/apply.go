@@ -17,6 +17,8 @@ type Apply struct {
 	LogOnly bool
 	// OnExpired, if set, gets each key that a page of expired keys removes. The key is borrowed.
 	OnExpired func(key []byte)
+	// OnIndexDropped, if set, gets the rows of each secondary index that is removed.
+	OnIndexDropped func(rows engine.Range)
 
 	s *Store
 	projector
@@ -47,6 +49,7 @@ type projector struct {
 	// element rows and key tombstones in the batch that the cache may hold or should hold
 	touched []span
 	due     dueFields
+	update  indexUpdate
 }
 
 // span locates a row in the batch: its key, and the value after it. The value is empty for a
@@ -138,6 +141,9 @@ func (a *Apply) Commit() error {
 	}
 	if !a.open {
 		return nil
+	}
+	if a.err = a.updateIndexes(); a.err != nil {
+		return a.err
 	}
 	a.key = append(a.key[:0], famOwn, ownState)
 	a.row = appendState(a.row[:0], &a.state)

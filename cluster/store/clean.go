@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
@@ -55,7 +56,7 @@ func (s *Store) CleanDue() bool { return s.queue.due() || s.reclaimDue() }
 func (q *cleanQueue) due() bool { return len(q.jobs) > 0 || q.scan }
 
 // Clean removes rows that nothing refers to, at most about limit of them: elements of dead
-// generations, expiry rows left by range deletes, and tombstones at or below the watermark. more
+// generations, rows of indexes left by range deletes, and tombstones at or below the watermark. more
 // reports whether there is more to do. Clean changes nothing that a read or a checksum sees, and
 // each replica cleans for itself. Only the goroutine that applies may call it, between commits. A
 // limit of a thousand takes about a millisecond.
@@ -78,6 +79,10 @@ type cleaner struct {
 	batch *engine.Batch
 	left  int
 	buf   []byte
+	// indexes may have entries for the hash whose rows are being removed.
+	indexes []*secondary
+	update  indexUpdate
+	entry   indexEntry
 }
 
 // run executes jobs until it has used up c.left. It returns how many of the jobs in memory are
@@ -140,7 +145,7 @@ func (c *cleaner) job(key, row []byte) (done bool, err error) {
 	case cleanGeneration:
 		done, err = c.generation(key, len(row) > 1 && event.Type(row[1]) == event.TypeHash)
 	case cleanRange:
-		done, err = c.expiries(key, row)
+		done, err = c.sweep(key, row)
 	default:
 		return false, formatf("clean-up row of kind %d: it was written by a newer program", key[1])
 	}
@@ -159,6 +164,9 @@ func (c *cleaner) job(key, row []byte) (done bool, err error) {
 // memtable slows down every get and every seek, wherever they read (DESIGN.md has the figures), and
 // collections die all the time.
 func (c *cleaner) generation(key []byte, hash bool) (done bool, err error) {
+	if hash {
+		c.indexes = c.hashIndexes(key)
+	}
 	for _, family := range [...]byte{famElement, famScore} {
 		c.buf = append(append(c.buf[:0], family), key[2:]...)
 		if done, err := c.prefix(c.buf, hash); err != nil || !done {
@@ -170,7 +178,7 @@ func (c *cleaner) generation(key []byte, hash bool) (done bool, err error) {
 
 // prefix removes rows whose keys start with prefix, at most c.left of them. It continues where the
 // last call for the same prefix ended; otherwise the engine would walk over everything that was
-// already removed. The fields of a hash may have rows in the index of their expiries, which go too.
+// already removed. The fields of a hash may have rows in the indexes, which go too.
 func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 	at := &c.s.queue.at.row
 	lower := prefix
@@ -195,6 +203,9 @@ func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 		if e.expireAt != 0 {
 			c.batch.Delete(appendFieldExpiryKey(nil, e.expireAt, it.Key()))
 		}
+		if err := c.removeEntries(it.Key(), it.Value()); err != nil {
+			return false, err
+		}
 	}
 	if it.Valid() {
 		*at = append((*at)[:0], it.Key()...)
@@ -203,10 +214,10 @@ func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 	return true, iterateError(prefix, it.Err())
 }
 
-// expiries walks once through the indexes of expiries, of keys and then of fields, in pieces. It removes the
-// rows of keys in the range that don't have that expiry, or whose field doesn't. Its progress is only in
+// sweep walks once through the indexes, in pieces: the expiries of keys, the secondary indexes, and the
+// expiries of fields. It removes the rows that a range delete has left behind. Its progress is only in
 // memory, so after a restart it starts again.
-func (c *cleaner) expiries(job, row []byte) (done bool, err error) {
+func (c *cleaner) sweep(job, row []byte) (done bool, err error) {
 	f := rowDecoder{p: row[1:]}
 	start := f.lengthPrefixed()
 	end := f.p
@@ -218,23 +229,27 @@ func (c *cleaner) expiries(job, row []byte) (done bool, err error) {
 		sweep.job = append(sweep.job[:0], job...)
 		sweep.at = append(sweep.at[:0], famExpiry)
 	}
-	for _, index := range [...]struct {
-		family byte
-		live   func(row, start, end []byte) (bool, error)
-	}{{famExpiry, c.keyExpires}, {famFieldExpiry, c.fieldExpires}} {
-		if sweep.at[0] > index.family {
+	live := map[byte]func(row, start, end []byte) (bool, error){
+		famExpiry: c.keyExpires, famIndex: c.entryStays, famFieldExpiry: c.fieldExpires,
+	}
+	expiry := ExpiryRows()
+	for _, rows := range slices.Concat(expiry[:1], c.s.indexRows(start, end), expiry[1:]) {
+		if bytes.Compare(sweep.at, rows.Upper) >= 0 {
 			continue
 		}
+		if bytes.Compare(sweep.at, rows.Lower) < 0 {
+			sweep.at = append(sweep.at[:0], rows.Lower...)
+		}
 		done = true
-		err = scan(c.s.engine, sweep.at, []byte{index.family + 1}, func(at, _ []byte) (bool, error) {
+		err = scan(c.s.engine, sweep.at, rows.Upper, func(at, _ []byte) (bool, error) {
 			if c.left <= 0 {
 				done = false
 				sweep.at = append(sweep.at[:0], at...)
 				return false, nil
 			}
 			c.left--
-			live, err := index.live(at, start, end)
-			if err == nil && !live {
+			stays, err := live[at[0]](at, start, end)
+			if err == nil && !stays {
 				c.batch.Delete(at)
 			}
 			return true, err
@@ -242,7 +257,7 @@ func (c *cleaner) expiries(job, row []byte) (done bool, err error) {
 		if err != nil || !done {
 			return false, err
 		}
-		sweep.at = append(sweep.at[:0], famFieldExpiry)
+		sweep.at = append(sweep.at[:0], rows.Upper...)
 	}
 	sweep.job = sweep.job[:0]
 	return true, nil

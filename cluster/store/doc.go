@@ -2,8 +2,9 @@
 // projects events to rows, and reads them.
 //
 // One replica of one partition has one engine and one Store over it. Apply turns log entries into
-// rows without reading any, except for long values that an event leaves out and for pages of
-// expired keys (expired.go). Commit writes the rows of several entries together with the state
+// rows without reading any, except for long values that an event leaves out, for pages of
+// expired keys (expired.go), and for values that a secondary index holds (index_update.go).
+// Commit writes the rows of several entries together with the state
 // row, which holds the applied position, in one engine write. The layout is drawn in key.go (keys),
 // row.go and state.go (values).
 //
@@ -25,6 +26,8 @@
 //     them.
 //  6. A row with an unknown format, type or flag is refused with an error that names it. Its
 //     meaning is never guessed.
+//  7. A secondary index has an entry for each term of each stored key that its build has passed.
+//     Other entries are left only until Clean has nothing to do. Entries aren't content.
 //
 // Apply doesn't check the state before a mutation, so the evaluator must supply it correctly:
 //
@@ -37,7 +40,7 @@
 //     Count.
 //
 // Concurrency: only the goroutine that applies may call Apply, SetCaching, Caching, Clean, CleanDue,
-// Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything
+// BuildIndexes, BuildDue, Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything
 // else may be called from any goroutine at any time. The caller closes the engine after all calls
 // have returned.
 //

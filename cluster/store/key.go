@@ -9,8 +9,8 @@ import (
 )
 
 // The row families. An engine key starts with one byte that names its family. Within a family, rows
-// sort as the user keys do, so a table (or any prefix) is one contiguous range. The exception is the
-// expiry index, sorted by time.
+// sort as the user keys do, so a table (or any prefix) is one contiguous range. The exceptions are the
+// indexes, sorted by time or by value.
 //
 //	01  own        01 …                                              the partition's own rows, see below
 //	10  meta       10 key                                            one row a key, any type
@@ -19,7 +19,7 @@ import (
 //	13  tombstone  13 esc(key)                                       a deleted key
 //	               13 esc(key) 01 subkey                             a deleted field or member, whatever the generation
 //	14  expiry     14 time key                                       keys that have an expiry, soonest first
-//	15  reserved   for secondary indexes; never written
+//	15  index      15 id …                                           secondary indexes, see index.go
 //	16  clean-up   16 01 esc(key) generation                         a dead generation's elements must be removed
 //	               16 02 position mutation                           a range delete left expiry rows behind
 //	17  fields     17 time esc(key) generation field                 fields that have an expiry, soonest first
@@ -41,6 +41,7 @@ const (
 	famScore       = 0x12
 	famTombstone   = 0x13
 	famExpiry      = 0x14
+	famIndex       = 0x15
 	famCleanup     = 0x16
 	famFieldExpiry = 0x17
 

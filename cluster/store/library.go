@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/library"
@@ -17,6 +18,8 @@ import (
 //
 // A leader of an earlier release changes the code and leaves this row alone. The digest shows that,
 // and the change then counts as the direct successor of the row's version.
+//
+// The definition of a secondary index has the same two rows, with OwnIndex in place of OwnLibrary.
 const libraryVersionRow = 8 + len(library.Digest{})
 
 // The first partition lists its recent changes of libraries in rows of kind OwnLibraryChange. The id
@@ -71,7 +74,7 @@ func (s *Store) Libraries(codes []string, after int64) (Libraries, error) {
 	for _, name := range codes {
 		wanted[name] = true
 	}
-	err = n.Own(event.OwnLibrary, func(id, code []byte) bool {
+	visit := func(id, code []byte) bool {
 		name := string(id)
 		stamp, stamped := stamps[name]
 		v := versionOfCode(stamp, library.DigestOf(code))
@@ -86,8 +89,8 @@ func (s *Store) Libraries(codes []string, after int64) (Libraries, error) {
 			all.Codes = append(all.Codes, library.Library{Name: name, Time: v.Time, Code: bytes.Clone(code)})
 		}
 		return true
-	})
-	if err != nil || after < 0 {
+	}
+	if err = errors.Join(n.Own(event.OwnLibrary, visit), n.Own(event.OwnIndex, visit)); err != nil || after < 0 {
 		return all, err
 	}
 	all.Forgotten, err = n.libraryChanges(func(c *library.Change) {
@@ -147,15 +150,19 @@ func (n *Snapshot) libraryChanges(visit func(*library.Change)) (forgotten int64,
 }
 
 // LibraryRows returns the rows that store a version of a library. Without tombstone, a deletion
-// leaves no row.
+// leaves no row. That of an index always leaves one, by which a deletion is completed in all partitions.
 func LibraryRows(l *library.Library, tombstone bool) [2]event.OwnChange {
+	kind := event.OwnLibrary
+	if _, isIndex := library.IndexOf(l.Name); isIndex {
+		kind, tombstone = event.OwnIndex, true
+	}
 	var stamp []byte
 	if v := l.Version(); v.Exists() || tombstone {
 		stamp = append(binary.LittleEndian.AppendUint64(nil, uint64(v.Time)), v.Digest[:]...)
 	}
 	id := []byte(l.Name)
 	return [...]event.OwnChange{
-		{Kind: event.OwnLibrary, ID: id, Value: l.Code},
+		{Kind: kind, ID: id, Value: l.Code},
 		{Kind: event.OwnLibraryVersion, ID: id, Value: stamp},
 	}
 }

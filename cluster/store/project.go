@@ -87,6 +87,8 @@ func (a *Apply) own(pos event.Position, ev *event.Event, o *event.OwnChange) (er
 	case a.LogOnly && o.Kind == event.OwnExpired:
 	case o.Kind == event.OwnExpired:
 		err = a.removeExpired(pos, ev, o)
+	case o.Kind == event.OwnIndex:
+		err = a.define(o)
 	case o.Kind == event.OwnSetBack:
 		err = a.setBack(ev, o)
 	case o.Kind == event.OwnWatermark:
@@ -207,6 +209,7 @@ func (a *Apply) pendingRow(key []byte) []byte {
 // the tombstone, if Prev names one. For an existing key it queues the former generation for
 // clean-up if the key has a new one.
 func (a *Apply) replace(m *event.Mutation, generation uint64) {
+	a.noteDocument(m)
 	if !m.Before.Exists {
 		a.counted(m.Key, 1, 0)
 		if !m.Prev.IsZero() {
@@ -224,6 +227,7 @@ func (a *Apply) remove(m *event.Mutation) {
 	if m.Before.Exists {
 		a.counted(m.Key, -1, 0)
 		a.deleteMeta(m.Key)
+		a.noteDocument(m)
 		a.updateExpiryIndex(m, 0)
 		a.queueGeneration(m)
 	}
@@ -311,7 +315,7 @@ func (a *Apply) updateExpiryIndex(m *event.Mutation, after int64) {
 	}
 }
 
-// removeRange removes the keys in [Key, Value). The rows of the expiry index aren't in key order.
+// removeRange removes the keys in [Key, Value). The rows of the indexes aren't in key order.
 // They are deleted at once if the range covers all keys; otherwise the clean-up removes them.
 func (a *Apply) removeRange(pos event.Position, i int, m *event.Mutation) {
 	a.dropped = true // a.rows stays: storedValue may need the row of a key outside the range
@@ -325,6 +329,7 @@ func (a *Apply) removeRange(pos event.Position, i int, m *event.Mutation) {
 		a.deleteRange(m, famExpiry)
 		a.deleteRange(m, famFieldExpiry)
 		a.deleteRange(m, famCleanup, cleanRange)
+		a.clearIndexes()
 		return
 	}
 	a.key = appendCleanRangeKey(a.key[:0], pos.Index, uint32(i))

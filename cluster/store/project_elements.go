@@ -15,6 +15,7 @@ func (a *Apply) collection(pos event.Position, i int, m *event.Mutation) error {
 			pos, i, m.Op, clip(m.Key), m.Type, m.Generation, m.Op.ElementType())
 	}
 	a.noteScores(m)
+	a.beginHash(m)
 	if problem := a.elements(m); problem != "" {
 		return eventf("at %s.%d: %s of %q: %s", pos, i, m.Op, clip(m.Key), problem)
 	}
@@ -40,6 +41,7 @@ func (a *Apply) removeEmptied(m *event.Mutation) {
 	if m.Before.Exists {
 		a.counted(m.Key, -1, 0)
 		a.deleteMeta(m.Key)
+		a.noteDocument(m)
 		a.updateExpiryIndex(m, 0)
 		if m.Type == event.TypeBitmap || m.Before.Generation != m.Generation {
 			a.queueGeneration(m)
@@ -81,6 +83,7 @@ func (p *projector) element(m *event.Mutation, e *event.Element) {
 	if removed {
 		p.batch.Delete(p.key)
 		p.touched = append(p.touched, p.lastRemoved())
+		p.update.noteField(p.lastRemoved(), m, e)
 	} else {
 		row := element{kind: m.Type, version: m.Version}
 		if m.Type == event.TypeHash {
@@ -93,6 +96,7 @@ func (p *projector) element(m *event.Mutation, e *event.Element) {
 			p.row = append(p.row, e.Value...)
 		}
 		p.batch.Put(p.key, p.row)
+		p.update.noteField(p.lastRow(), m, e)
 		if e.Exists && m.Type != event.TypeList {
 			p.touched = append(p.touched, p.lastRow())
 		}

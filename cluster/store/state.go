@@ -50,6 +50,8 @@ type State struct {
 	// clock). It is 0 if the state has everything that the partition ever made: see HistoryChange.
 	History event.History
 	Born    int64
+	// Indexed says that the partition has a secondary index.
+	Indexed bool
 }
 
 // ClusterID returns the id of the cluster with this number; ok is false if none has it.
@@ -85,7 +87,7 @@ func nameCluster(clusters event.Names, n event.ClusterNumber, id string) (event.
 // The state row, key 01 01, little-endian:
 //
 //	offset  size
-//	0       1     format, 01
+//	0       1     format: 02 while the partition has a secondary index, otherwise 01
 //	1       8     applied: term
 //	9       8     applied: index
 //	17      8     last event: term
@@ -98,11 +100,20 @@ func nameCluster(clusters event.Names, n event.ClusterNumber, id string) (event.
 //	97      8     keys with an expiry
 //	105     4     length of ConfState
 //	109           ConfState
-const stateFixed = 109
+//
+// A release without secondary indexes refuses format 02. It would change keys and leave their entries.
+const (
+	stateFixed         = 109
+	indexedStateFormat = 0x02
+)
 
 func appendState(dst []byte, s *State) []byte {
 	le := binary.LittleEndian
-	dst = append(dst, rowFormat)
+	format := byte(rowFormat)
+	if s.Indexed {
+		format = indexedStateFormat
+	}
+	dst = append(dst, format)
 	dst = le.AppendUint64(dst, s.Applied.Term)
 	dst = le.AppendUint64(dst, s.Applied.Index)
 	dst = le.AppendUint64(dst, s.LastEvent.Term)
@@ -118,7 +129,8 @@ func appendState(dst []byte, s *State) []byte {
 }
 
 func decodeState(s *State, row []byte) error {
-	if err := checkRow("state", row, stateFixed); err != nil {
+	indexed := len(row) >= stateFixed && row[0] == indexedStateFormat
+	if err := checkRow("state", row, stateFixed); err != nil && !indexed {
 		return err
 	}
 	le := binary.LittleEndian
@@ -130,6 +142,7 @@ func decodeState(s *State, row []byte) error {
 		Wall:      int64(le.Uint64(row[81:])),
 		Keys:      int64(le.Uint64(row[89:])),
 		Expiring:  int64(le.Uint64(row[97:])),
+		Indexed:   indexed,
 	}
 	copy(s.Chain[:], row[33:65])
 	if n := uint64(le.Uint32(row[105:])); n != uint64(len(row)-stateFixed) {

@@ -39,6 +39,8 @@ type Store struct {
 	// the same for fields.
 	soonest, soonestField []byte
 	rankings              rankings
+	indexes               atomic.Pointer[indexSet]
+	buildTurn             int // see unbuilt
 	// expiries counts what was put into both indexes since the store was opened.
 	expiries uint64
 }
@@ -56,6 +58,9 @@ func Open(e engine.Engine, id Identity, cache *Cache) (*Store, error) {
 	}
 	s := &Store{engine: e, id: id, cache: cache, queue: cleanQueue{scan: true}, soonest: []byte{famExpiry}, soonestField: []byte{famFieldExpiry}}
 	s.state.Store(&st)
+	if err := s.openIndexes(); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 

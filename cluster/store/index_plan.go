@@ -1,0 +1,171 @@
+package store
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/index"
+)
+
+// plan is a set of conditions, at least one of which each match of a query meets.
+type plan struct {
+	leaves []*index.Node
+	fields []int // of those, each once
+	// rows are the ranges of their entries, in order.
+	rows []index.Span
+	// patterns says that the ranges have entries that meet no condition.
+	patterns bool
+}
+
+// choose returns the leaves of a plan for a condition. ok is false if all keys have to be checked.
+func (r *searcher) choose(n *index.Node) (leaves []*index.Node, ok bool) {
+	switch n.Op {
+	case index.Leaf:
+		return []*index.Node{n}, true
+	case index.Not:
+		return nil, false
+	}
+	var choices [][]*index.Node
+	for _, operand := range n.Operands {
+		if leaves, ok := r.choose(operand); ok {
+			choices = append(choices, leaves)
+		} else if n.Op == index.Or {
+			return nil, false
+		}
+	}
+	switch {
+	case n.Op == index.Or:
+		return slices.Concat(choices...), true
+	case len(choices) == 0:
+		return nil, false
+	}
+	return r.smallest(choices), true
+}
+
+// smallest returns the choice with the fewest entries. It counts all of them up to a limit that grows
+// until one stays below it. So it reads a small multiple of what the best one costs.
+func (r *searcher) smallest(choices [][]*index.Node) []*index.Node {
+	if len(choices) == 1 {
+		return choices[0]
+	}
+	plans := make([]plan, len(choices))
+	for i, leaves := range choices {
+		plans[i] = r.plan(leaves)
+	}
+	for limit := int64(64); r.proceed(); limit *= 8 {
+		best, fewest := -1, limit
+		for i := range plans {
+			if n := r.count(plans[i].rows, fewest); n < fewest {
+				best, fewest = i, n
+			}
+		}
+		if best >= 0 {
+			return choices[best]
+		}
+	}
+	return nil
+}
+
+// count counts the rows in ranges, up to a limit.
+func (r *searcher) count(ranges []index.Span, limit int64) (n int64) {
+	for _, span := range ranges {
+		if n >= limit || !r.proceed() {
+			break
+		}
+		r.iterate(span, func(it engine.Iterator, w *rangeWork) {
+			size := len(it.Key())
+			for it.Valid() && n < limit && r.proceed() {
+				began := r.Elapsed()
+				passed := it.Skip(min(limit-n, stepRows), nil)
+				n += passed
+				w.add(r.Elapsed()-began, passed, size)
+			}
+		})
+	}
+	return n
+}
+
+func (r *searcher) plan(leaves []*index.Node) plan {
+	p := plan{leaves: leaves}
+	for _, leaf := range leaves {
+		if !slices.Contains(p.fields, leaf.Field) {
+			p.fields, p.rows = append(p.fields, leaf.Field), append(p.rows, r.index.kindRange(leaf.Field, entryMany))
+		}
+		terms := r.index.kindRange(leaf.Field, entryTerm)
+		if len(leaf.Patterns) > 0 {
+			p.rows, p.patterns = append(p.rows, terms), true
+			continue
+		}
+		most := r.index.termBytes(leaf.Field)
+		for _, s := range leaf.Spans {
+			rows := index.Span{From: appendEscapedPrefix(bytes.Clone(terms.From), s.From[:min(len(s.From), most)]), To: terms.To}
+			if len(s.To) > most { // the entries of longer terms end where the bound is cut
+				s.To = append(s.To[:most:most], 0)
+			}
+			if s.To != nil {
+				rows.To = appendEscapedPrefix(bytes.Clone(terms.From), s.To)
+			}
+			p.rows = append(p.rows, rows)
+		}
+	}
+	p.rows = index.Union(p.rows)
+	return p
+}
+
+// wants reports whether an entry within the plan's ranges makes its key a candidate.
+func (p *plan) wants(x *secondary, e *indexEntry) bool {
+	if !p.patterns || e.kind != entryTerm || len(e.term) == x.termBytes(e.field) {
+		return true
+	}
+	return slices.ContainsFunc(p.leaves, func(leaf *index.Node) bool { return leaf.Field == e.field && leaf.Has(e.term) })
+}
+
+// A range is littered if deleted entries make it slow. The time alone can't tell, because a disk read or
+// another process may have taken it. So the engine's size of the range has to agree.
+const (
+	litterTime    = 200 * time.Microsecond
+	timePerEntry  = time.Microsecond
+	litterBytes   = 64 << 10
+	bytesPerEntry = 4 // times the length of its key
+)
+
+// rangeWork is what the reading of one range has cost and found.
+type rangeWork struct {
+	took        time.Duration
+	rows, bytes int64
+}
+
+func (w *rangeWork) add(took time.Duration, rows int64, rowBytes int) {
+	w.took, w.rows, w.bytes = w.took+took, w.rows+rows, w.bytes+rows*int64(rowBytes)
+}
+
+// iterate calls read with an iterator on the first row of a range of entries, if there is one. It reports
+// the part that was read if that is littered.
+func (r *searcher) iterate(span index.Span, read func(engine.Iterator, *rangeWork)) {
+	it, err := r.snap.reader.NewIterator(span.From, span.To)
+	if err != nil {
+		r.fail(iterateError(span.From, err))
+		return
+	}
+	defer it.Close()
+	var w rangeWork
+	began := r.Elapsed()
+	found := it.First()
+	if w.took = r.Elapsed() - began; found {
+		read(it, &w)
+	}
+	r.fail(iterateError(span.From, it.Err()))
+	if w.took < litterTime+time.Duration(w.rows)*timePerEntry || r.OnLitter == nil {
+		return
+	}
+	rows := engine.Range{Lower: span.From, Upper: span.To}
+	if it.Valid() {
+		rows.Upper = append(bytes.Clone(it.Key()), 0)
+	}
+	size, err := r.snap.of.engine.Size(rows.Lower, rows.Upper)
+	if r.fail(err); int64(size) > litterBytes+bytesPerEntry*w.bytes {
+		r.OnLitter(rows)
+	}
+}
