@@ -270,6 +270,9 @@ const (
 	// OnFeed: the command is about a consumer group of the partition's change events, and needs
 	// Context.Feed. It must not be evaluated before the last such command is applied.
 	OnFeed
+	// OnIndex: the command is a step that reads a secondary index, and needs an IndexView. It is the
+	// only one of its lane.
+	OnIndex
 )
 
 // Scope says which part of the system answers a command.

@@ -18,7 +18,7 @@ const (
 // per call (see Context.More).
 func runFlushDB(c *Context) error {
 	c.More = nil
-	if len(c.Args) > 2 || len(c.Args) == 2 && !equalFold(c.Args[1], "async") && !equalFold(c.Args[1], "sync") {
+	if !FlushArguments(c.Args) {
 		c.Reply.Error(ErrSyntax)
 		return nil
 	}
@@ -32,6 +32,11 @@ func runFlushDB(c *Context) error {
 		c.Reply.OK()
 	}
 	return err
+}
+
+// FlushArguments reports whether a command line of FLUSHDB or FLUSHALL is valid.
+func FlushArguments(args [][]byte) bool {
+	return len(args) == 1 || len(args) == 2 && (equalFold(args[1], "async") || equalFold(args[1], "sync"))
 }
 
 func (c *Context) flushRange() error {

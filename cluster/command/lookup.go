@@ -10,16 +10,16 @@ var families = [][]*Spec{
 	stringReads, stringWrites, stringConditions, counters, bitmaps, hyperLogLogs,
 	hashes, lists, sets, zsets, geos,
 	jsons, generics, expiries, keyOperations, objects, dumps, sorts, typed,
-	scripts, functions, keyspaces, scans, tableScans, streams, waits, transactions, connections, pubsubs, servers, operations,
+	scripts, functions, keyspaces, scans, tableScans, indexes, streams, waits, transactions, connections, pubsubs, servers, operations,
 }
 
 // table holds every command by its name in lower case. It never changes after initialization.
-var table = index(families)
+var table = byName(families)
 
 // names lists the table's commands in the order of their families.
 var names = order(families)
 
-func index(families [][]*Spec) map[string]*Spec {
+func byName(families [][]*Spec) map[string]*Spec {
 	t := make(map[string]*Spec)
 	for _, family := range families {
 		for _, s := range family {

@@ -189,6 +189,7 @@ type Node struct {
 	removals  removals
 	past      pastGroups
 	optimizer *optimize.Optimizer
+	builds    partition.BuildPace
 	scrubber  *scrub.Scrubber
 	surveys   surveys
 	databases sync.Mutex // held while a database is created
@@ -256,7 +257,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.table.init()
 	n.stores.init(opts.OpenEngine)
 	n.rebuilds.init()
-	n.optimizer = n.newOptimizer()
+	n.optimizer, n.builds.Work = n.newOptimizer(), n.work
 	n.scrubber = n.openScrubber()
 	n.surveys.init()
 	n.announcer.init()
@@ -468,7 +469,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines, node.SharesLibraries = event.SetBackFormat, true, true
+	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexFormat, true, true
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {

@@ -22,11 +22,14 @@ import (
 func (n *Node) newOptimizer() *optimize.Optimizer {
 	return optimize.New(optimize.Options{
 		Replica: n.replicaNamed, Room: n.room, Logger: n.opts.Logger,
-		Work: func() uint64 {
-			front := n.front.Stats()
-			return front.Commands + front.Served + n.log.Stats().Entries
-		},
+		Work: n.work,
 	})
+}
+
+// work returns a number that changes whenever the node serves a command or logs an entry.
+func (n *Node) work() uint64 {
+	front := n.front.Stats()
+	return front.Commands + front.Served + n.log.Stats().Entries
 }
 
 // replicaNamed returns this node's replica of a partition, or nil.

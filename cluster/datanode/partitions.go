@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/keyevent"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -138,7 +139,7 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 	return resp.Namespace{
 		Notify: notify, Name: m.Name, Database: m.Database, Partitions: m.Partitions, Hash: m.PartitionHash, Forward: m.Forward, Password: m.Password,
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
-		Deleted: m.Deleted(), SDKRouting: m.SDKRouting,
+		Deleted: m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
 	}
 }
 
@@ -300,6 +301,8 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 			n.front.KeysChanged(id.Namespace, number, keys, writers)
 		},
 		OnRangeDeleted: func(start, end []byte) { n.optimizer.RangeDeleted(id.String(), start, end) },
+		OnLitter:       func(rows engine.Range) { n.optimizer.Littered(id.String(), rows) },
+		BuildPace:      &n.builds,
 		TopKeysOff:     n.surveys.topKeysOff(id.Namespace),
 		Tracked:        func() bool { return n.front.Tracks(id.Namespace, number) },
 		OnApplied: func(ev *event.Event, writers []command.Writer, told int64) {

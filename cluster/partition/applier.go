@@ -40,6 +40,7 @@ type applier struct {
 	unflushed int64            // bytes of entries applied since the last flush began
 	watches   watches          // callers that wait for the state at an exact index
 	cleaning  pacer
+	building  pacer
 
 	compaction compaction
 
@@ -208,7 +209,7 @@ func (a *applier) use(e engine.Engine) error {
 		return err
 	}
 	a.state.engine, a.store, a.apply = e, s, s.NewApply()
-	a.apply.LogOnly = a.logOnly
+	a.apply.LogOnly, a.apply.OnIndexDropped = a.logOnly, a.noteDropped
 	a.history.Store(uint64(s.State().History))
 	a.activity.top.Reset(s.State().Keys == 0)
 	if a.opts.OnChange != nil {

@@ -17,6 +17,7 @@ type compaction struct {
 
 	// The replica's goroutine owns these.
 	deleted []deletedRange // by the pending write
+	dropped []engine.Range // rows of indexes, by the same
 	// flushDue says that the memtable holds a deleted range, which slows all reads until a flush.
 	flushDue bool
 }
@@ -44,13 +45,23 @@ func (a *applier) noteDeleted(ev *event.Event) {
 	}
 }
 
+// noteDropped remembers the rows of a secondary index that an event removes.
+func (a *applier) noteDropped(rows engine.Range) {
+	if a.opts.OnLitter != nil && !a.logOnly {
+		a.compaction.dropped = append(a.compaction.dropped, rows)
+	}
+}
+
 // tellDeleted reports the ranges that the last write has deleted.
 func (a *applier) tellDeleted() {
 	for _, d := range a.compaction.deleted {
 		a.compaction.flushDue = true
 		a.opts.OnRangeDeleted(d.start, d.end)
 	}
-	a.compaction.deleted = nil
+	for _, rows := range a.compaction.dropped {
+		a.opts.OnLitter(rows)
+	}
+	a.compaction.deleted, a.compaction.dropped = nil, nil
 }
 
 // Pieces cuts ranges of the store's rows into pieces of about size bytes. It returns none if the

@@ -49,7 +49,7 @@ func (r *Replica) Read(req *command.Request) bool {
 	if isTransaction(req) || req.Spec == command.WatchRead || req.Spec.Flags&command.Scripted != 0 {
 		return false // only the replica's goroutine can run these
 	}
-	if r.Retired() {
+	if r.Retired() || req.Spec.Flags&command.OnIndex != 0 { // such a step may take seconds
 		return false
 	}
 	if r.refuseAll(&req.Reply) {
@@ -59,6 +59,11 @@ func (r *Replica) Read(req *command.Request) bool {
 	if !req.ReadStale && req.AsOf == 0 && r.leaseTerm() == 0 {
 		return false
 	}
+	return r.readApplied(req)
+}
+
+// readApplied is Read for a request that may be answered from applied state.
+func (r *Replica) readApplied(req *command.Request) bool {
 	r.demand.note()
 	r.hold()
 	defer r.state.RUnlock()
@@ -70,6 +75,9 @@ func (r *Replica) Read(req *command.Request) bool {
 	rd.view.store = r.store
 	c := &rd.ctx
 	c.Spec, c.Args, c.Reply, c.View, c.Tx = req.Spec, req.Args, &req.Reply, &rd.view, nil
+	if req.Spec.Flags&command.OnIndex != 0 {
+		c.View = &indexView{&rd.view, &r.applier, time.Now()}
+	}
 	moment, still := r.store.Moment()
 	rd.asOf, c.Now = req.AsOf != 0, req.AsOf
 	if !rd.asOf {
@@ -105,7 +113,7 @@ func (r *Replica) Read(req *command.Request) bool {
 	}
 	if err != nil {
 		req.Reply.Buf = req.Reply.Buf[:n]
-		if errors.Is(err, engine.ErrCorrupt) && r.NoteDamage(err) {
+		if errors.Is(err, errReplaced) || errors.Is(err, engine.ErrCorrupt) && r.NoteDamage(err) {
 			return false
 		}
 		req.Reply.Error("ERR the state can't be read: " + err.Error())
@@ -114,7 +122,7 @@ func (r *Replica) Read(req *command.Request) bool {
 	return true
 }
 
-// errReplaced ends a read with a slow client when the store is about to be replaced or closed.
+// errReplaced ends a slow read when the store is about to be replaced or closed.
 var errReplaced = errors.New("partition: the state that was read from is being replaced")
 
 // untilReplaced passes parts of a reply on until the store is about to be replaced. A slow client

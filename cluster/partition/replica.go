@@ -86,6 +86,11 @@ type Options struct {
 	// OnRangeDeleted is called after this replica has deleted the keys in [start, end), unless those
 	// were all keys. An empty end is after all keys. It may keep both, and must not block.
 	OnRangeDeleted func(start, end []byte)
+	// OnLitter is called with rows of a secondary index that should be compacted, because many of them
+	// are deleted. Any goroutine may call it. It may keep the range, and must not block.
+	OnLitter func(rows engine.Range)
+	// BuildPace is shared by the replicas of a node. It may be nil.
+	BuildPace *BuildPace
 	// Tracked reports whether OnChange also wants the keys that have expired and aren't removed yet
 	// (default: no).
 	Tracked func() bool
@@ -416,6 +421,8 @@ func (r *Replica) run() {
 			tick = true
 		case <-r.cleaning.wake():
 			r.cleaning.woken()
+		case <-r.building.wake():
+			r.building.woken()
 		case <-r.expirer.wake():
 			r.expirer.woken()
 		case <-waits.C:
@@ -479,6 +486,9 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 		}
 	}
 	if err := r.expirer.expireMore(); err != nil {
+		return err
+	}
+	if err := r.buildIndexes(); err != nil {
 		return err
 	}
 	return r.cleanUp()

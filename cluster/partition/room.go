@@ -36,6 +36,13 @@ func largeBytes(reqs []*command.Request) (n int64) {
 // Submit evaluates requests in order, and calls done when all have an outcome. It calls done from
 // another goroutine, or, if the replica can't accept the requests, before it returns.
 func (r *Replica) Submit(reqs []*command.Request, done func()) {
+	if readsIndex(reqs) {
+		go func() { // ends before done is called
+			r.readIndex(reqs[0])
+			done()
+		}()
+		return
+	}
 	n := min(largeBytes(reqs), largeWrites)
 	if n == 0 || r.opts.LargeWrites == nil {
 		r.submit(reqs, done)

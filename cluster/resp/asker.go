@@ -67,7 +67,7 @@ func (l *lane) mayReadHere() bool {
 		return false
 	}
 	for _, k := range l.calls {
-		if k.isWrite() || k.blocks() || k.Spec == command.WatchRead || k.Spec.Flags&command.Scripted != 0 {
+		if k.isWrite() || k.blocks() || k.Spec == command.WatchRead || k.Spec.Flags&(command.Scripted|command.OnIndex) != 0 {
 			return false
 		}
 	}

@@ -73,6 +73,8 @@ type Namespace struct {
 	Unsynced bool
 	// Notify are the classes of keyspace notifications that its clients get.
 	Notify keyevent.Classes
+	// Indexes means that all nodes know secondary indexes, so that the namespace may have some.
+	Indexes bool
 	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
 	Deleted bool
 	// Password is the password for AUTH. If it is empty, none is needed and any is accepted.

@@ -148,6 +148,8 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 	switch {
 	case c.session.mu.bound == "" && spec.Flags&command.TableScan != 0:
 		return tableByPrefix(&c.round, spec, args)
+	case c.session.mu.bound == "" && spec.Name == "hidx.from":
+		return own[spec](&c.round, spec, args)
 	case c.session.mu.bound == "":
 		return unboundCommand
 	case c.session.concernsDatabases(spec):
@@ -161,6 +163,10 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 		return own[spec](&c.round, spec, args)
 	case spec.Name == "script|flush":
 		c.srv.sent.forget()
+	case spec.Name == "flushdb" || spec.Name == "flushall":
+		if problem := c.round.dropIndexesForFlush(spec, args); problem != "" {
+			return problem
+		}
 	}
 	c.round.scripts.shared.current = false // the command may change libraries
 	if c.session.kind == ClusterPort && sameAtEveryNode(spec) {

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"github.com/tidwall/redcon"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -134,7 +135,7 @@ func (d *decoder) next() (spec *command.Spec, args [][]byte, problem string, ok 
 	if d.peek = string(args[0]) == peekWord && len(args) > 1; d.peek {
 		args = args[1:]
 	}
-	if step := command.LookupRangeStep(args); step != nil {
+	if step := cmp.Or(command.LookupRangeStep(args), command.LookupIndexStep(args)); step != nil {
 		return step, args, "", true
 	}
 	spec, _, problem = command.Resolve(args, d.limits)

@@ -61,6 +61,8 @@ var (
 	}
 	partitionWalks = map[string]func(rd *round, spec *command.Spec, args [][]byte) (problem string){
 		"scan": scan, "randomkey": randomKey, "revscan": table, "advscan": table, "advrevscan": table, "fullscan": table,
+		"ft.create": answerAlone(ftCreate), "ft.dropindex": answerAlone(ftDropIndex), "ft.search": answerAlone(ftSearch),
+		"ft.info": answerAlone(ftInfo), "ft._list": answerAlone(ftList), "hidx.from": answerAlone(hidxFrom),
 	}
 )
 

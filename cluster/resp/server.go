@@ -54,6 +54,8 @@ type Server struct {
 	tracked   tracked
 	started   time.Time
 
+	largeSearches chan struct{} // has an element for each: see index_search.go
+
 	tick     atomic.Int64 // number of tickEvery intervals, counted by Run
 	stopping atomic.Bool
 	stop     chan struct{}
@@ -75,7 +77,7 @@ func New(opt Options) (*Server, error) {
 	}
 	opt = opt.withDefaults()
 	s := &Server{opt: opt, backend: opt.Backend, stop: make(chan struct{}), runID: randomHex(20)}
-	s.started = s.now()
+	s.started, s.largeSearches = s.now(), make(chan struct{}, largeSearches)
 	s.saves.last = s.started
 	s.budget.limit = opt.MemoryBudget
 	s.stats.init()

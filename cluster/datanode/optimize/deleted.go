@@ -32,13 +32,14 @@ func (r keyRange) reaches(key []byte) bool { return len(r.end) == 0 || bytes.Com
 // deleted holds the deleted ranges of one replica that wait for their compaction.
 type deleted struct {
 	ranges []keyRange
+	litter []keyRange // of rows of secondary indexes, not of keys
 	due    time.Time
 }
 
-// add adds a range. It joins one that it touches.
-func (d *deleted) add(r keyRange) {
-	for i := range d.ranges {
-		have := &d.ranges[i]
+// join adds a range to others. It joins one that it touches.
+func join(ranges []keyRange, r keyRange) []keyRange {
+	for i := range ranges {
+		have := &ranges[i]
 		if !have.reaches(r.start) || !r.reaches(have.start) {
 			continue
 		}
@@ -48,11 +49,12 @@ func (d *deleted) add(r keyRange) {
 		if len(have.end) > 0 && r.reaches(have.end) {
 			have.end = r.end
 		}
-		return
+		return ranges
 	}
-	if len(d.ranges) < mostRanges {
-		d.ranges = append(d.ranges, r)
+	if len(ranges) < mostRanges {
+		return append(ranges, r)
 	}
+	return ranges
 }
 
 // RangeDeleted notes that a partition's replica has deleted the keys in [start, end). An empty end is
@@ -60,18 +62,29 @@ func (d *deleted) add(r keyRange) {
 func (o *Optimizer) RangeDeleted(name string, start, end []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.noteLocked(name, gatherTime, keyRange{start, end})
+	o.noteLocked(name, gatherTime, &deleted{ranges: []keyRange{{start, end}}})
+}
+
+// Littered notes that deleted entries make rows of a replica's secondary index slow to read, or that the
+// index was removed. It keeps the range, and doesn't block.
+func (o *Optimizer) Littered(name string, rows engine.Range) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.noteLocked(name, gatherTime, &deleted{litter: []keyRange{{rows.Lower, rows.Upper}}})
 }
 
 // noteLocked adds ranges to those that wait. If there are none, they are due after the delay.
-func (o *Optimizer) noteLocked(name string, delay time.Duration, ranges ...keyRange) {
+func (o *Optimizer) noteLocked(name string, delay time.Duration, more *deleted) {
 	d := o.mu.deleted[name]
 	if d == nil {
 		d = &deleted{due: time.Now().Add(delay)}
 		o.mu.deleted[name] = d
 	}
-	for _, r := range ranges {
-		d.add(r)
+	for _, r := range more.ranges {
+		d.ranges = join(d.ranges, r)
+	}
+	for _, r := range more.litter {
+		d.litter = join(d.litter, r)
 	}
 	o.wake()
 }
@@ -120,15 +133,15 @@ func (o *Optimizer) firstDue() (first string, due time.Time) {
 // reclaimPartition compacts the deleted ranges of a partition. If it can't now, they wait again.
 func (o *Optimizer) reclaimPartition(node context.Context, name string) {
 	o.mu.Lock()
-	ranges := o.mu.deleted[name].ranges
+	due := o.mu.deleted[name]
 	delete(o.mu.deleted, name)
-	o.mu.reclaiming = len(ranges)
+	o.mu.reclaiming = len(due.ranges)
 	ctx, cancel := context.WithCancel(o.mu.on)
 	o.mu.Unlock()
 	defer cancel()
 	defer context.AfterFunc(node, cancel)()
 
-	err := o.compactDeleted(ctx, name, ranges)
+	err := o.compactDeleted(ctx, name, due)
 	stopped := errors.Is(err, context.Canceled)
 	if err != nil && !stopped && !errors.Is(err, partition.ErrClosed) {
 		o.opts.Logger.Warn("the space of deleted keys isn't free yet", "partition", name, "error", err)
@@ -138,19 +151,22 @@ func (o *Optimizer) reclaimPartition(node context.Context, name string) {
 	o.mu.reclaiming = 0
 	switch {
 	case stopped:
-		o.noteLocked(name, gatherTime, ranges...)
+		o.noteLocked(name, gatherTime, due)
 	case errors.Is(err, errNoRoom):
-		o.noteLocked(name, roomWait, ranges...)
+		o.noteLocked(name, roomWait, due)
 	}
 }
 
-func (o *Optimizer) compactDeleted(ctx context.Context, name string, ranges []keyRange) error {
+func (o *Optimizer) compactDeleted(ctx context.Context, name string, due *deleted) error {
 	r := o.opts.Replica(name)
 	if r == nil {
 		return partition.ErrClosed
 	}
+	if err := o.compactLitter(ctx, r, due.litter); err != nil {
+		return err
+	}
 	var rows []engine.Range
-	for _, keys := range ranges {
+	for _, keys := range due.ranges {
 		rows = append(rows, store.KeyRows(keys.start, keys.end)...)
 	}
 	pieces, err := r.Pieces(rows, pieceBytes)
@@ -168,6 +184,19 @@ func (o *Optimizer) compactDeleted(ctx context.Context, name string, ranges []ke
 		}
 	}
 	return nil
+}
+
+// compactLitter compacts rows however little of the files they take: they may all be in the memtable.
+func (o *Optimizer) compactLitter(ctx context.Context, r *partition.Replica, litter []keyRange) error {
+	var rows []engine.Range
+	for _, l := range litter {
+		rows = append(rows, engine.Range{Lower: l.start, Upper: l.end})
+	}
+	pieces, err := r.Pieces(rows, pieceBytes)
+	for i := 0; i < len(pieces) && err == nil; i++ {
+		err = o.compact(ctx, r, pieces[i].Range)
+	}
+	return err
 }
 
 // compactSmall compacts a whole store at once if the rows that are left fit on the disk, however large

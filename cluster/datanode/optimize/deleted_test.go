@@ -19,7 +19,7 @@ func TestDeletedRangesJoin(t *testing.T) {
 		var d deleted
 		for text := range strings.FieldsSeq(added) {
 			start, end, _ := strings.Cut(text, "-")
-			d.add(keyRange{[]byte(start), []byte(end)})
+			d.ranges = join(d.ranges, keyRange{[]byte(start), []byte(end)})
 		}
 		var got []string
 		for _, r := range d.ranges {
@@ -34,7 +34,7 @@ func TestDeletedRangesJoin(t *testing.T) {
 func TestDeletedRangesAreBounded(t *testing.T) {
 	var d deleted
 	for i := range 2 * mostRanges {
-		d.add(keyRange{[]byte{byte(i), 0}, []byte{byte(i), 1}})
+		d.ranges = join(d.ranges, keyRange{[]byte{byte(i), 0}, []byte{byte(i), 1}})
 	}
 	if len(d.ranges) != mostRanges {
 		t.Errorf("got %d ranges, want %d", len(d.ranges), mostRanges)

@@ -100,7 +100,9 @@ func (r *Receiver) putLibraries(b *Batch, versions []library.Library, tombstones
 		rows = append(rows, listed...)
 	}
 	for _, row := range rows {
-		b.Put(row)
+		if b.Put(row); row.Kind == event.OwnIndex {
+			b.Event.Format = event.IndexFormat
+		}
 	}
 	return nil
 }

@@ -1,0 +1,48 @@
+package intake
+
+import (
+	"fmt"
+
+	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/library"
+)
+
+// DefineIndex adds a change of a definition to a batch, which must be a barrier without mutations. The
+// results are those of command.IndexDefiner.
+func (r Hooks) DefineIndex(b *Batch, c index.Change) (time int64, problem string, err error) {
+	l := library.Library{Name: library.ForIndex(c.Name), Time: c.Time, Code: c.Code}
+	if err := checkDefinition(c.Name, c.Code); err != nil {
+		return 0, err.Error(), nil
+	}
+	versions, err := r.core.Store().LibraryVersions()
+	if err != nil {
+		return 0, "", err
+	}
+	switch stored, creates := versions[l.Name], len(c.Code) > 0; {
+	case !c.Decides && !l.Version().Later(stored), c.Decides && stored.Exists() == creates:
+		return 0, "", nil
+	case c.Decides && creates && len(r.core.Store().Indexes()) >= index.MaxIndexes:
+		return 0, fmt.Sprintf("ERR the namespace has %d indexes, which is the limit", index.MaxIndexes), nil
+	case c.Decides:
+		l.Time = max(b.Event.Time, stored.Time+1, c.Time+1)
+	}
+	return l.Time, "", r.putLibraries(b, []library.Library{l}, true)
+}
+
+// checkDefinition returns an error unless code is empty, or defines the index with a name. A replica
+// stops at an entry with any other code.
+func checkDefinition(name string, code []byte) error {
+	if len(code) > 0 {
+		d, err := index.Decode(code)
+		if err != nil {
+			return err
+		}
+		if d.Name != name {
+			return fmt.Errorf("ERR index %.64q has the definition of %.64q", name, d.Name)
+		}
+	}
+	if !index.ValidName(name) {
+		return fmt.Errorf("ERR %.64q can't be the name of an index", name)
+	}
+	return nil
+}
