@@ -5,6 +5,7 @@ import "strconv"
 // The turns of a round before and after those of the loads; see turnOf.
 const (
 	turnDisk     = -1
+	turnIndex    = 96
 	turnPrefix   = 97
 	turnWork     = 98
 	turnMixed    = 99
@@ -91,6 +92,7 @@ func allSections(o *Options) []Section {
 		switchSection(o),
 		stopSection(o),
 		prefixSection(o),
+		indexSection(o),
 		agingSection(o, redis, one),
 		expirySection(o),
 		moveSection(o),
