@@ -18,7 +18,7 @@ var indexes = []*Spec{
 	indexSpec("ft._list", "", 1, ReadOnly, "Lists the secondary indexes."),
 	indexSpec("hidx.from", "table WHERE condition [limit=LIMIT (offset count)] [command...]",
 		-4, ReadOnly, "Returns the hashes of a table whose field lies in a range. A command of ZanKV's own."),
-	{Name: "ft.aggregate", Arity: -1, Flags: NoScript, Scope: ScopeConnection,
+	{Name: "ft.aggregate", Syntax: "index:string query [option...]", Arity: -3, Flags: NoScript, Scope: ScopeConnection,
 		Refusal: "ERR FT.AGGREGATE is not supported: use FT.SEARCH",
 		Summary: "Refused: indexes only find and sort keys.", Since: "1.1.0", Group: "search", Complexity: "O(1)"},
 }

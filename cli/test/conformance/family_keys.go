@@ -62,7 +62,7 @@ var keys = family{
 // gets from a module.
 func notRedis() (names []string) {
 	for _, s := range command.All() {
-		if strings.Contains(s.Summary, "ZanKV's own") || s.Group == "json" {
+		if strings.Contains(s.Summary, "ZanKV's own") || s.Group == "json" || s.Group == "search" {
 			names = append(names, s.Name)
 		}
 	}
