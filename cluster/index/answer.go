@@ -31,6 +31,9 @@ type Hit struct {
 	Partition int
 }
 
+// Size returns the memory that a hit takes without its body.
+func (h *Hit) Size() int { return 96 + len(h.Key) + len(h.Term) }
+
 // Compare orders hits. Those without a term come last in both directions.
 func (r *Request) Compare(a, b *Hit) int {
 	order := bytes.Compare(a.Term, b.Term)

@@ -30,9 +30,10 @@ const (
 var (
 	errPageSize = fmt.Errorf("ERR the results up to the page's end take more than %d MiB: "+
 		"ask for fewer with LIMIT, or for less of each", largeAnswers>>20)
-	errPageChanged = errors.New("TRYAGAIN keys of the page kept changing while it was read: ask for a smaller one")
-	errSearchBusy  = errors.New("BUSY too many queries with large results run on this node; try again later")
-	errTooMany     = fmt.Errorf("ERR more than %d keys match: add LIMIT", index.MaxResults)
+	errPageChanged  = errors.New("TRYAGAIN keys of the page kept changing while it was read: ask for a smaller one")
+	errIndexChanged = errors.New("TRYAGAIN the index kept changing while the query ran")
+	errSearchBusy   = errors.New("BUSY too many queries with large results run on this node; try again later")
+	errTooMany      = fmt.Errorf("ERR more than %d keys match: add LIMIT", index.MaxResults)
 )
 
 // search is one FT.SEARCH or HIDX.FROM.
@@ -100,8 +101,11 @@ func (q *search) run(size int) (page []index.Hit, total int64, err error) {
 		share.Skip = q.Offset
 	}
 	deadline := q.srv.now().Add(buildPatience)
-	for {
+	for overdue := 0; overdue < 2; { // a wait that ends late may still find the index ready
 		answers, err := q.ask(0, q.ns.Partitions, share)
+		if err == nil && size == largeAnswers && q.ns.Partitions > 1 {
+			err = q.askCrowded(answers)
+		}
 		if err != nil {
 			return nil, 0, err
 		}
@@ -112,7 +116,38 @@ func (q *search) run(size int) (page []index.Hit, total int64, err error) {
 		if err := q.await(unready, deadline); err != nil {
 			return nil, 0, err
 		}
+		if q.srv.stopping.Load() || q.srv.now().After(deadline) {
+			overdue++
+		}
 	}
+	return nil, 0, errIndexChanged
+}
+
+// askCrowded asks each partition again whose hits exceed an equal share of largeAnswers, because keys with
+// one hash tag lie in one partition. It gets the room that the others have left, and sends no bodies.
+func (q *search) askCrowded(answers []index.Answer) error {
+	room := largeAnswers
+	for i := range answers {
+		room -= sizeOfHits(answers[i].Hits)
+	}
+	for i := range answers {
+		if answers[i].Outcome != index.TooLarge {
+			continue
+		}
+		again, err := q.ask(i, i+1, index.Share{Bytes: max(room, 0), Skip: q.Offset + q.Limit})
+		if err != nil || again[0].Outcome == index.TooLarge {
+			return err
+		}
+		answers[i], room = again[0], room-sizeOfHits(again[0].Hits)
+	}
+	return nil
+}
+
+func sizeOfHits(hits []index.Hit) (n int) {
+	for i := range hits {
+		n += hits[i].Size()
+	}
+	return n
 }
 
 func (q *search) ask(first, end int, share index.Share) ([]index.Answer, error) {
@@ -151,15 +186,15 @@ func (q *search) await(names []string, deadline time.Time) error {
 				return err
 			}
 			late := !q.srv.pause(backoff.Next()) || q.srv.now().After(deadline)
-			if err != nil && late || x.State == index.Deleted {
+			if err != nil || x.State == index.Ready {
+				break
+			}
+			if x.State == index.Deleted {
 				return q.Unknown()
 			}
 			if late {
-				return fmt.Errorf("ERR index %.64q isn't ready: state %s, %d%% done, built in %d of %d partitions; try again later",
-					name, x.State, int(100*x.Progress), x.Built, q.ns.Partitions)
-			}
-			if err != nil || x.State == index.Ready {
-				break
+				return fmt.Errorf("ERR index %.64q isn't ready: state %s, %d%% done, built in %d of %d partitions; "+
+					"try again later", name, x.State, int(100*x.Progress), x.Built, q.ns.Partitions)
 			}
 		}
 	}

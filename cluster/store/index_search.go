@@ -28,9 +28,6 @@ type Search struct {
 	OnLitter func(engine.Range)
 }
 
-// hitBytes is what a hit takes besides its key and term.
-const hitBytes = 96
-
 // The errors that end a search with an outcome.
 var (
 	errTooSlow  = errors.New("store: the search takes too long")
@@ -315,11 +312,11 @@ func (b *bestHits) Swap(i, j int)      { b.hits[i], b.hits[j] = b.hits[j], b.hit
 
 func (b *bestHits) Push(x any) {
 	hit := x.(index.Hit)
-	b.hits, b.bytes = append(b.hits, hit), b.bytes+hitBytes+len(hit.Key)+len(hit.Term)
+	b.hits, b.bytes = append(b.hits, hit), b.bytes+hit.Size()
 }
 
 func (b *bestHits) Pop() any {
 	last := &b.hits[len(b.hits)-1]
-	b.hits, b.bytes = b.hits[:len(b.hits)-1], b.bytes-hitBytes-len(last.Key)-len(last.Term)
+	b.hits, b.bytes = b.hits[:len(b.hits)-1], b.bytes-last.Size()
 	return nil
 }
