@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/index"
@@ -162,12 +163,14 @@ func (s *Server) askLeaders(ns *Namespace, first, end int, q command.Queued, res
 		k.Spec, k.Args, k.Reply.RESP3 = q.Spec, q.Args, resp3
 		ls.add(k)
 	}
-	ls.relay = true
+	ls.relay, ls.patient = true, true
 	ls.run()
 	replies := make([][]byte, len(calls))
 	for i := range calls {
 		if replies[i] = calls[i].Reply.Buf; replies[i][0] == '-' {
-			return nil, errors.New(string(bytes.TrimSpace(replies[i][1:])))
+			text := string(bytes.TrimSpace(replies[i][1:]))
+			// The client hasn't sent this command, so its name would only confuse.
+			return nil, errors.New(strings.TrimSuffix(text, withCommandAndKey("", q.Args[0], firstKey(&calls[i]))))
 		}
 	}
 	return replies, nil

@@ -35,6 +35,7 @@ type lanes struct {
 	srv     *Server
 	cluster bool    // on a cluster port other nodes' partitions get MOVED
 	relay   bool    // this round is forwarded, whatever the port and the namespace say
+	patient bool    // it also waits for a leader, whatever the namespace says
 	hurried bool    // this round doesn't wait for a leader
 	caches  bool    // the client tracks the keys that it reads
 	all     []*lane // pool of lanes; the first open ones belong to this round
@@ -172,6 +173,9 @@ func (ls *lanes) runBlocking(w *wait) {
 // forwards reports whether a lane may be sent to another node.
 func (ls *lanes) forwards(l *lane) bool { return ls.relay || !ls.cluster && l.ns.Forward }
 
+// sendsBack reports whether the client has to find the leader itself if a lane can't run at once.
+func (ls *lanes) sendsBack(l *lane) bool { return !ls.patient && !ls.cluster && !l.ns.Forward }
+
 // attempt starts each unsettled lane where it can run and waits for all of them.
 func (ls *lanes) attempt() (started bool) {
 	ls.pending.Store(1)
@@ -228,7 +232,7 @@ func (ls *lanes) start(l *lane) bool {
 		return true
 	case ls.cluster && away && leader.ClusterPort != 0:
 		refuse(l, func(k *call) string { return moved(k, leader) })
-	case !ls.cluster && !l.ns.Forward:
+	case ls.sendsBack(l):
 		refuse(l, func(k *call) string { return notHere(k, exec != nil) })
 	default:
 		for _, k := range l.calls {
@@ -280,7 +284,7 @@ func (ls *lanes) settle(l *lane) bool {
 		}
 	}
 	l.calls = left
-	if len(left) > 0 && l.local && !ls.cluster && !l.ns.Forward {
+	if len(left) > 0 && l.local && ls.sendsBack(l) {
 		refuse(l, func(k *call) string { return notHere(k, true) })
 		l.calls = l.calls[:0]
 	}
