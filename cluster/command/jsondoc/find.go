@@ -24,6 +24,8 @@ type Found struct {
 	text []byte
 	made []byte // values that the document doesn't have; their spans continue those of text
 	at   []span
+
+	scanned int
 }
 
 // span is a part of a text.
@@ -39,17 +41,24 @@ func (p *Path) Find(text []byte) (*Found, error) {
 
 // Read is Find for values that won't be edited. They needn't be parts of the document: ZanKV's
 // paths also count and collect items.
-func (p *Path) Read(text []byte) (*Found, error) {
-	return p.find(finder{text: text, left: maxScanned, reads: true})
+func (p *Path) Read(text []byte) (*Found, error) { return p.ReadWithin(text, maxScanned) }
+
+// ReadWithin is Read that gives up after it has read so many bytes.
+func (p *Path) ReadWithin(text []byte, most int) (*Found, error) {
+	return p.find(finder{text: text, left: most, reads: true})
 }
 
 func (p *Path) find(f finder) (*Found, error) {
+	most := f.left
 	f.walk(p.steps, span{0, len(f.text)})
 	if f.left < 0 {
 		return nil, ErrWork
 	}
-	return &Found{text: f.text, made: f.made, at: f.found}, nil
+	return &Found{text: f.text, made: f.made, at: f.found, scanned: most - f.left}, nil
 }
+
+// Scanned returns the number of bytes that were read to find the values.
+func (f *Found) Scanned() int { return f.scanned }
 
 // Len returns the number of values.
 func (f *Found) Len() int { return len(f.at) }
@@ -83,6 +92,9 @@ type finder struct {
 
 // each visits the parts of the value at a place.
 func (f *finder) each(at span, visit func(i int, p part) bool) {
+	if f.left < 0 { // the first part alone may be most of the document
+		return
+	}
 	i, read := 0, at.start
 	each(f.text, at.start, func(p part) bool {
 		f.left -= p.end - read
