@@ -23,7 +23,7 @@ func (p *parser) condition() *Node {
 		}
 		n := leaf(field, p.span(f.compare(op, p.number())))
 		if op == "!=" {
-			n = &Node{Op: Not, Operands: []*Node{n}}
+			n = negate(n)
 		}
 		return n
 	}

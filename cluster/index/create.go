@@ -39,7 +39,8 @@ func ParseDefinition(args [][]byte) (*Definition, error) {
 
 // ValidName reports whether an index may have a name.
 func ValidName(name string) bool {
-	return name != "" && len(name) <= MaxNameBytes && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+	return name != "" && len(name) <= MaxNameBytes &&
+		utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
 func (d *Definition) parseOption(a *arguments) {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/big"
 	"slices"
 )
 
@@ -81,7 +82,8 @@ func (n *Node) Has(term []byte) bool {
 
 // Contains reports whether s lies in one of the spans, which Union has returned.
 func Contains(spans []Span, s []byte) bool {
-	i, begins := slices.BinarySearchFunc(spans, s, func(span Span, s []byte) int { return bytes.Compare(span.From, s) })
+	compare := func(span Span, s []byte) int { return bytes.Compare(span.From, s) }
+	i, begins := slices.BinarySearchFunc(spans, s, compare)
 	return begins || i > 0 && spans[i-1].reachesPast(s)
 }
 
@@ -169,13 +171,32 @@ func (f *Field) bounds(literal []byte) (least, above []byte, ok bool) {
 	case f.Type == Numeric:
 		least = term(floatBits(x))
 		return least, successor(least), true
-	case x <= math.MinInt64:
-		return []byte{}, []byte{}, true
-	case x >= math.MaxInt64:
-		above = successor(term(math.MaxUint64))
-		return above, above, true
 	}
-	return term(intBits(int64(math.Ceil(x)))), successor(term(intBits(int64(math.Floor(x))))), true
+	floor, whole := floorOf(literal, x)
+	switch {
+	case floor.IsInt64():
+		least = term(intBits(floor.Int64()))
+	case x < 0:
+		return []byte{}, []byte{}, true
+	default:
+		least, whole = term(math.MaxUint64), false
+	}
+	if above = successor(least); !whole {
+		least = above
+	}
+	return least, above, true
+}
+
+// floorOf rounds a literal down, and reports whether it was whole. x is the double next to it, which
+// can't tell large integers apart. Beyond ±2^64 the result is only about right.
+func floorOf(literal []byte, x float64) (floor *big.Int, whole bool) {
+	exact := new(big.Rat)
+	if size := math.Abs(x); size < 0.5 || size > 1<<64 { // the exponent may be huge
+		exact.SetFloat64(max(-1<<64, min(x, 1<<64)))
+	} else if _, ok := exact.SetString(string(literal)); !ok {
+		exact.SetFloat64(x)
+	}
+	return new(big.Int).Div(exact.Num(), exact.Denom()), exact.IsInt()
 }
 
 // between returns the span of a range as Redis writes it: a bound that begins with "(" is left out.

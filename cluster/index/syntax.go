@@ -42,6 +42,9 @@ func parseQuery(r *Request, d *Definition) (*Node, error) {
 	}
 	all := []*Node{root}
 	for _, filter := range r.filters {
+		if p.err != nil {
+			break
+		}
 		if field, f := p.field(string(filter[0])); f != nil && p.needs(f, true) {
 			all = append(all, leaf(field, p.span(f.between(filter[1], filter[2]))))
 		}
@@ -54,6 +57,14 @@ func combine(op Op, operands []*Node) *Node {
 		return operands[0]
 	}
 	return &Node{Op: op, Operands: operands}
+}
+
+// negate lets two negations cancel each other. So the limit of terms bounds the nodes, too.
+func negate(n *Node) *Node {
+	if n != nil && n.Op == Not {
+		return n.Operands[0]
+	}
+	return &Node{Op: Not, Operands: []*Node{n}}
 }
 
 func (p *parser) fail(err error) {
@@ -122,7 +133,7 @@ func (p *parser) unary() (n *Node) {
 	p.limit(p.depth, MaxDepth, "levels")
 	switch {
 	case p.take("-"):
-		n = &Node{Op: Not, Operands: []*Node{p.unary()}}
+		n = negate(p.unary())
 	case p.take("("):
 		n = p.or()
 		p.expect(")")
