@@ -48,15 +48,29 @@ func (t Terms) add(term []byte) Terms {
 
 func (t Terms) addNumber(bits uint64) Terms { return binary.BigEndian.AppendUint64(append(t, 8), bits) }
 
+// MaxWork is the greatest budget for Terms. A query that needs more for one value is too slow.
+const MaxWork = 256 << 20
+
 // Terms returns the terms of a value in buf's memory. The value is that of the hash field, or the whole
 // JSON document. If the value doesn't fit the field's type, it has no terms and valid is false.
-func (f *Field) Terms(buf Terms, value []byte) (terms Terms, valid bool) {
+//
+// work is the number of bytes to read; a path may read the same ones many times. If it exceeds the budget,
+// Terms gives up, and valid is false too.
+func (f *Field) Terms(buf Terms, value []byte, budget int) (terms Terms, valid bool, work int) {
 	terms = buf[:0]
-	if f.path == nil {
-		return f.addText(terms, value)
+	if len(value) > budget {
+		return terms, false, budget + 1
 	}
-	found, err := f.path.Read(value)
-	valid = err == nil
+	if f.path == nil {
+		terms, valid = f.addText(terms, value)
+		return terms, valid, len(value)
+	}
+	found, err := f.path.ReadWithin(value, budget)
+	if err != nil {
+		return terms, false, budget + 1
+	}
+	work = found.Scanned() + found.Size()
+	valid = work <= budget
 	for i := 0; valid && i < found.Len(); i++ {
 		if v := found.Value(i); jsondoc.KindOf(v) != jsondoc.Array {
 			terms, valid = f.addJSON(terms, v)
@@ -70,7 +84,7 @@ func (f *Field) Terms(buf Terms, value []byte) (terms Terms, valid bool) {
 	if !valid {
 		terms = terms[:0]
 	}
-	return terms, valid
+	return terms, valid, work
 }
 
 func (f *Field) addJSON(t Terms, value []byte) (Terms, bool) {

@@ -3,10 +3,9 @@
 //
 // One replica of one partition has one engine and one Store over it. Apply turns log entries into
 // rows without reading any, except for long values that an event leaves out, for pages of
-// expired keys (expired.go), and for values that a secondary index holds (index_update.go).
-// Commit writes the rows of several entries together with the state
-// row, which holds the applied position, in one engine write. The layout is drawn in key.go (keys),
-// row.go and state.go (values).
+// expired keys (expired.go), and for values that a secondary index holds (index_update.go). Commit
+// writes the rows of several entries together with the state row, which holds the applied position,
+// in one engine write. The layout is drawn in key.go (keys), row.go and state.go (values), and index.go.
 //
 // Invariants:
 //
@@ -15,8 +14,8 @@
 //     the rows contain.
 //  2. Rows depend on the entries alone, not on how the entries were grouped into commits, on reads,
 //     or on the replica. Two stores with the same Applied have the same logical content and the
-//     same Checksum. Chain marks requested by Apply.Mark and the progress of Clean and TrimMarks
-//     are local to a replica and aren't content.
+//     same Checksum. Chain marks requested by Apply.Mark and the progress of Clean, TrimMarks and
+//     BuildIndexes are local to a replica and aren't content.
 //  3. State.Keys counts the meta rows and State.Expiring those with an expiry. The expiry index has
 //     one row for each key with an expiry. A range delete may leave other rows in the index, which
 //     Expired doesn't show.
@@ -26,8 +25,9 @@
 //     them.
 //  6. A row with an unknown format, type or flag is refused with an error that names it. Its
 //     meaning is never guessed.
-//  7. A secondary index has an entry for each term of each stored key that its build has passed.
-//     Other entries are left only until Clean has nothing to do. Entries aren't content.
+//  7. A secondary index has an entry for each term of each stored key that its build has passed, or
+//     one for all terms of a field that has too many. Other entries are left only until Clean has
+//     nothing to do. Entries aren't content.
 //
 // Apply doesn't check the state before a mutation, so the evaluator must supply it correctly:
 //
@@ -40,9 +40,9 @@
 //     Count.
 //
 // Concurrency: only the goroutine that applies may call Apply, SetCaching, Caching, Clean, CleanDue,
-// BuildIndexes, BuildDue, Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read through Live. Everything
-// else may be called from any goroutine at any time. The caller closes the engine after all calls
-// have returned.
+// BuildIndexes, BuildDue, Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read
+// through Live. Everything else may be called from any goroutine at any time. The caller closes the
+// engine after all calls have returned.
 //
 // Crash safety: the commit point is the engine's. A Commit is durable after a Flush that began
 // after the Commit returned, or after a Checkpoint. The raft log restores everything that a crash

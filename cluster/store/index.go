@@ -18,7 +18,7 @@ import (
 // library (library.go). All other rows of an index belong to the replica, and are no content:
 //
 //	15 id 0000                                         progress of the build
-//	15 id field 00 esc() esc(key) generation           the field has too many terms for an entry each
+//	15 id field 00 esc() esc(key) generation           the field has too many terms, or is too costly to read
 //	15 id field 01 esc(term) esc(key) generation       the field has a term that begins so
 //	15 id field 02 esc() esc(key) generation           the field's value doesn't fit its type
 //
@@ -37,6 +37,11 @@ const (
 	termBytes = 256
 	// mostEntryBytes bounds the entries for one field of a key.
 	mostEntryBytes = 256 << 10
+	// keyEntryBytes bounds the entries for all fields of a key, and keyWork the bytes that are read to make
+	// them. Each field has an equal share. Which entries a value has depends on these numbers, so they are
+	// part of the format.
+	keyEntryBytes = 16 << 20
+	keyWork       = 64 << 20
 )
 
 // secondary is a secondary index of a store.
@@ -120,19 +125,32 @@ func (x *secondary) termBytes(field int) int {
 	return termBytes
 }
 
+// fieldWork is the budget for the terms of a field's entries.
+func (x *secondary) fieldWork() int { return keyWork / len(x.Fields) }
+
 // entryMaker makes the keys of entries. It is for one goroutine.
 type entryMaker struct {
 	terms index.Terms
 	key   []byte
+	work  int // bytes read and made since the last takeWork
+}
+
+func (e *entryMaker) takeWork() (work int) {
+	work, e.work = e.work, 0
+	return work
 }
 
 // ofValue visits the entries for a value: that of the field in a hash, or a whole document. The same
 // entry may come twice. It is borrowed.
 func (e *entryMaker) ofValue(x *secondary, field int, value, key []byte, generation uint64, visit func([]byte)) {
-	var valid bool
-	if e.terms, valid = x.Fields[field].Terms(e.terms, value); valid {
-		e.ofTerms(x, field, e.terms, key, generation, visit)
-	} else {
+	terms, valid, work := x.Fields[field].Terms(e.terms, value, x.fieldWork())
+	e.terms, e.work = terms, e.work+work
+	switch {
+	case valid:
+		e.ofTerms(x, field, terms, key, generation, visit)
+	case work > x.fieldWork():
+		visit(e.entry(x, field, entryMany, nil, key, generation))
+	default:
 		visit(e.entry(x, field, entryInvalid, nil, key, generation))
 	}
 	if cap(e.terms) > keepBatch {
@@ -141,10 +159,12 @@ func (e *entryMaker) ofValue(x *secondary, field int, value, key []byte, generat
 }
 
 // ofTerms is ofValue for the terms of a valid value.
-func (e *entryMaker) ofTerms(x *secondary, field int, terms index.Terms, key []byte, generation uint64, visit func([]byte)) {
-	most, size := x.termBytes(field), 0
+func (e *entryMaker) ofTerms(
+	x *secondary, field int, terms index.Terms, key []byte, generation uint64, visit func([]byte),
+) {
+	most, room := x.termBytes(field), min(mostEntryBytes, keyEntryBytes/len(x.Fields))
 	for term := range terms.All() {
-		if size += entryFieldEnd + min(len(term), most) + len(key); size > mostEntryBytes {
+		if room -= entryFieldEnd + min(len(term), most) + len(key); room < 0 {
 			visit(e.entry(x, field, entryMany, nil, key, generation))
 			return
 		}
@@ -157,6 +177,7 @@ func (e *entryMaker) ofTerms(x *secondary, field int, terms index.Terms, key []b
 func (e *entryMaker) entry(x *secondary, field int, kind byte, term, key []byte, generation uint64) []byte {
 	e.key = appendEscaped(append(x.appendField(e.key[:0], field), kind), term)
 	e.key = binary.BigEndian.AppendUint64(appendEscaped(e.key, key), generation)
+	e.work += len(e.key)
 	return e.key
 }
 
@@ -221,7 +242,8 @@ func (s *Store) setIndexes(all []*secondary) {
 
 // named returns the index with a name, or nil.
 func (set *indexSet) named(name string) *secondary {
-	i, ok := slices.BinarySearchFunc(set.all, name, func(x *secondary, name string) int { return strings.Compare(x.Name, name) })
+	compare := func(x *secondary, name string) int { return strings.Compare(x.Name, name) }
+	i, ok := slices.BinarySearchFunc(set.all, name, compare)
 	if !ok {
 		return nil
 	}

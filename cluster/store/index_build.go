@@ -91,7 +91,7 @@ func (b *builder) span(keys index.Span) (next []byte, err error) {
 	var m event.Meta
 	lower, upper = keyRange([]byte{famMeta}, keys.From, keys.To)
 	err = scan(b.rows, lower, upper, func(rowKey, row []byte) (bool, error) {
-		if b.left <= 0 || b.read+b.batch.Len() > buildBytes {
+		if b.read += b.update.maker.takeWork(); b.left <= 0 || b.read > buildBytes {
 			next = append([]byte{}, rowKey[1:]...)
 			return false, nil
 		}

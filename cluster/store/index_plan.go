@@ -100,7 +100,8 @@ func (r *searcher) plan(leaves []*index.Node) plan {
 		}
 		most := r.index.termBytes(leaf.Field)
 		for _, s := range leaf.Spans {
-			rows := index.Span{From: appendEscapedPrefix(bytes.Clone(terms.From), s.From[:min(len(s.From), most)]), To: terms.To}
+			rows := terms
+			rows.From = appendEscapedPrefix(bytes.Clone(terms.From), s.From[:min(len(s.From), most)])
 			if len(s.To) > most { // the entries of longer terms end where the bound is cut
 				s.To = append(s.To[:most:most], 0)
 			}

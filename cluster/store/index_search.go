@@ -75,11 +75,16 @@ type searcher struct {
 
 	best  bestHits
 	total int64
+	// checked has the keys with many entries that were checked, up to keepBatch bytes. Without it, each of
+	// their entries would make all the others again.
+	checked      map[string]bool
+	checkedBytes int
 
 	// The candidate, and the terms of those of its fields that were needed.
 	key      []byte
 	meta     event.Meta
 	loaded   []loadedField
+	held     int                   // bytes in loaded, up to its capacity
 	termsOf  func(int) index.Terms // the method terms, bound once
 	metaBuf  []byte
 	fieldBuf []byte
@@ -89,6 +94,8 @@ type searcher struct {
 type loadedField struct {
 	field int
 	terms index.Terms
+	// costly says that the terms need more work than entries may take.
+	costly bool
 }
 
 func (r *searcher) fail(err error) {
@@ -170,7 +177,7 @@ func (r *searcher) searchEntries(p plan) {
 				if r.fail(e.decode(r.index, it.Key())); r.err != nil || r.past(&e) {
 					return
 				}
-				if p.wants(r.index, &e) && r.load(e.key) && r.firstEntry(&p, it.Key()) {
+				if p.wants(r.index, &e) && !r.checked[string(e.key)] && r.load(e.key) && r.firstEntry(&p, it.Key()) {
 					r.check()
 				}
 				size, began := len(it.Key()), r.Elapsed()
@@ -196,22 +203,38 @@ func (r *searcher) past(e *indexEntry) bool {
 }
 
 // firstEntry reports whether an entry is the first of the candidate's present entries that the plan
-// wants. So a key with several entries counts once, without a set of the keys that were seen.
+// wants. So a key with several entries counts once, without a set of all keys that were seen.
 func (r *searcher) firstEntry(p *plan, row []byte) bool {
-	present, earlier := false, false
+	present, earlier, entries := false, false, 0
 	var e indexEntry
-	for _, field := range p.fields {
-		r.maker.ofTerms(r.index, field, r.terms(field), r.key, r.meta.Generation, func(entry []byte) {
-			switch order := bytes.Compare(entry, row); {
-			case order == 0:
-				present = true
-			case order < 0 && !earlier && index.Contains(p.rows, entry):
-				earlier = e.decode(r.index, entry) == nil && p.wants(r.index, &e)
-			}
-		})
+	visit := func(entry []byte) {
+		entries++
+		switch order := bytes.Compare(entry, row); {
+		case order == 0:
+			present = true
+		case order < 0 && !earlier && index.Contains(p.rows, entry):
+			earlier = e.decode(r.index, entry) == nil && p.wants(r.index, &e)
+		}
 	}
-	return present && !earlier
+	for _, field := range p.fields {
+		if l := r.field(field); l.costly {
+			visit(r.maker.entry(r.index, field, entryMany, nil, r.key, r.meta.Generation))
+		} else {
+			r.maker.ofTerms(r.index, field, l.terms, r.key, r.meta.Generation, visit)
+		}
+	}
+	first := r.spend(r.maker.takeWork()) && present && !earlier
+	if first && entries > fewEntries && r.checkedBytes < keepBatch {
+		if r.checked == nil {
+			r.checked = map[string]bool{}
+		}
+		r.checked[string(r.key)], r.checkedBytes = true, r.checkedBytes+hitBytes+len(r.key)
+	}
+	return first
 }
+
+// fewEntries is the number of a key's entries up to which a search doesn't remember the key.
+const fewEntries = 8
 
 // load makes a key the candidate. It returns false if the query doesn't cover the key.
 func (r *searcher) load(key []byte) (ok bool) {
@@ -245,20 +268,33 @@ func (r *searcher) hasFields() (has bool) {
 func (r *searcher) live(e *Element) bool { return e.Score == 0 || int64(e.Score) > r.Now }
 
 // terms returns the terms of one of the candidate's fields.
-func (r *searcher) terms(field int) index.Terms {
+func (r *searcher) terms(field int) index.Terms { return r.field(field).terms }
+
+// field returns one of the candidate's fields. Its terms are valid until the next call.
+func (r *searcher) field(field int) loadedField {
 	i := slices.IndexFunc(r.loaded, func(l loadedField) bool { return l.field == field })
 	if i < 0 {
+		if r.held > keepBatch {
+			r.loaded, r.held = nil, 0
+		}
 		i, r.loaded = len(r.loaded), slices.Grow(r.loaded, 1)[:len(r.loaded)+1]
 		l := &r.loaded[i]
-		l.field, l.terms = field, l.terms[:0]
+		r.held -= cap(l.terms)
+		*l = loadedField{field: field, terms: l.terms[:0]}
 		if value, ok := r.value(field); ok && r.spend(len(value)) {
-			l.terms, _ = r.index.Fields[field].Terms(l.terms, value)
+			var work int
+			l.terms, _, work = r.index.Fields[field].Terms(l.terms, value, index.MaxWork)
+			l.costly = max(work, len(value)) > r.index.fieldWork()
+			if r.spend(work); work > index.MaxWork {
+				r.fail(errTooSlow) // the key may match
+			}
 		}
+		r.held += cap(l.terms)
 	}
 	if !r.spend(len(r.loaded[i].terms)) {
-		return nil
+		return loadedField{}
 	}
-	return r.loaded[i].terms
+	return r.loaded[i]
 }
 
 func (r *searcher) value(field int) (value []byte, ok bool) {

@@ -95,15 +95,18 @@ func (c *indexCensus) progress(x *secondary, p buildProgress) float64 {
 	return min(float64(done)/float64(max(all, 1)), 0.99)
 }
 
-// leastSample is the number of rows that count reads in any range, to estimate the others.
-const leastSample = 100
+// In any range, count reads leastSample rows or sampleBytes, to estimate the others.
+const (
+	leastSample = 100
+	sampleBytes = 256 << 10
+)
 
 // count counts the rows of a range for whose value counts holds, or all if it is nil. It estimates those
 // beyond c.left from the engine's sizes.
 func (c *indexCensus) count(rows index.Span, counts func(row []byte) bool) (n int64) {
 	var read, readBytes int64
 	err := scan(c.snap.reader, rows.From, rows.To, func(key, row []byte) (bool, error) {
-		if c.left <= 0 && read >= leastSample {
+		if c.left <= 0 && (read >= leastSample || readBytes >= sampleBytes) {
 			sample := cmp.Or(c.size(rows.From, key), readBytes)
 			n += int64(float64(n) * float64(c.size(key, rows.To)) / float64(sample))
 			c.estimated = true

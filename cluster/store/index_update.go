@@ -84,7 +84,8 @@ func (a *Apply) updateIndexes() error {
 	}
 	rep := a.batch.Rep() // what is in it stays valid while the batch grows
 	compare := func(c, d rowChange) int {
-		return cmp.Or(bytes.Compare(rep[c.key:c.keyEnd], rep[d.key:d.keyEnd]), bytes.Compare(c.index.prefix, d.index.prefix))
+		byRow := bytes.Compare(rep[c.key:c.keyEnd], rep[d.key:d.keyEnd])
+		return cmp.Or(byRow, bytes.Compare(c.index.prefix, d.index.prefix))
 	}
 	changes := slices.DeleteFunc(u.changes, func(c rowChange) bool { return c.index.dropped })
 	slices.SortFunc(changes, func(c, d rowChange) int { return cmp.Or(compare(c, d), c.key-d.key) })
@@ -197,12 +198,18 @@ func (c *cleaner) removeEntries(rowKey, row []byte) error {
 			c.batch.Delete(entry)
 			c.left--
 		})
-		if err != nil {
+		if c.charge(row); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// workPerRow is the number of bytes that take as long to read as a row takes to remove.
+const workPerRow = 1 << 10
+
+// charge counts the making of a row's entries, so that a slice with large values has few of them.
+func (c *cleaner) charge(row []byte) { c.left -= (len(row) + c.update.maker.takeWork()) / workPerRow }
 
 // entryStays is keyExpires for the rows of secondary indexes.
 func (c *cleaner) entryStays(row, start, end []byte) (stays bool, err error) {
@@ -224,6 +231,7 @@ func (c *cleaner) entryStays(row, start, end []byte) (stays bool, err error) {
 		return false, err
 	}
 	err = c.update.ofRow(x, rowKey, c.buf, func(entry []byte) { stays = stays || bytes.Equal(entry, row) })
+	c.charge(c.buf)
 	return stays, err
 }
 

@@ -17,11 +17,11 @@ import (
 //
 //	event [wall=ms] [replicates]   an event of the given mutations, one a line:
 //	    set KEY VALUE [AT] · value KEY VALUE · del KEY · expire KEY · expireat KEY AT
-//	    range START END · own KIND ID VALUE
+//	    range START END · own KIND ID VALUE · json KEY DOCUMENT · index NAME [ARGUMENTS OF FT.CREATE]
 //	    hset KEY FIELD VALUE · zadd KEY MEMBER SCORE · … an op on one element
 //	    bits KEY SEGMENT VALUE COUNT
 //	    whole OP … like OP, as a write of the whole key
-//	skip · mark · trim N · commit [conf=TEXT] · clean N
+//	skip · mark · trim N · commit [conf=TEXT] · clean N · build N
 //	elements KEY GENERATION        writes a collection's rows directly, one a line: hash FIELD VALUE, …
 //	dump [own]                     all rows, annotated; the partition's own rows only with own
 //	state · expired NOW · checksum
@@ -70,6 +70,9 @@ func (st *story) run(d *datadriven.TestData) (string, error) {
 	case "clean":
 		more, err := st.s.Clean(int(number(d.CmdArgs[0].Key)))
 		return fmt.Sprintln("more:", more), err
+	case "build":
+		err := st.s.BuildIndexes(int(number(d.CmdArgs[0].Key)))
+		return fmt.Sprintln("more:", st.s.BuildDue()), err
 	case "elements":
 		return "", st.elements(d)
 	case "dump":
@@ -133,6 +136,10 @@ func (st *story) event(d *datadriven.TestData) (string, error) {
 			w.expireAt(f[1], number(f[2]))
 		case "range":
 			w.rangeDelete(f[1], f[2])
+		case "json":
+			w.document(f[1], f[2], 0)
+		case "index":
+			w.define(st.t, strings.Join(f[1:], " "))
 		case "own":
 			w.ownChange(event.OwnKind(number(f[1])), f[2], f[3])
 		default:
@@ -249,6 +256,8 @@ func describe(key, value []byte) string {
 	case famExpiry:
 		user, at, _ := splitExpiryKey(key)
 		return fmt.Sprintf("expiry %d: %q", at, user)
+	case famIndex:
+		return describeIndexRow(key, value)
 	case famCleanup:
 		if key[1] == cleanGeneration {
 			user, rest, _ := cutEscaped(nil, key[2:])
@@ -259,6 +268,17 @@ func describe(key, value []byte) string {
 		return fmt.Sprintf("clean-up range [%q, %q) of %d.%d", start, f.p, binary.BigEndian.Uint64(key[2:]), binary.BigEndian.Uint32(key[10:]))
 	}
 	return "unknown row"
+}
+
+func describeIndexRow(key, value []byte) string {
+	if len(key) == entryFieldEnd {
+		return fmt.Sprintf("index %x: built %d, next %q", key[1:indexIDEnd], value[1], value[2:])
+	}
+	term, rest, _ := cutEscaped(nil, key[entryFieldEnd+1:])
+	user, rest, _ := cutEscaped(nil, rest)
+	return fmt.Sprintf("index %x field %d: %s %q of %q generation %d", key[1:indexIDEnd],
+		binary.BigEndian.Uint16(key[indexIDEnd:]), [...]string{"many", "term", "invalid"}[key[entryFieldEnd]],
+		term, user, binary.BigEndian.Uint64(rest))
 }
 
 func describeOwn(key, value []byte) string {
