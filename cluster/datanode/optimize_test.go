@@ -316,6 +316,19 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 	})
 }
 
+// Litter is compacted however small its files are, and ranges that touch are joined.
+func TestLitterIsCompacted(t *testing.T) {
+	withOptimizing(t, func(o *optimizing) {
+		for _, rows := range [][2]string{{"a", "b"}, {"b", "c"}, {"a", "b"}, {"small:", "small;"}} {
+			o.n.optimizer.Littered("default-1", engine.Range{Lower: []byte(rows[0]), Upper: []byte(rows[1])})
+		}
+		got, want := o.complete(2), []string{`default-1 "a"-"c"`, `default-1 "small:"-"small;"`}
+		if time.Sleep(time.Minute); !slices.Equal(got, want) || len(o.began) > 0 {
+			o.t.Errorf("compacts %s and %d more, want %s", got, len(o.began), want)
+		}
+	})
+}
+
 func TestDeletionByPrefixFlushesAndCompacts(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t, client := o.t, o.client()
