@@ -228,13 +228,16 @@ func (r *searcher) firstEntry(p *plan, row []byte) bool {
 		if r.checked == nil {
 			r.checked = map[string]bool{}
 		}
-		r.checked[string(r.key)], r.checkedBytes = true, r.checkedBytes+hitBytes+len(r.key)
+		r.checked[string(r.key)], r.checkedBytes = true, r.checkedBytes+checkedKeyBytes+len(r.key)
 	}
 	return first
 }
 
 // fewEntries is the number of a key's entries up to which a search doesn't remember the key.
 const fewEntries = 8
+
+// checkedKeyBytes is what a remembered key takes besides its name.
+const checkedKeyBytes = 64
 
 // load makes a key the candidate. It returns false if the query doesn't cover the key.
 func (r *searcher) load(key []byte) (ok bool) {

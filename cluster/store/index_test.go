@@ -53,7 +53,7 @@ func TestSearchEndsEarly(t *testing.T) {
 			t.Errorf("%s without time: outcome %d after %d readings of the clock", query, a.Outcome, *readings)
 		}
 		s = x.prepare("FT.SEARCH", "i", query)
-		s.Share.Bytes = 9 * hitBytes
+		s.Share.Bytes = 9 * new(index.Hit).Size()
 		if a := x.search(s); a.Outcome != index.TooLarge || a.Hits != nil {
 			t.Errorf("%s without room: outcome %d", query, a.Outcome)
 		}
