@@ -19,6 +19,9 @@ const (
 	MaxCodeBytes = 128 << 10
 )
 
+// ErrTooMany refuses an index beyond MaxIndexes.
+var ErrTooMany = fmt.Errorf("ERR the namespace has %d indexes, which is the limit", MaxIndexes)
+
 // Type is the type of a field.
 type Type string
 

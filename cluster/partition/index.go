@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -84,6 +85,19 @@ func (a *applier) Indexes() (all []index.Status, err error) {
 		return nil
 	})
 	return all, err
+}
+
+// IndexDigest returns a text that is equal in replicas with the same definitions of secondary indexes. It
+// reads no disk and never waits: it returns "" while the store isn't open, or is being replaced.
+func (a *applier) IndexDigest() string {
+	if !a.state.TryRLock() {
+		return ""
+	}
+	defer a.state.RUnlock()
+	if a.store == nil {
+		return ""
+	}
+	return strconv.FormatUint(a.store.IndexDigest(), 16)
 }
 
 // DefineIndex implements command.IndexDefiner.

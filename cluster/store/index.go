@@ -229,6 +229,7 @@ func (x *secondary) putProgress(b *engine.Batch, p buildProgress) {
 type indexSet struct {
 	all         []*secondary
 	definitions []*index.Definition // of the same
+	digest      uint64              // the sum of their ids
 }
 
 func (s *Store) setIndexes(all []*secondary) {
@@ -236,6 +237,7 @@ func (s *Store) setIndexes(all []*secondary) {
 	set := &indexSet{all: all}
 	for _, x := range all {
 		set.definitions = append(set.definitions, x.Definition)
+		set.digest += binary.BigEndian.Uint64(x.prefix[1:])
 	}
 	s.indexes.Store(set)
 }
@@ -253,6 +255,10 @@ func (set *indexSet) named(name string) *secondary {
 // Indexes returns the definitions of the secondary indexes, sorted by name. The caller must not change
 // them. Any goroutine may call it.
 func (s *Store) Indexes() []*index.Definition { return s.indexes.Load().definitions }
+
+// IndexDigest returns a number that is equal in stores with the same definitions of secondary indexes.
+// Any goroutine may call it.
+func (s *Store) IndexDigest() uint64 { return s.indexes.Load().digest }
 
 func (s *Store) openIndexes() error {
 	var all []*secondary

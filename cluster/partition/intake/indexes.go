@@ -22,7 +22,7 @@ func (r Hooks) DefineIndex(b *Batch, c index.Change) (time int64, problem string
 	case !c.Decides && !l.Version().Later(stored), c.Decides && stored.Exists() == creates:
 		return 0, "", nil
 	case c.Decides && creates && len(r.core.Store().Indexes()) >= index.MaxIndexes:
-		return 0, fmt.Sprintf("ERR the namespace has %d indexes, which is the limit", index.MaxIndexes), nil
+		return 0, index.ErrTooMany.Error(), nil
 	case c.Decides:
 		l.Time = max(b.Event.Time, stored.Time+1, c.Time+1)
 	}
