@@ -44,6 +44,7 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("POST /kv/delrange/{namespace}/{table}", n.deleteRange)
 	mux.Handle("GET /metrics", n.metrics())
 	n.keyStatsRoutes(mux)
+	n.indexRoutes(mux)
 	n.memberRoutes(mux)
 	n.optimizeRoutes(mux)
 	n.timeRoutes(mux)
@@ -221,6 +222,8 @@ type raftReply struct {
 	Conf      confReply    `json:"conf"`
 	Stat      raftStat     `json:"raft_stat"`
 	Known     *knownReply  `json:"known_metadata,omitempty"`
+	// Indexes is equal in replicas with the same definitions of secondary indexes, and empty if unknown.
+	Indexes string `json:"index_digest,omitempty"`
 }
 
 func (n *Node) raftStats(only string, leadersOnly bool) any {
@@ -243,7 +246,7 @@ func (n *Node) raftStats(only string, leadersOnly bool) any {
 			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: confReply(conf), Stat: statOf(&status),
-			Known: n.knownOf(r.ns.config.Name, int(r.Partition())),
+			Known: n.knownOf(r.ns.config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
 		})
 	}
 	return all

@@ -11,9 +11,6 @@ import (
 
 // replaced has the routes of the original ZanKV that do nothing here, by what replaces them.
 var replaced = map[string][]string{
-	"there are no secondary indexes: keep an index in a sorted set, or read a table with ADVSCAN": {
-		"GET /schema/indexes/{partition}", "GET /schema/indexes/{partition}/{table}",
-	},
 	"a node keeps no backups: the program backup makes them, and the command SAVE flushes the node's stores": {
 		"GET /cluster/checkbackup/{partition}", "POST /kv/backup", "POST /kv/backup/{namespace...}",
 	},
