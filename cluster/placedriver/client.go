@@ -44,6 +44,8 @@ type groupReport struct {
 		Learners []uint64 `json:"learners"`
 	} `json:"conf"`
 	Known *knowledge `json:"known_metadata"` // nil for earlier releases
+	// Indexes is a digest of the definitions of secondary indexes, or "" if the node doesn't tell it.
+	Indexes string `json:"index_digest"`
 }
 
 // follower is a replica's progress, as its leader sees it.
@@ -158,6 +160,17 @@ func urlOf(n *meta.Node, path string) string {
 	return "http://" + net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)) + path
 }
 
+// nodeRefusal is a node's answer with another status than 200.
+type nodeRefusal struct {
+	node          meta.NodeID
+	status        int
+	path, message string
+}
+
+func (r *nodeRefusal) Error() string {
+	return fmt.Sprintf("node %d refuses %s: %s", r.node, r.path, r.message)
+}
+
 func (c *client) send(n *meta.Node, req *http.Request, answer any) error {
 	resp, err := c.http.Do(req)
 	if err != nil {
@@ -172,7 +185,7 @@ func (c *client) send(n *meta.Node, req *http.Request, answer any) error {
 		if json.NewDecoder(limited).Decode(&why) != nil || why.Message == "" {
 			why.Message = resp.Status
 		}
-		return fmt.Errorf("node %d refuses %s: %s", n.ID, req.URL.Path, why.Message)
+		return &nodeRefusal{node: n.ID, path: req.URL.Path, status: resp.StatusCode, message: why.Message}
 	}
 	if answer == nil {
 		return nil

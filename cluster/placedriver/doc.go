@@ -11,6 +11,8 @@
 //
 // A driver with a learner role only places the learners of that role (learner.go).
 //
+// The elected driver also completes interrupted changes of secondary indexes (indexes.go).
+//
 // # Invariants
 //
 //  1. A driver writes metadata only while it is the elected one (meta.Office). A request to change a

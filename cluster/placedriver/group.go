@@ -24,12 +24,13 @@ type group struct {
 	known      *knowledge      // nil if the leader doesn't say
 	seen       map[uint64]bool // see steady
 	doubted    map[uint64]bool // see soundness.mark
+	indexes    string          // see groupReport
 }
 
 // newGroup returns the group that a node reported as its leader.
 func newGroup(leader meta.NodeID, r *groupReport) *group {
 	g := &group{leader: leader, replica: r.Stat.ID, term: r.Stat.Term, commit: r.Stat.Commit, progress: r.Stat.Progress, changeable: r.Conf != nil}
-	g.known = r.Known
+	g.known, g.indexes = r.Known, r.Indexes
 	if r.Conf != nil {
 		g.conf, g.voters, g.learners = r.Conf.Index, r.Conf.Voters, r.Conf.Learners
 		return g

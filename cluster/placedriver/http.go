@@ -29,6 +29,7 @@ func (d *Driver) routes() http.Handler {
 		"GET /cluster/stats":     d.stats,
 		"GET /cluster/steps":     d.steps,
 		"GET /cluster/health":    d.health,
+		"GET /cluster/indexes":   d.listIndexes,
 
 		"GET /cluster/raft/forcenew/{partition}": d.recovery,
 		"GET /cluster/node/safe-to-stop":         d.safeToStop,
@@ -54,6 +55,8 @@ func (d *Driver) routes() http.Handler {
 		"POST /cluster/namespace/undelete":      (*leader).undeleteNamespace,
 		"POST /stable/nodenum":                  (*leader).setStableNodes,
 		"DELETE /cluster/steps":                 (*leader).cancelStep,
+		"POST /cluster/schema/index/add":        (*leader).addIndex,
+		"DELETE /cluster/schema/index/del":      (*leader).deleteIndex,
 
 		"POST /cluster/raft/forcenew/{partition}": (*leader).recover,
 		"POST /cluster/upgrade/formats":           (*leader).raiseFormats,

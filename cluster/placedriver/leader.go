@@ -77,6 +77,7 @@ func (l *leader) run() {
 	l.opts.Logger.Info("this placement driver leads", "steps", len(l.steps()))
 	defer l.wg.Wait()
 	l.wg.Go(l.tellNodes)
+	l.wg.Go(l.completeIndexes)
 	ticker := time.NewTicker(l.opts.Interval)
 	defer ticker.Stop()
 	trouble := ""

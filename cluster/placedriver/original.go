@@ -2,13 +2,9 @@ package placedriver
 
 import "net/http"
 
-const noIndexes = "there are no secondary indexes: keep an index in a sorted set, or read a table with ADVSCAN"
-
 // replaced has the routes of the original ZanKV that do nothing here, each with what replaces it.
 var replaced = map[string]string{
-	"POST /cluster/pd/tombstone":       "stop that placement driver: GET /listpd lists only those that run",
-	"POST /cluster/schema/index/add":   noIndexes,
-	"DELETE /cluster/schema/index/del": noIndexes,
+	"POST /cluster/pd/tombstone": "stop that placement driver: GET /listpd lists only those that run",
 }
 
 func replacedRoutes(mux *http.ServeMux) {

@@ -78,8 +78,13 @@ const nodeRoutes = `
 400 POST /syncer/forget/OTHER namespace
 200 GET /namespaces/lost
 404 POST /namespaces/lost/OTHER other
-501 GET /schema/indexes/PARTITION secondary indexes
-501 GET /schema/indexes/PARTITION/TABLE secondary indexes
+200 GET /schema/indexes/PARTITION {}
+200 GET /schema/indexes/PARTITION/TABLE hset_indexes
+200 GET /cluster/indexes/NAMESPACE []
+200 GET /cluster/indexes/NAMESPACE/replicas built
+400 POST /cluster/indexes/NAMESPACE body
+404 DELETE /cluster/indexes/NAMESPACE?name=ages no such index
+200 POST /cluster/indexes/NAMESPACE/complete completed
 501 POST /kv/backup program backup
 501 POST /kv/backup/NAMESPACE program backup
 501 GET /cluster/checkbackup/PARTITION program backup
@@ -130,13 +135,14 @@ const driverRoutes = `
 200 POST /cluster/upgrade/done false
 200 POST /cluster/upgrade/formats event_format
 400 POST /stable/nodenum?number=9 grows by itself
+200 GET /cluster/indexes "complete": true
+400 POST /cluster/schema/index/add namespace is missing
+400 DELETE /cluster/schema/index/del namespace is missing
 404 GET /learner/state learner
 404 POST /learner/start learner
 404 POST /learner/stop learner
 404 DELETE /namespace/rmlearner learner
 501 POST /cluster/pd/tombstone?node=1 stop that placement driver
-501 POST /cluster/schema/index/add secondary indexes
-501 DELETE /cluster/schema/index/del secondary indexes
 `
 
 var placeholders = strings.NewReplacer(

@@ -1,0 +1,82 @@
+package placedriver
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+// indexRequest is a request to a data node's /cluster/indexes/NAMESPACE.
+type indexRequest struct {
+	method, path string
+	name         string // of the index, if the request is about one
+	body         []byte
+	within       time.Duration
+	// repeated says that another node may have carried out the request.
+	repeated bool
+}
+
+// askAnyNode sends a request to one data node after the other, until one answers it. It begins with
+// those that answered the last survey, and among them with the leader of the first partition.
+func (d *Driver) askAnyNode(ctx context.Context, ns *meta.NamespaceView, q indexRequest, answer any) error {
+	s := d.survey.last.Load()
+	nodes := slices.DeleteFunc(slices.Clone(d.opts.Meta.View().LiveNodes()), func(n *meta.NodeView) bool { return n.Role != "" })
+	rank := func(n *meta.NodeView) int {
+		switch {
+		case s.silent[n.ID] != nil:
+			return 2
+		case n.ID != s.leaderOf(&ns.Partitions[0]):
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(nodes, func(a, b *meta.NodeView) int { return cmp.Compare(rank(a), rank(b)) })
+	err := errors.New("none is live")
+	for _, n := range nodes {
+		if err = d.client.indexes(ctx, &n.Node, ns, q, answer); err == nil {
+			return nil
+		}
+		why, answered := errors.AsType[*nodeRefusal](err)
+		if answered && why.status != http.StatusMisdirectedRequest {
+			return refuse(why.status, "%s", why.message)
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if op, ok := errors.AsType[*net.OpError](err); !answered && (!ok || op.Op != "dial") {
+			q.repeated = true
+		}
+	}
+	return refuse(http.StatusServiceUnavailable, "no data node answers: %v", err)
+}
+
+// indexes sends a request with the namespace's password. The caller has checked that its own client
+// may use the namespace.
+func (c *client) indexes(ctx context.Context, n *meta.Node, ns *meta.NamespaceView, q indexRequest, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, q.within)
+	defer cancel()
+	params := url.Values{"name": {q.name}, "repeated": {strconv.FormatBool(q.repeated)}}
+	target := urlOf(n, "/cluster/indexes/"+url.PathEscape(ns.Name)+q.path+"?"+params.Encode())
+	req, err := http.NewRequestWithContext(ctx, q.method, target, bytes.NewReader(q.body))
+	if err != nil {
+		return err
+	}
+	if ns.Password != "" {
+		req.SetBasicAuth("", ns.Password)
+	}
+	err = c.send(n, req, answer)
+	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the long URL
+		err = fmt.Errorf("node %d: %w", n.ID, failed.Err)
+	}
+	return err
+}
