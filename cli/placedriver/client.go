@@ -32,6 +32,7 @@ const (
 type drivers struct {
 	addresses []string
 	http      *http.Client
+	password  string // of a namespace, for the commands that show its data
 }
 
 func driversOf(c *cli.Context) (*drivers, error) {
@@ -70,6 +71,9 @@ func (d *drivers) send(ctx context.Context, method, address, path string, params
 		return err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if d.password != "" {
+		req.SetBasicAuth("", d.password)
+	}
 	resp, err := d.http.Do(req)
 	if err != nil {
 		return err
