@@ -68,7 +68,7 @@ func TestGroupOfEvents(t *testing.T) {
 		same("anna", readGroup(t, a, "anna", ">", 3), all[:3])
 		same("bert", readGroup(t, b, "bert", ">", 3), all[3:6])
 		same("acknowledged", got(t, far.XAck(ctx, events0, "g", all[0].ID, all[4].ID, all[8].ID)), int64(2))
-		same("held", heldBy(t, c), map[string]uint64{"group/g": index(t, all[1].ID) - 1})
+		same("held", heldBy(t, c), map[string]uint64{"group/g": indexIn(t, all[1].ID) - 1})
 
 		leader.end(t)
 		pending := got(t, a.XPending(ctx, events0, "g"))
@@ -94,7 +94,7 @@ func TestGroupOfEvents(t *testing.T) {
 	})
 }
 
-func index(t *testing.T, id string) (n uint64) {
+func indexIn(t *testing.T, id string) (n uint64) {
 	if _, err := fmt.Sscanf(id, "%d-%d", new(int), &n); err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +244,7 @@ func TestGroupBehindTheLog(t *testing.T) {
 			got(t, client.XGroupSetID(ctx, events0, "g", "0"))
 			c.fill(c.nodes[0], 0, 1)
 			next, err := client.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "g", Consumer: "anna", Streams: []string{events0, ">"}, Count: 1}).Result()
-			return err == nil && index(t, next[0].Messages[0].ID) > index(t, lost)+2
+			return err == nil && indexIn(t, next[0].Messages[0].ID) > indexIn(t, lost)+2
 		})
 	})
 }
@@ -288,7 +288,7 @@ func TestGroupReportsUnreadEntries(t *testing.T) {
 		}
 		first := got(t, both(">"))[1].Messages[0].ID
 		term, _, _ := strings.Cut(first, "-")
-		noEvent := fmt.Sprintf("%s-%d", term, index(t, first)-1) // the group's creation
+		noEvent := fmt.Sprintf("%s-%d", term, indexIn(t, first)-1) // the group's creation
 		got(t, client.Do(ctx, "XCLAIM", events1, "g", "anna", 0, noEvent, "FORCE", "JUSTID"))
 		if streams, err := both("0").Result(); err == nil || !strings.Contains(err.Error(), noEvent) {
 			t.Fatalf("%d streams and error %v, want an error that names %s", len(streams), err, noEvent)
