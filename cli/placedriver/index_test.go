@@ -45,7 +45,8 @@ func TestIndexListNamesWhatIsMissing(t *testing.T) {
 		if _, password, _ := r.BasicAuth(); password != "secret" {
 			t.Errorf("got the password %q", password)
 		}
-		_, _ = io.WriteString(w, `{"indexes":[{"namespace":"a","name":"x","state":"unknown","replicas":2,"replicas_built":1}],
+		_, _ = io.WriteString(w, `{
+			"indexes":[{"namespace":"a","name":"x","state":"unknown","replicas":2,"replicas_built":1}],
 			"missing":[{"partitions":["a-1"],"why":"node 7 is away"}]}`)
 	}))
 	defer driver.Close()

@@ -30,7 +30,7 @@ type indexRequest struct {
 // those that answered the last survey, and among them with the leader of the first partition.
 func (d *Driver) askAnyNode(ctx context.Context, ns *meta.NamespaceView, q indexRequest, answer any) error {
 	s := d.survey.last.Load()
-	nodes := slices.DeleteFunc(slices.Clone(d.opts.Meta.View().LiveNodes()), func(n *meta.NodeView) bool { return n.Role != "" })
+	nodes := slices.DeleteFunc(d.opts.Meta.View().LiveNodes(), func(n *meta.NodeView) bool { return n.Role != "" })
 	rank := func(n *meta.NodeView) int {
 		switch {
 		case s.silent[n.ID] != nil:

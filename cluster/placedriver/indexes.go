@@ -141,7 +141,8 @@ func (l *leader) completeIndexes() {
 // completeIndexesOf reports whether it has succeeded.
 func (l *leader) completeIndexesOf(ns *meta.NamespaceView) bool {
 	var answer struct{ Completed []string }
-	err := l.askAnyNode(l.ctx, ns, indexRequest{method: http.MethodPost, path: "/complete", within: changeWithin}, &answer)
+	q := indexRequest{method: http.MethodPost, path: "/complete", within: changeWithin}
+	err := l.askAnyNode(l.ctx, ns, q, &answer)
 	if err != nil && l.ctx.Err() == nil {
 		l.opts.Logger.Warn("a change of an index can't be completed, trying on", "namespace", ns.Name, "err", err)
 	}
