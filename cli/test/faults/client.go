@@ -86,8 +86,10 @@ func (n *Node) Connect(timeout time.Duration) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: conn, replies: bufio.NewReader(conn)}, nil
+	return newConn(conn), nil
 }
+
+func newConn(conn net.Conn) *Conn { return &Conn{Conn: conn, replies: bufio.NewReader(conn)} }
 
 // Do sends one command on a new connection: see Conn.Do. Any goroutine may call it.
 func (n *Node) Do(args ...string) (string, error) {

@@ -30,6 +30,7 @@ type Disk struct {
 		sync.Mutex
 		hung, slow Part
 		delay      time.Duration
+		crawl      time.Duration
 		changed    chan struct{} // closed at the next change; nil if nobody waits
 	}
 }
@@ -46,10 +47,16 @@ func (d *Disk) Slow(parts Part, delay time.Duration) {
 	d.change(func() { d.mu.slow, d.mu.delay = parts, delay })
 }
 
-// Thaw ends Hang and Slow.
+// Crawl adds a delay to each write of a store. So work that has no pauses of its own takes time.
+func (d *Disk) Crawl(delay time.Duration) {
+	d.node.c.Logf("the stores of %s take %v for a write", d.node, delay)
+	d.change(func() { d.mu.crawl = delay })
+}
+
+// Thaw ends Hang, Slow and Crawl.
 func (d *Disk) Thaw() {
 	d.node.c.Logf("the disk of %s works", d.node)
-	d.change(func() { d.mu.hung, d.mu.slow = 0, 0 })
+	d.change(func() { d.mu.hung, d.mu.slow, d.mu.crawl = 0, 0, 0 })
 }
 
 func (d *Disk) change(do func()) {
@@ -114,6 +121,17 @@ func (m *mount) sync(part Part) {
 	m.write(part)
 }
 
+// writeStore waits for a crawling disk, and while the disk hangs.
+func (m *mount) writeStore() {
+	m.disk.mu.Lock()
+	delay := m.disk.mu.crawl
+	m.disk.mu.Unlock()
+	if delay > 0 && !m.process.killed.Load() && !changesStore() {
+		time.Sleep(delay)
+	}
+	m.write(Stores)
+}
+
 // changesStore reports whether the caller is opening or replacing a store. It then holds the lock that
 // all readers of the store take, so a wait would stop the bubble's clock.
 func changesStore() bool {
@@ -171,7 +189,7 @@ type memEngine struct {
 	m *mount
 }
 
-func (e memEngine) Write(b *engine.Batch) error { e.m.write(Stores); return e.Engine.Write(b) }
+func (e memEngine) Write(b *engine.Batch) error { e.m.writeStore(); return e.Engine.Write(b) }
 func (e memEngine) Flush() error                { e.m.sync(Stores); return e.Engine.Flush() }
 func (e memEngine) Checkpoint(dir string) error { e.m.sync(Stores); return e.Engine.Checkpoint(dir) }
 
@@ -180,6 +198,6 @@ type rocksEngine struct {
 	m *mount
 }
 
-func (e rocksEngine) Write(b *engine.Batch) error { e.m.write(Stores); return e.Engine.Write(b) }
+func (e rocksEngine) Write(b *engine.Batch) error { e.m.writeStore(); return e.Engine.Write(b) }
 func (e rocksEngine) Flush() error                { e.m.sync(Stores); return e.Engine.Flush() }
 func (e rocksEngine) Checkpoint(dir string) error { e.m.sync(Stores); return e.Engine.Checkpoint(dir) }

@@ -26,6 +26,7 @@ const (
 	grpcPort
 	raftPort
 	namespacePort
+	clusterPort
 )
 
 // Node is the machine of a data node. It keeps its addresses, disk and clock over restarts.
@@ -125,6 +126,7 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 		Listeners: datanode.Listeners{
 			Redis: listen(redisPort), HTTP: listen(httpPort), GRPC: listen(grpcPort), Raft: listen(raftPort),
 			Namespace: map[string]net.Listener{Namespace: listen(namespacePort)},
+			Cluster:   map[string]net.Listener{Namespace: listen(clusterPort)},
 		},
 		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: n.noting(disk.openEngine), EngineName: "test", LogFS: logFS{wal.OS, disk},
 		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
