@@ -19,6 +19,20 @@ type application struct {
 	line    []string // the command line, before the program
 }
 
+// run runs the program against a server, with further variables in its environment.
+func (a application) run(t *testing.T, addr string, env ...string) {
+	t.Helper()
+	args := append(a.line[1:], filepath.Join("testdata", "applications", a.program))
+	cmd := exec.CommandContext(boundedForPrograms(t), a.line[0], args...)
+	cmd.Env = append(os.Environ(), a.env, "ADDRESS="+addr, "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(cmd.Env, env...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with the workers that it starts
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // TestApplications runs applications that use Redis, as they come, with nothing changed but the
 // address. They share one namespace of one partition, as `make run` starts it.
 func TestApplications(t *testing.T) {
@@ -49,14 +63,7 @@ func TestApplications(t *testing.T) {
 	for _, a := range applications {
 		t.Run(a.program, func(t *testing.T) {
 			t.Parallel()
-			args := append(a.line[1:], filepath.Join("testdata", "applications", a.program))
-			cmd := exec.CommandContext(boundedForPrograms(t), a.line[0], args...)
-			cmd.Env = append(os.Environ(), a.env, "ADDRESS="+addr, "PYTHONDONTWRITEBYTECODE=1")
-			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with the workers that it starts
-			cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
+			a.run(t, addr)
 		})
 	}
 	for name, run := range map[string]func(*testing.T, string){"asynq": asynqTasks, "rueidis": rueidisCache} {
