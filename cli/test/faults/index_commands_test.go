@@ -156,7 +156,9 @@ func TestIndexCommandsInAPipeline(t *testing.T) {
 			}
 		}
 		stats := c.Nodes[0].Must("INFO", "errorstats", "commandstats")
-		for _, want := range []string{"errorstat_ERR:count=1\r", "errorstat_Unknown:count=1\r", "cmdstat_ft.search:calls=4,"} {
+		for _, want := range []string{
+			"errorstat_ERR:count=1\r", "errorstat_Unknown:count=1\r", "cmdstat_ft.search:calls=4,",
+		} {
 			if !strings.Contains(stats, want) {
 				c.T.Errorf("want %q in\n%s", want, stats)
 			}
@@ -185,7 +187,8 @@ func TestIndexesNeedTheirEventFormat(t *testing.T) {
 		c.Must(err)
 		old := c.Nodes[0].library(redisPort, redis.Options{Username: "old", Password: "none"})
 		c.Await("the namespace", func() error { return old.HSet(c.T.Context(), "t:1", "n", 1).Err() })
-		converse(c.Nodes[0], redisPort, "AUTH old none", "OK", createIndex, "-ERR secondary indexes need a newer event format",
+		converse(c.Nodes[0], redisPort, "AUTH old none", "OK",
+			createIndex, "-ERR secondary indexes need a newer event format",
 			"FT._LIST", "", "FT.SEARCH x *", "-Unknown index name", "FLUSHDB", "OK")
 	})
 }

@@ -19,7 +19,9 @@ var (
 	tags    = []string{"red", "Red", "rose", "blue", "green"}
 	numbers = []string{"-2", "0", "1", "1.5", "2", "3", "10"}
 	// misfits are parts of the errors for a command that doesn't fit its key.
-	misfits = []string{"WRONGTYPE", "wrong", "no such key", "not an integer", "not a float", "at the root", "doesn't exist"}
+	misfits = []string{
+		"WRONGTYPE", "wrong", "no such key", "not an integer", "not a float", "at the root", "doesn't exist",
+	}
 )
 
 const swapScript = `local old = redis.call('HGET', KEYS[1], 'n')
