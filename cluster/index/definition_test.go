@@ -40,7 +40,8 @@ func TestCodeRoundTrip(t *testing.T) {
 
 func TestDecodeRefusesOtherSpellings(t *testing.T) {
 	code := string(mustDefine(t, "i SCHEMA a TAG").Code())
-	for _, other := range []string{"", "FT.CREATE", code + " ", code + ` "UNF"`, code[:len(code)-1], strings.ToLower(code)} {
+	others := []string{"", "FT.CREATE", code + " ", code + ` "UNF"`, code[:len(code)-1], strings.ToLower(code)}
+	for _, other := range others {
 		if _, err := Decode([]byte(other)); err == nil {
 			t.Errorf("%s was decoded", other)
 		}

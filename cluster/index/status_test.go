@@ -7,7 +7,8 @@ import (
 
 func TestSummarize(t *testing.T) {
 	code, older := mustDefine(t, "i SCHEMA new TAG").Code(), mustDefine(t, "i SCHEMA old TAG").Code()
-	built := Status{Time: 5, Code: code, Built: true, Progress: 1, Figures: Figures{Bytes: 1, Keys: 2, Entries: 3, Invalid: 4}}
+	figures := Figures{Bytes: 1, Keys: 2, Entries: 3, Invalid: 4}
+	built := Status{Time: 5, Code: code, Built: true, Progress: 1, Figures: figures}
 	half := Status{Time: 5, Code: code, Progress: 0.5, Figures: Figures{Estimated: true}}
 	replaced := Status{Time: 4, Code: older, Built: true, Progress: 1, Figures: Figures{Keys: 100}}
 	for i, c := range []struct {

@@ -46,7 +46,8 @@ type record struct {
 func (w *world) records(v indexVariant) (all []record) {
 	for _, key := range sortedKeys(w.keys) {
 		m, rec := w.keys[key], record{key: key, texts: map[string][]string{}}
-		covered := slices.ContainsFunc(strings.Split(v.prefixes, " "), func(p string) bool { return strings.HasPrefix(key, p) })
+		prefixes := strings.Split(v.prefixes, " ")
+		covered := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
 		switch {
 		case !covered || m.Expired(w.wall):
 			continue
