@@ -77,7 +77,7 @@ func TestUnknownFormatsAreRefusedByName(t *testing.T) {
 		"meta floor":     decodeMeta(&m, change(appendMeta(nil, &m), 2, 0x03)),
 		"element format": decodeElement(&e, change(appendElement(nil, &e), 0, 9)),
 		"element kind":   decodeElement(&e, change(appendElement(nil, &e), 1, 1)),
-		"state format":   decodeState(&st, change(appendState(nil, &st), 0, 2)),
+		"state format":   decodeState(&st, change(appendState(nil, &st), 0, indexedStateFormat+1)),
 	} {
 		if !errors.Is(err, ErrFormat) || errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: got %v, want %v", name, err, ErrFormat)
