@@ -21,7 +21,8 @@ const (
 	libraryFailures = 4
 )
 
-// libraryWatch carries the libraries of functions, beside the writer of the source's first partition.
+// libraryWatch carries the libraries of functions and the definitions of indexes, beside the writer of
+// the source's first partition.
 type libraryWatch struct {
 	w       *Writer
 	carrier libraries.Carrier
@@ -72,7 +73,7 @@ func (l *libraryWatch) round(ctx context.Context, first library.Set) (again bool
 		return false, nil
 	}
 	again, err = l.carrier.Round(ctx)
-	return again || err != nil, err
+	return again || err != nil && !errors.Is(err, libraries.ErrNoIndexes), err
 }
 
 // report makes the changefeed warn while libraries can't be carried.
@@ -85,16 +86,19 @@ func (l *libraryWatch) report(ctx context.Context, err error) {
 	}
 	e := &changefeed.Error{
 		Stage: changefeed.StageSink, Code: judge(err).code, Err: err,
-		What: "libraries of functions don't reach " + w.sink.where(),
+		What: "libraries of functions or indexes don't reach " + w.sink.where(),
 	}
 	if l.failures++; errors.Is(err, libraries.ErrOlder) {
 		e.Code = changefeed.CodeTargetConfig
 		e.Action = "upgrade the nodes of both clusters, or load the libraries in the target yourself"
+	} else if errors.Is(err, libraries.ErrNoIndexes) {
+		e.Code, e.What = changefeed.CodeTargetConfig, "definitions of indexes don't reach "+w.sink.where()
+		e.Action = "upgrade the target's nodes and its formats"
 	} else if l.failures < libraryFailures {
 		return
 	}
 	if w.meter.Doubt.Swap(e) == nil {
-		w.sink.log.Warn("replay: libraries of functions aren't replicated",
+		w.sink.log.Warn("replay: libraries of functions or indexes aren't replicated",
 			"namespace", w.target.Spec.Namespace, "peer", w.peer, "err", err)
 	}
 }

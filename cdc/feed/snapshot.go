@@ -101,6 +101,12 @@ func (s *snapshot) serve(cluster string) error {
 			return err
 		}
 	}
+	if r, ok := s.reader.(interface{ Indexes() ([][]byte, error) }); ok && s.req.Libraries {
+		var err error
+		if base.Indexes, err = r.Indexes(); err != nil {
+			return err
+		}
+	}
 	s.digest = s.cut.Chain
 	if err := s.send(&feedpb.SnapshotResponse{Body: &feedpb.SnapshotResponse_Base{Base: base}}); err != nil {
 		return err

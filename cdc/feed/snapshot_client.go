@@ -42,7 +42,8 @@ type SnapshotConfig struct {
 	// store.Snapshot's FullRows. A cluster needs them to continue from the state as its source
 	// does. Servers that don't support them are skipped.
 	Tombstones bool
-	// Libraries asks for the libraries of functions. Each partition has all of its namespace.
+	// Libraries asks for the libraries of functions and the definitions of indexes. Each partition
+	// has all of its namespace.
 	Libraries bool
 	// GiveUp is how long OpenSnapshot looks for a serving replica; 0 means for ever.
 	GiveUp time.Duration
@@ -90,6 +91,9 @@ type SnapshotBase struct {
 	Born    int64
 	// Libraries are the codes of the libraries of functions, if the config asks for them.
 	Libraries [][]byte
+	// Indexes are the definitions of the secondary indexes, if the config asks for libraries. Each is
+	// an FT.CREATE in one line, with its arguments quoted as in Go.
+	Indexes [][]byte
 	// Replica is the address of the replica that serves the snapshot.
 	Replica string
 }
@@ -196,7 +200,8 @@ func (r *SnapshotReader) begin(b *feedpb.SnapshotBase) error {
 	r.base = SnapshotBase{
 		Cluster: b.Cluster, Namespace: b.Namespace, Partition: b.Partition, Position: b.Position.Event(), Applied: b.Applied.Event(),
 		Names: b.Names, Wall: b.WallMs, Time: b.Time, Keys: b.Keys, Horizons: b.Horizons,
-		History: event.History(b.History), Born: b.Born, Libraries: b.Libraries, Replica: r.conn.address,
+		History: event.History(b.History), Born: b.Born, Libraries: b.Libraries, Indexes: b.Indexes,
+		Replica: r.conn.address,
 	}
 	if len(b.Gaps) > 0 {
 		r.base.Gaps = make(map[string]event.Gap, len(b.Gaps))

@@ -21,6 +21,17 @@ func ForIndex(index string) string { return indexPrefix + index }
 // IndexOf is the reverse of ForIndex. ok is false for a library of functions.
 func IndexOf(name string) (index string, ok bool) { return strings.CutPrefix(name, indexPrefix) }
 
+// IsIndex reports whether a name is that of an index's definition.
+func IsIndex(name string) bool { return strings.HasPrefix(name, indexPrefix) }
+
+// Kind returns the word by which users know what a name stands for, and the name that they know.
+func Kind(name string) (word, plain string) {
+	if index, ok := IndexOf(name); ok {
+		return "index", index
+	}
+	return "library", name
+}
+
 // NameOf returns the name in the first line of a code that FUNCTION LOAD has accepted, as in
 // "#!lua name=mylib". The line may have quotes. It also knows the code of an index's definition.
 func NameOf(code []byte) string {

@@ -234,6 +234,7 @@ func newReplica(opts Options) *Replica {
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
 		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: w.opts.Fatal,
+		TakesIndexes: func() bool { return opts.Database == 0 && w.settings.Load().EventFormat >= event.IndexFormat },
 	})
 	a, f, p := &r.applier, &r.flights, &r.proposer
 	*a = applier{

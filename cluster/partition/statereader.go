@@ -110,13 +110,18 @@ func (s *StateReader) Horizons() map[string]int64 { return s.reach }
 func (s *StateReader) Gaps() map[string]event.Gap { return s.gaps }
 
 // Libraries returns the codes of the libraries of functions.
-func (s *StateReader) Libraries() (codes [][]byte, err error) {
+func (s *StateReader) Libraries() ([][]byte, error) { return s.codes(event.OwnLibrary) }
+
+// Indexes returns the codes of the definitions of indexes.
+func (s *StateReader) Indexes() ([][]byte, error) { return s.codes(event.OwnIndex) }
+
+func (s *StateReader) codes(kind event.OwnKind) (codes [][]byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rows == nil {
 		return nil, fmt.Errorf("partition %s: %w", s.applier.name, errStateClosed)
 	}
-	err = s.snap.Own(event.OwnLibrary, func(_, code []byte) bool {
+	err = s.snap.Own(kind, func(_, code []byte) bool {
 		codes = append(codes, bytes.Clone(code))
 		return true
 	})

@@ -1,6 +1,7 @@
 package viakafka
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -67,7 +68,7 @@ func (c *catalog) take(h *header, tag byte, content []byte) error {
 		if err := parseJSON(content, &p); err != nil {
 			return err
 		}
-		c.addLibrary(p.Namespace, library.Library{Name: p.Name, Time: p.Time, Code: p.Code})
+		c.addLibrary(cmp.Or(p.IndexOf, p.Namespace), library.Library{Name: p.Name, Time: p.Time, Code: p.Code})
 		return nil
 	}
 	return unknownItem(tag)

@@ -54,6 +54,10 @@ type Entry struct {
 
 // published is a version of a library of functions. Code is empty for a deletion.
 type published struct {
+	// IndexOf takes the place of Namespace in the definition of an index. So an earlier release, which
+	// would take it for functions, carries it nowhere.
+	IndexOf string `json:"index_of,omitempty"`
+
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	Time      int64  `json:"time"`

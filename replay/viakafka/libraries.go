@@ -32,10 +32,14 @@ func (w *libraryWatch) look(ctx context.Context, _ func()) error {
 	if err != nil {
 		e := &changefeed.Error{
 			Stage: changefeed.StageSink, Code: changefeed.CodeTargetDown, Err: err,
-			What: "libraries of functions don't reach namespace " + w.namespace,
+			What: "libraries of functions or indexes don't reach namespace " + w.namespace,
 		}
 		if errors.Is(err, libraries.ErrOlder) {
 			e.Code, e.Action = changefeed.CodeTargetConfig, "upgrade the target's nodes"
+		}
+		if errors.Is(err, libraries.ErrNoIndexes) {
+			e.Code, e.Action = changefeed.CodeTargetConfig, "upgrade the target's nodes and its formats"
+			e.What = "definitions of indexes don't reach namespace " + w.namespace
 		}
 		return e
 	}

@@ -159,9 +159,14 @@ func (p *Producer) publishLibraries(ctx context.Context, source *libraries.Names
 		}
 		l, ok, err := state.Library(ctx, name)
 		if err != nil || !ok {
-			return sourceDown(err, "library %s of %s can't be read, or has just changed", name, source.Name)
+			return sourceDown(err, "%s of %s can't be read, or has just changed",
+				libraries.Named([]string{name}), source.Name)
 		}
-		item := appendJSON(nil, tagLibrary, published{Namespace: source.Name, Name: name, Time: l.Time, Code: l.Code})
+		version := published{Namespace: source.Name, Name: name, Time: l.Time, Code: l.Code}
+		if library.IsIndex(name) {
+			version.Namespace, version.IndexOf = "", source.Name
+		}
+		item := appendJSON(nil, tagLibrary, version)
 		if err := p.publish(ctx, func(*catalog) []byte { return item }); err != nil {
 			return err
 		}

@@ -1168,7 +1168,7 @@ type SnapshotRequest struct {
 	// Only these keys, in ascending order. An older server ignores it: its base doesn't have SnapshotBase.picked. It goes neither with tombstones nor with the
 	// bounds above.
 	Keys [][]byte `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Add the libraries of functions to the base.
+	// Add the libraries of functions and the definitions of indexes to the base.
 	Libraries bool `protobuf:"varint,8,opt,name=libraries,proto3" json:"libraries,omitempty"`
 	// If it isn't 0, a collection's rows may end as soon as its JSON is known to take more bytes. The count in
 	// its last row is then that of the whole collection. An older server sends all rows. It doesn't go with
@@ -1396,7 +1396,9 @@ type SnapshotBase struct {
 	Gaps   map[string]*Gap `protobuf:"bytes,15,rep,name=gaps,proto3" json:"gaps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Picked bool            `protobuf:"varint,16,opt,name=picked,proto3" json:"picked,omitempty"` // only the keys of the request follow
 	// The codes of the libraries of functions, if the request asks for them. Older servers leave them out.
-	Libraries     [][]byte `protobuf:"bytes,17,rep,name=libraries,proto3" json:"libraries,omitempty"`
+	Libraries [][]byte `protobuf:"bytes,17,rep,name=libraries,proto3" json:"libraries,omitempty"`
+	// The definitions of the secondary indexes, if the request asks for libraries. Each is an FT.CREATE in one line.
+	Indexes       [][]byte `protobuf:"bytes,18,rep,name=indexes,proto3" json:"indexes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1546,6 +1548,13 @@ func (x *SnapshotBase) GetPicked() bool {
 func (x *SnapshotBase) GetLibraries() [][]byte {
 	if x != nil {
 		return x.Libraries
+	}
+	return nil
+}
+
+func (x *SnapshotBase) GetIndexes() [][]byte {
+	if x != nil {
+		return x.Indexes
 	}
 	return nil
 }
@@ -2282,7 +2291,7 @@ const file_feed_proto_rawDesc = "" +
 	"\x04base\x18\x01 \x01(\v2\x1b.zankv.feed.v1.SnapshotBaseH\x00R\x04base\x121\n" +
 	"\x04rows\x18\x02 \x01(\v2\x1b.zankv.feed.v1.SnapshotRowsH\x00R\x04rows\x12.\n" +
 	"\x03end\x18\x03 \x01(\v2\x1a.zankv.feed.v1.SnapshotEndH\x00R\x03endB\x06\n" +
-	"\x04body\"\xc9\x05\n" +
+	"\x04body\"\xe3\x05\n" +
 	"\fSnapshotBase\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -2303,7 +2312,8 @@ const file_feed_proto_rawDesc = "" +
 	"\x04born\x18\x0e \x01(\x10R\x04born\x129\n" +
 	"\x04gaps\x18\x0f \x03(\v2%.zankv.feed.v1.SnapshotBase.GapsEntryR\x04gaps\x12\x16\n" +
 	"\x06picked\x18\x10 \x01(\bR\x06picked\x12\x1c\n" +
-	"\tlibraries\x18\x11 \x03(\fR\tlibraries\x1a;\n" +
+	"\tlibraries\x18\x11 \x03(\fR\tlibraries\x12\x18\n" +
+	"\aindexes\x18\x12 \x03(\fR\aindexes\x1a;\n" +
 	"\rHorizonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x10R\x05value:\x028\x01\x1aK\n" +

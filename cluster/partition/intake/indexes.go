@@ -3,6 +3,7 @@ package intake
 import (
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 )
@@ -27,6 +28,20 @@ func (r Hooks) DefineIndex(b *Batch, c index.Change) (time int64, problem string
 		l.Time = max(b.Event.Time, stored.Time+1, c.Time+1)
 	}
 	return l.Time, "", r.putLibraries(b, []library.Library{l}, true)
+}
+
+// TakesIndexes reports whether MergeLibraries accepts definitions of indexes.
+func (r *Receiver) TakesIndexes() bool { return r.opts.TakesIndexes() }
+
+// admitDefinition returns an error unless the partition can store another cluster's definition.
+func (r *Receiver) admitDefinition(name string, code []byte) error {
+	if err := checkDefinition(name, code); err != nil {
+		return fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	if !r.TakesIndexes() {
+		return refusal(RefusedState, nil, "index %.64q needs database 0 and event format %d", name, event.IndexFormat)
+	}
+	return nil
 }
 
 // checkDefinition returns an error unless code is empty, or defines the index with a name. A replica

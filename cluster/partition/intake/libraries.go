@@ -31,7 +31,13 @@ func (r *Receiver) MergeLibraries(ctx context.Context, versions []library.Librar
 	seen, highest := map[string]bool{}, int64(0)
 	for i := range versions {
 		l := &versions[i]
-		if !library.ValidName(l.Name) || seen[l.Name] || l.Time < 0 {
+		name, isIndex := library.IndexOf(l.Name)
+		if isIndex {
+			if err := r.admitDefinition(name, l.Code); err != nil {
+				return fmt.Errorf("partition %s: %w", r.opts.Name, err)
+			}
+		}
+		if !isIndex && !library.ValidName(l.Name) || seen[l.Name] || l.Time < 0 {
 			return fmt.Errorf("%w: library %.64q of time %d", ErrMalformed, l.Name, l.Time)
 		}
 		seen[l.Name], highest = true, max(highest, l.Time)
@@ -64,8 +70,9 @@ func (r *Receiver) mergeLibraries(versions []library.Library) (Ending, error) {
 	case len(later) == 0:
 		return Unchanged, nil
 	case size > r.opts.MaxEventBytes:
-		return 0, refusal(RefusedState, nil, "library %.64s needs an event larger than max_event_bytes, %d: raise that",
-			later[0].Name, r.opts.MaxEventBytes)
+		word, name := library.Kind(later[0].Name)
+		return 0, refusal(RefusedState, nil, "%s %.64s needs an event larger than max_event_bytes, %d: raise that",
+			word, name, r.opts.MaxEventBytes)
 	}
 	return Written, r.putLibraries(r.core.Open(), later, true)
 }

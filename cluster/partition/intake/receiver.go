@@ -21,6 +21,8 @@ type Options struct {
 	MaxEventBytes int
 	Replication   Replication
 	Clock         func() time.Time
+	// TakesIndexes reports whether the partition's database and event format allow secondary indexes.
+	TakesIndexes func() bool
 	// Fatal is called when the partition's rows can't be read. It ends the replica.
 	Fatal func(error)
 }

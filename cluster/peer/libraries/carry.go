@@ -16,6 +16,11 @@ import (
 // ErrOlder means that libraries differ, and that a node's release can't replicate them.
 var ErrOlder = errors.New("a node runs an earlier release, which doesn't replicate libraries")
 
+// ErrNoIndexes means that the source has indexes, and that the target accepts none. The libraries of
+// functions have been carried.
+var ErrNoIndexes = errors.New("the target takes no indexes: they need database 0, nodes of this release, " +
+	"and placedriver ctl upgrade formats")
+
 // Carrier carries libraries from one namespace to another. It is for one goroutine.
 type Carrier struct {
 	From, To *Namespace
@@ -40,10 +45,37 @@ func (c *Carrier) Round(ctx context.Context) (again bool, err error) {
 		}
 		return false, nil
 	}
-	due, again := c.due(from, to)
+	all, waits := c.due(from, to)
+	var functions, indexes []due
+	var refused []string
+	for _, d := range all {
+		switch {
+		case !library.IsIndex(d.name):
+			functions = append(functions, d)
+		case to.TakesIndexes:
+			indexes = append(indexes, d)
+		case d.state.Latest[d.name].Exists():
+			refused = append(refused, d.name)
+		}
+	}
+	for _, some := range [][]due{functions, indexes} {
+		changed, err := to.write(ctx, some)
+		if err != nil {
+			return false, err
+		}
+		waits = waits || changed
+	}
+	if len(refused) > 0 {
+		return waits, fmt.Errorf("%s: %w", Named(refused), ErrNoIndexes)
+	}
+	return waits, nil
+}
+
+// write sends libraries to the partitions that lack them. again says that one has changed meanwhile.
+func (s *State) write(ctx context.Context, all []due) (again bool, err error) {
 	var batch []library.Library
 	size := 0
-	for _, d := range due {
+	for _, d := range all {
 		l, ok, err := d.state.Library(ctx, d.name)
 		if err != nil {
 			return false, err
@@ -53,15 +85,15 @@ func (c *Carrier) Round(ctx context.Context) (again bool, err error) {
 			continue
 		}
 		need := 2*len(l.Name) + len(l.Code) + overhead
-		if size += need; size > to.maxEventBytes/4 {
-			if err := to.merge(ctx, batch); err != nil {
+		if size += need; size > s.maxEventBytes/4 {
+			if err := s.merge(ctx, batch); err != nil {
 				return false, err
 			}
 			batch, size = nil, need
 		}
 		batch = append(batch, l)
 	}
-	return again, to.merge(ctx, batch)
+	return again, s.merge(ctx, batch)
 }
 
 // overhead is about the size of a library's rows in an event, without name and code.
@@ -144,14 +176,32 @@ func (s *State) merge(ctx context.Context, all []library.Library) error {
 	})
 }
 
-// Named lists libraries for a message, at most 8 of them.
+// Named lists libraries and indexes for a message, at most 8 of each.
 func Named(names []string) string {
+	var functions, indexes []string
+	for _, name := range names {
+		if index, ok := library.IndexOf(name); ok {
+			indexes = append(indexes, index)
+		} else {
+			functions = append(functions, name)
+		}
+	}
+	switch {
+	case len(indexes) == 0:
+		return listed("library", "libraries", functions)
+	case len(functions) == 0:
+		return listed("index", "indexes", indexes)
+	}
+	return listed("library", "libraries", functions) + " and " + listed("index", "indexes", indexes)
+}
+
+func listed(one, many string, names []string) string {
 	const most = 8
 	switch {
 	case len(names) == 1:
-		return "library " + names[0]
+		return one + " " + names[0]
 	case len(names) > most:
-		return fmt.Sprintf("libraries %s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+		return fmt.Sprintf("%s %s and %d more", many, strings.Join(names[:most], ", "), len(names)-most)
 	}
-	return "libraries " + strings.Join(names, ", ")
+	return many + " " + strings.Join(names, ", ")
 }

@@ -1,4 +1,5 @@
-// Package libraries carries a namespace's libraries of functions to another cluster.
+// Package libraries carries a namespace's libraries of functions to another cluster. Definitions of
+// secondary indexes travel as libraries with the names of library.ForIndex.
 //
 // Every partition has all libraries, each with a version (cluster/library). A client's command gives
 // each partition another time. So a cluster's version of a library is the latest in any of its
@@ -11,6 +12,7 @@
 //  2. A round writes nothing if the target knows the source's versions, and its partitions agree.
 //  3. After two rounds without clients' changes, all partitions of the target have the code of the
 //     latest version in either cluster.
+//  4. A definition that the target refuses holds up no library of functions.
 package libraries
 
 import (
@@ -39,6 +41,8 @@ type Namespace struct {
 	Partitions uint32
 	// AtLeader calls do with a connection to a partition's leader. It may repeat the call.
 	AtLeader func(ctx context.Context, partition uint32, do func(context.Context, *grpc.ClientConn) error) error
+	// OnlyFunctions leaves the definitions of indexes out of all answers.
+	OnlyFunctions bool
 
 	copied *Partition // answers in place of a cluster
 }
@@ -59,6 +63,8 @@ type Partition struct {
 	// Older says that the leader runs an earlier release. Then the versions have no times, deleted
 	// libraries aren't known, and there are no changes.
 	Older bool
+	// TakesIndexes says that the partition accepts definitions of indexes.
+	TakesIndexes bool
 	// Changes are the changes after the requested time, in order. The partition's list has all changes
 	// after Forgotten, up to Until.
 	Changes          []library.Change
@@ -81,7 +87,7 @@ func (n *Namespace) read(ctx context.Context, req *replaypb.ReadLibrariesRequest
 	if n.copied != nil {
 		return new(*n.copied), nil
 	}
-	req.Namespace = n.Name
+	req.Namespace, req.Indexes = n.Name, !n.OnlyFunctions
 	err = n.AtLeader(ctx, req.Partition, func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := replaypb.NewLibrariesClient(conn).Read(ctx, req, large)
 		switch {
@@ -103,7 +109,7 @@ func (n *Namespace) read(ctx context.Context, req *replaypb.ReadLibrariesRequest
 func partitionOf(resp *replaypb.ReadLibrariesResponse) *Partition {
 	p := &Partition{
 		Versions: library.Set{}, Codes: map[string][]byte{}, Forgotten: resp.GetForgotten(), Until: resp.GetUntil(),
-		maxEventBytes: int(min(resp.GetMaxEventBytes(), limits.MaxEvent)),
+		maxEventBytes: int(min(resp.GetMaxEventBytes(), limits.MaxEvent)), TakesIndexes: resp.GetTakesIndexes(),
 	}
 	for _, l := range resp.GetVersions() {
 		v := library.Version{Time: l.GetTime()}
@@ -148,6 +154,8 @@ type State struct {
 	Latest library.Set
 	// Older says that a leader runs an earlier release.
 	Older bool
+	// TakesIndexes says that all partitions accept definitions of indexes.
+	TakesIndexes bool
 
 	of            *Namespace
 	maxEventBytes int
@@ -166,10 +174,10 @@ func (n *Namespace) ReadAll(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &State{of: n, maxEventBytes: limits.MaxEvent}
+	s := &State{of: n, maxEventBytes: limits.MaxEvent, TakesIndexes: true}
 	for _, p := range all {
 		s.Partitions, s.Older = append(s.Partitions, p.Versions), s.Older || p.Older
-		s.maxEventBytes = min(s.maxEventBytes, p.maxEventBytes)
+		s.maxEventBytes, s.TakesIndexes = min(s.maxEventBytes, p.maxEventBytes), s.TakesIndexes && p.TakesIndexes
 	}
 	s.Latest = library.Join(s.Partitions...)
 	return s, nil

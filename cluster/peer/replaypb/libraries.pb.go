@@ -30,7 +30,10 @@ type ReadLibrariesRequest struct {
 	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Codes     []string               `protobuf:"bytes,3,rep,name=codes,proto3" json:"codes,omitempty"` // names of the libraries whose codes are wanted
 	// Add the changes after this time, ns since 1970. Only partition 0 lists changes.
-	ChangesAfter  *int64 `protobuf:"fixed64,4,opt,name=changes_after,json=changesAfter,proto3,oneof" json:"changes_after,omitempty"`
+	ChangesAfter *int64 `protobuf:"fixed64,4,opt,name=changes_after,json=changesAfter,proto3,oneof" json:"changes_after,omitempty"`
+	// Add the definitions of secondary indexes, as libraries with the name index:NAME. An earlier release
+	// doesn't ask for them, because it would take them for functions.
+	Indexes       bool `protobuf:"varint,5,opt,name=indexes,proto3" json:"indexes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +96,13 @@ func (x *ReadLibrariesRequest) GetChangesAfter() int64 {
 	return 0
 }
 
+func (x *ReadLibrariesRequest) GetIndexes() bool {
+	if x != nil {
+		return x.Indexes
+	}
+	return false
+}
+
 type ReadLibrariesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Versions []*Library             `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"` // with digests, without codes; deleted libraries included
@@ -102,6 +112,7 @@ type ReadLibrariesResponse struct {
 	Forgotten     int64  `protobuf:"fixed64,4,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	Until         int64  `protobuf:"fixed64,5,opt,name=until,proto3" json:"until,omitempty"`
 	MaxEventBytes uint64 `protobuf:"varint,6,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
+	TakesIndexes  bool   `protobuf:"varint,7,opt,name=takes_indexes,json=takesIndexes,proto3" json:"takes_indexes,omitempty"` // Merge accepts definitions of indexes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +187,13 @@ func (x *ReadLibrariesResponse) GetMaxEventBytes() uint64 {
 		return x.MaxEventBytes
 	}
 	return 0
+}
+
+func (x *ReadLibrariesResponse) GetTakesIndexes() bool {
+	if x != nil {
+		return x.TakesIndexes
+	}
+	return false
 }
 
 // Library is one write of a library. A deletion has neither digest nor code.
@@ -355,20 +373,22 @@ var File_libraries_proto protoreflect.FileDescriptor
 
 const file_libraries_proto_rawDesc = "" +
 	"\n" +
-	"\x0flibraries.proto\x12\x0fzankv.replay.v1\"\xa4\x01\n" +
+	"\x0flibraries.proto\x12\x0fzankv.replay.v1\"\xbe\x01\n" +
 	"\x14ReadLibrariesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05codes\x18\x03 \x03(\tR\x05codes\x12(\n" +
-	"\rchanges_after\x18\x04 \x01(\x10H\x00R\fchangesAfter\x88\x01\x01B\x10\n" +
-	"\x0e_changes_after\"\x8d\x02\n" +
+	"\rchanges_after\x18\x04 \x01(\x10H\x00R\fchangesAfter\x88\x01\x01\x12\x18\n" +
+	"\aindexes\x18\x05 \x01(\bR\aindexesB\x10\n" +
+	"\x0e_changes_after\"\xb2\x02\n" +
 	"\x15ReadLibrariesResponse\x124\n" +
 	"\bversions\x18\x01 \x03(\v2\x18.zankv.replay.v1.LibraryR\bversions\x12.\n" +
 	"\x05codes\x18\x02 \x03(\v2\x18.zankv.replay.v1.LibraryR\x05codes\x122\n" +
 	"\achanges\x18\x03 \x03(\v2\x18.zankv.replay.v1.LibraryR\achanges\x12\x1c\n" +
 	"\tforgotten\x18\x04 \x01(\x10R\tforgotten\x12\x14\n" +
 	"\x05until\x18\x05 \x01(\x10R\x05until\x12&\n" +
-	"\x0fmax_event_bytes\x18\x06 \x01(\x04R\rmaxEventBytes\"s\n" +
+	"\x0fmax_event_bytes\x18\x06 \x01(\x04R\rmaxEventBytes\x12#\n" +
+	"\rtakes_indexes\x18\a \x01(\bR\ftakesIndexes\"s\n" +
 	"\aLibrary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x16\n" +

@@ -2,6 +2,8 @@ package serve
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,6 +17,7 @@ import (
 type libraryTarget interface {
 	Libraries(ctx context.Context, codes []string, after int64) (store.Libraries, error)
 	MergeLibraries(ctx context.Context, versions []library.Library) error
+	TakesIndexes() bool
 }
 
 // libraryServer serves Libraries.
@@ -44,15 +47,22 @@ func (s libraryServer) Read(ctx context.Context, req *replaypb.ReadLibrariesRequ
 		after = *req.ChangesAfter
 	}
 	var all store.Libraries
+	var takesIndexes bool
 	err := s.at(req.GetNamespace(), req.GetPartition(), func(t libraryTarget) (err error) {
+		takesIndexes = t.TakesIndexes()
 		all, err = t.Libraries(ctx, req.GetCodes(), after)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+	if !req.GetIndexes() {
+		maps.DeleteFunc(all.Versions, func(name string, _ library.Version) bool { return library.IsIndex(name) })
+		all.Changes = slices.DeleteFunc(all.Changes, func(c library.Change) bool { return library.IsIndex(c.Name) })
+	}
 	resp := &replaypb.ReadLibrariesResponse{
 		Forgotten: all.Forgotten, Until: all.Until, MaxEventBytes: uint64(s.server.opts.MaxEventBytes),
+		TakesIndexes: takesIndexes,
 	}
 	for name, v := range all.Versions {
 		pb := &replaypb.Library{Name: name, Time: v.Time}

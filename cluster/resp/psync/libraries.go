@@ -13,11 +13,18 @@ import (
 // libraryLook is how often the first partition is asked for its libraries.
 const libraryLook = 500 * time.Millisecond
 
+// functionsOf returns the libraries of a first partition. A replica gets no definitions of indexes.
+func functionsOf(c *client.Client, first *part, within time.Duration) *libraries.Namespace {
+	n := libraries.Through(c, first.namespace, 1, within)
+	n.OnlyFunctions = true
+	return n
+}
+
 // followLibraries sends the changes of libraries of functions. sent are those in the file.
 func (s *Source) followLibraries(ctx context.Context, l *link, first *part, sent library.Set) error {
 	c := client.New(client.Options{Nodes: first.nodes, AskWithin: giveUp, GRPC: s.dial})
 	defer c.Close()
-	source := libraries.Through(c, first.namespace, 1, giveUp)
+	source := functionsOf(c, first, giveUp)
 	for pause := libraryLook; ; {
 		if err := wait.For(ctx, pause); err != nil {
 			return err
@@ -47,7 +54,7 @@ func (s *Source) followLibraries(ctx context.Context, l *link, first *part, sent
 func (s *Source) librarySum(ctx context.Context, first *part) (library.Digest, error) {
 	c := client.New(client.Options{Nodes: first.nodes, AskWithin: infoPatience, GRPC: s.dial})
 	defer c.Close()
-	p, err := libraries.Through(c, first.namespace, 1, infoPatience).Read(ctx, 0)
+	p, err := functionsOf(c, first, infoPatience).Read(ctx, 0)
 	if err != nil {
 		return library.Digest{}, err
 	}

@@ -212,6 +212,10 @@ func (s *Source) partition(ctx context.Context, p *part, w *writer) (base feed.S
 	}
 	defer in.Close()
 	base = *in.Base()
+	if len(base.Indexes) > 0 {
+		s.logger.Warn("psync: the RDB file leaves out the definitions of indexes",
+			"namespace", p.namespace, "indexes", library.SetOf(base.Indexes).Names())
+	}
 	if err := w.database(p.database, base.Libraries); err != nil {
 		return base, err
 	}
