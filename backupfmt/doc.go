@@ -72,7 +72,8 @@
 // an older program refuses the backup, and doesn't restore a part of it.
 //
 // Each database of a namespace has a backup of its own. The manifest of database 0 names the others
-// (Database), and is written after them. Its format is then 4.
+// (Database), and is written after them. Its format is then 4. With definitions of secondary
+// indexes it is 5.
 //
 // # Invariants
 //

@@ -9,11 +9,14 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// ManifestFormat is the latest format of manifests for one database.
+// ManifestFormat is the latest format of manifests for one database without indexes.
 const ManifestFormat = 3
 
-// databasesFormat is that of a manifest with further databases, and the latest that this program reads.
+// databasesFormat is that of a manifest with further databases.
 const databasesFormat = 4
+
+// indexesFormat is that of a manifest with indexes, and the latest that this program reads.
+const indexesFormat = 5
 
 // Manifest describes a complete backup. New fields may be added; Format changes only if an old
 // reader would misunderstand the manifest or the files.
@@ -42,6 +45,9 @@ type Manifest struct {
 	Files    []File   `json:"files"`
 	// Libraries are the codes of the libraries of functions. A backup of some tables or types has none.
 	Libraries [][]byte `json:"libraries,omitempty"`
+	// Indexes are the definitions of the secondary indexes, each an FT.CREATE in one line with its
+	// arguments quoted as in Go. A backup of some tables or types has none.
+	Indexes [][]byte `json:"indexes,omitempty"`
 	// FieldExpiries is set if facts files have entries of fields.
 	FieldExpiries bool `json:"field_expiries,omitempty"`
 	// Archive has the changes since the cuts; nil if the backup was made without one.
@@ -133,6 +139,9 @@ func (m *Manifest) Encode() ([]byte, error) {
 	if len(m.Databases) > 0 {
 		m.Format = databasesFormat
 	}
+	if len(m.Indexes) > 0 {
+		m.Format = indexesFormat
+	}
 	for i := range m.Files {
 		if name, ok := ParseName(m.Files[i].Name); ok {
 			m.Format = max(m.Format, types[name.Type].manifest)
@@ -155,8 +164,8 @@ func ParseManifest(data []byte, file string) (*Manifest, error) {
 	switch {
 	case m.Format == 0:
 		return nil, &Error{File: file, Err: fmt.Errorf("%w: it has no format", ErrForeign)}
-	case m.Format > databasesFormat:
-		return nil, &Error{File: file, Err: fmt.Errorf("%w %d of the manifest; this program reads %d", ErrVersion, m.Format, databasesFormat)}
+	case m.Format > indexesFormat:
+		return nil, &Error{File: file, Err: fmt.Errorf("%w %d of the manifest; this program reads %d", ErrVersion, m.Format, indexesFormat)}
 	}
 	return &m, nil
 }

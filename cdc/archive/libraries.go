@@ -23,9 +23,13 @@ import (
 // An owner writes a file when it begins, and before each batch that follows a change. So the files have
 // every change up to the stream's end, unless the newest one is blind or of an earlier owner. Readers
 // of earlier releases ignore the folder. Retention leaves it alone.
+//
+// Definitions of indexes are among the libraries. A file whose changes or sum include one has
+// indexesFormat. An earlier release refuses that, where it would restore them as functions.
 const (
 	librariesFolder = ".libraries"
 	librariesFormat = 1
+	indexesFormat   = 2
 )
 
 // libraryRecord is the content of such a file. Times are on the partition's hybrid clock, in ns.
@@ -87,7 +91,7 @@ func (d *libraryFiles) read(k key) (r libraryRecord, err error) {
 	if err := json.NewDecoder(f).Decode(&r); err != nil {
 		return r, fmt.Errorf("%s: %w", name, err)
 	}
-	if r.Format != librariesFormat {
+	if r.Format != librariesFormat && r.Format != indexesFormat {
 		return r, fmt.Errorf("%s has format %d, which needs a newer release", name, r.Format)
 	}
 	return r, nil
@@ -125,10 +129,12 @@ func (d *libraryFiles) write(ctx context.Context, name string, r *libraryRecord)
 	return fs.SyncFolder(d.path)
 }
 
-// Libraries are the libraries of functions at one moment.
+// Libraries are the libraries of functions and the definitions of indexes at one moment.
 type Libraries struct {
 	// Codes are in the order of the libraries' names.
 	Codes [][]byte
+	// Indexes are the definitions, as in feed.SnapshotBase.
+	Indexes [][]byte
 	// Unknown says why changes before the moment may be missing, or is "".
 	Unknown string
 	// Used says that the backup or the archive shows a library at some time. It is false if earlier
@@ -136,9 +142,9 @@ type Libraries struct {
 	Used bool
 }
 
-// LibrariesAt adds the archived changes of libraries to the codes that a backup has. r must read a
-// namespace's first partition, and clock is the hybrid clock of its backup (ns). The result is of the
-// given time (ns) or position. If both are zero, it is of the archive's end.
+// LibrariesAt adds the archived changes of libraries to the codes that a backup has, those of its
+// indexes included. r must read a namespace's first partition, and clock is the hybrid clock of its
+// backup (ns). The result is of the given time (ns) or position. If both are zero, it is of the archive's end.
 func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time int64, position event.Position,
 ) (Libraries, error) {
 	d, err := librariesIn(ctx, r.folder.at())
@@ -218,7 +224,7 @@ func (f *libraryFold) add(r *libraryRecord) (done bool) {
 	}
 	f.known = r.Until
 	if sum := library.SetOf(f.sorted()).Sum(); !bytes.Equal(sum[:], r.Sum) && f.unknown == "" {
-		f.unknown = "a node of an earlier release changed them"
+		f.unknown = "an earlier release changed them, or left the indexes out of the backup"
 	}
 	return f.passed || f.time != 0 && f.known >= f.time
 }
@@ -235,5 +241,13 @@ func (f *libraryFold) result(tail string) Libraries {
 	if !f.passed {
 		f.moment = f.sorted()
 	}
-	return Libraries{Codes: f.moment, Unknown: cmp.Or(f.unknown, tail), Used: f.used || f.unknown != ""}
+	all := Libraries{Unknown: cmp.Or(f.unknown, tail), Used: f.used || f.unknown != ""}
+	for _, code := range f.moment {
+		if library.IsIndex(library.NameOf(code)) {
+			all.Indexes = append(all.Indexes, code)
+		} else {
+			all.Codes = append(all.Codes, code)
+		}
+	}
+	return all
 }

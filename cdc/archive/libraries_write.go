@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
@@ -112,6 +113,14 @@ func (l *libraryAppender) ask(ctx context.Context) libraryRecord {
 	r.Blind, r.From, r.Until, r.Sum = false, max(l.until, p.Forgotten), p.Until, sum[:]
 	for _, c := range p.Changes {
 		r.Changes = append(r.Changes, libraryChange{Name: c.Name, Time: c.Time, After: c.After, Code: c.Code})
+		if library.IsIndex(c.Name) {
+			r.Format = indexesFormat
+		}
+	}
+	for name, v := range p.Versions {
+		if library.IsIndex(name) && v.Exists() {
+			r.Format = indexesFormat
+		}
 	}
 	return r
 }

@@ -35,7 +35,7 @@ type job struct {
 	parts     []*part           // by number
 	temporary []string          // folders
 	tooLarge  int               // keys above a limit of the target
-	lacks     []string          // what the archives couldn't give
+	lacks     []string          // what the archives couldn't give, or the target can't take
 }
 
 // part is a database to restore.
@@ -203,7 +203,9 @@ func (j *job) forget() error {
 	return nil
 }
 
-func (p *part) empty() bool { return len(p.Files) == 0 && len(p.Manifest.Libraries) == 0 }
+func (p *part) empty() bool {
+	return len(p.Files) == 0 && len(p.Manifest.Libraries)+len(p.Manifest.Indexes) == 0
+}
 
 // prefix returns the beginning of messages about a further database.
 func (p *part) prefix() string {

@@ -290,7 +290,8 @@ func (j *job) atMoment(p *part, to pitr.Moment, dir string) (*backupdir.Backup, 
 	for _, damage := range result.Damage {
 		j.lacks = append(j.lacks, p.prefix()+"the restore may lack the latest changes: "+damage.Error())
 	}
-	const unknown = "changes of libraries of functions since the backup may be missing, because "
+	const unknown = "changes of libraries of functions since the backup may be missing, " +
+		"and so may those of indexes, because "
 	switch why := result.LibrariesUnknown; {
 	case why == "":
 	case result.LibrariesUsed:

@@ -12,6 +12,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
 // listed is the number of keys that a refusal names. With --skip-too-large, all are named.
@@ -39,6 +41,9 @@ func (j *job) inspect() error {
 		if err := j.unanswered(restore.CheckFormats(o, p.contents, j.top)); err != nil {
 			return err
 		}
+		if err := j.unanswered(j.inspectIndexes(p)); err != nil {
+			return err
+		}
 		p.options.Limits = limits
 		err = p.options.SkipTooLarge(c.Context, p.contents, func(key []byte, why string) {
 			switch j.tooLarge++; {
@@ -57,6 +62,34 @@ func (j *job) inspect() error {
 			"raise the setting on all nodes if it isn't at its maximum, or restore the others with --skip-too-large",
 			"the limits of cluster %s are too low for %s; nothing was written",
 			j.top.Cluster, term.Count(j.tooLarge, "key"))
+	}
+	return nil
+}
+
+// indexesWithin bounds the question for the target's indexes.
+const indexesWithin = 15 * time.Second
+
+// inspectIndexes finds out which indexes the target has. If it takes none, the keys are restored all
+// the same, and the run ends as incomplete.
+func (j *job) inspectIndexes(p *part) error {
+	o := &p.options
+	names := library.SetOf(o.Indexes()).Names()
+	if len(names) == 0 {
+		return nil
+	}
+	if o.WithoutIndexes = o.NewDatabase != 0; !o.WithoutIndexes {
+		cluster := client.Dial(j.nodes)
+		defer cluster.Close()
+		first, err := cluster.FirstLibraries(j.c.Context, o.Namespace, indexesWithin)
+		if err != nil {
+			return failure.New(failure.Unavailable, "see that all partitions have a leader",
+				"it wasn't checked whether %s takes indexes: %w", o.Namespace, err)
+		}
+		o.Defined, o.WithoutIndexes = first.Versions, !first.TakesIndexes
+	}
+	if o.WithoutIndexes {
+		j.lacks = append(j.lacks,
+			fmt.Sprintf("the restore lacks the %s, because %v", libraries.Named(names), libraries.ErrNoIndexes))
 	}
 	return nil
 }

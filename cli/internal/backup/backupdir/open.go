@@ -144,7 +144,7 @@ func withoutManifest(dir string) (*Backup, error) {
 // Lacks tells the operator what is missing from files without a manifest.
 func (b *Backup) Lacks() string {
 	text := "there is no manifest (.json), so checksums aren't compared, " +
-		"and other files, databases and libraries of functions may be missing"
+		"and other files, databases, indexes and libraries of functions may be missing"
 	var bare []string
 	for _, f := range b.Files {
 		if f.Facts == "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/library"
 )
 
 // flushBytes is how much is collected before it is written.
@@ -82,6 +83,10 @@ func (w *writing) database(d backupdir.Database) error {
 		w.libraries = d.Manifest.Libraries
 		for _, code := range w.libraries {
 			w.out.Function(code)
+		}
+		for _, name := range library.SetOf(d.Manifest.Indexes).Names() {
+			index, _ := library.IndexOf(name)
+			w.left.add(fmt.Sprintf("index %q", index), "the definition of an index")
 		}
 	}
 	if d.Number > 0 {

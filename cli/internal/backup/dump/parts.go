@@ -23,9 +23,9 @@ type parts struct {
 	own, some bool
 	name      []byte
 
-	// libraries are the namespace's libraries of functions, if they belong to the backup and came with
-	// this partition.
-	libraries [][]byte
+	// libraries and indexes are the namespace's libraries of functions and definitions, if they belong
+	// to the backup and came with this partition.
+	libraries, indexes [][]byte
 
 	expiring bool // some fields of hashes have an expiry
 
@@ -243,8 +243,8 @@ func (p *parts) complete(cut backupfmt.Cut, now time.Time) error {
 		}
 	}
 	p.before = nil
-	if len(p.libraries) > 0 {
-		p.work.state.Libraries = p.libraries
+	if len(p.libraries)+len(p.indexes) > 0 {
+		p.work.state.Libraries, p.work.state.Indexes = p.libraries, p.indexes
 	}
 	p.work.state.FieldExpiries = p.work.state.FieldExpiries || p.expiring
 	p.work.note(cut)

@@ -46,7 +46,7 @@ func (r *reading) read(ctx context.Context, number uint32, p *parts) (cut backup
 	}
 	defer snapshot.Close()
 	base := snapshot.Base()
-	p.libraries = base.Libraries
+	p.libraries, p.indexes = base.Libraries, base.Indexes
 	cut = backupfmt.Cut{
 		Partition: number, Position: base.Position, History: base.History, Chain: base.Chain, Time: time.UnixMilli(base.Wall).UTC(), Clock: base.Time,
 	}

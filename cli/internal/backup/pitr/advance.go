@@ -85,7 +85,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	next.Cuts, next.Databases = r.cuts, nil
 	next.Clusters = slices.Clone(m.Clusters)
 	if o.Only.some {
-		next.Libraries = nil
+		next.Libraries, next.Indexes = nil, nil
 	}
 	if err := r.libraries(ctx, &next); err != nil {
 		return Result{}, err

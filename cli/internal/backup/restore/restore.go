@@ -35,6 +35,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
@@ -62,6 +63,10 @@ type Options struct {
 	Say func(line string)
 	// Limits are the target's, as far as they are known. See AskLimits.
 	Limits Limits
+	// Defined are the target's definitions of indexes, as far as they are known. WithoutIndexes says that
+	// it takes none.
+	Defined        library.Set
+	WithoutIndexes bool
 
 	skipped map[keyAt]bool // see SkipTooLarge
 }
@@ -151,8 +156,10 @@ func Run(ctx context.Context, o Options, contents []backupdir.Content, top *repl
 			return r.journal.Counts, errors.Join(err, r.journal.leave())
 		}
 	}
-	if err := r.functions(); err != nil {
-		return r.journal.Counts, errors.Join(err, r.journal.leave())
+	for _, step := range []func() error{r.functions, r.indexes} {
+		if err := step(); err != nil {
+			return r.journal.Counts, errors.Join(err, r.journal.leave())
+		}
 	}
 	if o.Keep && len(r.journal.Witnesses) > 0 { // without one, a later run couldn't notice a FLUSHDB
 		return r.journal.Counts, r.journal.save()
@@ -176,7 +183,7 @@ func newRun(o *Options, top *replaypb.TopologyResponse) (*run, error) {
 // functions restores the libraries of functions, unless only a part of the backup is restored.
 func (r *run) functions() error {
 	m := r.Backup.Manifest
-	if m == nil || len(m.Libraries) == 0 || len(r.Backup.Files) != len(m.Files) || r.Table != "" {
+	if !r.whole() || len(m.Libraries) == 0 {
 		return nil
 	}
 	if err := r.connect(); err != nil {
