@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 	"github.com/zankv/zankv/replay"
 )
@@ -17,15 +19,18 @@ import (
 // librariesWithin is short, because the change stream can be read while a partition has no leader.
 const librariesWithin = 2 * time.Second
 
-// librariesLeftOut returns a warning if the namespace has function libraries, since the lines of the
-// change stream are only about keys. It returns "" if there are none, or if no leader answers.
+// librariesLeftOut returns a warning if the namespace has function libraries or indexes, since the lines
+// of the change stream are only about keys. It returns "" if there are none, or if no leader answers.
 func librariesLeftOut(ctx context.Context, cluster *client.Cluster, namespace string) string {
 	names, err := cluster.Libraries(ctx, namespace, librariesWithin)
 	if err != nil || len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the change stream has only keys, and leaves out the %s; FUNCTION DUMP and backup save them",
-		libraries.Named(names))
+	remedy := "FUNCTION DUMP and backup save them"
+	if slices.ContainsFunc(names, library.IsIndex) {
+		remedy = "backup saves them"
+	}
+	return fmt.Sprintf("the change stream has only keys, and leaves out the %s; %s", libraries.Named(names), remedy)
 }
 
 // warnOfLibraries prints that warning for a new changefeed, unless it writes to another cluster.

@@ -35,9 +35,9 @@ Examples:
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --since last-switch
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --plan plan.txt --prefer newest
 
-Libraries of functions are compared too, unless --table is given.
+Libraries of functions and definitions of indexes are compared too, unless --table is given.
 
-Exit codes: 0 nothing differs, 1 keys or libraries differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early, or left out keys that are written all the time.`,
+Exit codes: 0 nothing differs, 1 keys, libraries or indexes differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early, or left out keys that are written all the time.`,
 		Flags: []cli.Flag{
 			nodesFlag("a", "`HOST:GRPC[,…]` of the first cluster, or the path of a backup"),
 			nodesFlag("b", "`HOST:GRPC[,…]` of the second cluster, or the path of a backup"),

@@ -18,11 +18,12 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
-// differingLibrary is a library of functions that differs. Earlier releases also stored libraries in
-// the databases 1 to 15.
+// differingLibrary is a library of functions or an index that differs. Earlier releases also stored
+// libraries in the databases 1 to 15.
 type differingLibrary struct {
 	diff.Library
 	database int
@@ -38,7 +39,8 @@ func (l *differingLibrary) label() string {
 // show prints the library's line. a and b are the names of the sides.
 func (l *differingLibrary) show(c *cli.Context, a, b string) error {
 	if !c.Bool("json") {
-		_, err := fmt.Fprintf(c.App.Writer, "library %s  %s\n", l.label(), l.Contents(a, b))
+		word, name := library.Kind(l.label())
+		_, err := fmt.Fprintf(c.App.Writer, "%s %s  %s\n", word, name, l.Contents(a, b))
 		return err
 	}
 	object := l.JSON()
@@ -88,7 +90,9 @@ func (m *comparison) compareLibraries() error {
 	return nil
 }
 
-const repeatLibraries = "run FUNCTION LOAD REPLACE or FUNCTION DELETE in the cluster that clients can write to"
+func repeatLibraries(names []string) string {
+	return "run " + diff.LibraryCommands(names) + " in the cluster that clients can write to"
+}
 
 // refusingLibraries makes apply fail for a plan that names libraries, after it has written the keys.
 func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
@@ -111,7 +115,7 @@ func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
 		if len(r.Libraries()) == 0 {
 			return nil
 		}
-		return failure.New(failure.Refused, repeatLibraries+", and the syncer carries it to the other one",
+		return failure.New(failure.Refused, repeatLibraries(r.Libraries())+", and the syncer carries it to the other one",
 			"apply writes only keys, and leaves out %s", libraries.Named(r.Libraries()))
 	}
 }
@@ -169,18 +173,24 @@ func withLostLibraries(action cli.ActionFunc) cli.ActionFunc {
 		if !c.IsSet("cluster") || !c.IsSet("survivor") {
 			has, err := hasLibraries(c)
 			if has {
-				say("the file has no libraries of functions: compare them with diff")
+				say("the file has no libraries of functions and no indexes: compare them with diff")
 			}
 			return cmp.Or(err, found)
 		}
 		lost, names, err := lostLibraries(c)
+		var all []string
 		for _, l := range lost {
+			all = append(all, l.Name)
 			err = errors.Join(err, l.show(c, names[0], names[1]))
 		}
 		if err != nil || len(lost) == 0 {
 			return cmp.Or(err, found)
 		}
-		say("the last change of %s never reached %s: %s", term.Count(len(lost), "library"), names[1], repeatLibraries)
+		what := term.Count(len(lost), "library")
+		if slices.ContainsFunc(all, library.IsIndex) {
+			what = libraries.Named(all)
+		}
+		say("the last change of %s never reached %s: %s", what, names[1], repeatLibraries(all))
 		return &failure.Failure{Code: failure.Differ}
 	}
 }

@@ -116,7 +116,7 @@ Examples:
    zankv-repair failover --to 10.2.0.1:12382 --from dc-a
 
 Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: the cluster isn't dead, --to doesn't work, or changes wait in Kafka, 4 --to has no changes from such a cluster, 5 --to didn't answer, or not in time, 6 another
-run is under way, 7 --to is open but known to lack a database, a library, the rest of a full sync, or changes that Kafka or a third cluster has.`,
+run is under way, 7 --to is open but known to lack a database, a library, an index, the rest of a full sync, or changes that Kafka or a third cluster has.`,
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", Usage: "`ID` of the dead cluster (default: the only one from which --to has changes)"},
 			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),

@@ -2,6 +2,7 @@ package contents
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
-// Libraries are a side's libraries of functions.
+// Libraries are a side's libraries of functions and definitions of indexes.
 type Libraries struct {
 	// Partitions has the versions in each partition. A backup has one set.
 	Partitions []library.Set
@@ -48,7 +49,8 @@ func (l *Live) Libraries() *libraries.Namespace {
 // librariesIn returns the libraries of a backup. m is nil if it has no manifest.
 func librariesIn(m *backupfmt.Manifest) Libraries {
 	if !pitr.HasLibraries(m) {
-		return Libraries{Undated: true, Unknown: "only the manifest of a whole backup has libraries"}
+		return Libraries{Undated: true, Unknown: "only the manifest of a whole backup has libraries and indexes"}
 	}
-	return Libraries{Partitions: []library.Set{library.SetOf(m.Libraries)}, Undated: true}
+	codes := slices.Concat(m.Libraries, m.Indexes)
+	return Libraries{Partitions: []library.Set{library.SetOf(codes)}, Undated: true}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/library"
 )
 
-// Library is a library of functions that differs.
+// Library is a library of functions, or the definition of an index, that differs.
 type Library struct {
 	Name string
 	A, B LibraryState
@@ -131,7 +131,8 @@ func (s *LibraryState) describe() string {
 
 // JSON returns the difference for --json.
 func (l *Library) JSON() map[string]any {
-	return map[string]any{"library": l.Name, "a": l.A.json(), "b": l.B.json()}
+	word, name := library.Kind(l.Name)
+	return map[string]any{word: name, "a": l.A.json(), "b": l.B.json()}
 }
 
 func (s *LibraryState) json() map[string]any {
@@ -149,4 +150,16 @@ func (s *LibraryState) json() map[string]any {
 		out["other_partitions"] = s.Lacking
 	}
 	return out
+}
+
+// LibraryCommands names the commands with which an operator writes some libraries and indexes again.
+func LibraryCommands(names []string) string {
+	const functions, indexes = "FUNCTION LOAD REPLACE or FUNCTION DELETE", "FT.DROPINDEX and FT.CREATE"
+	switch {
+	case !slices.ContainsFunc(names, library.IsIndex):
+		return functions
+	case slices.ContainsFunc(names, func(name string) bool { return !library.IsIndex(name) }):
+		return functions + ", and " + indexes + ","
+	}
+	return indexes
 }

@@ -1,29 +1,37 @@
 package plan
 
-import "fmt"
+import (
+	"fmt"
 
-// libraryWord begins a line such as
+	"github.com/zankv/zankv/cluster/library"
+)
+
+// AddLibrary adds a line such as
 //
 //	library "orders"
+//	index "ages"
 //
-// It names a library of functions that differs. Nothing carries it out, and apply says so.
-const libraryWord = "library"
-
-// AddLibrary adds the line of a library. note is for people.
+// It names a library of functions or an index that differs. Nothing carries it out, and apply says so.
+// note is for people.
 func (w *Writer) AddLibrary(name, note string) error {
 	w.entries++
-	_, err := fmt.Fprintf(w.out, "%s %q  # %s\n", libraryWord, name, note)
+	word, name := library.Kind(name)
+	_, err := fmt.Fprintf(w.out, "%s %q  # %s\n", word, name, note)
 	return err
 }
 
 // Libraries returns the libraries in the lines that Next has passed.
 func (p *Reader) Libraries() []string { return p.libraries }
 
-// noteLibrary reports whether a line is about a library, and records its name.
+// noteLibrary reports whether a line is about a library or an index, and records its name.
 func (p *Reader) noteLibrary(words []string) bool {
-	if len(words) != 2 || words[0] != libraryWord {
+	switch {
+	case len(words) == 2 && words[0] == "library":
+		p.libraries = append(p.libraries, words[1])
+	case len(words) == 2 && words[0] == "index":
+		p.libraries = append(p.libraries, library.ForIndex(words[1]))
+	default:
 		return false
 	}
-	p.libraries = append(p.libraries, words[1])
 	return true
 }

@@ -3,6 +3,7 @@ package switchover
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -10,10 +11,11 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
-// checkAll is check, and also refuses libraries of functions whose difference the switch can't remove.
+// checkAll is check, and also refuses libraries and indexes whose difference the switch can't remove.
 // So clients aren't shut out in vain.
 func checkAll(ctx context.Context, r *Run) (string, error) {
 	found, err := check(ctx, r)
@@ -29,9 +31,16 @@ func checkAll(ctx context.Context, r *Run) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		if len(differing) == 0 {
+			continue
+		}
+		target, err := to.Libraries().ReadAll(ctx)
+		if err != nil {
+			return "", client.Wrong("cluster "+to.Cluster(), err)
+		}
 		var names []string
 		for _, l := range differing {
-			if l.A.Undated || l.B.Undated || !l.Unreplicated() {
+			if l.A.Undated || l.B.Undated || !l.Unreplicated() || library.IsIndex(l.Name) && !target.TakesIndexes {
 				names = append(names, l.Name)
 			}
 		}
@@ -44,9 +53,12 @@ func checkAll(ctx context.Context, r *Run) (string, error) {
 
 func (r *Run) refuseLibraries(namespace string, names []string) error {
 	from, to := r.state.From.Cluster, r.state.To.Cluster
-	problem := failure.New(failure.Refused,
-		"run FUNCTION LOAD REPLACE or FUNCTION DELETE in "+from+" again; while a node runs an earlier release, "+
-			"run them in both clusters. --force switches over all the same",
+	remedy := "run " + diff.LibraryCommands(names) + " in " + from + " again; while a node runs an earlier release, " +
+		"run them in both clusters. "
+	if slices.ContainsFunc(names, library.IsIndex) {
+		remedy += "Indexes need placedriver ctl upgrade formats in " + to + ". "
+	}
+	problem := failure.New(failure.Refused, remedy+"--force switches over all the same",
 		"namespace %s differs between %s and %s: %s", namespace, from, to, libraries.Named(names))
 	if r.Verify == VerifyNone {
 		r.warn("%s", problem.Message)
@@ -55,7 +67,7 @@ func (r *Run) refuseLibraries(namespace string, names []string) error {
 	return r.refuseUnlessForced(problem)
 }
 
-// verifyAll is verify for keys and for libraries of functions.
+// verifyAll is verify for keys, libraries of functions and definitions of indexes.
 func verifyAll(ctx context.Context, r *Run) (string, error) {
 	same := true
 	for _, ns := range r.state.Namespaces {
@@ -88,7 +100,7 @@ func (r *Run) carryLibraries(ctx context.Context, namespace string) (names []str
 	carrier := libraries.Carrier{From: from.Libraries(), To: to.Libraries()}
 	for {
 		again, err := carrier.Round(ctx)
-		if err != nil && !errors.Is(err, libraries.ErrOlder) {
+		if err != nil && !errors.Is(err, libraries.ErrOlder) && !errors.Is(err, libraries.ErrNoIndexes) {
 			return nil, client.Wrong("replicating libraries to "+to.Cluster(), err)
 		}
 		if !again {

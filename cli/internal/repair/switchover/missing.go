@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
-// Library is a library of functions that the surviving cluster has.
+// Library is a library of functions, or an index, that the surviving cluster has.
 type Library struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -55,7 +55,7 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 	}
 	if r.answering == nil {
 		report.Unchecked = append(report.Unchecked, "namespaces and databases that only "+report.From+" has",
-			"changes of function libraries that never arrived")
+			"changes of function libraries that never arrived, and of indexes")
 	}
 	return nil
 }
@@ -87,7 +87,10 @@ func (r *Run) reportLibraries(ctx context.Context, report *Report, namespace str
 	}
 	latest := library.Join(all.Partitions...)
 	for _, name := range latest.Names() {
-		if v := latest[name]; v.Exists() && v.Dated() {
+		v := latest[name]
+		if index, ok := library.IndexOf(name); ok && v.Exists() {
+			report.Indexes = append(report.Indexes, Library{namespace, index, term.Time(v.Time)})
+		} else if v.Exists() && v.Dated() {
 			report.Libraries = append(report.Libraries, Library{namespace, name, term.Time(v.Time)})
 		} else if v.Exists() {
 			report.Libraries = append(report.Libraries, Library{Namespace: namespace, Name: name})
@@ -124,6 +127,14 @@ func (report *Report) verdict(b *bytes.Buffer) {
 		fmt.Fprintf(b, "\n%s has these function libraries. The positions above don't cover them:\n\n", report.To)
 		t := term.NewTable("NAMESPACE", "LIBRARY", "LOADED AT")
 		for _, l := range report.Libraries {
+			t.Row(l.Namespace, l.Name, l.Time)
+		}
+		_, _ = t.WriteTo(b) // writing to memory can't fail
+	}
+	if len(report.Indexes) > 0 {
+		fmt.Fprintf(b, "\n%s has these indexes. The positions above don't cover their definitions:\n\n", report.To)
+		t := term.NewTable("NAMESPACE", "INDEX", "CREATED AT")
+		for _, l := range report.Indexes {
 			t.Row(l.Namespace, l.Name, l.Time)
 		}
 		_, _ = t.WriteTo(b) // writing to memory can't fail

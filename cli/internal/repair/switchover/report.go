@@ -36,6 +36,8 @@ type Report struct {
 	Unknown map[string][]int `json:"unknown_databases,omitempty"`
 	// Libraries are To's libraries of functions. No position covers them.
 	Libraries []Library `json:"libraries,omitempty"`
+	// Indexes are To's secondary indexes. No position covers their definitions.
+	Indexes []Library `json:"indexes,omitempty"`
 	// Missing describes the data that To is known to lack, and Unchecked what it may lack unnoticed.
 	Missing   []string `json:"missing,omitempty"`
 	Unchecked []string `json:"unchecked"`
