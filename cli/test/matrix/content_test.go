@@ -15,11 +15,12 @@ import (
 	"github.com/zankv/zankv/cluster/database"
 )
 
-// item is a key of a database, or a library.
+// item is a key of a database, a library, or an index.
 type item struct {
 	db      int
 	key     string
 	library bool
+	index   bool
 }
 
 // content has all that users can see of each item, as a text.
@@ -81,6 +82,7 @@ func read(ctx context.Context, address string) (content, error) {
 		}
 		if db == 0 {
 			r.libraries(all)
+			r.indexes(all)
 		}
 		if err := errors.Join(r.err, r.c.Close()); err != nil {
 			return nil, fmt.Errorf("database %d: %w", db, err)
@@ -183,5 +185,19 @@ func (r *reader) libraries(all content) {
 				r.err = fmt.Errorf("FCALL %s with the key %s gives %v", l.Name, key, result)
 			}
 		}
+	}
+}
+
+// indexes adds each index with its definition, and with the answer to a query of all partitions.
+func (r *reader) indexes(all content) {
+	list := r.c.FT_List(r.ctx)
+	if redis.HasErrorPrefix(list.Err(), "unknown command") { // Redis 7.0
+		return
+	}
+	for _, name := range got(r, list) {
+		info, _ := got(r, r.c.Do(r.ctx, "FT.INFO", name)).([]any)
+		definition := info[:max(slices.Index(info, any("num_docs")), 0)]
+		found := got(r, r.c.Do(r.ctx, "FT.SEARCH", name, "@n:[1 5]", "NOCONTENT", "SORTBY", "n"))
+		all[item{key: name, index: true}] = fmt.Sprint(definition, found)
 	}
 }

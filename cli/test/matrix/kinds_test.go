@@ -74,6 +74,7 @@ const (
 	documents      = "JSON"
 	expiringFields = "fields that expire"
 	libraries      = "function libraries"
+	indexes        = "indexes"
 )
 
 // flushed is the database that FLUSHDB empties.
@@ -103,6 +104,11 @@ var kinds = []kind{
 	{libraries, 0,
 		lines(0, "FUNCTION LOAD @library|FUNCTION LOAD @gone"),
 		lines(0, "FUNCTION LOAD REPLACE @replaced|FUNCTION DELETE gone|FUNCTION LOAD @new")},
+	{indexes, 0,
+		lines(0, "HSET i:1 n 1 m 5|HSET i:2 n 7|FT.CREATE changed PREFIX 1 i: SCHEMA n NUMERIC|"+
+			"FT.CREATE dropped PREFIX 1 i: SCHEMA n NUMERIC|FT.CREATE same PREFIX 1 i: SCHEMA n NUMERIC SORTABLE"),
+		lines(0, "HSET i:3 n 2 m 3|HSET i:2 n 4|FT.DROPINDEX dropped|FT.DROPINDEX changed|"+
+			"FT.CREATE changed PREFIX 1 i: SCHEMA m AS n NUMERIC|FT.CREATE new PREFIX 1 i: SCHEMA n INT64 m TAG")},
 	{"removal by DEL", 0, lines(0, "SET r:1 a|HSET r:2 a 1"), lines(0, "DEL r:1|UNLINK r:2")},
 	{"removal by expiry", 0, lines(0, "SET p:1 a|RPUSH p:2 a"), lines(0, "PEXPIRE p:1 1|PEXPIRE p:2 1")},
 	// The first phase has a range in the log. The second names its keys, as in a namespace that replicates.
@@ -119,6 +125,9 @@ func (k *kind) owns(i item) bool {
 	if i.library {
 		return k.name == libraries
 	}
+	if i.index {
+		return k.name == indexes
+	}
 	for _, commands := range [][]command{k.before, k.after} {
 		for _, c := range commands {
 			if key, ok := c.key(); ok && c.db == i.db && key == i.key {
@@ -131,7 +140,7 @@ func (k *kind) owns(i item) bool {
 
 func (c command) key() (key string, ok bool) {
 	switch c.args[0] {
-	case "FUNCTION", "FLUSHDB", "REMOVED", "XREADGROUP":
+	case "FUNCTION", "FT.CREATE", "FT.DROPINDEX", "FLUSHDB", "REMOVED", "XREADGROUP":
 		return "", false
 	case "XGROUP":
 		return c.args[2].(string), true

@@ -25,6 +25,8 @@ type path struct {
 	shares bool
 	// keysOnly says that the path is the change stream, whose lines are about keys. It warns of libraries.
 	keysOnly bool
+	// noIndexes says that the path is Redis's replication, which leaves the definitions of indexes out.
+	noIndexes bool
 	// schemes are those of the sink that the path stands for.
 	schemes []string
 	// refuses has, for each kind that isn't carried, a part of the message that says so.
@@ -67,6 +69,7 @@ func (w *world) run(t *testing.T, paths []path, kinds []kind) {
 			defer ready() // the path may fail, or -run may leave it out
 			t.Run(p.name, func(t *testing.T) {
 				tr := &trip{T: t, world: w, kinds: p.carried(kinds), ready: ready, keysOnly: p.keysOnly}
+				tr.noIndexes = p.noIndexes
 				if shares {
 					tr.story = shared
 				} else {
@@ -138,6 +141,9 @@ func TestManualShowsRefusals(t *testing.T) {
 		}
 		if p.keysOnly {
 			refused = append(refused, "nothing, but it has only keys")
+		}
+		if p.noIndexes {
+			refused = append(refused, "it leaves indexes out")
 		}
 		row := fmt.Sprintf("\n| %s | %s |", p.name, cmp.Or(strings.Join(refused, "; "), "nothing"))
 		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {

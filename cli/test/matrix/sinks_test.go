@@ -67,7 +67,7 @@ func byTailSnapshot(tr *trip) end {
 func (tr *trip) feed(id, uri string) {
 	done := tr.try(tr.CDC, "changefeed", "create", "--nodes", tr.source().grpc, "-c", id, "--all-databases", "--sink-uri", uri)
 	must(tr.T, done.Err())
-	if strings.Contains(done.Stderr, withoutLibraries+"gone, kept;") != tr.keysOnly {
+	if strings.Contains(done.Stderr, withoutLibraries+"gone, kept and indexes changed, dropped, same;") != tr.keysOnly {
 		tr.Errorf("warnings: %q", done.Stderr)
 	}
 	tr.change()

@@ -152,11 +152,11 @@ func (s *story) tell(ctx context.Context, phase func(kind) []command) (content, 
 type trip struct {
 	*testing.T
 	*world
-	kinds    []kind
-	story    *story // nil until source, unless it is shared
-	ready    func() // tells a shared story that the second phase may begin
-	keysOnly bool
-	refusal  string // what a program has to say, if the path refuses the kinds
+	kinds               []kind
+	story               *story // nil until source, unless it is shared
+	ready               func() // tells a shared story that the second phase may begin
+	keysOnly, noIndexes bool
+	refusal             string // what a program has to say, if the path refuses the kinds
 }
 
 // source returns the cluster that has the first phase.
@@ -194,7 +194,9 @@ func (tr *trip) at(address string) end {
 func (tr *trip) reaches(far end, want content) {
 	tr.Helper()
 	want = maps.Clone(want)
-	maps.DeleteFunc(want, func(i item, _ string) bool { return i.library && tr.keysOnly })
+	maps.DeleteFunc(want, func(i item, _ string) bool {
+		return (i.library || i.index) && tr.keysOnly || i.index && tr.noIndexes
+	})
 	tr.await("the far end", func() error {
 		got, err := far()
 		if err == nil && !maps.Equal(got, want) {
