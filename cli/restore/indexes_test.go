@@ -4,10 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/library"
 )
 
@@ -55,11 +54,7 @@ func TestIndexesAreRestored(t *testing.T) {
 		}
 	}
 
-	second := redis.NewClient(&redis.Options{Addr: target.Client.Options().Addr, DB: 1})
-	defer second.Close()
-	if err := second.Set(t.Context(), "k", "v", 0).Err(); err != nil {
-		t.Fatal(err)
-	}
+	restoretest.Do(t, restoretest.Select(t, target.Client, 1), "SET", "k", "v")
 	code, _, stderr := command(t, "-lookup", target.GRPC, "-data", data, "-ns", "default_db1")
 	if code != 1 || !strings.Contains(stderr, "the restore lacks the indexes equal, new, other") {
 		t.Errorf("into database 1: exit %d: %s", code, stderr)

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -39,9 +39,7 @@ func TestIndexesStayApartFromFunctions(t *testing.T) {
 		t.Errorf("an earlier release gets %v and %v", p.Versions, p.Changes)
 	}
 
-	second := redis.NewClient(&redis.Options{Addr: b.Client.Options().Addr, DB: 1})
-	defer second.Close()
-	must(second.Set(ctx, "k", "v", 0).Err())
+	restoretest.Do(t, restoretest.Select(t, b.Client, 1), "SET", "k", "v")
 	to := &libraries.Namespace{Name: "default_db1", Partitions: 1}
 	to.AtLeader = func(ctx context.Context, number uint32, do func(context.Context, *grpc.ClientConn) error) error {
 		return b.Peer.AtLeader(ctx, to.Name, number, func(conn *grpc.ClientConn) error { return do(ctx, conn) })
