@@ -115,7 +115,8 @@ func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
 		if len(r.Libraries()) == 0 {
 			return nil
 		}
-		return failure.New(failure.Refused, repeatLibraries(r.Libraries())+", and the syncer carries it to the other one",
+		return failure.New(failure.Refused,
+			repeatLibraries(r.Libraries())+", and the syncer carries it to the other one",
 			"apply writes only keys, and leaves out %s", libraries.Named(r.Libraries()))
 	}
 }

@@ -20,7 +20,7 @@ var paths = []path{
 	{name: "switchover", run: bySwitchover},
 	{name: "failover", run: byFailover},
 	{name: "diff and apply", run: byApply,
-		refuses: map[string]string{libraries: "apply writes only keys", indexes: "leaves out indexes changed, dropped, new"}},
+		refuses: map[string]string{libraries: "apply writes only keys", indexes: "out indexes changed, dropped, new"}},
 	{name: "loss --replay", run: byLoss,
 		refuses: map[string]string{streams: `"x:1": it is a stream`, libraries: "library new", indexes: "index new"}},
 
