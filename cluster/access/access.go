@@ -15,50 +15,56 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Everywhere stands for all addresses.
 var Everywhere = []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 
+// Options are what the rules of one process depend on.
+type Options struct {
+	// Cluster is the id of the process's cluster.
+	Cluster string
+	// Hosts returns the addresses or names of the cluster's processes.
+	Hosts func() []string
+	// Allow are the networks in the configuration's "allow".
+	Allow []netip.Prefix
+	// Unguarded lets every address do what releases without "allow" let it do.
+	Unguarded bool
+	// Token is the operator's token, or "".
+	Token string
+	// Mode returns the mode of TLS between nodes. It is called for each request. Nil means secure.Accept.
+	Mode func() secure.Mode
+	// Log takes refusals.
+	Log func(msg string, args ...any)
+}
+
 // Rules say who may use a process's ports. All methods may be called from any goroutine.
 type Rules struct {
-	hosts func() []string
-	allow []netip.Prefix
-	log   func(msg string, args ...any)
+	opts  Options
 	said  atomic.Int64 // when a refusal was last logged, in ns since 1970
 	names names
 }
 
-// New returns the rules of one process. hosts returns the addresses or names of the cluster's
-// processes; it is called for each new connection of somebody who isn't allowed. log takes refusals.
-func New(hosts func() []string, allow []netip.Prefix, log func(msg string, args ...any)) *Rules {
-	return &Rules{hosts: hosts, allow: allow, log: log, names: names{wake: make(chan struct{}, 1)}}
+// New returns the rules of one process.
+func New(opts Options) *Rules {
+	return &Rules{opts: opts, names: names{wake: make(chan struct{}, 1)}}
 }
 
 // ipOf returns a connection's address without its port, or the zero Addr if it isn't TCP.
 func ipOf(a net.Addr) netip.Addr {
-	if tcp, ok := a.(*net.TCPAddr); ok {
+	if tcp, ok := secure.Plain(a).(*net.TCPAddr); ok {
 		return tcp.AddrPort().Addr().Unmap().WithZone("")
 	}
 	return netip.Addr{}
 }
 
-// Member reports whether a connection comes from this machine or from a process of the cluster. to is
-// this process's end of the connection.
-func (r *Rules) Member(from, to net.Addr) bool {
-	ip := ipOf(from)
-	if ip.IsLoopback() || ip.IsValid() && ip == ipOf(to) {
-		return true
-	}
-	return slices.ContainsFunc(r.hosts(), func(host string) bool { return r.names.isOf(host, ip) })
-}
+// Member reports whether a connection comes from a process of the cluster. to is this process's end.
+func (r *Rules) Member(from, to net.Addr) bool { return r.OfConn(from, to).Has(Member) }
 
 // admits reports whether a connection may use the namespaces that have no password.
-func (r *Rules) admits(from, to net.Addr) bool {
-	ip := ipOf(from)
-	return slices.ContainsFunc(r.allow, func(p netip.Prefix) bool { return p.Contains(ip) }) || r.Member(from, to)
-}
+func (r *Rules) admits(from, to net.Addr) bool { return r.OfConn(from, to).Has(OpenNamespaces) }
 
 // Refusal returns why the other end of a connection needs a password, or "" if it doesn't.
 func (r *Rules) Refusal(from, to net.Addr) string {
@@ -69,7 +75,7 @@ func (r *Rules) Refusal(from, to net.Addr) string {
 	why := fmt.Sprintf(`without a password this node lets in only its own machine and its cluster; to let this address in, add "allow": ["%s"] to the node's configuration and restart it`, ip)
 	const pause = int64(time.Minute)
 	if now, last := time.Now().UnixNano(), r.said.Load(); now-last > pause && r.said.CompareAndSwap(last, now) {
-		r.log("a connection was refused; further ones within a minute aren't logged", "from", ip.String(), "port", to.String(), "why", why)
+		r.opts.Log("a connection was refused; further ones within a minute aren't logged", "from", ip.String(), "port", to.String(), "why", why)
 	}
 	return why
 }
@@ -141,7 +147,7 @@ func (r *Rules) lookUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	known := map[string][]netip.Addr{}
-	for _, host := range r.hosts() {
+	for _, host := range r.opts.Hosts() {
 		if _, err := netip.ParseAddr(host); err == nil || host == "" || known[host] != nil {
 			continue
 		}

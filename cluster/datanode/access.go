@@ -35,7 +35,9 @@ func (n *Node) openAccess() error {
 				`add the networks of your clients to the configuration, as in "allow": ["10.1.0.0/16"], or "allow": "all" if it is to stay so`)
 		}
 	}
-	n.access.Rules = access.New(n.hosts, allow, n.opts.Logger.Warn)
+	n.access.Rules = access.New(access.Options{
+		Cluster: n.opts.ClusterID, Hosts: n.hosts, Allow: allow, Unguarded: n.access.open, Log: n.opts.Logger.Warn,
+	})
 	return nil
 }
 

@@ -74,7 +74,9 @@ func New(opts Options) *Driver {
 		opts.Limits = placement.DefaultLimits()
 	}
 	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, opts.Dial)}}
-	d.rules = access.New(d.hosts, opts.Allow, opts.Logger.Warn)
+	d.rules = access.New(access.Options{
+		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
+	})
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
 }
