@@ -45,7 +45,8 @@ var rows = [][]string{
 	{"cluster/partition/topkeys", "cluster/peer/writestats", "cluster/tablestats"},
 	{"cluster/index"},
 	{"cluster/command/jsondoc", "cluster/library"},
-	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database",
+		"cluster/password", "cluster/audit"},
 	{"cluster/loglevel"},
 }
 

@@ -1,0 +1,53 @@
+package audit
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	hidden     = "(hidden)"
+	maxText    = 1024 // bytes of each text in an entry
+	maxDetails = 32
+)
+
+var (
+	secretName = regexp.MustCompile(`(?i)password|secret|token`)
+	// A URI's credentials, path and options may all be secret: a webhook's path often is its key.
+	uri = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://)(?:[^\s"]*@)?([^\s"/?#]*)([^\s"]*)`)
+)
+
+// redacted returns a copy of the entry that is bounded in size and has no secrets.
+func (e Entry) redacted() Entry {
+	details := map[string]string{}
+	names := slices.Sorted(maps.Keys(e.Details))
+	for _, name := range names[:min(len(names), maxDetails)] {
+		value := e.Details[name]
+		if value != "" && secretName.MatchString(name) {
+			value = hidden
+		}
+		details[clean(name)] = clean(value)
+	}
+	return Entry{Who: clean(e.Who), From: clean(e.From), What: clean(e.What), Details: details, Error: clean(e.Error)}
+}
+
+// clean cuts a text to maxText bytes, and its URIs to scheme and host. file:// keeps its path.
+func clean(text string) string {
+	text = uri.ReplaceAllStringFunc(text, func(whole string) string {
+		parts := uri.FindStringSubmatch(whole)
+		if parts[1] == "file://" {
+			path, _, _ := strings.Cut(whole, "?")
+			return path
+		}
+		if strings.Contains(whole, "?") && strings.LastIndex(whole, "@") > strings.Index(whole, "?") {
+			return parts[1] + hidden // the @ may belong to an option, and then the "host" does too
+		}
+		return parts[1] + parts[2]
+	})
+	if len(text) > maxText {
+		return strings.ToValidUTF8(text[:maxText], "") + "…"
+	}
+	return text
+}
