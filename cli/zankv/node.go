@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/loglevel"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/partition"
 	_ "github.com/zankv/zankv/replay"          // the sink zankv://
@@ -122,7 +123,7 @@ func runNode(c *cli.Context) (err error) {
 	node, err := datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared, conf),
-		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes), ProbeDisk: true,
+		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes), ProbeDisk: true, Memory: memory.Split(conf.MemoryBytes),
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: time.Duration(conf.WALRetainSeconds) * time.Second, Bytes: conf.WALRetainBytes,

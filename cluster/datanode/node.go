@@ -24,6 +24,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -62,6 +63,8 @@ type Options struct {
 
 	Tick          time.Duration
 	ElectionTicks int
+	// Memory bounds the parts of the node's memory.
+	Memory memory.Parts
 	// RowCacheBytes bounds the cache of recently used rows of the partitions that the node serves
 	// (default 256 MiB). LogCacheBytes bounds the cache of recent log entries (default 64 MiB).
 	RowCacheBytes int
@@ -279,7 +282,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.opts.Listeners.HTTP, n.opts.Listeners.GRPC = may.bounded(opts.Listeners.HTTP), may.bounded(opts.Listeners.GRPC)
 	n.copies = psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option())
 	n.front, err = resp.New(resp.Options{
-		MaxClients: may.redis, MostClients: may.redis,
+		MaxClients: may.redis, MostClients: may.redis, MemoryBudget: opts.Memory.Clients,
 		Backend: backend{n}, Feed: streams{n}, Guard: n.access, NodeID: uint64(n.id), Version: opts.Version,
 		Source: n.copies,
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),

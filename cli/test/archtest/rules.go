@@ -47,7 +47,7 @@ var rows = [][]string{
 	{"cluster/command/jsondoc", "cluster/library"},
 	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database",
 		"cluster/password", "cluster/audit"},
-	{"cluster/loglevel"},
+	{"cluster/loglevel", "cluster/memory"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the

@@ -77,6 +77,8 @@ type Config struct {
 	// 268435456 bytes, by default. wal_max_disk_bytes overrides both.
 	WALConsumerSeconds int64 `json:"wal_consumer_seconds"`
 	WALConsumerBytes   int64 `json:"wal_consumer_bytes"`
+	// MemoryBytes bounds the node's memory. 0 means the container's limit, or else the machine's memory.
+	MemoryBytes int64 `json:"memory_bytes,omitempty"`
 	// RowCacheBytes bounds the cache of recently used keys. 0 means 256 MiB; it takes at least 32 MiB.
 	RowCacheBytes int64 `json:"row_cache_bytes,omitempty"`
 	// RunChangefeeds says whether this node runs partitions of changefeeds (default true). If it

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -67,6 +68,9 @@ func (c *Config) Validate() error {
 	between("wal_retain_bytes", c.WALRetainBytes, 0, most)
 	between("wal_consumer_seconds", c.WALConsumerSeconds, 60, 10*365*24*3600)
 	between("wal_consumer_bytes", c.WALConsumerBytes, 1<<20, most)
+	if c.MemoryBytes != 0 {
+		between("memory_bytes", c.MemoryBytes, memory.Least, most)
+	}
 	between("row_cache_bytes", c.RowCacheBytes, 0, 256<<30)
 	between("rocksdb_opts.block_cache", c.RocksDB.BlockCache, 0, most)
 	between("rocksdb_opts.write_buffer_size", c.RocksDB.WriteBufferSize, 0, most)
