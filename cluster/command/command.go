@@ -374,6 +374,7 @@ type Spec struct {
 	// stream_variants.go).
 	Variants []*Spec
 	onFeed   *Spec // the variant for consumer groups of change events
+	number   int
 }
 
 // Outcome is the result of a request.

@@ -60,8 +60,8 @@ func replyAll(r *Reply) {
 	}
 }
 
-// byFullName finds a command, or a subcommand by its full name ("client|getname").
-func byFullName(name []byte) *Spec {
+// LookupFull finds a command, or a subcommand by its full name ("client|getname").
+func LookupFull(name []byte) *Spec {
 	for i, b := range name {
 		if b == '|' {
 			if s := Lookup(name[:i]); s != nil {
@@ -76,7 +76,7 @@ func byFullName(name []byte) *Spec {
 func replyInfo(r *Reply, wanted [][]byte) {
 	r.Array(len(wanted))
 	for _, name := range wanted {
-		if s := byFullName(name); s != nil {
+		if s := LookupFull(name); s != nil {
 			s.reply(r)
 		} else {
 			r.Null()
@@ -125,9 +125,9 @@ func (s *Spec) replyFlags(r *Reply) {
 	}
 }
 
-// inCategory reports whether the command is in an ACL category. Its Categories, Group and Flags
+// InCategory reports whether the command is in an ACL category. Its Categories, Group and Flags
 // decide that.
-func (s *Spec) inCategory(name string) bool {
+func (s *Spec) InCategory(name string) bool {
 	if slices.Contains(s.Categories, name) {
 		return true
 	}
@@ -154,13 +154,13 @@ func (s *Spec) inCategory(name string) bool {
 func (s *Spec) replyCategories(r *Reply) {
 	n := 0
 	for _, c := range categoryNames {
-		if s.inCategory(c) {
+		if s.InCategory(c) {
 			n++
 		}
 	}
 	r.Set(n)
 	for _, c := range categoryNames {
-		if s.inCategory(c) {
+		if s.InCategory(c) {
 			r.Status("@" + c)
 		}
 	}

@@ -28,7 +28,7 @@ func replyList(r *Reply, args [][]byte) {
 		keep = func(*Spec) bool { return false }
 	case equalFold(args[1], "aclcat"):
 		category := strings.ToLower(string(args[2]))
-		keep = func(s *Spec) bool { return s.inCategory(category) }
+		keep = func(s *Spec) bool { return s.InCategory(category) }
 	case equalFold(args[1], "pattern"):
 		pattern := bytes.ToLower(args[2])
 		keep = func(s *Spec) bool { return glob.Match(pattern, []byte(s.Name)) }
@@ -62,7 +62,7 @@ func replyDocs(r *Reply, wanted [][]byte) {
 	if len(wanted) > 0 {
 		specs = nil
 		for _, name := range wanted {
-			if s := byFullName(name); s != nil {
+			if s := LookupFull(name); s != nil {
 				specs = append(specs, s)
 			}
 		}

@@ -473,6 +473,7 @@ func (n *Node) register(ctx context.Context) error {
 	}
 	node.Hostname, _ = os.Hostname() // informational only
 	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexFormat, true, true
+	node.Security = meta.SecurityLevel
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)
 		if again, err := n.present(ctx, node); err != nil || !again {

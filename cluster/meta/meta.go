@@ -74,7 +74,12 @@ type Node struct {
 	// SharesLibraries says that the node finds the libraries of functions in database 0, whichever
 	// database a client has selected.
 	SharesLibraries bool `json:"SharesLibraries,omitempty"`
+	// Security is SecurityLevel if the node knows users, hashed passwords and TLS; 0 for earlier releases.
+	Security int `json:"Security,omitempty"`
 }
+
+// SecurityLevel is Node.Security of this release.
+const SecurityLevel = 1
 
 // Validate returns an error if the node can't be registered.
 func (n *Node) Validate() error {

@@ -3,6 +3,7 @@ package resp
 import (
 	"iter"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/keyevent"
 )
@@ -79,6 +80,9 @@ type Namespace struct {
 	Deleted bool
 	// Password is the password for AUTH. If it is empty, none is needed and any is accepted.
 	Password string
+	// Users are the ACL users by name. acl.Default is among them only if its rights were changed. A database has
+	// the users of its home namespace.
+	Users map[string]*acl.User
 
 	standIn *standIn // nil unless this is a database that doesn't exist (see unused.go)
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -19,6 +20,7 @@ type session struct {
 	ns       *Namespace // the namespace mu.bound as of this round; nil if it doesn't exist
 	home     *Namespace // the namespace mu.home, likewise
 	standIn  *Namespace // for ns, if it is a database that didn't exist in this round
+	rights   *acl.User  // the client's user in home as of this round; nil if it may do everything
 	strict   bool       // the client has yet to give a password
 	refusal  string     // why the client needs a password even where a namespace has none; "" if it doesn't
 	readonly bool       // READONLY
@@ -31,6 +33,7 @@ type session struct {
 		database                  int    // SELECT
 		bound                     string // namespace with that database, which has the connection's keys
 		authed                    bool   // the client gave the password of home
+		login                     string // the ACL user of home that the client logged in as; "" for acl.Default
 		resp3                     bool
 		noEvict, noTouch          bool
 		name, libName, libVersion string
@@ -88,6 +91,7 @@ func (s *session) lookUp() {
 	if s.mu.database != 0 {
 		s.ns = s.srv.database(s.mu.bound, s.mu.database)
 	}
+	s.rights = s.home.rightsOf(s.mu.login)
 	secret := s.home != nil && s.home.Password != ""
 	s.strict = secret && !s.mu.authed || !secret && s.refusal != "" && s.password == nil
 }

@@ -31,6 +31,7 @@ var rows = [][]string{
 	{"cluster/partition/intake"},
 	{"cluster/multiraft"},
 	{"cluster/command/script"},
+	{"cluster/acl"},
 	{"cluster/command"},
 	{"cluster/store"},
 	{"cluster/engine", "cluster/store/rowcache"},
@@ -96,7 +97,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/index", "cluster/library", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/index", "cluster/library", "cluster/acl", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}
