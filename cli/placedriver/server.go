@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -36,6 +37,7 @@ func serverFlags() []cli.Flag {
 		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true, Usage: "move healthy replicas for balance, in a cluster that starts for the first time"},
 		&cli.StringFlag{Name: "balance-interval", Usage: "first and last `HOUR,HOUR` of the day for that (default 2,4)"},
 		&cli.StringFlag{Name: "learner-role", Usage: "place only the learners of this `ROLE`: role_log_syncer for nodes that send changes to another cluster"},
+		&cli.StringFlag{Name: "audit-log-file", Usage: "`FILE` for the audit log (default: standard error)"},
 		&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
 		&cli.StringFlag{Name: "etcd-password-file", Usage: "`FILE` with the user's password on its first line (default: the environment variable " + meta.PasswordEnv + ")"},
@@ -56,8 +58,8 @@ func settings(c *cli.Context) (*config.Config, error) {
 	}
 	for name, to := range map[string]*string{
 		"cluster-id": &conf.ClusterID, "http-address": &conf.HTTPAddress, "broadcast-address": &conf.BroadcastAddress, "broadcast-interface": &conf.BroadcastInterface,
-		"learner-role": &conf.LearnerRole,
-		"etcd-user":    &conf.User, "etcd-password-file": &conf.PasswordFile, "etcd-ca-file": &conf.CAFile, "etcd-cert-file": &conf.CertFile, "etcd-key-file": &conf.KeyFile,
+		"learner-role": &conf.LearnerRole, "audit-log-file": &conf.AuditLogFile,
+		"etcd-user": &conf.User, "etcd-password-file": &conf.PasswordFile, "etcd-ca-file": &conf.CAFile, "etcd-cert-file": &conf.CertFile, "etcd-key-file": &conf.KeyFile,
 	} {
 		if c.IsSet(name) {
 			*to = c.String(name)
@@ -111,6 +113,12 @@ func serve(c *cli.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	program.WarnOfIgnored(c, log, conf.Ignored)
+	changes := audit.NewStream(c.App.ErrWriter)
+	if conf.AuditLogFile != "" {
+		if changes, err = audit.Open(conf.AuditLogFile, log.Error); err != nil {
+			return err
+		}
+	}
 	listener, err := net.Listen("tcp", conf.HTTPAddress)
 	if err != nil {
 		return err
@@ -118,6 +126,7 @@ func serve(c *cli.Context) (err error) {
 	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", version)
 	return placedriver.New(placedriver.Options{
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
+		Audit:       changes,
 		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
 	}).Run(c.Context)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/password"
 )
 
 // Everywhere stands for all addresses.
@@ -42,6 +43,9 @@ type Options struct {
 
 // Rules say who may use a process's ports. All methods may be called from any goroutine.
 type Rules struct {
+	// Throttle stands before every check of a password or token, on all ports of the process.
+	Throttle *password.Throttle
+
 	opts  Options
 	said  atomic.Int64 // when a refusal was last logged, in ns since 1970
 	names names
@@ -49,7 +53,7 @@ type Rules struct {
 
 // New returns the rules of one process.
 func New(opts Options) *Rules {
-	return &Rules{opts: opts, names: names{wake: make(chan struct{}, 1)}}
+	return &Rules{Throttle: password.NewThrottle(opts.Log), opts: opts, names: names{wake: make(chan struct{}, 1)}}
 }
 
 // ipOf returns a connection's address without its port, or the zero Addr if it isn't TCP.

@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -44,6 +45,7 @@ type Entry struct {
 
 // Log is an audit log. Its methods may be called from any goroutine.
 type Log struct {
+	stream   io.Writer // nil for a file
 	path     string
 	maxBytes int64
 	log      func(msg string, args ...any)
@@ -64,6 +66,9 @@ func Open(path string, log func(msg string, args ...any)) (*Log, error) {
 	return l, nil
 }
 
+// NewStream returns a log that writes its lines to w, for a process without a directory of its own.
+func NewStream(w io.Writer) *Log { return &Log{stream: w} }
+
 // Record adds a line with the present time. If that fails, the line goes to the process's log: a full
 // disk must not stop the change that relieves it. A nil Log records nothing.
 func (l *Log) Record(e Entry) {
@@ -79,6 +84,10 @@ func (l *Log) Record(e Entry) {
 		Time string `json:"time"`
 		Entry
 	}{time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), e.redacted()})
+	if l.stream != nil {
+		_, _ = l.stream.Write(line.Bytes()) // the process's log goes there too, so it can't take the line
+		return
+	}
 	if err := errors.Join(l.maybeRotate(line.Len()), l.append(line.Bytes())); err != nil {
 		l.log("the audit log can't be written", "error", err, "line", line.String())
 	}

@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -114,6 +117,8 @@ type Options struct {
 	// Allow lists the networks whose clients need no password, besides this machine and the cluster's
 	// nodes. With nil the data folder decides: everybody, if an earlier version made it, else nobody.
 	Allow []netip.Prefix
+	// AuditFile is the audit log (audit.log in DataDir).
+	AuditFile string
 	// HandOver bounds the time in which a stopping node hands its leaderships over. 0 means that it
 	// doesn't: use that if all nodes of the cluster stop together.
 	HandOver time.Duration
@@ -182,6 +187,7 @@ type Node struct {
 	scanner   scanner
 	stores    stores
 	access    nodeAccess
+	audit     *audit.Log
 	rejoin    rejoin
 	rebuilds  rebuilds
 	verifier  verifier
@@ -234,6 +240,10 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		return nil, err
 	}
 	n.opts.Meta = n.known
+	auditFile := cmp.Or(opts.AuditFile, filepath.Join(opts.DataDir, "audit.log"))
+	if n.audit, err = audit.Open(auditFile, opts.Logger.Error); err != nil {
+		return nil, err
+	}
 	if err := n.openAccess(); err != nil {
 		return nil, err
 	}
@@ -284,7 +294,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.front, err = resp.New(resp.Options{
 		MaxClients: may.redis, MostClients: may.redis, MemoryBudget: opts.Memory.Clients,
 		Backend: backend{n}, Feed: streams{n}, Guard: n.access, NodeID: uint64(n.id), Version: opts.Version,
-		Source: n.copies,
+		Source: n.copies, Audit: n.audit, Throttle: n.access.Throttle,
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,

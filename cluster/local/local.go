@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
@@ -134,6 +135,10 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 
 // startDriver starts the placement driver.
 func (c *Cluster) startDriver(running context.Context) error {
+	changes, err := audit.Open(filepath.Join(c.opts.DataDir, "placedriver-audit.log"), c.opts.Logger.Error)
+	if err != nil {
+		return err
+	}
 	address := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 	listener, err := net.Listen("tcp", address(c.port(c.opts.DriverPort, 0)))
 	if errors.Is(err, syscall.EADDRINUSE) { // another local cluster's driver has it
@@ -146,7 +151,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 	driver := placedriver.New(placedriver.Options{
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: "127.0.0.1", HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
-		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel,
+		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placement"
 )
@@ -31,6 +32,8 @@ type Options struct {
 	// processes. Everybody may ask, except for the names of tables.
 	Allow  []netip.Prefix
 	Logger *slog.Logger
+	// Audit records the changes that the API takes. It may be nil.
+	Audit *audit.Log
 	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
 	LogLevel *slog.LevelVar
 	// Balance and Window are the settings of a cluster that never had an elected driver.

@@ -9,7 +9,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/password"
 )
 
 // PortKind is the kind of a listener.
@@ -128,6 +130,9 @@ type Options struct {
 	// Guard says which clients need a password. If it is nil, every client may use the namespaces
 	// without one.
 	Guard Guard
+	// Throttle slows and logs wrong passwords. Audit records changes of the cluster. Both may be nil.
+	Throttle *password.Throttle
+	Audit    *audit.Log
 	// Config holds further parameters for CONFIG GET.
 	Config map[string]string
 }

@@ -34,6 +34,8 @@ type Config struct {
 	// Allow lists the addresses and networks that may change the cluster, besides this machine and the
 	// cluster's processes, as in a data node's configuration.
 	Allow config.Addresses `json:"allow,omitempty"`
+	// AuditLogFile is the audit log (default: standard error).
+	AuditLogFile string `json:"audit_log_file,omitempty"`
 	// LogLevel is the lowest level that is logged (default info).
 	LogLevel loglevel.Level `json:"log_level,omitempty"`
 	// LearnerRole makes this driver place the nodes of that learner role, and nothing else: see a
