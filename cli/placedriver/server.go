@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/audit"
@@ -105,6 +106,10 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	keys, err := secure.Load(conf.Files)
+	if err != nil {
+		return err
+	}
 	level := conf.LogLevel.Var()
 	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
 	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, DriverRole: conf.LearnerRole, Logger: log})
@@ -128,5 +133,6 @@ func serve(c *cli.Context) (err error) {
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
 		Audit:       changes,
 		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
+		TLS: keys, TLSMode: conf.FirstMode,
 	}).Run(c.Context)
 }

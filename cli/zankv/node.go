@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/datanode"
@@ -103,6 +104,10 @@ func runNode(c *cli.Context) (err error) {
 		BlockCacheBytes: uint64(conf.RocksDB.BlockCache), WriteBytesPerSecond: uint64(conf.RocksDB.RateBytesPerSec),
 	})
 	defer shared.Close()
+	keys, err := secure.Load(conf.Files)
+	if err != nil {
+		return err
+	}
 	listeners, err := listen(conf)
 	if err != nil {
 		return err
@@ -138,6 +143,7 @@ func runNode(c *cli.Context) (err error) {
 			Off: conf.ScrubSeconds == 0, Period: time.Duration(conf.ScrubSeconds) * time.Second,
 			BytesPerSecond: conf.ScrubBytesPerSecond,
 		},
+		TLS: keys, TLSMode: conf.FirstMode,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 			MemoryBytes: conf.ChangefeedMemoryBytes, Off: !conf.RunChangefeeds,

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/access"
 )
 
@@ -36,6 +37,7 @@ func (n *Node) openAccess() error {
 		}
 	}
 	n.access.Rules = access.New(access.Options{
+		Mode:    func() secure.Mode { return n.tlsModes().Nodes },
 		Cluster: n.opts.ClusterID, Hosts: n.hosts, Allow: allow, Unguarded: n.access.open, Log: n.opts.Logger.Warn,
 	})
 	return nil

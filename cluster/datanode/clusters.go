@@ -36,7 +36,7 @@ func newClusters(o *Options, t *table, sent func() []logSent,
 		OpenDatabase: openDatabase,
 	})
 	return &clusters{
-		directory: directory, server: server, table: t, sent: sent, address: o.grpcAddress(), dial: o.Dial,
+		directory: directory, server: server, table: t, sent: sent, address: o.grpcAddress(),
 		clock: o.clock(), conflictLimit: float64(o.Replication.ConflictBytes), logger: o.Logger,
 	}
 }

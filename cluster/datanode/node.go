@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/audit"
@@ -132,6 +133,10 @@ type Options struct {
 	// Dial connects to the nodes of this cluster and of others; nil means TCP. Sinks and rsync make
 	// their own connections.
 	Dial direct.Dial
+	// TLS holds the certificate and the authorities; nil means clear text only. TLSMode holds for clients
+	// and nodes while metadata has no modes, and a new cluster stores it; "" means secure.Accept.
+	TLS     *secure.Keys
+	TLSMode secure.Mode
 }
 
 // dialOptions returns the options that make a gRPC client connect with Dial.
@@ -188,6 +193,7 @@ type Node struct {
 	stores    stores
 	access    nodeAccess
 	audit     *audit.Log
+	gate      *secure.Gate
 	rejoin    rejoin
 	rebuilds  rebuilds
 	verifier  verifier
@@ -244,6 +250,10 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if n.audit, err = audit.Open(auditFile, opts.Logger.Error); err != nil {
 		return nil, err
 	}
+	if err := n.openGate(); err != nil {
+		return nil, err
+	}
+	opts.Listeners, opts.Dial = n.opts.Listeners, n.opts.Dial
 	if err := n.openAccess(); err != nil {
 		return nil, err
 	}
@@ -281,6 +291,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		return nil, fmt.Errorf("changefeeds: %w", err)
 	}
 	n.clusters = newClusters(&n.opts, &n.table, n.cdc.logSent, n.openDatabaseForPeer)
+	n.clusters.dial = n.gate.DialAny(nil)
 	n.roles = newRoles(n.id, n.opts.Meta, &n.table, opts.Dial)
 	if opts.SyncRole != nil {
 		n.learner = newLearner(&n.opts, n.id, &n.table, n.raft, n.cdc.source)
@@ -349,6 +360,7 @@ func (n *Node) Run(asked context.Context) error {
 	group.Go(func() error { return n.returnLeaderships(member) })
 	group.Go(func() error { return n.watchLeaders(ctx) })
 	group.Go(func() error { return n.access.Watch(ctx) })
+	group.Go(func() error { return n.gate.Run(ctx) })
 	group.Go(func() error { return n.keepLog(ctx) })
 	group.Go(func() error { return n.watchHealth(ctx) })
 	group.Go(func() error { return n.watchEtcd(ctx) })

@@ -139,8 +139,8 @@ func refuseClient(conn net.Conn) {
 		return
 	}
 	_, _ = io.WriteString(conn, "-ERR this node only sends the cluster's changes to another cluster: connect to a data node\r\n")
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.CloseWrite()
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
 	}
 	_, _ = io.Copy(io.Discard, conn) // closing before the client has sent all could lose the answer
 }

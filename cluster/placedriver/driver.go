@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta"
@@ -50,6 +51,10 @@ type Options struct {
 	Limits placement.Limits
 	// Dial connects to data nodes and other drivers; nil means TCP.
 	Dial direct.Dial
+	// TLS holds the certificate and the authorities; nil means clear text only. TLSMode holds for clients
+	// and nodes while metadata has no modes, and a new cluster stores it; "" means secure.Accept.
+	TLS     *secure.Keys
+	TLSMode secure.Mode
 }
 
 // Driver is a placement driver. Create it with New.
@@ -57,6 +62,8 @@ type Driver struct {
 	opts    Options
 	client  *client
 	rules   *access.Rules
+	gate    *secure.Gate
+	unfit   error // why the certificate, or the lack of one, keeps the driver from running
 	survey  surveyor
 	judging judging
 	leading atomic.Pointer[leader] // nil while another driver is the elected one
@@ -76,8 +83,11 @@ func New(opts Options) *Driver {
 	if opts.Limits == (placement.Limits{}) {
 		opts.Limits = placement.DefaultLimits()
 	}
-	d := &Driver{opts: opts, client: &client{http: direct.HTTP(2, opts.Dial)}}
+	d := &Driver{opts: opts}
+	d.openGate()
+	d.client = &client{http: direct.HTTP(2, d.opts.Dial)}
 	d.rules = access.New(access.Options{
+		Mode:    func() secure.Mode { return d.tlsModes().Nodes },
 		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
 	})
 	d.survey.init(d.client, opts.Meta, opts.Interval)
@@ -86,6 +96,9 @@ func New(opts Options) *Driver {
 
 // Run serves the HTTP API and takes part in elections until ctx ends. Then it returns nil.
 func (d *Driver) Run(ctx context.Context) error {
+	if d.unfit != nil {
+		return errors.Join(d.unfit, d.opts.Listener.Close())
+	}
 	candidacy, err := d.opts.Drivers.Stand(d.opts.Self)
 	if err != nil {
 		return errors.Join(err, d.opts.Listener.Close())
@@ -93,6 +106,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	server := &http.Server{Handler: d.rules.HTTP(d.opts.Self.BroadcastAddr, d.routes()), ReadHeaderTimeout: 10 * time.Second}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.rules.Watch(ctx) })
+	group.Go(func() error { return d.gate.Run(ctx) })
 	group.Go(func() error {
 		if err := server.Serve(d.opts.Listener); !errors.Is(err, http.ErrServerClosed) {
 			return fmt.Errorf("placement driver: HTTP: %w", err)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // connect dials a node and performs the handshake. It returns a connection without deadlines.
@@ -66,7 +68,7 @@ var aLongTimeAgo = time.Unix(1, 0)
 
 // keepAlive makes the kernel detect within about 20 s that the other node has vanished silently.
 func keepAlive(conn net.Conn) {
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := secure.Raw(conn).(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
 			Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 3,
 		})

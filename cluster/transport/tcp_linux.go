@@ -4,6 +4,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // tcpUserTimeout is TCP_USER_TIMEOUT from linux/tcp.h, which package syscall lacks.
@@ -14,7 +16,7 @@ const tcpUserTimeout = 0x12
 // TCP's retransmission timer has grown, while a new connection would work at once. Don't use it for
 // snapshots: the timeout also counts the time during which the receiver doesn't read.
 func setUserTimeout(conn net.Conn, d time.Duration) {
-	tcp, ok := conn.(*net.TCPConn)
+	tcp, ok := secure.Raw(conn).(*net.TCPConn)
 	if !ok {
 		return
 	}

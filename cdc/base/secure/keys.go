@@ -1,13 +1,17 @@
 package secure
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +30,8 @@ type Files struct {
 type Keys struct {
 	files   Files
 	current atomic.Pointer[loaded]
-	checked atomic.Int64 // when the files were last read, in ns since 1970
+	demand  atomic.Pointer[func(*loaded) error] // what a Gate asks of new files
+	checked atomic.Int64                        // when the files were last read, in ns since 1970
 }
 
 const reloadEvery = time.Second
@@ -44,6 +49,9 @@ type Status struct {
 	Expires time.Time
 	// AuthorityExpires is the end of the authority that has signed it, or else of the last one.
 	AuthorityExpires time.Time
+	// Authority is the fingerprint of that authority's key. Trusted has those of all authorities.
+	Authority string
+	Trusted   []string
 	// Problem says why the present files aren't in force. It is nil if they are.
 	Problem error
 }
@@ -80,10 +88,14 @@ func (f Files) read() (*loaded, error) {
 			return nil, fmt.Errorf("TLS authority: %s: %w", f.CA, err)
 		}
 		l.authorities.AddCert(cert)
+		l.Trusted = append(l.Trusted, fingerprint(cert))
 		l.AuthorityExpires = cert.NotAfter
 	}
-	if l.AuthorityExpires.IsZero() {
+	if len(l.Trusted) == 0 {
 		return nil, fmt.Errorf("TLS authority: %s holds no certificate: want PEM", f.CA)
+	}
+	if len(l.Trusted) != bytes.Count(text, []byte("-----BEGIN")) { // pem.Decode skips a damaged block
+		return nil, fmt.Errorf("TLS authority: %s holds a damaged or incomplete certificate", f.CA)
 	}
 	if f.Cert == "" {
 		return l, nil
@@ -115,14 +127,57 @@ func (l *loaded) use(pair tls.Certificate) error {
 		return err
 	}
 	l.certificates, l.Self, l.Expires = []tls.Certificate{pair}, peerOf(pair.Leaf), pair.Leaf.NotAfter
-	l.AuthorityExpires = chains[0][len(chains[0])-1].NotAfter
+	l.AuthorityExpires = time.Time{}
+	for _, chain := range chains { // a renewed authority may stand beside its older certificate
+		signers := chain[min(1, len(chain)-1):]
+		first := slices.MinFunc(signers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(l.AuthorityExpires) {
+			l.Authority, l.AuthorityExpires = fingerprint(chain[len(chain)-1]), first.NotAfter
+		}
+	}
 	return nil
+}
+
+// fingerprint names an authority by its key, so that it stays the same one when it is renewed.
+func fingerprint(authority *x509.Certificate) string {
+	sum := sha256.Sum256(authority.RawSubjectPublicKeyInfo)
+	return hex.EncodeToString(sum[:16])
+}
+
+// leaf returns the process's own certificate, or nil.
+func (l *loaded) leaf() *x509.Certificate {
+	if len(l.certificates) == 0 {
+		return nil
+	}
+	return l.certificates[0].Leaf
+}
+
+// serves returns an error unless the certificate is good for a node of a cluster at a host.
+func (l *loaded) serves(cluster, host string) error {
+	if l.Self.Role != Node || l.Self.Cluster != cluster {
+		return fmt.Errorf("its subject has OU=%s, O=%s: want OU=%s, O=%s", l.Self.Role, l.Self.Cluster, Node, cluster)
+	}
+	uses := l.leaf().ExtKeyUsage
+	if len(uses) > 0 && !slices.Contains(uses, x509.ExtKeyUsageAny) &&
+		!(slices.Contains(uses, x509.ExtKeyUsageServerAuth) && slices.Contains(uses, x509.ExtKeyUsageClientAuth)) {
+		return errors.New("its extended key usage must have both serverAuth and clientAuth")
+	}
+	return l.leaf().VerifyHostname(host)
+}
+
+// read reads the files, and applies the gate's demands.
+func (k *Keys) read() (*loaded, error) {
+	l, err := k.files.read()
+	if demand := k.demand.Load(); err == nil && demand != nil {
+		err = (*demand)(l)
+	}
+	return l, err
 }
 
 func (k *Keys) latest() *loaded {
 	now, last := time.Now().UnixNano(), k.checked.Load()
 	if (now-last >= int64(reloadEvery) || now < last) && k.checked.CompareAndSwap(last, now) {
-		l, err := k.files.read()
+		l, err := k.read()
 		if err != nil {
 			l = new(*k.current.Load())
 			l.Problem = err
@@ -141,11 +196,23 @@ const handshakeWithin = 10 * time.Second
 // Client begins TLS on a connection to address, whose host the server's certificate must cover. After an
 // error the connection is closed.
 func (k *Keys) Client(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
+	secured, err := begin(ctx, conn, address, k.latest().client(address))
+	if err != nil {
+		return nil, err
+	}
+	return secured, nil
+}
+
+func (l *loaded) client(address string) *tls.Config {
 	host, _, _ := net.SplitHostPort(address) // without a host the handshake fails
-	l := k.latest()
-	secured := tls.Client(conn, &tls.Config{
+	return &tls.Config{
 		MinVersion: tls.VersionTLS12, ServerName: host, RootCAs: l.authorities, Certificates: l.certificates,
-	})
+		DynamicRecordSizingDisabled: true,
+	}
+}
+
+func begin(ctx context.Context, conn net.Conn, address string, config *tls.Config) (*tls.Conn, error) {
+	secured := tls.Client(conn, config)
 	ctx, cancel := context.WithTimeout(ctx, handshakeWithin)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {

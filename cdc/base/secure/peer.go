@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"net"
 	"slices"
+	"strings"
 )
 
 // Role is what a certificate says that its holder is.
@@ -61,3 +62,14 @@ func Plain(local net.Addr) net.Addr {
 	}
 	return local
 }
+
+// Label notes the name that the client of a connection has given itself, for Gate.Report. local is the
+// connection's local address.
+func Label(local net.Addr, name string) {
+	if a, ok := local.(localAddr); ok && !PeerOf(local).TLS {
+		name = strings.ToValidUTF8(strings.Clone(name[:min(len(name), longestName)]), "")
+		a.conn.name.Store(&name)
+	}
+}
+
+const longestName = 64

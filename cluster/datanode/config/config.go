@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/loglevel"
@@ -48,6 +49,7 @@ type Config struct {
 	NamespacePorts map[string]int `json:"namespace_ports,omitempty"`
 	ClusterPorts   map[string]int `json:"cluster_ports,omitempty"`
 	AccessConfig
+	secure.Settings
 	SyncRoleConfig
 	ScrubConfig
 	// StopSeconds bounds a planned stop (default 30). After that the process ends as it is.

@@ -37,6 +37,9 @@ func (c *Config) Validate() error {
 	if err := c.Access.Validate(c.EtcdAddresses); err != nil {
 		errs = append(errs, err)
 	}
+	if err := c.Settings.Validate(); err != nil {
+		errs = append(errs, err)
+	}
 	if c.DataDir == "" {
 		bad("data_dir is missing")
 	}

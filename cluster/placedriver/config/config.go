@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
@@ -25,6 +26,7 @@ type Config struct {
 	ClusterID     string           `json:"cluster_id"`
 	EtcdAddresses config.Addresses `json:"cluster_leadership_addresses"`
 	meta.Access
+	secure.Settings
 	// HTTPAddress is where the HTTP API listens, host:port (default 0.0.0.0:18001).
 	HTTPAddress string `json:"http_address"`
 	// BroadcastAddress is the address by which the other drivers and clients reach this one. Without
@@ -86,6 +88,9 @@ func (c *Config) Validate() error {
 		errs = append(errs, errors.New("cluster_leadership_addresses is missing: give etcd's client addresses, as in http://127.0.0.1:2379"))
 	}
 	if err := c.Access.Validate(c.EtcdAddresses); err != nil {
+		errs = append(errs, err)
+	}
+	if err := c.Settings.Validate(); err != nil {
 		errs = append(errs, err)
 	}
 	if _, _, err := c.listen(); err != nil {
