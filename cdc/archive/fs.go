@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/private"
 )
 
 // files has the operations that files in a folder and objects in a bucket have in common. Errors
@@ -69,7 +71,7 @@ func (f osReading) Size() (int64, error) {
 }
 
 func (osFiles) Create(name string) (file, error) {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o640)
+	f, err := private.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +136,7 @@ func (o osFiles) MakeFolder(folder string) error {
 	if err := o.MakeFolder(parent); err != nil {
 		return err
 	}
-	if err := os.Mkdir(folder, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := private.Mkdir(folder); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return o.SyncFolder(parent)

@@ -24,6 +24,8 @@ var version string
 func init() { version = program.Version(version) }
 
 func main() {
+	// RocksDB, rsync and etcd's logger create files with modes of their own.
+	syscall.Umask(0o077)
 	// A sync of the log and a call into RocksDB occupy one of Go's processors while they wait for
 	// the disk. One processor more than the machine has keeps the machine busy meanwhile. A value
 	// in the environment takes precedence.

@@ -118,7 +118,7 @@ func (n *Node) noteOpened(r *partition.Replica, group uint64, dir string) {
 // mark comes first: a directory with those files and without a store would pass for a new replica.
 func (n *Node) prepareDir(dir string, magic int64, id replicaID, reason error) error {
 	mark := func() error {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		return errors.Join(markDamaged(dir, reason), syncDir(n.opts.DataDir))

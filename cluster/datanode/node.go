@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -223,7 +224,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	if err := os.MkdirAll(opts.DataDir, 0o755); err != nil {
+	if err := os.MkdirAll(opts.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)
 	}
 	if opts.LogSegmentBytes == 0 {
@@ -235,6 +236,9 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	}
 	if err = checkRole(opts.DataDir, opts.roleName()); err != nil {
 		return nil, err
+	}
+	if err := private.Tighten(opts.DataDir); err != nil {
+		opts.Logger.Warn("other users of this machine may be able to read the data directory", "err", err)
 	}
 	if err = markEmptied(opts.DataDir); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)

@@ -349,7 +349,7 @@ func checkMagic(dir string, code int64, known bool) error {
 	case errors.Is(err, os.ErrNotExist) && known:
 		return fmt.Errorf("%w: the log knows the partition's raft group, and the folder %s is missing", multiraft.ErrStateLost, dir)
 	case errors.Is(err, os.ErrNotExist):
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		return writeDurably(dir, "magic", strconv.FormatInt(code, 10)+"\n")

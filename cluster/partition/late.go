@@ -55,7 +55,7 @@ func (a *applier) notePosition(s *store.State) {
 	le := binary.LittleEndian
 	b := le.AppendUint64(le.AppendUint64([]byte{1}, s.Applied.Term), s.Applied.Index)
 	b = append(b, s.ConfState...)
-	_ = os.WriteFile(a.positionPath(), le.AppendUint32(b, crc32.Checksum(b, castagnoli)), 0o644)
+	_ = os.WriteFile(a.positionPath(), le.AppendUint32(b, crc32.Checksum(b, castagnoli)), 0o600)
 }
 
 // notedPosition returns the position and the configuration in positionFile, or false if it has none.

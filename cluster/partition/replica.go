@@ -314,7 +314,7 @@ func (a *applier) markStart() error {
 // begin finishes an installation that a crash interrupted, and opens the store unless that can wait. It
 // returns the state from which raft goes on.
 func (a *applier) begin() (state store.State, err error) {
-	if err := os.MkdirAll(a.opts.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(a.opts.Dir, 0o700); err != nil {
 		return state, err
 	}
 	if err := removeLeftovers(a.opts.Dir); err != nil {

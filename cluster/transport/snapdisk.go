@@ -103,7 +103,7 @@ func (d *disk) note(err error) {
 func (d *disk) take(b block) error {
 	if b.last {
 		d.open = append(d.open, b.out)
-		err := b.out.Chmod(b.mode)
+		err := b.out.Chmod(b.mode &^ 0o077) // an earlier release sends modes that let others read
 		if len(d.open) >= syncGroup {
 			err = errors.Join(err, d.sync())
 		}

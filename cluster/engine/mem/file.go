@@ -48,7 +48,7 @@ func save(dir string, root *node) error {
 }
 
 func writeFile(path string, root *node) error {
-	f, err := os.Create(path)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ var _ engine.Engine = (*Engine)(nil)
 func Open(dir string, options Options) (*Engine, error) {
 	e := &Engine{dir: dir, options: options}
 	if dir != "" {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, failure("open", dir, err)
 		}
 		root, err := load(dir)
@@ -212,7 +212,7 @@ func export(dir string, root *node) error {
 		return fmt.Errorf("engine/mem: checkpoint: %s exists: %w; name a new directory", dir, os.ErrExist)
 	}
 	tmp := dir + ".tmp"
-	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
 		return failure("checkpoint", dir, err)
 	}
 	err := save(tmp, root)

@@ -98,7 +98,7 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 }
 
 func (e *Engine) open(options Options) error {
-	if err := os.MkdirAll(e.dir, 0o755); err != nil {
+	if err := os.MkdirAll(e.dir, 0o700); err != nil {
 		return err
 	}
 	_, err := os.Stat(filepath.Join(e.dir, "CURRENT"))

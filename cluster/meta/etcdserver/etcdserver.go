@@ -25,6 +25,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/private"
 )
 
 const (
@@ -92,6 +94,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	_ = private.Tighten(o.DataDir) // for the log of an earlier release; etcd keeps its own directory private
 	log, err := logger(filepath.Join(o.DataDir, "etcd.log"))
 	if err != nil {
 		_ = lock.Close() // the file is only used as a lock

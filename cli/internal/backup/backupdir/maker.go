@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 )
 
 const (
@@ -58,7 +59,7 @@ func NewMaker(dir string, m backupfmt.Manifest) *Maker {
 }
 
 func create(path string) (*output, error) {
-	f, err := os.Create(path)
+	f, err := private.Create(path)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func (m *Maker) Key(table string, t backupfmt.Type, name []byte, f *backupfmt.Fa
 }
 
 func (m *Maker) begin(h *backupfmt.Header) (*pair, error) {
-	if err := os.MkdirAll(m.dir, 0o755); err != nil {
+	if err := private.MkdirAll(m.dir); err != nil {
 		return nil, err
 	}
 	name := backupfmt.Name{Type: h.Type, Date: m.manifest.Date, Namespace: h.Namespace, Table: h.Table}
@@ -154,7 +155,7 @@ func (m *Maker) Finish() (manifest string, err error) {
 		p.info.Facts.Bytes, p.info.Facts.SHA256 = p.facts.size, hex.EncodeToString(p.facts.hash.Sum(nil))
 		m.manifest.Files = append(m.manifest.Files, p.info)
 	}
-	if err := errors.Join(os.MkdirAll(m.dir, 0o755), m.Abandon()); err != nil {
+	if err := errors.Join(private.MkdirAll(m.dir), m.Abandon()); err != nil {
 		return "", err
 	}
 	data, err := m.manifest.Encode()

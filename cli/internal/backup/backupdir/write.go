@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -27,7 +28,7 @@ func Lock(dir string) (unlock func(), err error) {
 		return l.unlock, nil
 	}
 	path := filepath.Join(dir, lockName)
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := private.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func Lock(dir string) (unlock func(), err error) {
 // Write replaces a file. After a crash, the file has either the old content or the new one.
 func Write(path string, data []byte) error {
 	next := path + ".next"
-	f, err := os.Create(next)
+	f, err := private.Create(next)
 	if err != nil {
 		return err
 	}

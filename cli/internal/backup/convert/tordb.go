@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -37,7 +38,7 @@ func ToRDB(b *backupdir.Backup, path string, o ToOptions) error {
 		return err
 	}
 	part := path + ".part"
-	f, err := os.Create(part)
+	f, err := private.Create(part)
 	if err != nil {
 		return err
 	}

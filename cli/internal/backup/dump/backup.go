@@ -28,7 +28,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +36,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -107,7 +107,7 @@ func Run(ctx context.Context, o Options, top *replaypb.TopologyResponse, progres
 	if s3.Is(o.Dir) {
 		return toBucket(ctx, o, top, progress)
 	}
-	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
+	if err := private.MkdirAll(o.Dir); err != nil {
 		return "", nil, err
 	}
 	unlock, err := backupdir.Lock(o.Dir)

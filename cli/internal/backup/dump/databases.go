@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -88,7 +88,7 @@ func (w *work) moveDatabases() error {
 		return nil
 	}
 	to := filepath.Join(w.target, backupdir.DatabasesFolder)
-	if err := os.MkdirAll(to, 0o755); err != nil {
+	if err := private.MkdirAll(to); err != nil {
 		return err
 	}
 	return move(filepath.Join(w.dir, backupdir.DatabasesFolder), to, w.state.Further)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -57,7 +58,7 @@ type output struct {
 }
 
 func (o *output) open(path string, flags int, through func(*os.File) io.Writer) error {
-	f, err := os.OpenFile(path, flags|os.O_CREATE, 0o644)
+	f, err := private.OpenFile(path, flags|os.O_CREATE)
 	if err != nil {
 		return err
 	}

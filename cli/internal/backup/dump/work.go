@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
@@ -196,7 +197,7 @@ func (w *work) begin(o *Options, top *replaypb.TopologyResponse, now time.Time) 
 	if err := os.RemoveAll(w.dir); err != nil {
 		return err
 	}
-	if err := os.Mkdir(w.dir, 0o755); err != nil {
+	if err := private.Mkdir(w.dir); err != nil {
 		return err
 	}
 	w.state = state{Manifest: backupfmt.Manifest{

@@ -18,6 +18,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
+
+	"github.com/zankv/zankv/cdc/base/private"
 )
 
 const (
@@ -77,10 +79,10 @@ func (w *Writer) flush() error {
 }
 
 func (w *Writer) create(name string) (*File, error) {
-	if err := os.MkdirAll(w.dir, 0o755); err != nil {
+	if err := private.MkdirAll(w.dir); err != nil {
 		return nil, err
 	}
-	f, err := os.Create(filepath.Join(w.dir, name))
+	f, err := private.Create(filepath.Join(w.dir, name))
 	return &File{file: f}, err
 }
 
