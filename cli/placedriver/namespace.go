@@ -54,6 +54,9 @@ func stateOf(n *placedriver.NamespaceHealth) string {
 }
 
 func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
+	if err := nsflags.SetPassword(c, ns); err != nil {
+		return err
+	}
 	p := params("namespace", c.Args().First(), "partition_num", strconv.Itoa(ns.Partitions), "replicator", strconv.Itoa(ns.Replicas))
 	defaults := meta.DefaultNamespace()
 	for i := range meta.Options {

@@ -8,10 +8,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// Flags returns an option for each setting of a new namespace. Parsing them fills ns.
+// Flags returns an option for each setting of a new namespace. Parsing them fills ns, except for
+// the password: call SetPassword.
 func Flags(ns *meta.Namespace) []cli.Flag {
 	ns.Partitions, ns.Replicas, ns.ConflictPolicy = 4, 3, meta.ConflictDefault
 	flags := []cli.Flag{
@@ -21,6 +23,8 @@ func Flags(ns *meta.Namespace) []cli.Flag {
 		o := &meta.Options[i]
 		switch {
 		case o.Flag == "" || o.Flag == "forward": // no-forward is its opposite
+		case o.Flag == "password":
+			flags = append(append(flags, &cli.StringFlag{Name: o.Flag, Usage: o.Usage}), program.PasswordFlags()...)
 		case o.Switch():
 			flags = append(flags, &cli.BoolFlag{Name: o.Flag, Usage: o.Usage, Action: switchTo(o, ns)})
 		default:
@@ -67,6 +71,10 @@ func Changes() (flags []cli.Flag) {
 				usage += " (true or false)"
 			}
 			flags = append(flags, &cli.StringFlag{Name: o.Flag, Usage: usage})
+			if o.Flag == "password" {
+				remove := &cli.BoolFlag{Name: "no-password", Usage: "remove the password"}
+				flags = append(append(flags, program.PasswordFlags()...), remove)
+			}
 		}
 	}
 	return flags
@@ -80,8 +88,15 @@ type Change struct {
 
 // Given returns what a command line with Changes asks for. It is an error if that is nothing.
 func Given(c *cli.Context) (all []Change, err error) {
+	password, newPassword, err := passwordChange(c)
+	if err != nil {
+		return nil, err
+	}
 	for i := range meta.Options {
-		if o := &meta.Options[i]; o.Flag != "" && c.IsSet(o.Flag) {
+		switch o := &meta.Options[i]; {
+		case o.Flag == "password" && newPassword:
+			all = append(all, Change{o, password})
+		case o.Flag != "" && c.IsSet(o.Flag):
 			all = append(all, Change{o, c.String(o.Flag)})
 		}
 	}

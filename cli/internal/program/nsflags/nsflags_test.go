@@ -30,7 +30,7 @@ func TestFlags(t *testing.T) {
 		},
 	} {
 		ns := meta.DefaultNamespace()
-		a := cli.App{Flags: Flags(&ns), Action: func(*cli.Context) error { return nil }}
+		a := cli.App{Flags: Flags(&ns), Action: func(c *cli.Context) error { return SetPassword(c, &ns) }}
 		if err := a.Run(append([]string{"create"}, c.flags...)); err != nil || !reflect.DeepEqual(ns, c.want) {
 			t.Errorf("%v: got %+v, %v, want %+v", c.flags, ns, err, c.want)
 		}

@@ -1,0 +1,72 @@
+package program
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term"
+)
+
+// PasswordFlags returns the options that give a namespace's password without showing it in the list of
+// processes.
+func PasswordFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "password-file", Usage: "`FILE` with the namespace's password on its first line"},
+		&cli.StringFlag{Name: "password-env", Usage: "`NAME` of an environment variable with that password"},
+		&cli.BoolFlag{Name: "password-prompt", DisableDefaultText: true, Usage: "ask for that password"},
+	}
+}
+
+// Password returns the password that PasswordFlags give, or "" if none of them is set. An empty one is an
+// error. With twice a terminal asks two times, against typing errors.
+func Password(c *cli.Context, twice bool) (string, error) {
+	var given []string
+	for _, name := range []string{"password-file", "password-env"} {
+		if c.IsSet(name) {
+			given = append(given, name)
+		}
+	}
+	if c.Bool("password-prompt") {
+		given = append(given, "password-prompt")
+	}
+	if len(given) == 0 {
+		return "", nil
+	}
+	if len(given) > 1 {
+		return "", failure.Misuse(fmt.Errorf("--%s: give only one of them", strings.Join(given, " and --")))
+	}
+	password, err := readPassword(c, given[0], twice)
+	if err == nil && password == "" {
+		err = errors.New("the password is empty")
+	}
+	if err != nil {
+		return "", failure.Misuse(fmt.Errorf("--%s: %w", given[0], err))
+	}
+	return password, nil
+}
+
+func readPassword(c *cli.Context, option string, twice bool) (string, error) {
+	switch option {
+	case "password-file":
+		text, err := textfile.Read(c.String(option))
+		line, _, _ := strings.Cut(string(text), "\n")
+		return strings.TrimSuffix(line, "\r"), err
+	case "password-env":
+		return os.Getenv(c.String(option)), nil
+	}
+	password, err := term.AskSecret(c.Context, c.App.Reader, c.App.ErrWriter, "password: ")
+	if err != nil || !twice || !term.Is(c.App.Reader) {
+		return password, err
+	}
+	again, err := term.AskSecret(c.Context, c.App.Reader, c.App.ErrWriter, "the same again: ")
+	if err == nil && again != password {
+		err = errors.New("the two passwords differ")
+	}
+	return password, err
+}
