@@ -54,6 +54,17 @@ Example:
 }
 
 func createNamespace(c *cli.Context, store *etcdmeta.Store, ns meta.Namespace) error {
+	if err := nsflags.SetPassword(c, &ns); err != nil {
+		return err
+	}
+	var options []*meta.Option
+	defaults := meta.DefaultNamespace()
+	for i := range meta.Options {
+		if o := &meta.Options[i]; o.Text(&ns) != o.Text(&defaults) {
+			options = append(options, o)
+		}
+	}
+	ns.AddEdit(newEdit(c, &ns, options))
 	created, err := admin.CreateNamespace(c.Context, store, admin.CreateOptions{
 		Namespace: ns, MinNodes: c.Int("min-nodes"), Wait: c.Duration("wait"),
 	})
@@ -78,6 +89,7 @@ func setNamespace(c *cli.Context, store *etcdmeta.Store) error {
 	var done []string
 	ns, err := admin.Update(c.Context, store, c.String("name"), func(ns *meta.Namespace) error {
 		done = nil
+		var options []*meta.Option
 		for _, change := range changes {
 			if err := change.Set(ns, change.Text); err != nil {
 				return fmt.Errorf("--%s: %w", change.Flag, err)
@@ -85,8 +97,13 @@ func setNamespace(c *cli.Context, store *etcdmeta.Store) error {
 			text := strings.ReplaceAll(change.Flag, "-", " ")
 			if change.Name != "password" {
 				text += " " + change.Option.Text(ns)
+			} else if change.Text == "" {
+				text += " removed"
 			}
-			done = append(done, text)
+			done, options = append(done, text), append(options, change.Option)
+		}
+		if ns.Name == c.String("name") { // and not one of its databases
+			ns.AddEdit(newEdit(c, ns, options))
 		}
 		return nil
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/textfile"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -62,6 +63,8 @@ type knownMeta struct {
 	fellBehind chan struct{}
 	// onFirst is called with the store's first view, before that is saved.
 	onFirst func(*meta.View)
+	// audit gets the edits that the node sees for the first time. It may be nil.
+	audit *audit.Log
 
 	// The goroutine of run owns the fields below.
 	memory memory
@@ -147,12 +150,14 @@ func (k *knownMeta) startAlone() {
 // publish publishes a view of the store. If placements have changed, the view is saved first, because
 // this node may then create data for them.
 func (k *knownMeta) publish(stored *meta.View) {
+	known := k.memory.known
 	before, v := k.shown, k.memory.combine(stored, k.saved.Lost)
 	if before == nil {
 		k.onFirst(v)
 	}
 	k.shown, k.dirty = v, true
 	if before == nil || !samePlacement(before, v) {
+		recordEdits(k.audit, known, v)
 		k.noteLost(v)
 		k.save()
 	}

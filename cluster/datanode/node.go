@@ -258,6 +258,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		return nil, err
 	}
 	opts.Listeners, opts.Dial = n.opts.Listeners, n.opts.Dial
+	n.known.audit = n.audit
 	if err := n.openAccess(); err != nil {
 		return nil, err
 	}

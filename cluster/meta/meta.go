@@ -124,8 +124,9 @@ type Namespace struct {
 	RefuseCrossSlot bool `json:"RefuseCrossSlot,omitempty"`
 	// SDKRouting lets ZanKV's SDK send each command to its partition's leader (see sdk.go).
 	SDKRouting bool `json:"SDKRouting,omitempty"`
-	// Password is the password for AUTH; "" means that none is needed. Metadata holds it in plain
-	// text, so keep it out of logs and replies.
+	// Password is the password for AUTH; "" means that none is needed. It is a hash, or clear text while
+	// nodes may go back to an earlier release (admin.Hasher). Check it with password.Matches, and keep it
+	// out of logs and replies.
 	Password string `json:"Password,omitempty"`
 	// RetainSeconds and RetainBytes set how long, and how much per partition, the log is kept for
 	// consumers that haven't registered a position. 0 leaves it to the node.
@@ -150,6 +151,8 @@ type Namespace struct {
 	Tags map[string]string `json:"Tags,omitempty"`
 	// Deletion is set while the namespace is deleted and can still be brought back.
 	Deletion Deletion `json:"Deletion,omitzero"`
+	// Edits are the latest changes that commands wrote to the store directly (see edits.go).
+	Edits []Edit `json:"Edits,omitempty"`
 	// Version counts the changes of the settings, so that those from a backup of the store can be told
 	// from newer ones. Earlier releases keep it and don't count.
 	Version uint64 `json:"SettingsVersion,omitempty"`

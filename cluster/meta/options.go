@@ -45,7 +45,7 @@ var Options = []Option{
 		field: func(ns *Namespace) any { return &ns.ConflictPolicy }},
 	{Name: "notify_keyspace_events", Flag: "notify-keyspace-events", Usage: "classes of keyspace notifications, as in Redis: Ex for expired keys, KEA for all; empty: none",
 		field: func(ns *Namespace) any { return &ns.NotifyEvents }},
-	{Name: "password", Flag: "password", Usage: "password for AUTH <namespace> <password>; with an empty one clients need none",
+	{Name: "password", Flag: "password", Usage: "`PASSWORD` for AUTH <namespace> <password>",
 		field: func(ns *Namespace) any { return &ns.Password }},
 	{Name: "optimizedfsync", Aliases: []string{"optimizefsync"}, Flag: "optimizedfsync",
 		Usage: "acknowledge writes before they are synced to disk: if a quorum loses power, some may be lost", field: func(ns *Namespace) any { return &ns.OptimizedFsync }},
@@ -184,7 +184,7 @@ func validateFixed(stored, ns Namespace) error {
 		return err
 	}
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
-	stored.Version = max(stored.Version, ns.Version)
+	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

@@ -7,11 +7,12 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
 )
 
 // raiseFormats answers POST /cluster/upgrade/formats. From then on, leaders write events in the newest
 // format that the nodes know. It refuses as long as one of them doesn't know it. Nodes that are gone for
-// good, which aren't live and hold nothing, don't count.
+// good, which aren't live and hold nothing, don't count. Passwords are hashed with the switch.
 func (l *leader) raiseFormats(r *http.Request) (any, error) {
 	v, err := l.known()
 	if err != nil {
@@ -29,13 +30,14 @@ func (l *leader) raiseFormats(r *http.Request) (any, error) {
 	if slices.Sort(behind); len(behind) > 0 {
 		return nil, refuse(http.StatusConflict, "events can't be written in format %d: upgrade %s first", newest, strings.Join(behind, ", "))
 	}
+	raise := admin.Hasher{}.After(func(ns *meta.Namespace) error {
+		if newest > 1 {
+			ns.EventFormat = max(ns.EventFormat, newest)
+		}
+		return nil
+	})
 	for name := range v.Namespaces {
-		if _, err := l.office.Update(r.Context(), name, func(ns *meta.Namespace) error {
-			if newest > 1 {
-				ns.EventFormat = max(ns.EventFormat, newest)
-			}
-			return nil
-		}); err != nil {
+		if _, err := l.office.Update(r.Context(), name, raise); err != nil {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/placement"
 )
 
@@ -136,7 +137,7 @@ func (l *leader) plan() error {
 			return err
 		}
 	}
-	return errors.Join(l.tidy(s), l.purge(s))
+	return errors.Join(l.tidy(s), l.purge(s), admin.HashPasswords(l.ctx, l.office, s.view))
 }
 
 // situation returns the survey with the settings and the running steps.

@@ -35,8 +35,8 @@ type CreateOptions struct {
 }
 
 // CreateNamespace waits for enough suitable live nodes, places the namespace on the nodes that are
-// live by then, and stores it. meta.ErrExists: the name is taken. placement.ErrTooFewNodes: too few
-// nodes appeared in time.
+// live by then, and stores it, with its password as Hasher leaves it. meta.ErrExists: the name is
+// taken. placement.ErrTooFewNodes: too few nodes appeared in time.
 func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namespace, error) {
 	ns := o.Namespace
 	if err := ns.Validate(); err != nil {
@@ -60,6 +60,7 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 		return ns, fmt.Errorf("create namespace %s: expiration_policy %s needs the newest formats: "+
 			"upgrade all nodes, and run `placedriver ctl upgrade formats`", ns.Name, meta.ExpireLocally)
 	}
+	Hasher{}.hash(&ns)
 	return s.CreateNamespace(ctx, ns, placements)
 }
 

@@ -18,6 +18,7 @@ func CreateDatabase(ctx context.Context, s Store, home meta.Namespace, number in
 	}
 	ns := home
 	ns.Name, ns.Database, ns.Tags = database.Name(home.Name, number), number, maps.Clone(home.Tags)
+	ns.Edits = nil
 	_, err := CreateNamespace(ctx, s, CreateOptions{Namespace: ns})
 	// ErrStale: another creation was faster
 	if err != nil && !errors.Is(err, meta.ErrExists) && !errors.Is(err, meta.ErrStale) {
@@ -35,8 +36,9 @@ func CreateDatabase(ctx context.Context, s Store, home meta.Namespace, number in
 var errNoDatabase = errors.New("the namespace is no database of another one")
 
 // Update applies a change to a namespace, as Catalog.Update does, and then to each of its databases, because
-// clients take them for one server. It returns the namespace itself.
+// clients take them for one server. It hashes a password as Hasher does, and returns the namespace itself.
 func Update(ctx context.Context, s meta.Catalog, name string, change func(*meta.Namespace) error) (meta.Namespace, error) {
+	change = Hasher{}.After(change)
 	changed, err := s.Update(ctx, name, change)
 	if err != nil || changed.Database != 0 {
 		return changed, err
