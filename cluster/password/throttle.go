@@ -123,6 +123,11 @@ func pause(ctx context.Context, d time.Duration) bool { return d <= 0 || wait.Fo
 
 func take(ctx context.Context, turn chan<- struct{}) bool {
 	select {
+	case turn <- struct{}{}: // a free turn counts even if ctx has ended
+		return true
+	default:
+	}
+	select {
 	case turn <- struct{}{}:
 		return true
 	case <-ctx.Done():

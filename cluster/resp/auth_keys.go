@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"crypto/subtle"
-
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -11,9 +9,15 @@ import (
 // the password of its keys' namespace.
 
 // authKeys answers AUTH without a user name on an unbound connection. It refuses a password only if
-// no namespace would serve the client, because it can't know which one the client will use.
+// no namespace would serve the client, because it can't know which one the client will use. A password
+// of no namespace counts as a guess even if AUTH accepts it, because the next command would test it.
 func authKeys(who *session, r *command.Reply, password []byte) {
-	locked, open := who.srv.opens(password)
+	var locked *Namespace
+	var open bool // both stay zero if the throttle refuses the check
+	who.try("any namespace", func() bool {
+		locked, open = who.srv.opens(password)
+		return locked != nil || !who.srv.anyPassword()
+	})
 	if locked == nil && (!open || who.refusal != "" || len(password) > maxUnauthBulk) {
 		r.Error(wrongPass)
 		return
@@ -36,8 +40,14 @@ func (s *Server) opens(password []byte) (locked *Namespace, open bool) {
 	return locked, open
 }
 
-func (ns *Namespace) hasPassword(password []byte) bool {
-	return subtle.ConstantTimeCompare([]byte(ns.Password), password) == 1
+// anyPassword reports whether some namespace has a password.
+func (s *Server) anyPassword() bool {
+	for ns := range s.backend.Namespaces() {
+		if ns.Password != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // keysRefusal returns the error for an unbound client that may not use a namespace's keys, or "".
@@ -45,7 +55,7 @@ func (s *session) keysRefusal(ns *Namespace) (problem string) {
 	switch {
 	case ns.Password == "" && s.refusal != "":
 		return s.passwordNeeded()
-	case ns.Password == "" || ns.hasPassword(s.password):
+	case ns.Password == "" || s.password != nil && ns.hasPassword(s.password):
 		return ""
 	case s.password == nil:
 		return noAuth

@@ -78,7 +78,7 @@ type Namespace struct {
 	Indexes bool
 	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
 	Deleted bool
-	// Password is the password for AUTH. If it is empty, none is needed and any is accepted.
+	// Password is the password for AUTH, for password.Matches. If it is empty, none is needed and any is accepted.
 	Password string
 	// Users are the ACL users by name. acl.Default is among them only if its rights were changed. A database has
 	// the users of its home namespace.

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"crypto/subtle"
 	"errors"
 	"io"
 	"sync"
@@ -41,6 +40,7 @@ type forwardService struct {
 
 // servedStream is the state of one stream from another node.
 type servedStream struct {
+	ctx    context.Context // the stream's
 	srv    *Server
 	member bool           // the other node is known by its address
 	slots  chan struct{}  // holds one element per running lane until its answer is sent
@@ -81,6 +81,7 @@ func (f *forwardService) Exchange(stream grpc.BidiStreamingServer[forwardpb.Requ
 	}
 	defer f.srv.group.Done()
 	v := &servedStream{
+		ctx: stream.Context(),
 		srv: f.srv, member: f.srv.isMember(stream.Context()), slots: make(chan struct{}, maxServed), kick: make(chan struct{}, 1), room: make(chan struct{}, 1), last: make(chan struct{}),
 	}
 	v.mu.waits = make(map[uint64]*waiting)
@@ -289,7 +290,7 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: refusal})
 		return
 	}
-	if ns, _ := v.srv.backend.Namespace(l.Namespace); !v.member && ns != nil && subtle.ConstantTimeCompare([]byte(ns.Password), l.Password) != 1 {
+	if ns, _ := v.srv.backend.Namespace(l.Namespace); !v.member && ns != nil && !v.srv.admitsLane(v.ctx, ns, l.Password) {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_NAMESPACE})
 		return
 	}

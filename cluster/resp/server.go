@@ -56,11 +56,13 @@ type Server struct {
 
 	largeSearches chan struct{} // has an element for each: see index_search.go
 
-	tick     atomic.Int64 // number of tickEvery intervals, counted by Run
-	stopping atomic.Bool
-	stop     chan struct{}
-	lastID   atomic.Uint64
-	group    sync.WaitGroup // the connections' goroutines
+	tick       atomic.Int64 // number of tickEvery intervals, counted by Run
+	stopping   atomic.Bool
+	stop       chan struct{}
+	serving    context.Context // ends when stop is closed
+	endServing context.CancelFunc
+	lastID     atomic.Uint64
+	group      sync.WaitGroup // the connections' goroutines
 
 	mu struct {
 		sync.Mutex
@@ -78,6 +80,7 @@ func New(opt Options) (*Server, error) {
 	opt = opt.withDefaults()
 	s := &Server{opt: opt, backend: opt.Backend, stop: make(chan struct{}), runID: randomHex(20)}
 	s.started, s.largeSearches = s.now(), make(chan struct{}, largeSearches)
+	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.saves.last = s.started
 	s.budget.limit = opt.MemoryBudget
 	s.stats.init()
@@ -263,6 +266,7 @@ func (s *Server) pause(d time.Duration) bool {
 func (s *Server) Close() error {
 	s.mu.Lock()
 	if !s.stopping.Swap(true) {
+		s.endServing()
 		close(s.stop)
 	}
 	for ln := range s.mu.listeners {

@@ -17,6 +17,7 @@ type session struct {
 	id       uint64
 	kind     PortKind
 	born     time.Time
+	from     string     // the client's address
 	ns       *Namespace // the namespace mu.bound as of this round; nil if it doesn't exist
 	home     *Namespace // the namespace mu.home, likewise
 	standIn  *Namespace // for ns, if it is a database that didn't exist in this round
@@ -110,11 +111,10 @@ func (s *session) authenticate(user string, password []byte) bool {
 	if user == "default" && s.mu.home != "" {
 		user = s.mu.home
 	}
-	if s.kind != SharedPort && user != s.mu.home {
-		return false
-	}
 	ns, known := s.srv.backend.Namespace(user)
-	if !known || ns.Password != "" && !ns.hasPassword(password) {
+	known = known && (s.kind == SharedPort || user == s.mu.home)
+	right := func() bool { return known && ns.hasPassword(password) }
+	if open := known && ns.Password == ""; !open && !s.try("namespace "+user, right) {
 		return false
 	}
 	number := s.mu.database // it stays, as in Redis
