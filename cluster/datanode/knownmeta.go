@@ -67,7 +67,7 @@ type knownMeta struct {
 	audit *audit.Log
 
 	// The goroutine of run owns the fields below.
-	memory memory
+	memory recollection
 	saved  savedView
 	shown  *meta.View // the latest view with the store's content; nil before the first
 	dirty  bool       // shown isn't saved yet
@@ -78,7 +78,7 @@ func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logg
 	k.lost.Store(&[]lostNamespace{})
 	k.behind.Store(&map[string]correction{})
 	k.fellBehind, k.onFirst = make(chan struct{}, 1), func(*meta.View) {}
-	k.memory = memory{self: self, known: k.saved.view()}
+	k.memory = recollection{self: self, known: k.saved.view()}
 	k.views = meta.NewPublication(&meta.View{Namespaces: map[string]*meta.NamespaceView{}, Nodes: map[meta.NodeID]*meta.NodeView{}}, func(v *meta.View) int64 {
 		if v.Saved || v.Revision == 0 {
 			return min(v.Revision, 1)

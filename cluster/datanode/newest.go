@@ -22,8 +22,8 @@ type correction struct {
 	missing, purged bool
 }
 
-// memory combines the store's views with what the node knew before. It is for one goroutine.
-type memory struct {
+// recollection combines the store's views with what the node knew before. It is for one goroutine.
+type recollection struct {
 	self   meta.NodeID
 	stored *meta.View // the store's latest view; nil before the first
 	known  *meta.View // the latest result, or the saved view
@@ -32,7 +32,7 @@ type memory struct {
 
 // combine returns the newest of a view of the store and the node's memory. lost holds the namespaces
 // that earlier results lacked.
-func (m *memory) combine(stored *meta.View, lost map[string]savedNamespace) *meta.View {
+func (m *recollection) combine(stored *meta.View, lost map[string]savedNamespace) *meta.View {
 	aside := (&savedView{Namespaces: lost}).view().Namespaces
 	recall := func(name string, magic int64) *meta.NamespaceView {
 		for _, from := range []map[string]*meta.NamespaceView{m.known.Namespaces, aside} {
@@ -81,7 +81,7 @@ func (m *memory) combine(stored *meta.View, lost map[string]savedNamespace) *met
 
 // combineNamespace combines a namespace of the store with what was known of it, which may be nil. A
 // placement's revision changes exactly if its content does: a restored store uses revisions again.
-func (m *memory) combineNamespace(stored, known *meta.NamespaceView, revision int64) (c correction) {
+func (m *recollection) combineNamespace(stored, known *meta.NamespaceView, revision int64) (c correction) {
 	if known == nil || len(known.Partitions) != len(stored.Partitions) {
 		return correction{ns: stored}
 	}
@@ -105,14 +105,14 @@ func (m *memory) combineNamespace(stored, known *meta.NamespaceView, revision in
 // holdsDatabase reports whether ns is a database of home with a replica on this node. Nobody has
 // created it by a command, so it comes back without one. Other nodes can't tell: the order to delete
 // a namespace waits only for the nodes that have data of it.
-func (m *memory) holdsDatabase(ns, home *meta.NamespaceView) bool {
+func (m *recollection) holdsDatabase(ns, home *meta.NamespaceView) bool {
 	return ns.Database != 0 && !ns.Deleted() && !home.Deleted() && ns.MagicCode >= home.MagicCode &&
 		slices.ContainsFunc(ns.Partitions, func(p meta.PartitionView) bool { return p.Placement.HasReplica(m.self) })
 }
 
 // keepNodes adds the addresses of the nodes that have replicas and registered after the store's
 // backup was made. Raft has to reach them, and let them in, before they have registered again.
-func (m *memory) keepNodes(v *meta.View) {
+func (m *recollection) keepNodes(v *meta.View) {
 	for id, n := range m.known.Nodes {
 		if v.Nodes[id] == nil && v.HasReplicas(id) {
 			v.Nodes = maps.Clone(v.Nodes)
