@@ -1,7 +1,6 @@
 package access
 
 import (
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"net/netip"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+
+	passwords "github.com/zankv/zankv/cluster/password"
 )
 
 // HTTP refuses requests that change something if they come from a stranger or from a web page.
@@ -33,7 +34,7 @@ func (r *Rules) HTTP(host string, next http.Handler) http.Handler {
 // comes from this machine or the cluster, or has the password in HTTP's basic authentication.
 func (r *Rules) Knows(req *http.Request, password string) bool {
 	_, given, _ := req.BasicAuth()
-	if password == "" || subtle.ConstantTimeCompare([]byte(given), []byte(password)) == 1 {
+	if password == "" || passwords.Matches(password, []byte(given)) {
 		return true
 	}
 	to, _ := req.Context().Value(http.LocalAddrContextKey).(net.Addr)

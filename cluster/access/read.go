@@ -1,12 +1,13 @@
 package access
 
 import (
-	"crypto/subtle"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
+
+	passwords "github.com/zankv/zankv/cluster/password"
 )
 
 var errPassword = errors.New("the namespace has a password: give it by basic authentication, " +
@@ -18,7 +19,7 @@ var errPassword = errors.New("the namespace has a password: give it by basic aut
 // systems ask for pages that show keys among other figures.
 func (r *Rules) MayRead(host string, req *http.Request, password string) error {
 	_, given, _ := req.BasicAuth()
-	if password != "" && subtle.ConstantTimeCompare([]byte(given), []byte(password)) == 1 {
+	if password != "" && passwords.Matches(password, []byte(given)) {
 		return nil
 	}
 	// A web page can read the answer only if its own name leads to this process. Browsers send no

@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"context"
-	"crypto/subtle"
 	"encoding/json"
 
 	"google.golang.org/grpc"
@@ -15,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
+	"github.com/zankv/zankv/cluster/password"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
@@ -66,7 +66,7 @@ func (n *Node) admit(ctx context.Context, m any) error {
 	name := n.namespaceOf(m)
 	if ns := n.table.lookup(name); ns != nil && ns.config.Password != "" {
 		for _, given := range metadata.ValueFromIncomingContext(ctx, direct.PasswordKey) {
-			if subtle.ConstantTimeCompare([]byte(given), []byte(ns.config.Password)) == 1 {
+			if password.Matches(ns.config.Password, []byte(given)) {
 				return nil
 			}
 		}

@@ -31,7 +31,7 @@ import (
 //	$zankv-pbkdf2-sha256$ROUNDS$SALT$KEY
 //
 // SALT has 16 bytes and KEY 32, both in base64 without padding. KEY is PBKDF2-HMAC-SHA256 (RFC 8018) of
-// the password's SHA-256, because Redis's ACL SETUSER may give only that digest.
+// the password's SHA-256, so that the cache of checks needs no password in clear text.
 const (
 	prefix    = "$zankv-pbkdf2-sha256$"
 	saltBytes = 16
@@ -39,8 +39,8 @@ const (
 	maxRounds = 10_000_000
 )
 
-// Digest is the SHA-256 of a password.
-type Digest = [sha256.Size]byte
+// digest is the SHA-256 of a password.
+type digest = [sha256.Size]byte
 
 type hash struct {
 	rounds    int
@@ -49,10 +49,8 @@ type hash struct {
 
 // Hash returns the form in which a password is stored. Each call draws a new salt, and takes some tens of
 // milliseconds of CPU time.
-func Hash(password string) string { return HashDigest(sha256.Sum256([]byte(password))) }
-
-// HashDigest is Hash for a password of which only the digest is known.
-func HashDigest(d Digest) string {
+func Hash(password string) string {
+	d := sha256.Sum256([]byte(password))
 	h := hash{rounds: rounds, salt: make([]byte, saltBytes)}
 	rand.Read(h.salt)
 	text := base64.RawStdEncoding.EncodeToString
@@ -65,12 +63,10 @@ func IsHash(stored string) bool {
 	return ok
 }
 
-// Matches reports whether given is the password that stored holds, as a hash or in clear text. Nothing
+// Matches reports whether a password is the one that stored holds, as a hash or in clear text. Nothing
 // matches "". A check that the process has made before costs one SHA-256.
-func Matches(stored string, given []byte) bool { return MatchesDigest(stored, sha256.Sum256(given)) }
-
-// MatchesDigest is Matches for a password of which only the digest is known.
-func MatchesDigest(stored string, given Digest) bool {
+func Matches(stored string, password []byte) bool {
+	given := sha256.Sum256(password)
 	if right, ok := known.verdict(stored, given); ok {
 		return right
 	}
@@ -80,7 +76,7 @@ func MatchesDigest(stored string, given Digest) bool {
 	return stored != "" && equal(sha256.Sum256([]byte(stored)), given)
 }
 
-func equal(a, b Digest) bool { return subtle.ConstantTimeCompare(a[:], b[:]) == 1 }
+func equal(a, b digest) bool { return subtle.ConstantTimeCompare(a[:], b[:]) == 1 }
 
 func parse(stored string) (h hash, ok bool) {
 	rest, ok := strings.CutPrefix(stored, prefix)
@@ -99,7 +95,7 @@ func parse(stored string) (h hash, ok bool) {
 		len(h.salt) == saltBytes && len(h.key) == sha256.Size
 }
 
-func (h hash) derive(d Digest) []byte {
+func (h hash) derive(d digest) []byte {
 	key, err := pbkdf2.Key(sha256.New, string(d[:]), h.salt, h.rounds, sha256.Size)
 	if err != nil {
 		panic(err) // only for lengths of salt and key other than ours

@@ -14,7 +14,7 @@ var known verdicts
 
 type attempt struct {
 	stored string
-	given  Digest
+	given  digest
 }
 
 // verdicts is a cache of checks. Wrong passwords have a table of their own, so that guesses can't push
@@ -23,13 +23,13 @@ type verdicts struct {
 	hashing sync.Mutex // held during a slow hash
 	mu      struct {
 		sync.RWMutex
-		right map[string]Digest
+		right map[string]digest
 		wrong map[attempt]struct{}
 	}
 }
 
 // verdict says whether a password is right. ok is false if only the slow hash can tell.
-func (v *verdicts) verdict(stored string, given Digest) (right, ok bool) {
+func (v *verdicts) verdict(stored string, given digest) (right, ok bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	if want, ok := v.mu.right[stored]; ok {
@@ -40,7 +40,7 @@ func (v *verdicts) verdict(stored string, given Digest) (right, ok bool) {
 }
 
 // learn checks a password with the slow hash, and remembers the result.
-func (v *verdicts) learn(stored string, h hash, given Digest) bool {
+func (v *verdicts) learn(stored string, h hash, given digest) bool {
 	v.hashing.Lock()
 	defer v.hashing.Unlock()
 	if right, ok := v.verdict(stored, given); ok {
