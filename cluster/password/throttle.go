@@ -14,6 +14,8 @@ const (
 	// waits while it owes more than credit.
 	cost   = 100 * time.Millisecond
 	credit = 9 * cost
+	// An address counts as a debtor until probation after it has paid.
+	probation = time.Minute
 	// patience is the longest wait of a password from an address in debt. Then it is refused unchecked.
 	patience = 3 * time.Second
 	// maxQueue is how many passwords of an address in debt may wait. Further ones are refused at once, so
@@ -32,7 +34,7 @@ const (
 // password wouldn't do: a guesser could take a late reply as a no, and go on over another connection.
 type Throttle struct {
 	log func(msg string, args ...any)
-	// debtors is the turn that all addresses in debt share. So at most one of them competes with other
+	// debtors is the turn that all debtors share. So at most one of them competes with other
 	// clients for the slow hash.
 	debtors chan struct{}
 	mu      struct {
@@ -45,7 +47,7 @@ type Throttle struct {
 	}
 }
 
-// source is an address that is in debt or has checks under way. The Throttle's lock guards its fields.
+// source is a debtor, or an address that has checks under way. The Throttle's lock guards its fields.
 type source struct {
 	turn   chan struct{}
 	checks int
@@ -83,7 +85,7 @@ func (t *Throttle) Try(ctx context.Context, from, account string, right func() b
 	}
 	defer func() { <-s.turn }()
 	var ok, checked bool
-	if debt := t.debt(s); debt > 0 {
+	if debt := t.debt(s); debt > -probation {
 		ok, checked = t.checkDebtor(ctx, deadline, debt, right)
 	} else {
 		ok, checked = right(), true
@@ -168,15 +170,16 @@ func (t *Throttle) makeRoomLocked() {
 func (t *Throttle) leave(from string, s *source) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s.checks--; s.checks == 0 && time.Until(s.paid) <= 0 {
+	if s.checks--; s.checks == 0 && time.Until(s.paid) <= -probation {
 		delete(t.mu.sources, from)
 	}
 }
 
+// debt is negative during the probation.
 func (t *Throttle) debt(s *source) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return max(time.Until(s.paid), 0)
+	return max(time.Until(s.paid), -probation)
 }
 
 func (t *Throttle) charge(s *source) {
