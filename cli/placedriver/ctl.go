@@ -24,7 +24,7 @@ func ctlCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			healthCommand(), namespaceCommand(), nodeCommand(), partitionCommand(), stepsCommand(), balanceCommand(), upgradeCommand(),
 			optimizeCommand(),
-			tableCommand(), indexCommand(),
+			tableCommand(), indexCommand(), tlsCommand(),
 		},
 	}
 }

@@ -54,10 +54,18 @@ func etcdCommand() *cli.Command {
 			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`FOLDER` for etcd's data"},
 			&cli.StringFlag{Name: "host", Value: "127.0.0.1", Usage: "`ADDRESS` to listen on"},
 			&cli.IntFlag{Name: "client-port", Value: 2379, Usage: "`PORT` for clients"},
+			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must use TLS then"},
+			&cli.StringFlag{Name: "key-file", Usage: "`FILE` (PEM) with its key"},
+			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need one that they signed"},
 		},
 		Action: func(c *cli.Context) error {
+			cert, key, ca := c.String("cert-file"), c.String("key-file"), c.String("trusted-ca-file")
+			if (cert == "") != (key == "") || cert == "" && ca != "" {
+				return errors.New("TLS needs both --cert-file and --key-file")
+			}
 			server, err := etcdserver.Start(c.Context, etcdserver.Options{
 				DataDir: c.String("data-dir"), Host: c.String("host"), ClientPort: c.Int("client-port"),
+				CertFile: cert, KeyFile: key, ClientCAFile: ca,
 			})
 			if err != nil {
 				return err

@@ -180,7 +180,7 @@ func (n *Node) look(ctx context.Context) *health.Picture {
 	groups, err := n.raft.Survey(surveying)
 	p.Stalled = err != nil
 	n.lookAtReplicas(p, groups)
-	p.Clock = n.lookAtClock()
+	p.Clock, p.Certificate = n.lookAtClock(), n.gate.Certificate()
 	p.Damaged = n.lookAtDamage(groups)
 	if d := n.monitor.driver.Load(); d != nil {
 		p.Driver = *d

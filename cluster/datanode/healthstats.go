@@ -47,6 +47,7 @@ func (c collector) health(gauge func(*prometheus.Desc, float64, ...string)) {
 		gauge(diskSize, float64(p.Disk.Size))
 	}
 	clockHealth(&p.Clock, gauge)
+	certificateHealth(p.Certificate, gauge)
 	gauge(etcdUp, number(p.Etcd.Away == ""))
 	if p.Etcd.Away == "" {
 		gauge(etcdSize, float64(p.Etcd.Size))

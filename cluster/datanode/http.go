@@ -35,6 +35,7 @@ func (n *Node) routes() http.Handler {
 	mux.HandleFunc("GET /cluster/checksum/{partition}", n.checksum)
 	mux.HandleFunc("GET /cluster/databases/{namespace}", n.tellDatabases)
 	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
+	mux.HandleFunc("GET /tls", n.tellTLS)
 	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)
 	mux.HandleFunc("POST /rsynclimit", n.snapshotLimit)
 	mux.Handle("GET /loglevel", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))

@@ -9,9 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta"
@@ -29,6 +31,7 @@ type savedView struct {
 	Nodes      []meta.Node               `json:"nodes"`
 	// Lost holds the namespaces that have data in this folder but are unknown to metadata.
 	Lost map[string]savedNamespace `json:"lost,omitempty"`
+	TLS  secure.Modes              `json:"tls,omitzero"`
 }
 
 type savedNamespace struct {
@@ -65,6 +68,9 @@ type knownMeta struct {
 	onFirst func(*meta.View)
 	// audit gets the edits that the node sees for the first time. It may be nil.
 	audit *audit.Log
+	// tls holds the newest modes of TLS, from the start on (knowntls.go). firstTLS is Options.TLSMode.
+	tls      atomic.Pointer[secure.Modes]
+	firstTLS secure.Mode
 
 	// The goroutine of run owns the fields below.
 	memory recollection
@@ -76,6 +82,7 @@ type knownMeta struct {
 func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*knownMeta, error) {
 	k := &knownMeta{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
 	k.lost.Store(&[]lostNamespace{})
+	k.tls.Store(new(secure.Modes))
 	k.behind.Store(&map[string]correction{})
 	k.fellBehind, k.onFirst = make(chan struct{}, 1), func(*meta.View) {}
 	k.memory = recollection{self: self, known: k.saved.view()}
@@ -96,7 +103,8 @@ func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logg
 	if err := json.Unmarshal(b, &k.saved); err != nil {
 		return nil, fmt.Errorf("saved placement: %s is damaged: %w: remove it, and start the node while etcd runs", path, err)
 	}
-	if k.saved.Cluster != cluster {
+	k.tls.Store(new(k.saved.TLS))
+	if k.saved.Cluster = strings.TrimSuffix(k.saved.Cluster, tlsMark); k.saved.Cluster != cluster {
 		return nil, fmt.Errorf("saved placement: %s is of cluster %q, not of %q", path, k.saved.Cluster, cluster)
 	}
 	nameAll(k.saved.Namespaces)
@@ -152,6 +160,8 @@ func (k *knownMeta) startAlone() {
 func (k *knownMeta) publish(stored *meta.View) {
 	known := k.memory.known
 	before, v := k.shown, k.memory.combine(stored, k.saved.Lost)
+	v.TLS = k.newestTLS(stored)
+	k.tls.Store(new(v.TLS))
 	if before == nil {
 		k.onFirst(v)
 	}
@@ -172,7 +182,11 @@ func (k *knownMeta) save() {
 	}
 	next := saveView(k.saved.Cluster, k.shown)
 	next.Lost = k.saved.Lost
-	b, err := json.Marshal(next)
+	written := *next
+	if next.TLS.Or(k.firstTLS).NeedCertificates() {
+		written.Cluster += tlsMark
+	}
+	b, err := json.Marshal(written)
 	if err == nil {
 		err = writeDurably(k.dir, placementFile, string(b))
 	}
@@ -186,7 +200,7 @@ func (k *knownMeta) save() {
 // samePlacement reports whether two views differ at most in leaders and running nodes. Successive
 // views share unchanged parts, which makes the comparison cheap.
 func samePlacement(a, b *meta.View) bool {
-	if len(a.Namespaces) != len(b.Namespaces) || len(a.Nodes) != len(b.Nodes) {
+	if len(a.Namespaces) != len(b.Namespaces) || len(a.Nodes) != len(b.Nodes) || a.TLS != b.TLS {
 		return false
 	}
 	for id, n := range b.Nodes {
@@ -213,6 +227,7 @@ func samePlacement(a, b *meta.View) bool {
 
 func saveView(cluster string, v *meta.View) *savedView {
 	s := &savedView{Cluster: cluster, Revision: v.Revision, Namespaces: make(map[string]savedNamespace, len(v.Namespaces))}
+	s.TLS = v.TLS
 	for name, ns := range v.Namespaces {
 		n := savedNamespace{Settings: ns.Namespace}
 		for i := range ns.Partitions {
@@ -242,7 +257,7 @@ func (s *savedView) view() *meta.View {
 		b.SetNode(s.Nodes[i].ID, &s.Nodes[i])
 	}
 	v, _ := b.View(s.Revision) // can't fail: every namespace was complete when it was saved
-	v.Saved = true
+	v.Saved, v.TLS = true, s.TLS
 	return v
 }
 

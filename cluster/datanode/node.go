@@ -275,7 +275,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Resolve: n.raftAddress, Dial: opts.Dial, Logger: opts.Logger, LogSyncs: n.logSyncs,
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
-	opts.Snapshots.configure(&link, opts.DataDir)
+	opts.Snapshots.configure(&link, opts.DataDir, n.tlsModes)
 	n.transport = transport.New(link, handler{n})
 	n.raft = multiraft.New(multiraft.Options{
 		Log: n.log, Transport: sender{n.transport, n}, Logger: opts.Logger, Tick: opts.Tick, ElectionTicks: opts.ElectionTicks,
@@ -320,6 +320,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
 	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.unlessStuck(n.routes())), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
+	n.http.Handler = n.gate.Labeled(n.http.Handler)
 	n.grpc = n.services()
 	return n, nil
 }
@@ -361,6 +362,7 @@ func (n *Node) Run(asked context.Context) error {
 	})
 	group.Go(func() error { return n.known.run(ctx) })
 	group.Go(func() error { return n.known.correct(ctx) })
+	group.Go(func() error { return n.known.correctTLS(ctx) })
 	group.Go(func() error { return n.register(member) })
 	group.Go(func() error { return n.returnLeaderships(member) })
 	group.Go(func() error { return n.watchLeaders(ctx) })

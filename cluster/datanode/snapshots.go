@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/transport"
 )
 
@@ -22,10 +23,11 @@ type Snapshots struct {
 }
 
 // configure sets the options of a transport.
-func (s *Snapshots) configure(o *transport.Options, dataDir string) {
+func (s *Snapshots) configure(o *transport.Options, dataDir string, modes func() secure.Modes) {
 	o.SnapshotRate, o.Stored = s.KiBPerSecond<<10, storedFile
 	if s.RsyncModule != "" {
 		o.Rsync = &transport.Rsync{Port: s.RsyncPort, Module: s.RsyncModule, Root: dataDir}
+		o.Rsync.Off = func() bool { return modes().Nodes != secure.Accept } // rsync sends clear text
 	}
 }
 

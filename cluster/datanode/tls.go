@@ -2,17 +2,21 @@ package datanode
 
 import (
 	"net"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // tlsModes returns the modes of TLS that are in force on this node.
-func (n *Node) tlsModes() secure.Modes { return secure.Modes{}.Or(n.opts.TLSMode) }
+func (n *Node) tlsModes() secure.Modes { return n.known.tls.Load().Or(n.opts.TLSMode) }
 
 // openGate puts TLS below all listeners and below Dial.
 func (n *Node) openGate() (err error) {
 	o := &n.opts
+	n.known.firstTLS = o.TLSMode
 	n.gate, err = secure.NewGate(secure.GateOptions{
 		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.tlsModes, Dial: o.Dial, Logger: o.Logger,
 	})
@@ -39,3 +43,19 @@ func (n *Node) openGate() (err error) {
 // Secure returns the way to connect to a node of this cluster or of another one, with TLS as the mode for
 // nodes demands. below makes the connections below TLS, as through a proxy; nil means Options.Dial.
 func (n *Node) Secure(below direct.Dial) direct.Dial { return n.gate.DialAny(below) }
+
+// tellTLS answers GET /tls.
+func (n *Node) tellTLS(w http.ResponseWriter, _ *http.Request) { reply(w, n.gate.Report()) }
+
+var (
+	certificateEnd = desc("tls_certificate_expiry_timestamp_seconds", "When the node's TLS certificate expires")
+	authorityEnd   = desc("tls_authority_expiry_timestamp_seconds", "When the authority that signed it expires")
+)
+
+// certificateHealth exports the ends of a certificate, if the node has one.
+func certificateHealth(c *secure.Certificate, gauge func(*prometheus.Desc, float64, ...string)) {
+	if c != nil {
+		gauge(certificateEnd, float64(c.Expires.Unix()))
+		gauge(authorityEnd, float64(c.AuthorityExpires.Unix()))
+	}
+}

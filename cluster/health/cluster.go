@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // The codes of what a placement driver finds.
@@ -33,6 +35,9 @@ type Cluster struct {
 	EtcdAway string
 	// Deaf has the error of each node that didn't accept the driver's last Message.
 	Deaf map[uint64]error
+	// Certificate is that of the driver at the address Driver, or nil.
+	Certificate *secure.Certificate
+	Driver      string
 }
 
 // Flaw is a partition that isn't as wanted, in the words of the planner.
@@ -70,6 +75,7 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 			Reason: p.node(id) + " accepts no requests of the placement driver: " + err.Error(),
 			Action: "add the placement drivers' addresses to allow in the node's configuration"})
 	}
+	found = append(found, certificate(c.Certificate, c.Now, 0, "placement driver "+c.Driver)...)
 	r := w.judge(p, slices.Concat(found, membership(p), gaps(c.Answers)))
 	r.Ready = true
 	r.finish()

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // Picture is a node's view of itself and its cluster at one moment. Unknown values are zero.
@@ -37,6 +39,8 @@ type Picture struct {
 	Pace            Pace
 	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
 	LogCutTo uint64
+	// Certificate is nil if the node has none.
+	Certificate *secure.Certificate
 }
 
 // node returns a node's name for people, who know it by its address.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"reflect"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // Registry allocates node ids and registers data nodes.
@@ -31,7 +33,7 @@ type Session interface {
 	Close(ctx context.Context) error
 }
 
-// Catalog creates and changes namespaces.
+// Catalog changes namespaces and the settings of the cluster.
 type Catalog interface {
 	// CreateNamespace adds a namespace with the placement of each of its partitions, in order. It
 	// assigns MinGID and returns the stored namespace. ErrExists: the name is taken. ErrStale:
@@ -55,6 +57,9 @@ type Catalog interface {
 	// UpdatePlacement applies change to a partition's stored placement, as Update does to a
 	// namespace. See ChangedPlacement for what is refused. ErrNotFound: no such partition exists.
 	UpdatePlacement(ctx context.Context, id PartitionID, change func(*Placement) error) (Placement, error)
+	// SetTLS stores the modes of TLS if their Changed is above that of the stored ones, and otherwise
+	// does nothing.
+	SetTLS(ctx context.Context, modes secure.Modes) error
 }
 
 // Announcer stores the leaders of partitions.

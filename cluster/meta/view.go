@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // View is an immutable snapshot of the store's complete content.
@@ -16,6 +18,8 @@ type View struct {
 	// Purges are the orders to delete data of purged namespaces, by magic code. Ask Purged for
 	// one.
 	Purges map[int64]*Purge
+	// TLS holds the modes of TLS; it is zero if they were never set.
+	TLS secure.Modes
 	// Saved says that the view comes from the node's disk, because the store hasn't answered since
 	// the node started.
 	Saved bool
@@ -214,6 +218,9 @@ func (b *Builder) SetPurge(magic int64, p *Purge) {
 	}
 	b.shown.Purges[magic] = p
 }
+
+// SetTLS sets the modes of TLS.
+func (b *Builder) SetTLS(modes secure.Modes) { b.shown.TLS = modes }
 
 // View returns the view after all changes so far. The errors name the namespaces that it leaves out
 // because a placement is missing.

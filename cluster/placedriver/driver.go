@@ -63,7 +63,8 @@ type Driver struct {
 	client  *client
 	rules   *access.Rules
 	gate    *secure.Gate
-	unfit   error // why the certificate, or the lack of one, keeps the driver from running
+	unfit   error                        // why the certificate, or the lack of one, keeps the driver from running
+	modes   atomic.Pointer[secure.Modes] // the newest that the store has shown
 	survey  surveyor
 	judging judging
 	leading atomic.Pointer[leader] // nil while another driver is the elected one
@@ -104,6 +105,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		return errors.Join(err, d.opts.Listener.Close())
 	}
 	server := &http.Server{Handler: d.rules.HTTP(d.opts.Self.BroadcastAddr, d.routes()), ReadHeaderTimeout: 10 * time.Second}
+	server.Handler = d.gate.Labeled(server.Handler)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.rules.Watch(ctx) })
 	group.Go(func() error { return d.gate.Run(ctx) })

@@ -29,6 +29,8 @@ func (d *Driver) routes() http.Handler {
 		"GET /cluster/stats":     d.stats,
 		"GET /cluster/steps":     d.steps,
 		"GET /cluster/health":    d.health,
+		"GET /cluster/tls":       d.showTLS,
+		"GET /tls":               d.tellTLS,
 		"GET /cluster/indexes":   d.listIndexes,
 
 		"GET /cluster/raft/forcenew/{partition}": d.recovery,
@@ -53,6 +55,7 @@ func (d *Driver) routes() http.Handler {
 		"POST /cluster/namespace/delete":        (*leader).deleteNamespace,
 		"DELETE /cluster/namespace/delete":      (*leader).deleteNamespace,
 		"POST /cluster/namespace/undelete":      (*leader).undeleteNamespace,
+		"POST /cluster/tls":                     (*leader).setTLS,
 		"POST /stable/nodenum":                  (*leader).setStableNodes,
 		"DELETE /cluster/steps":                 (*leader).cancelStep,
 		"POST /cluster/schema/index/add":        (*leader).addIndex,

@@ -52,6 +52,7 @@ func hello(who *session, r *command.Reply, args [][]byte) {
 	who.mu.Lock()
 	if h.named {
 		who.mu.name = h.name
+		who.label(h.name)
 	}
 	if h.version != 0 {
 		who.mu.resp3 = h.version == 3

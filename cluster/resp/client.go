@@ -36,6 +36,7 @@ func clientSetName(who *session, r *command.Reply, args [][]byte) {
 	who.mu.Lock()
 	who.mu.name = name
 	who.mu.Unlock()
+	who.label(name)
 	r.OK()
 }
 

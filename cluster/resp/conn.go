@@ -42,6 +42,7 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c := &conn{srv: s, nc: nc}
 	c.session.init(s, kind, namespace)
 	c.session.from = nc.RemoteAddr().String()
+	c.session.socket = nc
 	if s.opt.Guard != nil {
 		c.session.refusal = s.opt.Guard.Refusal(nc.RemoteAddr(), nc.LocalAddr())
 	}

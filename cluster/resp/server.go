@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
@@ -63,6 +64,8 @@ type Server struct {
 	endServing context.CancelFunc
 	lastID     atomic.Uint64
 	group      sync.WaitGroup // the connections' goroutines
+
+	turnedAway atomic.Int32 // goroutines of turnAway; each ends within a second
 
 	mu struct {
 		sync.Mutex
@@ -185,13 +188,34 @@ func (s *Server) accept(nc net.Conn, kind PortKind, namespace string) {
 	}()
 }
 
+// mostTurnedAway bounds the connections that wait for the news that the server is full.
+const mostTurnedAway = 16
+
 func (s *Server) turnAway(nc net.Conn, full bool) {
-	if full {
-		s.stats.rejected.Add(1)
-		nc.SetWriteDeadline(s.now().Add(100 * time.Millisecond))
-		nc.Write([]byte("-ERR max number of clients reached\r\n"))
+	if !full {
+		nc.Close()
+		return
 	}
-	nc.Close()
+	s.stats.rejected.Add(1)
+	tell := func(within time.Duration) {
+		nc.SetDeadline(s.now().Add(within))
+		nc.Write([]byte("-ERR max number of clients reached\r\n"))
+		nc.Close()
+	}
+	if _, waits := nc.(*secure.Conn); !waits {
+		tell(100 * time.Millisecond)
+		return
+	}
+	// The answer has to wait for the client's first byte or its handshake. Accept must not.
+	if s.turnedAway.Add(1) > mostTurnedAway {
+		s.turnedAway.Add(-1)
+		nc.Close()
+		return
+	}
+	go func() {
+		defer s.turnedAway.Add(-1)
+		tell(time.Second)
+	}()
 }
 
 func (s *Server) forget(c *conn) {

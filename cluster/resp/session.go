@@ -1,9 +1,11 @@
 package resp
 
 import (
+	"net"
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/store"
@@ -18,6 +20,7 @@ type session struct {
 	kind     PortKind
 	born     time.Time
 	from     string     // the client's address
+	socket   net.Conn   // nil if the session has no connection of its own
 	ns       *Namespace // the namespace mu.bound as of this round; nil if it doesn't exist
 	home     *Namespace // the namespace mu.home, likewise
 	standIn  *Namespace // for ns, if it is a database that didn't exist in this round
@@ -53,6 +56,13 @@ func (s *session) user() string {
 		return s.mu.home
 	}
 	return "default"
+}
+
+// label passes the client's name on to the list of clients without TLS.
+func (s *session) label(name string) {
+	if s.socket != nil {
+		secure.Label(s.socket.LocalAddr(), name)
+	}
 }
 
 // reset returns the session to its initial state.

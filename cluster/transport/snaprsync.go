@@ -23,7 +23,11 @@ type Rsync struct {
 	Module string
 	// Root is the folder that the module serves. The snapshots lie in it.
 	Root string
+	// Off is asked before each snapshot whether this node must do without rsync. It may be nil.
+	Off func() bool
 }
+
+func (r *Rsync) usable() bool { return r != nil && (r.Off == nil || !r.Off()) }
 
 // rsyncSource is the folder of a snapshot on an rsync daemon.
 type rsyncSource struct {
@@ -41,7 +45,7 @@ var plainPath = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_./-]*$`)
 // rsyncSource returns where the other nodes find a folder, or nil if no rsync daemon serves it.
 func (t *Transport) rsyncSource(dir string) *rsyncSource {
 	r := t.opts.Rsync
-	if r == nil {
+	if !r.usable() {
 		return nil
 	}
 	path, err := filepath.Rel(r.Root, dir)
@@ -63,7 +67,7 @@ func (s *rsyncSource) url(host string) (string, error) {
 // fetch lets rsync fetch the files, if both nodes are configured for it. If it can't, the sender
 // sends the rest. In any case the sender compares all files before they count as received.
 func (rc *receiver) fetch() error {
-	if rc.t.opts.Rsync == nil || rc.offer.rsync == nil {
+	if !rc.t.opts.Rsync.usable() || rc.offer.rsync == nil {
 		return nil
 	}
 	addr, _ := rc.t.opts.Resolve(rc.from)

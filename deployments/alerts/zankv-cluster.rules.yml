@@ -32,6 +32,33 @@ groups:
           summary: "No node is there that holds partition {{ $labels.partition }}"
           action: "Its data is on these nodes and nowhere else: start them. /raft/stats or zankv-cdc doctor says which they are."
 
+      - alert: ZanKVCertificateExpiring
+        expr: zankv_health_finding{code="tls-expiring"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A TLS certificate or its authority expires soon, says {{ $labels.instance }}"
+          action: "placedriver ctl health says which one, and when. Replace the files; no restart is needed."
+
+      - alert: ZanKVCertificateExpired
+        expr: zankv_health_finding{code="tls-expired"} > 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "A TLS certificate or its authority has expired, says {{ $labels.instance }}"
+          action: "New TLS connections to and from that process fail. Replace the files; no restart is needed."
+
+      - alert: ZanKVCertificateFilesBad
+        expr: zankv_health_finding{code="tls-files"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A process can't use its TLS files, says {{ $labels.instance }}"
+          action: "It goes on with the earlier ones, but wouldn't start again. placedriver ctl tls says what is wrong."
+
       - alert: ZanKVMetadataStale
         expr: max by (partition) (zankv_health_finding{code="stale-metadata"}) > 0
         for: 1m

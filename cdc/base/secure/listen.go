@@ -80,7 +80,10 @@ func (c *Conn) open() (*stream, error) {
 }
 
 func (s *stream) handshake(wire net.Conn, on *listener) error {
-	l := on.keys.latest()
+	l := on.keys.current.Load()
+	if on.gate == nil { // a gate reloads by itself, so that no handshake waits for a disk
+		l = on.keys.latest()
+	}
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: l.certificates, NextProtos: on.protocols,
 		ClientCAs: l.authorities, ClientAuth: tls.VerifyClientCertIfGiven,

@@ -24,6 +24,9 @@ func ParseMode(name string) (Mode, error) {
 	return "", fmt.Errorf("TLS mode %.32q: want %s, %s or %s", name, Accept, Prefer, Require)
 }
 
+// Above reports whether a mode comes after another one.
+func (m Mode) Above(other Mode) bool { return m != other && (m == Require || other == Accept) }
+
 // Modes are the modes of a cluster. Metadata stores them under these JSON names.
 type Modes struct {
 	// Clients holds for the Redis ports and HTTP, Nodes for raft and gRPC.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"time"
 )
@@ -28,6 +29,7 @@ type Report struct {
 type Certificate struct {
 	Name             string    `json:"name"`
 	Hosts            []string  `json:"hosts"`
+	Issued           time.Time `json:"issued"`
 	Expires          time.Time `json:"expires"`
 	Authority        string    `json:"authority"`
 	AuthorityExpires time.Time `json:"authority_expires"`
@@ -71,9 +73,9 @@ func (g *Gate) Certificate() *Certificate {
 	if g.opts.Keys == nil {
 		return nil
 	}
-	l := g.opts.Keys.latest()
+	l := g.opts.Keys.current.Load()
 	c := &Certificate{
-		Name: l.Self.Name, Hosts: slices.Clone(l.leaf().DNSNames), Expires: l.Expires,
+		Name: l.Self.Name, Hosts: slices.Clone(l.leaf().DNSNames), Issued: l.leaf().NotBefore, Expires: l.Expires,
 		Authority: l.Authority, AuthorityExpires: l.AuthorityExpires, Trusted: l.Trusted,
 	}
 	for _, ip := range l.leaf().IPAddresses {
@@ -113,4 +115,16 @@ func (g *Gate) Report() Report {
 		return cmp.Or(cmp.Compare(a.Address, b.Address), cmp.Compare(a.Port, b.Port), cmp.Compare(a.Name, b.Name))
 	})
 	return r
+}
+
+// Labeled returns a handler that gives each connection without TLS the name of its user agent.
+func (g *Gate) Labeled(next http.Handler) http.Handler {
+	if g.opts.Keys == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+		Label(local, r.UserAgent())
+		next.ServeHTTP(w, r)
+	})
 }

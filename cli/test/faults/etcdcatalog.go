@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -56,4 +57,12 @@ func (reach catalog) UpdatePlacement(ctx context.Context, id meta.PartitionID, c
 		return meta.Placement{}, err
 	}
 	return c.UpdatePlacement(ctx, id, change)
+}
+
+func (reach catalog) SetTLS(ctx context.Context, modes secure.Modes) error {
+	c, err := reach()
+	if err != nil {
+		return err
+	}
+	return c.SetTLS(ctx, modes)
 }

@@ -77,6 +77,8 @@ func (l layout) apply(b *meta.Builder, c change) error {
 		err = applyNamespace(b, name, c)
 	case "DataNodes", "NodeAddresses":
 		err = applyNode(b, kind, name, c)
+	case tlsKey:
+		err = applyTLS(b, c)
 	case "DeletedNamespaces":
 		err = applyPurge(b, name, c)
 	}

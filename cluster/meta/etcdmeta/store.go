@@ -10,6 +10,7 @@
 //	NodeAddresses/Node-<id>              meta.Node; stays when the lease has ended
 //	Claims/<ns>                          MinGID of a creation in progress
 //	DeletedNamespaces/<magic code>       meta.Purge, until all nodes have deleted their data
+//	Encryption                           secure.Modes
 //	Changefeeds/<id>/Spec                changefeed.Spec
 //	Changefeeds/<id>/<number>/Progress   changefeed.Progress of a partition
 //	Changefeeds/<id>/<number>/Owner      changefeed.Owner: a claim; under the lease of its process

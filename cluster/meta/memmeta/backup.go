@@ -48,6 +48,7 @@ func (b *Backup) Restore(bump int64) *Store {
 		s.mu.purges[magic] = p
 		s.mu.builder.SetPurge(magic, p)
 	}
+	s.mu.builder.SetTLS(b.view.TLS)
 	s.mu.revision = b.view.Revision + bump - 1
 	s.changedLocked()
 	s.electLocked()

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -187,4 +188,25 @@ func (s *Store) Update(ctx context.Context, name string, change func(*meta.Names
 // UpdatePlacement implements meta.Catalog.
 func (s *Store) UpdatePlacement(ctx context.Context, id meta.PartitionID, change func(*meta.Placement) error) (meta.Placement, error) {
 	return catalog{Store: s}.UpdatePlacement(ctx, id, change)
+}
+
+// SetTLS implements meta.Catalog.
+func (s catalog) SetTLS(ctx context.Context, modes secure.Modes) error {
+	if err := modes.Validate(); err != nil {
+		return err
+	}
+	if err := s.enter(ctx); err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+	if modes.Changed > s.View().TLS.Changed {
+		s.mu.builder.SetTLS(modes)
+		s.changedLocked()
+	}
+	return nil
+}
+
+// SetTLS implements meta.Catalog.
+func (s *Store) SetTLS(ctx context.Context, modes secure.Modes) error {
+	return catalog{Store: s}.SetTLS(ctx, modes)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -149,6 +150,9 @@ func testDeposed(t *testing.T, connect func(*testing.T) DriverProcess) {
 		"configure": func(o meta.Office) error {
 			_, err := o.Update(t.Context(), "default", setPolicy(meta.ConflictDefault))
 			return err
+		},
+		"tls": func(o meta.Office) error {
+			return o.SetTLS(t.Context(), secure.Modes{Clients: secure.Prefer, Nodes: secure.Prefer, Changed: 1})
 		},
 		"purge":  func(o meta.Office) error { return o.PurgeNamespace(t.Context(), "default", time.Now()) },
 		"record": func(o meta.Office) error { return o.Record(t.Context(), "settings", []byte("1")) },

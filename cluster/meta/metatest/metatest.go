@@ -37,6 +37,7 @@ func Run(t *testing.T, cluster func(t *testing.T) (connect func(t *testing.T) me
 		{"a namespace is deleted and brought back", testUndelete},
 		{"a deleted namespace is purged", testPurge},
 		{"a purge leaves the next namespace of the name alone", testPurgeAndCreate},
+		{"the newest modes of TLS stay", testTLS},
 		{"a placement changes", testPlacement},
 		{"bad placements are refused", testPlacementBad},
 		{"concurrent changes of a placement all count", testPlacementRace},
