@@ -5,9 +5,12 @@ import (
 	"strings"
 )
 
-// Limits of a user. They bound the time that a check takes.
+// Limits of users. They bound the time that a check takes.
 const (
-	MaxName = 128
+	// MaxUsers is the number of users of a namespace, without Default.
+	MaxUsers     = 4096
+	MaxPasswords = 32
+	MaxName      = 128
 	// MaxSelectors includes the root selector.
 	MaxSelectors = 64
 	// MaxRulesBytes is the length of Encode's result.
@@ -30,9 +33,19 @@ const (
 		"characters"
 	argOfSubcommand mistake = "Allowing first-arg of a subcommand is not supported"
 	noSuchPassword  mistake = "The password you are trying to remove from the user does not exist"
+
+	defaultStays  mistake = "The 'default' user cannot be removed"
+	defaultRights mistake = "The 'default' user has all rights, and can only be switched on and off: " +
+		"create other users, and switch it off"
+	defaultPassword mistake = "The password of the 'default' user is the namespace's: " +
+		"an operator sets it with placedriver ctl namespace update"
+	lockedOut mistake = "While the 'default' user is off, another user must be on, have a password or nopass, " +
+		"and be allowed ACL SETUSER"
 )
 
 var (
+	tooManyUsers     = mistake(fmt.Sprintf("A namespace can have at most %d users", MaxUsers))
+	tooManyPasswords = mistake(fmt.Sprintf("A user can have at most %d passwords", MaxPasswords))
 	tooManySelectors = mistake(fmt.Sprintf("A user can have at most %d selectors", MaxSelectors-1))
 	tooManyRules     = mistake(fmt.Sprintf("The rules of a user can take at most %d bytes", MaxRulesBytes))
 )
@@ -42,8 +55,8 @@ func refused(rule string, why error) error {
 	return mistake(fmt.Sprintf("Error in ACL SETUSER modifier '%.200s': %v", rule, why))
 }
 
-// CheckName returns an error if a new user can't have the name. Its text is the reply, without "ERR".
-func CheckName(name string) error {
+// checkName returns an error if a new user can't have the name.
+func checkName(name string) error {
 	switch {
 	case hasSpace(name):
 		return mistake("Usernames can't contain spaces or null characters")

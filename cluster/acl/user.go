@@ -7,17 +7,19 @@
 // parentheses add the others.
 //
 // A User is immutable, so any goroutine may use it. Change returns a new one. A nil *User may do everything.
-// Passwords are no part of a User: Change returns the rules about them to its caller.
+// A Directory holds the users of a namespace while ACL SETUSER or ACL DELUSER changes them.
 //
 // # Invariants
 //
-//  1. Decode(u.Name(), u.Encode()) has the same rights and the same description as u.
+//  1. Decode(u.Name(), u.Encode()) has the same rights as u.
 //  2. A change with an invalid rule changes nothing.
 //  3. Check allocates nothing, except for commands whose keys follow a keyword, such as XREAD.
+//  4. While a namespace's own user is off, another user can log in and run ACL SETUSER.
 package acl
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -27,8 +29,11 @@ const Default = "default"
 
 // User is a user with its rights.
 type User struct {
-	name string
-	on   bool
+	name      string
+	id        uint64
+	on        bool
+	noPass    bool
+	passwords []string // see login.go
 	// skipSanitize is Redis's flag skip-sanitize-payload. It is only shown: RESTORE checks every payload.
 	skipSanitize bool
 	selectors    []selector // at least one
@@ -40,29 +45,36 @@ var Nobody = New("")
 // New returns a user that is off and may do nothing.
 func New(name string) *User { return &User{name: name, selectors: []selector{{}}} }
 
-// Unrestricted returns a user that is on and may do everything.
-func Unrestricted(name string) *User {
-	all := selector{allKeys: true, allChannels: true, allCommands: true}
-	all.compile()
-	return &User{name: name, on: true, selectors: []selector{all}}
-}
-
 // Name returns the user's name.
 func (u *User) Name() string { return u.name }
 
-// On reports whether clients can log in as the user.
-func (u *User) On() bool { return u == nil || u.on }
+// Flags returns the user's flags, as ACL GETUSER shows them.
+func (u *User) Flags() []string {
+	flags := u.switches()
+	if u.noPass {
+		return slices.Insert(flags, 1, "nopass")
+	}
+	return flags
+}
 
-// Flags returns "on" or "off", and the flag about payloads.
-func (u *User) Flags() (state, payloads string) {
-	state, payloads = "off", "sanitize-payload"
+func (u *User) switches() []string {
+	flags := []string{"off", "sanitize-payload"}
 	if u.on {
-		state = "on"
+		flags[0] = "on"
 	}
 	if u.skipSanitize {
-		payloads = "skip-sanitize-payload"
+		flags[1] = "skip-sanitize-payload"
 	}
-	return state, payloads
+	return flags
+}
+
+// String returns the user's line of ACL LIST. It has the hashes of the passwords.
+func (u *User) String() string {
+	words := append([]string{"user", u.name}, u.Flags()...)
+	for _, hash := range u.passwords {
+		words = append(words, "#"+hash)
+	}
+	return strings.Join(append(words, u.Rights()), " ")
 }
 
 // Selector describes a selector, as ACL GETUSER shows it.
@@ -86,12 +98,11 @@ func (u *User) Rights() string {
 	return text
 }
 
-// Encode returns the user's flags and rights for Decode. The text has a line for the flags and one for each
-// selector, because a pattern may contain parentheses. It is escaped like a Go string, so that JSON keeps
-// patterns that aren't UTF-8.
+// Encode returns the user's flags and rights for Decode, without its passwords. The text has a line for the
+// flags and one for each selector, because a pattern may contain parentheses. It is escaped like a Go string,
+// so that JSON keeps patterns that aren't UTF-8.
 func (u *User) Encode() string {
-	state, payloads := u.Flags()
-	lines := []string{state + " " + payloads}
+	lines := []string{strings.Join(u.switches(), " ")}
 	for i := range u.selectors {
 		lines = append(lines, u.selectors[i].String())
 	}

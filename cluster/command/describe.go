@@ -16,12 +16,14 @@ var flagNames = []struct {
 var categoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo", "stream", "pubsub",
 	"admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+	"json", "search", // as in Redis 8
 }
 
 // groupCategories are the categories that a command's group implies.
 var groupCategories = map[string]string{
 	"generic": "keyspace", "string": "string", "hash": "hash", "list": "list", "set": "set", "sorted-set": "sortedset", "bitmap": "bitmap",
 	"hyperloglog": "hyperloglog", "geo": "geo", "stream": "stream", "transactions": "transaction", "connection": "connection",
+	"json": "json", "search": "search",
 }
 
 // Describe answers COMMAND and its subcommands COUNT, INFO, LIST, DOCS, GETKEYS and

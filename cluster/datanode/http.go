@@ -34,6 +34,7 @@ func (n *Node) routes() http.Handler {
 	})
 	mux.HandleFunc("GET /cluster/checksum/{partition}", n.checksum)
 	mux.HandleFunc("GET /cluster/databases/{namespace}", n.tellDatabases)
+	mux.HandleFunc("GET /cluster/settings/{namespace}", n.tellSettings)
 	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
 	mux.HandleFunc("GET /tls", n.tellTLS)
 	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)

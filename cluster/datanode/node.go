@@ -314,6 +314,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),
 		SetNotify: n.setNotify, OpenDatabase: n.openDatabase, ResetStats: n.resetStats, OpenLine: n.openLine,
 		Unused: newUnused(n), Save: n.save, Glance: n.glance, OlderNodes: n.olderNodes,
+		ChangeUsers: n.changeUsers, UsersRefusal: n.usersRefusal,
 		OtherScanner: n.scanner.other, DiskHangs: n.hungLong,
 	})
 	if err != nil {

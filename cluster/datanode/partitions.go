@@ -97,6 +97,7 @@ func (t *table) put(m *meta.Namespace) *namespace {
 	if ns := old.byName[m.Name]; ns != nil && reflect.DeepEqual(&ns.meta, m) {
 		return ns
 	}
+	config.Users = loadUsers(m, old.byName[m.Name])
 	ns := &namespace{config: config, meta: *m, replicas: make([]atomic.Pointer[partition.Replica], m.Partitions), followed: make([]int64, m.Partitions)}
 	if was := old.byName[m.Name]; was != nil {
 		for i := range was.replicas {
@@ -140,6 +141,7 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 		Notify: notify, Name: m.Name, Database: m.Database, Partitions: m.Partitions, Hash: m.PartitionHash, Forward: m.Forward, Password: m.Password,
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
 		Deleted: m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
+		MagicCode: m.MagicCode, DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
 	}
 }
 
@@ -164,10 +166,14 @@ func (n *Node) followPlacement(ctx context.Context) error {
 	defer purger.confirming.Wait()
 	defer cancel()
 	for view := range n.viewsToFollow(ctx) {
+		before := n.table.current.Load()
 		if err := purger.follow(ctx, view); err != nil {
 			return err
 		}
 		served := n.route(view)
+		if n.table.current.Load() != before {
+			n.front.NamespacesChanged()
+		}
 		routed()
 		if err := n.holdReplicas(served, view.Saved); err != nil {
 			return err
@@ -188,7 +194,7 @@ func (n *Node) route(view *meta.View) map[*namespace]*meta.NamespaceView {
 			continue
 		}
 		was := n.table.lookup(nv.Name)
-		ns := n.table.put(&nv.Namespace)
+		ns := n.table.put(withHomeLock(view, &nv.Namespace))
 		if ns == nil {
 			n.refuseReplica(nv.Name, fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
 			continue

@@ -128,6 +128,10 @@ type Namespace struct {
 	// nodes may go back to an earlier release (admin.Hasher). Check it with password.Matches, and keep it
 	// out of logs and replies.
 	Password string `json:"Password,omitempty"`
+	// Users are the ACL users by name; a database has none. Lock is set while the namespace's own user is off.
+	// Earlier releases keep and ignore both (see users.go). Replace Users, and don't change it in place.
+	Users map[string]User `json:"Users,omitempty"`
+	Lock  Lock            `json:"Lock,omitzero"`
 	// RetainSeconds and RetainBytes set how long, and how much per partition, the log is kept for
 	// consumers that haven't registered a position. 0 leaves it to the node.
 	RetainSeconds int64 `json:"RetainSeconds,omitempty"`

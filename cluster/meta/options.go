@@ -185,6 +185,7 @@ func validateFixed(stored, ns Namespace) error {
 	}
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
 	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
+	stored.Users, stored.Lock = ns.Users, ns.Lock
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

@@ -121,6 +121,9 @@ func Changed(stored Namespace, change func(*Namespace) error) (Namespace, error)
 	if err := change(&ns); err != nil {
 		return stored, err
 	}
+	if !ns.DefaultOff() {
+		ns.Lock = Lock{} // another password ends it
+	}
 	if err := validateFixed(stored, ns); err != nil {
 		return stored, err
 	}

@@ -6,10 +6,9 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// auth binds a connection of the shared port to the namespace given as the user name. On a bound
-// port the user name must be that port's namespace or "default". A namespace without a password
-// accepts any, like Redis's nopass users. A password without a user name binds nothing: see
-// auth_keys.go.
+// auth logs a client in, and binds a connection of the shared port to the user's namespace (see
+// login.go). A namespace without a password accepts any, like Redis's nopass users. A password without
+// a user name binds nothing: see auth_keys.go.
 func auth(who *session, r *command.Reply, args [][]byte) {
 	user := "default"
 	switch {

@@ -80,8 +80,13 @@ type Namespace struct {
 	Deleted bool
 	// Password is the password for AUTH, for password.Matches. If it is empty, none is needed and any is accepted.
 	Password string
-	// Users are the ACL users by name. acl.Default is among them only if its rights were changed. A database has
-	// the users of its home namespace.
+	// DefaultOff means that the namespace's own user is off. Password is then one that nobody knows.
+	// OwnPassword says whether that user needs a password while it is on.
+	DefaultOff, OwnPassword bool
+	// MagicCode tells the namespace from an earlier one of the same name.
+	MagicCode int64
+	// Users are the ACL users by name, without acl.Default. A database has none: its clients are users of
+	// its home namespace.
 	Users map[string]*acl.User
 
 	standIn *standIn // nil unless this is a database that doesn't exist (see unused.go)

@@ -55,7 +55,7 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c.round = round{srv: s, session: &c.session, out: &c.out, meter: &c.meter, replies: &c.replies, lanes: &c.lanes, maxReads: firstDeferred}
 	c.tx.session, c.tx.router, c.tx.round = &c.session, &c.router, &c.round
 	c.tx.queued.Store(notOpen)
-	c.subs.c = c
+	c.subs.c, c.session.loginFailed = c, c.logFailedLogin
 	return c
 }
 
@@ -110,7 +110,7 @@ func (c *conn) read() bool {
 func (c *conn) parse() (more bool, err error) {
 	c.meter.restart()
 	c.in.argv = c.in.argv[:0]
-	c.session.lookUp()
+	c.refresh()
 	for n := 0; !c.closing; n++ {
 		if n == roundLimit || c.round.full() {
 			return true, nil

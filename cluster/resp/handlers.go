@@ -19,6 +19,7 @@ var (
 var (
 	sessionAnswers = map[string]func(who *session, r *command.Reply, args [][]byte){
 		"echo": echo, "time": serverTime, "command": describe, "info": info, "role": role, "acl|whoami": aclWhoAmI, "module|list": moduleList,
+		"acl|cat": aclCat, "acl|genpass": aclGenPass,
 		"readonly": inCluster(setReadonly), "readwrite": inCluster(setReadonly),
 		"client|id": clientID, "client|getname": clientGetName, "client|setname": clientSetName, "client|setinfo": clientSetInfo,
 		"client|no-evict": clientNoEvict, "client|no-touch": clientNoTouch,
@@ -39,7 +40,10 @@ var (
 	}
 	connAnswers = map[string]func(c *conn, r *command.Reply, args [][]byte){
 		"hello": rebinding(hello), "auth": rebinding(auth), "ping": ping, "quit": quit, "client|getredir": clientGetRedir, "client|tracking": clientTracking, "client|trackinginfo": clientTrackingInfo, "client|caching": clientCaching,
-		"replconf": replconf, "select": selectDB,
+		"acl|setuser": aclAnswer(aclSetUser), "acl|deluser": aclAnswer(aclDelUser), "acl|log": aclAnswer(aclLog),
+		"acl|getuser": aclAnswer(aclGetUser), "acl|list": aclAnswer(aclList), "acl|users": aclAnswer(aclUsers),
+		"acl|dryrun": aclAnswer(aclDryRun),
+		"replconf":   replconf, "select": selectDB,
 		"client|list": clientList, "client|info": clientInfo, "client|kill": clientKill,
 	}
 )
@@ -105,7 +109,7 @@ func handlerOf(family, spec *command.Spec) func(c *conn, args [][]byte) (problem
 	}
 	if answer != nil {
 		return func(c *conn, args [][]byte) string {
-			if spec.Name == "info" { // it counts the keys of earlier commands
+			if spec.Name == "info" || family.Name == "acl" { // they see the effects of earlier commands
 				c.finishEarlier()
 			}
 			r := c.replies.begin()

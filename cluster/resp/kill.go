@@ -3,6 +3,7 @@ package resp
 import (
 	"strings"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -10,7 +11,8 @@ import (
 type clientFilter struct {
 	id          uint64
 	kind        string
-	user        string
+	user        string // as session.user returns it
+	home        string // the namespace of user, if that is an ACL user
 	addr, laddr string
 	skipMe      bool
 }
@@ -26,7 +28,7 @@ func clientKill(c *conn, r *command.Reply, args [][]byte) {
 		r.OK()
 		return
 	}
-	f, problem := parseKill(c.srv, args[2:])
+	f, problem := parseKill(&c.session, args[2:])
 	if problem != "" {
 		r.Error(problem)
 		return
@@ -34,7 +36,7 @@ func clientKill(c *conn, r *command.Reply, args [][]byte) {
 	r.Int(c.kill(f))
 }
 
-func parseKill(s *Server, args [][]byte) (f *clientFilter, problem string) {
+func parseKill(who *session, args [][]byte) (f *clientFilter, problem string) {
 	f = &clientFilter{skipMe: true}
 	if len(args)%2 != 0 {
 		return nil, "ERR syntax error"
@@ -57,10 +59,9 @@ func parseKill(s *Server, args [][]byte) (f *clientFilter, problem string) {
 		case "laddr":
 			f.laddr = value
 		case "user":
-			if _, known := s.backend.Namespace(value); !known && value != "default" {
+			if !f.setUser(who, value) {
 				return nil, "ERR No such user '" + value + "'"
 			}
-			f.user = value
 		case "skipme":
 			if f.skipMe = isWord(args[1], "yes"); !f.skipMe && !isWord(args[1], "no") {
 				return nil, "ERR syntax error"
@@ -70,6 +71,22 @@ func parseKill(s *Server, args [][]byte) (f *clientFilter, problem string) {
 		}
 	}
 	return f, ""
+}
+
+// setUser selects a user of the client's namespace, or one that is named as in AUTH on the shared port. It
+// returns false if there is none.
+func (f *clientFilter) setUser(who *session, name string) bool {
+	home, login, _ := strings.Cut(name, "/")
+	if who.home != nil && who.home.Users[name] != nil {
+		home, login = who.home.Name, name
+	}
+	ns, known := who.srv.backend.Namespace(home)
+	if login == "" {
+		f.home, f.user = "", name
+		return known && home == name || name == acl.Default
+	}
+	f.home, f.user = home, login
+	return ns.rightsOf(login) != acl.Nobody
 }
 
 // clientType parses a type of client. Redis counts monitors as replicas.
@@ -102,9 +119,13 @@ func (c *conn) listens() bool { return c.monitor.Load() || c.subs.any() }
 // fits reports whether a connection matches. Any goroutine may call it.
 func (f *clientFilter) fits(c *conn) bool {
 	c.session.mu.Lock()
-	user := c.session.user()
+	user, home := c.session.user(), c.session.mu.home
+	if c.session.mu.login == "" {
+		home = ""
+	}
 	c.session.mu.Unlock()
-	return (f.id == 0 || f.id == c.session.id) && (f.kind == "" || c.ofType(f.kind)) && (f.user == "" || f.user == user) &&
+	return (f.id == 0 || f.id == c.session.id) && (f.kind == "" || c.ofType(f.kind)) &&
+		(f.user == "" || f.user == user && f.home == home) &&
 		(f.addr == "" || f.addr == c.nc.RemoteAddr().String()) && (f.laddr == "" || f.laddr == c.nc.LocalAddr().String())
 }
 

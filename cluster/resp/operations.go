@@ -17,8 +17,6 @@ func role(_ *session, r *command.Reply, _ [][]byte) {
 	r.Array(0)
 }
 
-func aclWhoAmI(who *session, r *command.Reply, _ [][]byte) { r.BulkString(who.user()) }
-
 func memoryPurge(_ *session, r *command.Reply, _ [][]byte) {
 	debug.FreeOSMemory()
 	r.OK()

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/password"
@@ -111,6 +112,11 @@ type Options struct {
 	// SetNotify changes the classes of keyspace notifications of a namespace, on all nodes. It returns when
 	// this node has them. If it is nil, clients can't change them.
 	SetNotify func(ctx context.Context, namespace, classes string) error
+	// ChangeUsers applies change to the stored users of a namespace. change may run several times. If it is nil,
+	// clients can't change users.
+	ChangeUsers func(ctx context.Context, namespace string, change func(*acl.Directory) error) (Applied, error)
+	// UsersRefusal returns an error while ACL SETUSER is refused, because a node knows no users. It may be nil.
+	UsersRefusal func() error
 	// OpenDatabase creates a database of a namespace, unless it exists, and returns when this node can serve
 	// it. If it is nil, clients have database 0 only.
 	OpenDatabase func(ctx context.Context, namespace string, number int) error

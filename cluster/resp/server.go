@@ -44,6 +44,7 @@ type Server struct {
 	settings  settings
 	slowFrom  atomic.Int64 // ns; longer commands are passed to slow
 	slowlog   slowlog
+	denials   denials
 	latency   latency
 	monitors  monitors
 	paused    pause

@@ -3,6 +3,7 @@ package resp
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
@@ -31,13 +32,17 @@ type session struct {
 	noLoop   uint64     // id, if the client tracks keys and doesn't want to hear of its own changes; else 0
 	prefix   string     // namespace of the last key that named one (shared port)
 	password []byte     // for keys that name their namespace (auth_keys.go); nil if the client gave none
-	mu       struct {
+	// loginFailed records a wrong password in a namespace's ACL LOG.
+	loginFailed  func(ns *Namespace, user string)
+	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running
+	mu           struct {
 		sync.Mutex
 		home                      string // namespace that the connection is bound to, or empty: it has the password, the channels and database 0
 		database                  int    // SELECT
 		bound                     string // namespace with that database, which has the connection's keys
 		authed                    bool   // the client gave the password of home
 		login                     string // the ACL user of home that the client logged in as; "" for acl.Default
+		loginID                   uint64 // its acl.User.ID
 		resp3                     bool
 		noEvict, noTouch          bool
 		name, libName, libVersion string
@@ -49,13 +54,16 @@ func (s *session) init(srv *Server, kind PortKind, namespace string) {
 	s.mu.home, s.mu.bound = namespace, namespace
 }
 
-// user returns the client's user: the namespace that it gave to AUTH. Other goroutines have to
-// hold the lock.
+// user returns the name of the client's user. That of a namespace's own user is the namespace's, once the
+// client has logged in. Other goroutines have to hold the lock.
 func (s *session) user() string {
-	if s.mu.authed {
+	switch {
+	case s.mu.login != "":
+		return s.mu.login
+	case s.mu.authed:
 		return s.mu.home
 	}
-	return "default"
+	return acl.Default
 }
 
 // label passes the client's name on to the list of clients without TLS.
@@ -87,6 +95,9 @@ func (s *session) clusterEnabled() bool { return s.ns != nil && s.ns.Hash == sto
 func (s *session) bind(home string, number int, authed bool) {
 	s.mu.Lock()
 	s.mu.home, s.mu.database, s.mu.bound, s.mu.authed = home, number, database.Name(home, number), authed
+	if !authed {
+		s.mu.login = ""
+	}
 	s.mu.Unlock()
 	s.password = nil
 	s.lookUp()
@@ -104,7 +115,7 @@ func (s *session) lookUp() {
 	}
 	s.rights = s.home.rightsOf(s.mu.login)
 	secret := s.home != nil && s.home.Password != ""
-	s.strict = secret && !s.mu.authed || !secret && s.refusal != "" && s.password == nil
+	s.strict = secret && !s.mu.authed || !secret && s.refusal != "" && s.password == nil && s.mu.login == ""
 }
 
 // passwordNeeded returns the error for a client that has yet to give a password.
@@ -113,26 +124,6 @@ func (s *session) passwordNeeded() string {
 		return noAuth
 	}
 	return "DENIED " + s.refusal
-}
-
-// authenticate binds the session to the namespace of a user. It returns false and changes nothing
-// if the user or the password is wrong.
-func (s *session) authenticate(user string, password []byte) bool {
-	if user == "default" && s.mu.home != "" {
-		user = s.mu.home
-	}
-	ns, known := s.srv.backend.Namespace(user)
-	known = known && (s.kind == SharedPort || user == s.mu.home)
-	right := func() bool { return known && ns.hasPassword(password) }
-	if open := known && ns.Password == ""; !open && !s.try("namespace "+user, right) {
-		return false
-	}
-	number := s.mu.database // it stays, as in Redis
-	if user != s.mu.home {
-		number = 0
-	}
-	s.bind(user, number, true)
-	return true
 }
 
 // covers reports whether commands on the whole namespace include a partition. On a cluster port

@@ -122,6 +122,9 @@ var hidden = []byte("(redacted)")
 
 // redacted hides the secrets in a command line.
 func redacted(spec *command.Spec, args [][]byte) [][]byte {
+	if spec.Name == "acl|setuser" {
+		return append(args[:2:2], slices.Repeat([][]byte{hidden}, len(args)-2)...)
+	}
 	if spec.Name != "auth" && spec.Name != "hello" {
 		return args
 	}

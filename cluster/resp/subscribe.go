@@ -83,6 +83,7 @@ func (s *subscriptions) clear() {
 func rebinding(answer func(*session, *command.Reply, [][]byte)) func(*conn, *command.Reply, [][]byte) {
 	return func(c *conn, r *command.Reply, args [][]byte) {
 		answer(&c.session, r, args)
+		c.refresh()
 		for at := range c.subs.topics {
 			if at.Namespace != c.session.mu.home {
 				c.subs.remove(at)

@@ -39,7 +39,7 @@ func TestTranscripts(t *testing.T) {
 			if *recording {
 				lines = record(t, name, lines)
 			}
-			replay(t, lines)
+			replay(t, newLayer(t, false), lines)
 		})
 	}
 	if !found {
@@ -47,8 +47,8 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-func replay(t *testing.T, lines []string) {
-	ours, history := newLayer(t, false), ""
+func replay(t *testing.T, ours Target, lines []string) {
+	history := ""
 	for i := 0; i < len(lines); i += 2 {
 		if i+1 == len(lines) || !isReply(lines[i+1]) {
 			t.Fatalf("line %d has no reply: run `make conformance`", i+1)
