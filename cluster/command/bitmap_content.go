@@ -50,6 +50,9 @@ func (c *Context) loadContent(key []byte, r *row) (ok bool, err error) {
 		c.Reply.Error(ErrTooLong)
 		return false, nil
 	}
+	if !c.Reply.Hold(int(r.Count)) {
+		return false, c.Reply.Err()
+	}
 	value := make([]byte, r.Count)
 	err = c.visitContent(key, r, 0, r.size(), func(at int64, part []byte) bool {
 		copy(value[at:], part)
@@ -94,6 +97,9 @@ func (c *Context) replyContent(key []byte, r *row, from, to int64) error {
 	}
 	c.Reply.head('$', int(to-from))
 	if c.Tx != nil || c.Reply.Spill == nil { // it isn't sent in parts
+		if !c.Reply.fits(int(to - from)) {
+			return c.Reply.Err()
+		}
 		c.Reply.Buf = slices.Grow(c.Reply.Buf, int(to-from)+2)
 	}
 	done := from
@@ -102,7 +108,7 @@ func (c *Context) replyContent(key []byte, r *row, from, to int64) error {
 		if problem = c.replyZeros(at - done); problem != nil {
 			return false
 		}
-		c.Reply.Buf = append(c.Reply.Buf, part...)
+		c.Reply.Raw(part)
 		done = at + int64(len(part))
 		return true
 	})
@@ -129,7 +135,7 @@ func firstError(errs ...error) error {
 func (c *Context) replyZeros(n int64) error {
 	for n > 0 {
 		part := min(n, int64(len(zeros)))
-		c.Reply.Buf = append(c.Reply.Buf, zeros[:part]...)
+		c.Reply.Raw(zeros[:part])
 		if err := c.replyPart(); err != nil {
 			return err
 		}
@@ -139,10 +145,10 @@ func (c *Context) replyZeros(n int64) error {
 }
 
 // replyPart is Reply.Part for reads. A write's reply is sent as a whole after the commit, so it
-// does nothing for writes.
+// is Reply.Err for writes.
 func (c *Context) replyPart() error {
 	if c.Tx != nil {
-		return nil
+		return c.Reply.Err()
 	}
 	return c.Reply.Part()
 }

@@ -49,6 +49,9 @@ func runBitOp(c *Context) error {
 	if !ok {
 		return err
 	}
+	if !c.Reply.Hold(int(size)) {
+		return c.Reply.Err()
+	}
 	result := make([]byte, size)
 	for i, key := range sources {
 		if err := c.combine(op, result, key, i == 0); err != nil {

@@ -342,7 +342,8 @@ type Spec struct {
 	// Run evaluates the command; nil for ScopeConnection. Args must have passed Check. An error
 	// means that the state could not be read. The client then gets an error reply, the caller
 	// discards the emitted mutations, and the node handles the fault. A client's mistakes are
-	// reported in the reply instead, and then nothing was emitted.
+	// reported in the reply instead, and then nothing was emitted. If the reply has an Account,
+	// call Context.Evaluate instead.
 	Run func(*Context) error
 	// Categories are the ACL categories of COMMAND INFO that Flags don't imply, without the at
 	// sign. If it is empty, Group gives the category.

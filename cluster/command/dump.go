@@ -53,12 +53,13 @@ func runDump(c *Context) error {
 		}
 	}
 	err = c.View.Elements(key, &meta, Range{}, func(sub []byte, e *Element) bool {
+		had := w.Len()
 		if meta.Type == event.TypeList {
 			w.String(e.Value)
 		} else {
 			w.Item(meta.Type, sub, e.Value, e.Score)
 		}
-		return w.Len() <= limit
+		return w.Len() <= limit && c.Reply.Hold(w.Len()-had)
 	})
 	switch {
 	case err != nil:

@@ -337,10 +337,11 @@ func (c *Context) geoFind(q *geoQuery) (all []geoFound, err error) {
 			p := placeOfScore(score)
 			if distance, ok := q.shape.holds(p); ok {
 				all = append(all, geoFound{scored: scored{member: c.hold(member), score: score}, place: p, distance: distance})
+				return c.mayHold(member) && !enough()
 			}
-			return !enough()
+			return true
 		})
-		if err != nil {
+		if err = firstError(err, c.Reply.Err()); err != nil {
 			return nil, err
 		}
 	}

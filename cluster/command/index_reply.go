@@ -30,7 +30,7 @@ func ReplyHits(r *Reply, req *index.Request, page []index.Hit, total int64) {
 		r.named("results").Array(len(page))
 	}
 	for i := range page {
-		r.Buf = append(r.Buf, page[i].Body...)
+		r.Raw(page[i].Body)
 	}
 }
 
@@ -83,6 +83,8 @@ func (c *Context) addBodies(v IndexView, q *index.Query, share index.Share, a *i
 			a.Outcome, a.Hits = index.TooSlow, nil
 		case err != nil:
 			return err
+		case !c.Reply.Hold(len(w.body.Buf)):
+			return c.Reply.Err()
 		default:
 			a.Hits[i].Body, w.room = bytes.Clone(w.body.Buf), w.room-len(w.body.Buf)
 		}

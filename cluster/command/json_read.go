@@ -28,7 +28,9 @@ func runJSONGet(c *Context) error {
 		return nil
 	}
 	if layout != nil {
-		text = layout.Format(nil, text)
+		if text, ok = layout.Format(nil, text, c.Reply.Hold); !ok {
+			return c.Reply.Err()
+		}
 	}
 	c.Reply.Bulk(text)
 	return nil
@@ -104,10 +106,12 @@ func (c *Context) appendFound(dst, doc []byte, p *jsondoc.Path, first bool, name
 	case first && found.Len() == 0:
 		c.Reply.Error(pathMissing(name))
 	case first:
-		return append(dst, found.Value(0)...), true
+		if value := found.Value(0); c.Reply.Hold(len(value)) {
+			return append(dst, value...), true
+		}
 	case len(dst)+found.Size()+found.Len() > maxJSONReply:
 		c.Reply.Error(errJSONReply)
-	default:
+	case c.Reply.Hold(found.Size() + found.Len()):
 		return appendArray(dst, found), true
 	}
 	return nil, false

@@ -156,6 +156,7 @@ func runKeys(c *Context) error {
 		if !m.Expired(c.Now) && glob.Selects(pattern, key) {
 			found = append(found, c.hold(key))
 			size += len(key)
+			return c.mayHold(key)
 		}
 		return true
 	})

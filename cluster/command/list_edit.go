@@ -146,6 +146,7 @@ func (c *Context) renumber(l *list, index int64, item []byte) error {
 	items := make([][]byte, 0, n+1)
 	m := c.change(popOp(left), l.key, l.row)
 	err := c.walk(l, left, n, func(sub []byte, e *Element) {
+		c.mayHold(e.Value) // walk ends at a refusal
 		items = append(items, c.hold(e.Value))
 		m.Elements = append(m.Elements, event.Element{Sub: c.holdItemKey(sub)})
 	})

@@ -153,9 +153,9 @@ func (c *Context) walk(l *list, left bool, n int64, visit func(sub []byte, e *El
 	err := c.View.Elements(l.key, &l.Meta, in, func(sub []byte, e *Element) bool {
 		visit(sub, e)
 		seen++
-		return seen < n
+		return seen < n && c.Reply.Err() == nil
 	})
-	if err == nil && seen < n {
+	if err = firstError(err, c.Reply.Err()); err == nil && seen < n {
 		err = l.missingItem(seen)
 	}
 	return err

@@ -58,9 +58,9 @@ func (c *Context) fewItems(l *list, from, n, most int64) (items [][]byte, ok boo
 			return false
 		}
 		items = append(items, c.hold(e.Value))
-		return int64(len(items)) < n
+		return c.mayHold(e.Value) && int64(len(items)) < n
 	})
-	return items, int64(len(items)) == n, err
+	return items, int64(len(items)) == n, firstError(err, c.Reply.Err())
 }
 
 // cutEnds is cut with an event that names the removed items. It removes the left ones first.

@@ -149,6 +149,6 @@ func runScan(c *Context) error {
 		c.Reply.Bulk(next)
 	}
 	c.Reply.Array(n)
-	c.Reply.Buf = append(c.Reply.Buf, page.Buf...)
+	c.Reply.Raw(page.Buf)
 	return nil
 }

@@ -234,7 +234,7 @@ func (p *tablePage) replyFull() error {
 	p.c.Reply.Array(2)
 	p.c.Reply.BulkString(p.cursor(sub))
 	p.c.Reply.Array(n)
-	p.c.Reply.Buf = append(p.c.Reply.Buf, body.Buf...)
+	p.c.Reply.Raw(body.Buf)
 	return nil
 }
 

@@ -182,7 +182,7 @@ func (c *Context) replyCombined(combine combination) error {
 	}
 	c.Reply.Set(count)
 	if len(gathered.Buf) < gatheredReply {
-		c.Reply.Buf = append(c.Reply.Buf, gathered.Buf...)
+		c.Reply.Raw(gathered.Buf)
 		return nil
 	}
 	var gone error
@@ -212,7 +212,7 @@ func (c *Context) storeCombined(combine combination) error {
 	m := c.replace(event.OpSAdd, key, r)
 	err = combine(c, sets, func(member []byte) bool {
 		m.Elements = append(m.Elements, event.Element{Sub: c.hold(member)})
-		return true
+		return c.mayHold(member)
 	})
 	if err != nil {
 		return err

@@ -166,6 +166,7 @@ type handful struct {
 // false if they exceed the memory limit together. A single element never does.
 func (c *Context) gather(h *handful, r *row, values bool) (ok bool, err error) {
 	h.buf, h.ends = h.buf[:0], h.ends[:0]
+	c.Reply.spent.held = 0 // an earlier handful is garbage
 	ok = true
 	err = c.visitPicks(r, sortedPicks(h.indexes), func(sub []byte, e *Element) bool {
 		h.buf = append(h.buf, sub...)
@@ -177,7 +178,8 @@ func (c *Context) gather(h *handful, r *row, values bool) (ok bool, err error) {
 		ok = len(h.buf) <= handfulBytes || len(h.indexes) == 1
 		return ok
 	})
-	return ok, err
+	c.Reply.Hold(len(h.buf))
+	return ok, firstError(err, c.Reply.Err())
 }
 
 // at returns the i-th element of the handful.

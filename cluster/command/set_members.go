@@ -16,6 +16,9 @@ type operand struct {
 // operands looks up the sets at keys. If one key holds another type, it replies WRONGTYPE and ok is
 // false.
 func (c *Context) operands(keys [][]byte) (sets []operand, ok bool, err error) {
+	if !c.Reply.Hold(len(keys) * operandBytes) {
+		return nil, false, c.Reply.Err()
+	}
 	sets = make([]operand, len(keys))
 	for i, key := range keys {
 		r, ok, err := c.lookType(key, event.TypeSet)
@@ -36,12 +39,15 @@ const (
 	pageMembers   = 256
 	pageBytes     = 64 << 10
 	iteratorBytes = 16 << 20
+	// operandBytes is about what a command keeps for each set that it combines.
+	operandBytes = 256
 )
 
 // memberIterator iterates over a set's members in byte order. It copies them page by page, because members
 // are borrowed from the view only for a call, and the command reads several sets in turn.
 type memberIterator struct {
 	view  View
+	reply *Reply // pays for the page
 	set   *operand
 	most  int    // page size in bytes, which the last member may exceed
 	buf   []byte // the page's members
@@ -54,7 +60,8 @@ type memberIterator struct {
 // newMemberIterator returns an iterator at the first member. n is the number of iterators that the command
 // uses.
 func (c *Context) newMemberIterator(set *operand, n int) (*memberIterator, error) {
-	p := &memberIterator{view: c.View, set: set, most: min(pageBytes, iteratorBytes/n), ended: set.size == 0}
+	p := &memberIterator{view: c.View, reply: c.Reply, set: set, ended: set.size == 0}
+	p.most = min(pageBytes, iteratorBytes/n)
 	return p, p.readPage()
 }
 
@@ -65,6 +72,7 @@ func (p *memberIterator) readPage() error {
 		return nil
 	}
 	p.ended = true
+	had := cap(p.buf) + cap(p.from)
 	err := p.view.Elements(p.set.key, &p.set.meta, Range{From: p.from}, func(member []byte, _ *Element) bool {
 		if len(p.ends) == pageMembers || len(p.buf) >= p.most {
 			p.ended = false
@@ -75,7 +83,8 @@ func (p *memberIterator) readPage() error {
 		p.ends = append(p.ends, len(p.buf))
 		return true
 	})
-	return err
+	p.reply.Hold(cap(p.buf) + cap(p.from) - had)
+	return firstError(err, p.reply.Err())
 }
 
 // member returns the current member, which is valid until the iterator moves. ok is false after the

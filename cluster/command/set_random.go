@@ -68,7 +68,7 @@ func (c *Context) pop(r *row, n uint64) error {
 	if n >= r.Count {
 		err := c.View.Elements(key, &r.Meta, Range{}, func(member []byte, _ *Element) bool {
 			c.Reply.Bulk(member)
-			return true
+			return c.Reply.Err() == nil
 		})
 		if err == nil {
 			c.emitDel(key, r)
@@ -80,7 +80,7 @@ func (c *Context) pop(r *row, n uint64) error {
 		c.Reply.Bulk(member)
 		m.Elements = append(m.Elements, event.Element{Sub: c.hold(member), Prev: e.Version, Exists: true})
 		m.Count--
-		return true
+		return c.mayHold(member)
 	})
 	if err == nil {
 		c.emitChange(m)

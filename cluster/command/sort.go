@@ -163,6 +163,9 @@ func (c *Context) replySorted(o *sortOptions, sorted []sortItem) error {
 			c.Reply.Bulk(sorted[i].text)
 		}
 		for _, pattern := range o.gets {
+			if err := c.Reply.Part(); err != nil {
+				return err
+			}
 			value, ok, err := c.lookPattern(pattern, sorted[i].text)
 			switch {
 			case err != nil:
@@ -191,6 +194,9 @@ func (c *Context) storeSorted(o *sortOptions, sorted []sortItem) error {
 			value, _, err := c.lookPattern(pattern, sorted[i].text)
 			if err != nil {
 				return err
+			}
+			if !c.mayHold(value) {
+				return c.Reply.Err()
 			}
 			items = append(items, c.hold(value))
 		}

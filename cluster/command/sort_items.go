@@ -53,9 +53,9 @@ func (c *Context) loadItems(r *row, o *sortOptions, start, n int64) (items []sor
 	if r.Type == event.TypeZSet && o.unsorted {
 		err = c.View.Scores(c.Args[1], &r.Meta, ScoreRange{Reverse: o.desc, Skip: start}, func(_ float64, member []byte) bool {
 			items = append(items, sortItem{text: c.hold(member)})
-			return int64(len(items)) < n
+			return c.mayHold(member) && int64(len(items)) < n
 		})
-		return items, err
+		return items, firstError(err, c.Reply.Err())
 	}
 	in := Range{Skip: start, Reverse: o.unsorted && o.desc && r.Type == event.TypeList}
 	err = c.View.Elements(c.Args[1], &r.Meta, in, func(sub []byte, e *Element) bool {
@@ -63,9 +63,9 @@ func (c *Context) loadItems(r *row, o *sortOptions, start, n int64) (items []sor
 			sub = e.Value
 		}
 		items = append(items, sortItem{text: c.hold(sub)})
-		return int64(len(items)) < n
+		return c.mayHold(sub) && int64(len(items)) < n
 	})
-	return items, err
+	return items, firstError(err, c.Reply.Err())
 }
 
 // weighItem determines the weight of an element. ok is false if it should be a number but isn't.
@@ -81,6 +81,8 @@ func (c *Context) weighItem(item *sortItem, o *sortOptions) (ok bool, err error)
 		return true, nil
 	case !o.alpha:
 		return item.parseScore(weight), nil
+	case o.by != nil && !c.Reply.Hold(len(weight)):
+		return false, c.Reply.Err()
 	case o.by != nil:
 		weight = c.hold(weight)
 	}

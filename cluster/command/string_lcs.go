@@ -29,6 +29,9 @@ func runLCS(c *Context) error {
 	if !ok {
 		return err
 	}
+	if !c.Reply.Hold(len(a)) {
+		return c.Reply.Err()
+	}
 	a = bytes.Clone(a)
 	b, ok, err := c.lcsString(c.Args[2])
 	if !ok {
@@ -41,6 +44,9 @@ func runLCS(c *Context) error {
 	if uint64(len(a)+1)*uint64(len(b)+1) > maxLCSCells {
 		c.Reply.Error(errLCSMemory)
 		return nil
+	}
+	if !c.Reply.Hold(4*len(b) + len(a)*(len(b)/8+8)) { // a row, and the table
+		return c.Reply.Err()
 	}
 	if o.length {
 		n, _ := lcsTable(a, b, false)

@@ -174,9 +174,9 @@ func (c *Context) zunited(q *zcombine) (all []scored, err error) {
 			}
 			index[string(member)] = len(all)
 			all = append(all, scored{member: c.hold(member), score: score})
-			return true
+			return c.Reply.Hold(2*len(member) + heldOverhead) // index has a copy
 		})
-		if err != nil {
+		if err = firstError(err, c.Reply.Err()); err != nil {
 			return nil, err
 		}
 	}
@@ -190,6 +190,8 @@ func (c *Context) zcommon(q *zcombine) (all []scored, err error) {
 		kept, err := c.zkept(q, member, &score)
 		if kept && err == nil {
 			all = append(all, scored{member: c.hold(member), score: score})
+			c.mayHold(member)
+			err = c.Reply.Err()
 		}
 		return err == nil && (q.limit == 0 || int64(len(all)) < q.limit), err
 	})
@@ -222,7 +224,7 @@ func (c *Context) zkept(q *zcombine, member []byte, score *float64) (bool, error
 	return true, nil
 }
 
-// sourcePage is the number of members that are read at a time, before they are looked up in the
+// sourcePage is the most members that are read at a time, before they are looked up in the
 // other sets.
 const sourcePage = 512
 
@@ -236,12 +238,13 @@ func (c *Context) eachOfSource(s *zsource, visit func(member []byte, score float
 	var ends []int
 	var scores []float64
 	var from []byte
+	full := func() bool { return len(ends) == sourcePage || len(text) >= pageBytes }
 	for {
 		text, ends, scores = text[:0], ends[:0], scores[:0]
 		err := c.View.Elements(s.key, &s.row.Meta, Range{From: from}, func(member []byte, e *Element) bool {
 			text = append(text, member...)
 			ends, scores = append(ends, len(text)), append(scores, s.score(e))
-			return len(ends) < sourcePage
+			return !full()
 		})
 		if err != nil {
 			return err
@@ -256,7 +259,7 @@ func (c *Context) eachOfSource(s *zsource, visit func(member []byte, score float
 			}
 			start = end
 		}
-		if len(ends) < sourcePage {
+		if !full() {
 			return nil
 		}
 	}

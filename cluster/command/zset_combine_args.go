@@ -23,6 +23,9 @@ func (c *Context) zcombineArgs(q *zcombine) (ok bool, err error) {
 		return false, nil
 	}
 	rest := c.Args[first+1:]
+	if !c.Reply.Hold(int(n) * operandBytes) {
+		return false, c.Reply.Err()
+	}
 	q.sources = make([]zsource, n)
 	for i := range q.sources {
 		if ok, err := c.zsource(&q.sources[i], rest[i]); !ok {

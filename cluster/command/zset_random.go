@@ -86,11 +86,12 @@ func (c *Context) replyDrawn(r *row, drawn []uint64, withScores bool) error {
 	slices.Sort(at)
 	at = slices.Compact(at)
 	members := make([]scored, 0, len(at))
+	c.Reply.spent.held = 0 // the members of the last draw are garbage
 	err := c.visitPicks(r, sortedPicks(at), func(member []byte, e *Element) bool {
 		members = append(members, scored{member: c.hold(member), score: e.Score})
-		return true
+		return c.Reply.Hold(len(member))
 	})
-	if err != nil {
+	if err = firstError(err, c.Reply.Err()); err != nil {
 		return err
 	}
 	for _, place := range drawn {

@@ -43,7 +43,7 @@ func (c *Context) zsetRemove(key []byte, r *row, run *zrun, show func(score floa
 	if run.limit > page && run.limit == int64(r.Count) {
 		err := c.visitRun(key, r, run, func(score float64, member []byte) bool {
 			show(score, member)
-			return true
+			return c.Reply.Err() == nil
 		})
 		if err == nil {
 			c.emitDel(key, r)
@@ -71,9 +71,9 @@ func (c *Context) removePage(key []byte, r *row, run *zrun, show func(score floa
 	err := c.visitRun(key, r, run, func(score float64, member []byte) bool {
 		show(score, member)
 		m.Elements = append(m.Elements, event.Element{Sub: c.hold(member), Exists: true, Was: score})
-		return true
+		return c.Reply.Hold(len(member))
 	})
-	if err != nil {
+	if err = firstError(err, c.Reply.Err()); err != nil {
 		return err
 	}
 	for i := range m.Elements {

@@ -19,7 +19,7 @@ func runZRangeStore(c *Context) error {
 	var all []scored
 	err = c.visitRun(source, r, &run, func(score float64, member []byte) bool {
 		all = append(all, scored{member: c.hold(member), score: score})
-		return true
+		return c.mayHold(member)
 	})
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ func FuzzParse(f *testing.F) {
 			if found, err := path.Find(text); err == nil {
 				found.Edit(nil, func(_ int, dst, value []byte) []byte { return append(dst, value...) })
 			}
-			new(Layout).Format(nil, text)
+			new(Layout).Format(nil, text, anyRoom)
 			Unquote(text)
 			Merge(nil, text, text)
 			Equal(text, text)
@@ -222,7 +222,7 @@ func TestDepth(t *testing.T) {
 func TestFormat(t *testing.T) {
 	layout := Layout{Indent: []byte("\t"), Newline: []byte("\n"), Space: []byte(" ")}
 	want := "{\n\t\"a\": [\n\t\t1,\n\t\t{}\n\t],\n\t\"b,:{\": []\n}"
-	if got := layout.Format(nil, []byte(`{"a":[1,{}],"b,:{":[]}`)); string(got) != want {
+	if got, _ := layout.Format(nil, []byte(`{"a":[1,{}],"b,:{":[]}`), anyRoom); string(got) != want {
 		t.Errorf("%s", got)
 	}
 }
@@ -254,3 +254,5 @@ func BenchmarkDocument(b *testing.B) {
 		})
 	}
 }
+
+func anyRoom(int) bool { return true }

@@ -235,10 +235,17 @@ func equalMembers(a, b []byte) bool {
 // Layout are the texts that Format puts between tokens.
 type Layout struct{ Indent, Newline, Space []byte }
 
-// Format appends a value with a layout.
-func (l *Layout) Format(dst, value []byte) []byte {
-	depth := 0
-	for at := 0; at < len(value); at++ {
+// Format appends a value with a layout. It asks room for the bytes before it adds them, and gives up if there
+// is none.
+func (l *Layout) Format(dst, value []byte, room func(n int) bool) (text []byte, ok bool) {
+	depth, ok := 0, room(len(value))
+	line := func(dst []byte, depth int) []byte {
+		if ok = room(len(l.Newline) + depth*len(l.Indent)); !ok {
+			return dst
+		}
+		return l.line(dst, depth)
+	}
+	for at := 0; ok && at < len(value); at++ {
 		switch c := value[at]; c {
 		case '"':
 			end := skipString(value, at)
@@ -252,19 +259,21 @@ func (l *Layout) Format(dst, value []byte) []byte {
 				continue
 			}
 			depth++
-			dst = l.line(dst, depth)
+			dst = line(dst, depth)
 		case '}', ']':
 			depth--
-			dst = append(l.line(dst, depth), c)
+			dst = append(line(dst, depth), c)
 		case ',':
-			dst = l.line(append(dst, c), depth)
+			dst = line(append(dst, c), depth)
 		case ':':
-			dst = append(append(dst, c), l.Space...)
+			if ok = room(len(l.Space)); ok {
+				dst = append(append(dst, c), l.Space...)
+			}
 		default:
 			dst = append(dst, c)
 		}
 	}
-	return dst
+	return dst, ok
 }
 
 func (l *Layout) line(dst []byte, depth int) []byte {

@@ -73,6 +73,9 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 			m.input.Bulk(s)
 		}
 	}
+	if c.Reply != nil {
+		m.answer.Account = c.Reply.Account
+	}
 	defer m.tidy()
 	outcome := C.zk_start(r, (*C.char)(unsafe.Pointer(unsafe.StringData(code))), C.size_t(len(code)),
 		(*C.char)(unsafe.Pointer(&m.input.Buf[0])))
@@ -90,14 +93,15 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 	case outcome == C.ZK_FAILED:
 		return &failure{string(output[:r.text_size]), string(output[r.text_size:]), bool(r.compiled)}, nil
 	case c.Reply != nil:
-		c.Reply.Buf = append(c.Reply.Buf, output...)
+		c.Reply.Raw(output)
 	}
 	return nil, nil
 }
 
 // tidy frees what a run has left.
 func (m *machine) tidy() {
-	m.call, m.crash = nil, nil
+	m.answer.Release()
+	m.call, m.crash, m.answer.Account = nil, nil, nil
 	if m.c.worn {
 		m.close()
 	}
@@ -167,9 +171,12 @@ func zkAsk(owner C.uintptr_t, question C.uint, values *C.struct_zk_value, count 
 	for _, v := range unsafe.Slice(values, count) {
 		m.values = append(m.values, value{bytesAt(v.text, v.size), float64(v.number), bool(v.numeric)})
 	}
-	m.answer = command.Reply{Buf: m.answer.Buf[:0], RESP3: m.resp3()}
+	m.answer.Buf, m.answer.RESP3 = m.answer.Buf[:0], m.resp3()
 	if problem := answers[question](m, m.values); problem != "" {
 		m.answer.Error(problem)
+	}
+	if m.stopped == nil {
+		m.stopped = m.answer.Err()
 	}
 	clear(m.values) // Lua may free what they point to
 	if m.stopped != nil {
