@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -56,7 +57,12 @@ func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool 
 	before := len(req.Reply.Buf)
 	err := run.request()
 	if err != nil {
-		req.Reply.Buf, req.Scripting.Trace = req.Reply.Buf[:before], nil
+		req.Reply.Rewind(before)
+		req.Scripting.Trace = nil
+	}
+	if errors.Is(err, command.ErrMemory) {
+		req.Reply.Error(err.Error())
+		return true
 	}
 	return err == nil
 }
@@ -88,11 +94,13 @@ func (r *emptyRun) request() error {
 	}
 	req.Reply.Array(len(req.Queue))
 	for _, q := range req.Queue {
-		part := command.Reply{RESP3: req.Reply.RESP3}
-		if err := r.evaluate(q.Spec, q.Args, &part); err != nil {
+		part := command.Reply{RESP3: req.Reply.RESP3, Account: req.Reply.Account}
+		err := r.evaluate(q.Spec, q.Args, &part)
+		req.Reply.Raw(part.Buf)
+		part.Release()
+		if err = cmp.Or(err, req.Reply.Err()); err != nil {
 			return err
 		}
-		req.Reply.Buf = append(req.Reply.Buf, part.Buf...)
 	}
 	return nil
 }
@@ -106,7 +114,7 @@ func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Re
 		Feed: r, Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,
 		SinglePartition: r.at.Cut.Partitions == 1, HashTags: r.at.Cut.Hash == store.HashCRC16,
 	}
-	if err := spec.Run(c); err != nil {
+	if err := c.Evaluate(); err != nil {
 		return err
 	}
 	if c.More != nil {

@@ -205,7 +205,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		ld.runAlone(l, req, b, before)
 		return
 	case err != nil:
-		ld.unreadable(l, req, b, before, err)
+		ld.failed(l, req, b, before, err)
 		return
 	case emitted > 0 && req.Reply.IsError() && req.Spec.Flags&command.Scripted == 0:
 		panic("partition: " + req.Spec.Name + " changed something and failed")
@@ -242,6 +242,17 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		ld.flights.makeBarrier(b)
 	}
 	ld.proposer.closeFull(b)
+}
+
+// failed answers a request whose evaluation has ended with an error.
+func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, err error) {
+	req.Reply.Rewind(0)
+	if errors.Is(err, command.ErrMemory) {
+		req.Scripting.Trace = nil
+		l.refuse(req, err.Error())
+		return
+	}
+	ld.unreadable(l, req, b, before, err)
 }
 
 // unreadable handles an engine error during an evaluation: it discards the request's changes, and

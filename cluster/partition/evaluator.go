@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -34,6 +35,7 @@ type memo struct {
 	mutated   bool                      // this leader has evaluated a mutation
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
+	bodies    int                       // their length together
 	libraries script.Libraries          // of functions; nil if they have to be read
 	former    script.Libraries          // those that the next reading can keep
 	sharing   sharing
@@ -76,8 +78,22 @@ func (eval *evaluator) closeOld() {
 	}
 }
 
-// evaluate runs the command of a request, or all commands of a transaction.
+// evaluate runs the command of a request, or all commands of a transaction. After an error that wraps
+// command.ErrMemory, the batch is as it was before.
 func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
+	if req.Spec.Flags&command.OnFeed != 0 { // its changes can't be undone, and its reply has only ids
+		req.Reply.Account = nil
+	}
+	mutations, own, size, whole, flushed := len(b.ev.Mutations), len(b.ev.Own), b.Bytes, b.whole, b.flushed
+	c, err := eval.run(l, req, b)
+	if err != nil && errors.Is(err, command.ErrMemory) {
+		eval.rollback(b, mutations)
+		b.ev.Own, b.Bytes, b.whole, b.flushed = b.ev.Own[:own], size, whole, flushed
+	}
+	return c, err
+}
+
+func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Context, error) {
 	eval.view.dirty = false
 	eval.scripts.begin(l, req)
 	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
@@ -91,7 +107,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
 	l.resume, l.ahead = nil, nil
 	before := len(b.ev.Mutations)
-	err := req.Spec.Run(c)
+	err := c.Evaluate()
 	eval.figures.countLookups(c)
 	c.Ahead.Content = nil // it may be large
 	if (req.Peek || c.Waited && c.Block.Wanted) && len(b.ev.Mutations) > before {

@@ -33,7 +33,7 @@ func (rd *reader) run(snapshot bool) error {
 			rd.ctx.Now = max(rd.ctx.Now, state.Wall)
 		}
 	}
-	return rd.ctx.Spec.Run(&rd.ctx)
+	return rd.ctx.Evaluate()
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
@@ -91,7 +91,7 @@ func (r *Replica) readApplied(req *command.Request) bool {
 		req.Reply.Spill = r.untilReplaced(req.Reply.Spill)
 	}
 	err := errTorn
-	if needsSnapshot(req.Spec) {
+	if needsSnapshot(req.Spec) || req.Reply.Spill != nil { // a part can't be taken back
 		err = rd.run(true)
 	} else if still || !severalKeys(req.Spec, len(req.Args)) {
 		err = rd.run(false)
@@ -101,7 +101,7 @@ func (r *Replica) readApplied(req *command.Request) bool {
 	}
 	if errors.Is(err, errTorn) {
 		c.Hits, c.Misses = 0, 0
-		req.Reply.Buf = req.Reply.Buf[:n]
+		req.Reply.Rewind(n)
 		err = rd.run(true)
 	}
 	r.figures.countLookups(c)
@@ -111,8 +111,11 @@ func (r *Replica) readApplied(req *command.Request) bool {
 		req.Outcome = command.Unknown
 		return true
 	}
-	if err != nil {
-		req.Reply.Buf = req.Reply.Buf[:n]
+	if errors.Is(err, command.ErrMemory) {
+		req.Reply.Rewind(n)
+		req.Reply.Error(err.Error())
+	} else if err != nil {
+		req.Reply.Rewind(n)
 		if errors.Is(err, errReplaced) || errors.Is(err, engine.ErrCorrupt) && r.NoteDamage(err) {
 			return false
 		}

@@ -171,7 +171,7 @@ func (ld *leader) runAlone(l *lane, req *command.Request, b *batch, before int) 
 func (eval *evaluator) runPages(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) error {
 	c, begin := eval.prepare(spec, args, reply, b), len(reply.Buf)
 	for {
-		if err := spec.Run(c); err != nil {
+		if err := c.Evaluate(); err != nil {
 			return err
 		}
 		if c.More == nil || b.Bytes > eval.opts.MaxEventBytes {
@@ -187,8 +187,11 @@ func (eval *evaluator) runPages(spec *command.Spec, args [][]byte, reply *comman
 // The scripts that EVALSHA knows are rows of each partition: event.OwnScript, with the SHA-1 in
 // hexadecimal digits as id and the body as value. The leader also remembers those that it ran.
 
-// keptScripts bounds the scripts that a leader remembers.
-const keptScripts = 1000
+// keptScripts and keptBodies bound the scripts that a leader remembers, and their bytes without the last one.
+const (
+	keptScripts = 1000
+	keptBodies  = 4 << 20
+)
 
 // find returns the script for EVAL or EVALSHA. problem is the error reply, or "".
 func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem string, err error) {
@@ -217,10 +220,12 @@ func (s *scripts) remember(run *script.Script) {
 	if known[run.SHA] != nil {
 		return
 	}
-	if len(known) >= keptScripts {
+	if len(known) == 0 || len(known) >= keptScripts || s.eval.memo.bodies > keptBodies {
 		clear(known)
+		s.eval.memo.bodies = 0
 	}
 	known[run.SHA] = run
+	s.eval.memo.bodies += len(run.Body)
 }
 
 // Load implements command.Scripts.

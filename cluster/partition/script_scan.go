@@ -61,7 +61,7 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	}
 	reply.Array(2)
 	reply.BulkString(strconv.FormatUint(next, 10))
-	reply.Buf = append(reply.Buf, rest...)
+	reply.Raw(rest)
 	return nil
 }
 

@@ -144,7 +144,7 @@ func (ld *leader) runWaiter(w *wait, o offer) {
 	case err != nil:
 		ld.leaveWait(w)
 		ld.resumed = append(ld.resumed, w.lane)
-		ld.unreadable(w.lane, w.req, b, before, err)
+		ld.failed(w.lane, w.req, b, before, err)
 		return
 	case ctx.Block.Wanted:
 		w.req.Reply.Buf = w.req.Reply.Buf[:0]

@@ -53,7 +53,12 @@ func (eval *evaluator) watchesHold(req *command.Request, b *batch) (bool, error)
 // once, because a transaction is one event.
 func (eval *evaluator) runQueued(q *command.Queued, req *command.Request, b *batch) error {
 	part := &eval.part
-	*part = command.Reply{Buf: part.Buf[:0], RESP3: req.Reply.RESP3}
+	*part = command.Reply{Buf: part.Buf[:0], RESP3: req.Reply.RESP3, Account: req.Reply.Account}
+	defer func() {
+		if part.Release(); cap(part.Buf) > keptReply {
+			part.Buf = nil
+		}
+	}()
 	if q.Spec.Run == nil {
 		req.Reply.Error(errNotQueued)
 		return nil
@@ -66,11 +71,8 @@ func (eval *evaluator) runQueued(q *command.Queued, req *command.Request, b *bat
 	if len(b.ev.Mutations) > before && part.IsError() && q.Spec.Flags&command.Scripted == 0 {
 		panic("partition: " + q.Spec.Name + " changed something and failed")
 	}
-	req.Reply.Buf = append(req.Reply.Buf, part.Buf...)
-	if cap(part.Buf) > keptReply {
-		part.Buf = nil
-	}
-	return nil
+	req.Reply.Raw(part.Buf)
+	return req.Reply.Err()
 }
 
 // keptReply is the largest reply buffer that is kept for reuse.
