@@ -113,8 +113,8 @@ func parseHello(args [][]byte) (h helloArgs, problem string) {
 			i += 2
 		case strings.EqualFold(string(args[i]), "SETNAME") && left >= 1:
 			h.named, h.name = true, string(args[i+1])
-			if !printable(h.name) {
-				return h, badClientName
+			if problem := checkName(h.name, badClientName); problem != "" {
+				return h, problem
 			}
 			i++
 		default:

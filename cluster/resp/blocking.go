@@ -82,7 +82,7 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	// Use a new call, never one from the pool. A late Unblock for this wait could otherwise hit the
 	// pooled call's next command.
 	k := new(call)
-	k.Reply.RESP3 = c.session.mu.resp3
+	k.Reply.RESP3, k.Reply.Account = c.session.mu.resp3, &c.out.account
 	k.Spec, k.Args, k.prefixed = spec, args, t.prefixed
 	k.ns, k.partition = t.ns, t.partition
 	w := &wait{c: c, k: k, began: c.srv.now(), total: blockTime(spec, args), told: make(chan command.UnblockHow, 1)}

@@ -145,6 +145,7 @@ func (s *spreadWait) read() {
 			s.k.parts = append(s.k.parts, &part.call)
 		}
 	}
+	s.k.Reply.Account = nil // as in gather
 	gatherStreams(s.k)
 	s.k.parts = nil
 }
@@ -307,7 +308,7 @@ func (s *spreadWait) attemptAll(runs []keyRun) {
 func (s *spreadWait) newPart(run keyRun, done func()) *waitingPart {
 	p := &waitingPart{keys: run.keys}
 	p.Spec, p.Args, p.Peek, p.inspected = s.k.Spec, s.k.Spec.WithKeys(s.k.Args, run.keys...), true, true
-	p.Reply.RESP3 = s.k.Reply.RESP3
+	p.Reply.RESP3, p.Reply.Account = s.k.Reply.RESP3, &s.c.out.account
 	p.ns, p.partition, p.prefixed = s.t.ns, run.partition, s.t.prefixed
 	if s.total > 0 {
 		s.setTimeLeft(p.Spec, p.Args, s.attempt)

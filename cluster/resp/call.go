@@ -30,3 +30,12 @@ func (k *call) blocks() bool { return k.Spec.Flags&command.Blocking != 0 }
 
 // mayBeLarge reports whether a call's reply may be large and can be written in parts.
 func (k *call) mayBeLarge() bool { return k.Spec.Flags&command.ManyRows != 0 && !k.inspected }
+
+// size returns the length of the call's reply, with those of its parts.
+func (k *call) size() int {
+	n := len(k.Reply.Buf)
+	for _, part := range k.parts {
+		n += len(part.Reply.Buf)
+	}
+	return n
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -27,10 +28,24 @@ func clientGetName(who *session, r *command.Reply, _ [][]byte) {
 	}
 }
 
+// longestName bounds a client's name, and the name and version of its library.
+const longestName = 4096
+
+// checkName returns the error for such a name, or "". unprintable is the one for a wrong character.
+func checkName(name, unprintable string) (problem string) {
+	switch {
+	case len(name) > longestName:
+		return "ERR the name is longer than " + strconv.Itoa(longestName) + " bytes"
+	case !printable(name):
+		return unprintable
+	}
+	return ""
+}
+
 func clientSetName(who *session, r *command.Reply, args [][]byte) {
 	name := string(args[2])
-	if !printable(name) {
-		r.Error(badClientName)
+	if problem := checkName(name, badClientName); problem != "" {
+		r.Error(problem)
 		return
 	}
 	who.mu.Lock()
@@ -52,8 +67,9 @@ func clientSetInfo(who *session, r *command.Reply, args [][]byte) {
 		r.Error("ERR Unrecognized option '" + string(args[2]) + "'")
 		return
 	}
-	if !printable(value) {
-		r.Error("ERR " + strings.ToLower(string(args[2])) + " cannot contain spaces, newlines or special characters.")
+	unprintable := "ERR " + strings.ToLower(string(args[2])) + " cannot contain spaces, newlines or special characters."
+	if problem := checkName(value, unprintable); problem != "" {
+		r.Error(problem)
 		return
 	}
 	who.mu.Lock()

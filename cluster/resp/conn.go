@@ -153,6 +153,7 @@ func (c *conn) release() {
 		c.pushes.end()
 	}
 	c.tx.end()
+	c.out.account.Clear()
 	c.srv.budget.reserve(-c.in.mem.Load() - c.round.borrowed)
 	c.srv.forget(c)
 }

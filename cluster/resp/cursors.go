@@ -10,13 +10,8 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-const (
-	// maxCursorBytes bounds the total size of the keys in all stored cursors.
-	maxCursorBytes = 64 << 20
-	// The cursors of one connection may fill 1/ownerShare of the table, and at least ownerLeast are
-	// always allowed.
-	ownerShare, ownerLeast = 64, 16
-)
+// The cursors of one connection may fill 1/ownerShare of the table, and at least ownerLeast are always allowed.
+const ownerShare, ownerLeast = 64, 16
 
 // cursor is the stored position of a SCAN or of a scan of a key's elements.
 type cursor struct {
@@ -39,9 +34,10 @@ type cursorEntry struct {
 // dropped. A connection that exceeds its share loses its own cursors first. A cursor can be used
 // repeatedly while it is in the table.
 type cursors struct {
-	max  int
-	seed maphash.Seed
-	mu   struct {
+	max      int
+	maxBytes int // of the keys in all cursors
+	seed     maphash.Seed
+	mu       struct {
 		sync.Mutex
 		byID    map[uint64]*cursorEntry
 		used    list.List             // of *remembered, most recently used first
@@ -50,8 +46,8 @@ type cursors struct {
 	}
 }
 
-func (t *cursors) init(max int) {
-	t.max, t.seed = max, maphash.MakeSeed()
+func (t *cursors) init(max, maxBytes int) {
+	t.max, t.maxBytes, t.seed = max, maxBytes, maphash.MakeSeed()
 	t.mu.byID = make(map[uint64]*cursorEntry)
 	t.mu.byOwner = make(map[uint64]*list.List)
 }
@@ -95,7 +91,7 @@ func (t *cursors) add(c *cursor) uint64 {
 	if own.Len() > max(t.max/ownerShare, ownerLeast) {
 		t.drop(own.Back().Value.(*cursorEntry))
 	}
-	for t.mu.used.Len() > t.max || t.mu.bytes > maxCursorBytes {
+	for t.mu.used.Len() > t.max || t.mu.bytes > t.maxBytes {
 		t.drop(t.mu.used.Back().Value.(*cursorEntry))
 	}
 	return c.id

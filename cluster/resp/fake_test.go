@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"math/rand/v2"
@@ -115,8 +116,11 @@ func (p *fakePartition) run(req *command.Request, tx command.Tx) {
 	c := &p.context // reused, because the tests measure the front end alone
 	c.Spec, c.Args, c.Now, c.View, c.Tx, c.Reply, c.Random = req.Spec, req.Args, time.Now().UnixMilli(), p, tx, &req.Reply, rand.Uint64()
 	c.Resume, c.More, c.JSON = nil, nil, true
-	for {
-		if err := req.Spec.Run(c); err != nil {
+	for from := len(req.Reply.Buf); ; {
+		if err := c.Evaluate(); errors.Is(err, command.ErrMemory) {
+			req.Reply.Rewind(from)
+			req.Reply.Error(err.Error())
+		} else if err != nil {
 			panic(err)
 		}
 		if c.More == nil {
@@ -166,7 +170,7 @@ func (r *fakeReplica) Read(req *command.Request) bool {
 	if !r.Leading() && !req.ReadStale && req.AsOf == 0 {
 		return false
 	}
-	if req.Spec.Flags&command.ManyRows != 0 {
+	if req.Spec.Flags&command.ManyRows != 0 || req.Reply.Spill != nil {
 		r.p.readMany(req)
 		return true
 	}
@@ -190,7 +194,7 @@ func (p *fakePartition) readMany(req *command.Request) {
 	p.mu.Unlock()
 	c := &command.Context{Spec: req.Spec, Args: req.Args, Reply: &req.Reply, View: then}
 	n := len(req.Reply.Buf)
-	err := req.Spec.Run(c)
+	err := c.Evaluate()
 	if req.Outcome = command.Answered; err == nil {
 		return
 	}
@@ -198,8 +202,10 @@ func (p *fakePartition) readMany(req *command.Request) {
 		req.Reply.Buf, req.Outcome = req.Reply.Buf[:0], command.Unknown
 		return
 	}
-	req.Reply.Buf = req.Reply.Buf[:n]
-	req.Reply.Error("ERR the state can't be read: " + err.Error())
+	if req.Reply.Rewind(n); !errors.Is(err, command.ErrMemory) {
+		err = errors.New("ERR the state can't be read: " + err.Error())
+	}
+	req.Reply.Error(err.Error())
 }
 
 func (r *fakeReplica) Submit(reqs []*command.Request, done func()) { r.queue <- fakeBatch{reqs, done} }

@@ -436,7 +436,7 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 			if a.Outcomes[i] == outcomeLarge {
 				k.Outcome, k.isLarge = command.Answered, true
 			}
-			k.Reply.Buf = append(k.Reply.Buf[:0], replies[:a.Lengths[i]]...)
+			k.receive(replies[:a.Lengths[i]:a.Lengths[i]])
 			replies = replies[a.Lengths[i]:]
 		}
 	}
@@ -452,6 +452,24 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 		}
 	}
 	fl.done()
+}
+
+// receive gives a call its reply from another node. It keeps a long one without a copy. If the account can't pay
+// for that, a read is refused. A write has taken effect, so round.finish looks for other memory.
+func (k *call) receive(reply []byte) {
+	if len(reply) <= keepArgs {
+		k.Reply.Buf = append(k.Reply.Buf[:0], reply...)
+		return
+	}
+	switch err := k.Reply.Adopt(reply); {
+	case err == nil:
+	case k.isWrite():
+		k.Reply.Buf = reply
+	default:
+		k.Reply.Error(err.Error())
+		// A leader of an earlier release would send the parts of MGET without a snapshot.
+		k.inspected = k.inspected || k.Spec.Gather == command.GatherArray
+	}
 }
 
 // close ends all streams. No lane may be in flight.

@@ -63,10 +63,20 @@ type waiting struct {
 	req  *command.Request
 }
 
-// queuedAnswer is an answer that waits to be sent. slot is true if its lane holds a slot.
+// queuedAnswer is an answer that waits to be sent.
 type queuedAnswer struct {
 	*forwardpb.Answer
-	slot bool
+	slot    bool             // its lane holds a slot
+	account *command.Account // pays for the replies; nil if there are none
+}
+
+// settle returns the memory of answers that are sent, or never will be.
+func settle(answers []queuedAnswer) {
+	for _, a := range answers {
+		if a.account != nil {
+			a.account.Clear()
+		}
+	}
 }
 
 // errLeft ends the streams of a closing server. It promises that a lane without an answer wasn't run.
@@ -87,6 +97,7 @@ func (f *forwardService) Exchange(stream grpc.BidiStreamingServer[forwardpb.Requ
 	v.mu.waits = make(map[uint64]*waiting)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+	defer func() { settle(v.takeAnswers()) }()
 	sent, received := make(chan struct{}), make(chan error, 1)
 	go func() {
 		defer close(sent)
@@ -237,8 +248,11 @@ func (v *servedStream) send(ctx context.Context, stream grpc.BidiStreamingServer
 			err := stream.Send(&frame)
 			v.delivered(slots, size)
 			if err != nil {
+				settle(answers)
 				return // the stream is broken, and receive gets the error too
 			}
+			settle(answers[:n])
+			clear(answers[:n])
 			answers = answers[n:]
 		}
 	}
@@ -252,11 +266,14 @@ func (v *servedStream) takeAnswers() []queuedAnswer {
 	return a
 }
 
-func (v *servedStream) answer(a *forwardpb.Answer) { v.queueAnswer(a, true) }
+// answer refuses a lane that holds a slot.
+func (v *servedStream) answer(a *forwardpb.Answer) {
+	v.queueAnswer(queuedAnswer{Answer: a, slot: true})
+}
 
-func (v *servedStream) queueAnswer(a *forwardpb.Answer, slot bool) {
+func (v *servedStream) queueAnswer(a queuedAnswer) {
 	v.mu.Lock()
-	v.mu.answers = append(v.mu.answers, queuedAnswer{a, slot})
+	v.mu.answers = append(v.mu.answers, a)
 	v.mu.unsent += len(a.Replies) + laneOverhead
 	v.mu.Unlock()
 	select {
@@ -300,6 +317,10 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 		return
 	}
 	v.srv.stats.served.Add(uint64(len(reqs)))
+	account := v.srv.newAccount()
+	for _, req := range reqs {
+		req.Reply.Account = account
+	}
 	if len(reqs) == 1 && reqs[0].Spec.Flags&command.Blocking != 0 {
 		v.runBlocking(l.Id, exec, reqs)
 		return
@@ -307,12 +328,12 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 	large := make([]bool, len(reqs))
 	left := readAtOnce(exec, l, reqs, large)
 	if len(left) == 0 {
-		v.answer(answerOf(l.Id, exec, reqs, large))
+		v.queueAnswer(queuedAnswer{answerOf(l.Id, exec, reqs, large), true, account})
 		return
 	}
 	v.held.Add(1)
 	exec.Submit(left, func() {
-		v.answer(answerOf(l.Id, exec, reqs, large))
+		v.queueAnswer(queuedAnswer{answerOf(l.Id, exec, reqs, large), true, account})
 		v.held.Done()
 	})
 }
@@ -348,7 +369,7 @@ func (v *servedStream) runBlocking(id uint64, exec Executor, reqs []*command.Req
 	}
 	v.mu.Unlock()
 	if closing { // nobody would end the wait
-		v.queueAnswer(&forwardpb.Answer{Id: id, Refusal: forwardpb.Refusal_REFUSAL_CLOSING}, false)
+		v.queueAnswer(queuedAnswer{Answer: &forwardpb.Answer{Id: id, Refusal: forwardpb.Refusal_REFUSAL_CLOSING}})
 		return
 	}
 	if full && reqs[0].Outcome != command.Answered {
@@ -375,7 +396,7 @@ func (v *servedStream) endWait(id uint64, exec Executor, reqs []*command.Request
 	if closing && string(reqs[0].Reply.Buf) == unblocked { // the client can go on waiting elsewhere
 		reqs[0].Reply.Buf, reqs[0].Outcome = reqs[0].Reply.Buf[:0], command.Elsewhere
 	}
-	v.queueAnswer(answerOf(id, exec, reqs, make([]bool, len(reqs))), false)
+	v.queueAnswer(queuedAnswer{answerOf(id, exec, reqs, make([]bool, len(reqs))), false, reqs[0].Reply.Account})
 }
 
 // cancel ends a blocking command's wait, if it hasn't ended already.
@@ -407,7 +428,10 @@ func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *
 	for _, r := range reqs {
 		size += len(r.Reply.Buf)
 	}
-	a := &forwardpb.Answer{Id: id, Outcomes: make([]byte, len(reqs)), Lengths: make([]uint32, len(reqs)), Replies: make([]byte, 0, size)}
+	a := &forwardpb.Answer{Id: id, Outcomes: make([]byte, len(reqs)), Lengths: make([]uint32, len(reqs))}
+	if a.Replies = reqs[0].Reply.Buf; len(reqs) > 1 {
+		a.Replies = append(make([]byte, 0, size), a.Replies...)
+	}
 	progress := exec.Progress()
 	a.Term, a.Index, a.History = progress.Term, progress.Index, progress.History
 	for i, r := range reqs {
@@ -416,7 +440,9 @@ func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *
 			a.Outcomes[i] = outcomeLarge
 		}
 		a.Lengths[i] = uint32(len(r.Reply.Buf))
-		a.Replies = append(a.Replies, r.Reply.Buf...)
+		if i > 0 {
+			a.Replies = append(a.Replies, r.Reply.Buf...)
+		}
 		if t := r.Scripting.Trace; t != nil {
 			a.Traces = append(a.Traces, encodeTrace(i, t))
 		}

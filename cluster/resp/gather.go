@@ -144,7 +144,7 @@ func failure(k *call) *call {
 // gather combines the parts' replies into one. If a part failed, its error is the reply.
 func gather(k *call) {
 	r := &k.Reply
-	r.Buf = r.Buf[:0]
+	r.Buf, r.Account = r.Buf[:0], nil // the parts have run, so it is too late to refuse
 	if failed := failure(k); failed != nil {
 		r.Buf = append(r.Buf, failed.Reply.Buf...)
 		return
@@ -213,13 +213,18 @@ func gatherLeast(k *call) {
 func gatherArray(k *call) {
 	r := &k.Reply
 	r.Array(len(k.order))
+	mergeArrays(k, r.Raw)
+}
+
+// mergeArrays passes the elements of the parts' arrays to add, in the order of the keys.
+func mergeArrays(k *call, add func(element []byte)) {
 	for _, part := range k.parts {
 		part.rest = part.Reply.Buf[valueHead(part.Reply.Buf):]
 	}
 	for _, i := range k.order {
 		part := k.parts[i]
 		n := valueLen(part.rest)
-		r.Buf = append(r.Buf, part.rest[:n]...)
+		add(part.rest[:n])
 		part.rest = part.rest[n:]
 	}
 }

@@ -86,6 +86,12 @@ func init() {
 	}
 }
 
+// multiplies reports whether a command of the front end changes nothing, and may reply far more than it was sent.
+func multiplies(spec *command.Spec) bool {
+	family, _, _ := strings.Cut(spec.Name, "|")
+	return family == "command" || family == "pubsub" || spec.Name == "client|list" || spec.Name == "slowlog|get"
+}
+
 // handlerOf returns the function for a command or subcommand of a family, or nil.
 func handlerOf(family, spec *command.Spec) func(c *conn, args [][]byte) (problem string) {
 	if spec.Refusal != "" {
@@ -106,6 +112,12 @@ func handlerOf(family, spec *command.Spec) func(c *conn, args [][]byte) (problem
 	}
 	if switchesPushes(spec) {
 		return switching(answer)
+	}
+	if bySession != nil && multiplies(spec) {
+		return func(c *conn, args [][]byte) string {
+			c.replies.bounded(func(r *command.Reply) { answer(c, r, args) })
+			return ""
+		}
 	}
 	if answer != nil {
 		return func(c *conn, args [][]byte) string {

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -18,15 +19,12 @@ func answerAlone(answer func(*session, *command.Reply, [][]byte) error) func(*ro
 		if spec.Flags&command.Write != 0 {
 			rd.wrote = rd.session.ns
 		}
-		r := command.Reply{RESP3: rd.session.mu.resp3}
-		if err := answer(rd.session, &r, args); err != nil {
+		r := command.Reply{RESP3: rd.session.mu.resp3, Account: &rd.out.account}
+		defer r.Release()
+		if err := cmp.Or(answer(rd.session, &r, args), r.Err()); err != nil {
 			return err.Error()
 		}
-		if len(r.Buf) > flushAt {
-			rd.replies.rawLarge(r.Buf)
-		} else {
-			rd.replies.raw(r.Buf)
-		}
+		rd.replies.raw(r.Buf)
 		return ""
 	}
 }

@@ -153,14 +153,15 @@ func (s *Server) dropUnlessOfTable(ns *Namespace, name string) error {
 
 // askLeaders runs a command at the leaders of the partitions from first up to end, and returns their
 // replies. If one is an error, it returns that.
-func (s *Server) askLeaders(ns *Namespace, first, end int, q command.Queued, resp3 bool) ([][]byte, error) {
+// like is an empty reply with the protocol and the account for them.
+func (s *Server) askLeaders(ns *Namespace, first, end int, q command.Queued, like command.Reply) ([][]byte, error) {
 	var ls lanes
 	ls.init(s, false)
 	calls := make([]call, end-first)
 	for i := range calls {
 		k := &calls[i]
 		k.ns, k.partition, k.inspected = ns, first+i, true
-		k.Spec, k.Args, k.Reply.RESP3 = q.Spec, q.Args, resp3
+		k.Spec, k.Args, k.Reply = q.Spec, q.Args, like
 		ls.add(k)
 	}
 	ls.relay, ls.patient = true, true
@@ -178,7 +179,7 @@ func (s *Server) askLeaders(ns *Namespace, first, end int, q command.Queued, res
 
 // askJSON runs a step in so many of the first partitions, and decodes their replies.
 func askJSON[T any](s *Server, ns *Namespace, partitions int, step command.Queued) ([]T, error) {
-	replies, err := s.askLeaders(ns, 0, partitions, step, false)
+	replies, err := s.askLeaders(ns, 0, partitions, step, command.Reply{})
 	all := make([]T, len(replies))
 	for i, reply := range replies {
 		if json.Unmarshal(bulkOf(reply), &all[i]) != nil {

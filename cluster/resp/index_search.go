@@ -39,10 +39,10 @@ var (
 // search is one FT.SEARCH or HIDX.FROM.
 type search struct {
 	*index.Request
-	srv   *Server
-	ns    *Namespace
-	line  [][]byte
-	resp3 bool
+	srv  *Server
+	ns   *Namespace
+	line [][]byte
+	like command.Reply // for askLeaders; the client's account pays for small answers
 }
 
 func (s *Server) search(ns *Namespace, r *command.Reply, line [][]byte) error {
@@ -53,10 +53,11 @@ func (s *Server) search(ns *Namespace, r *command.Reply, line [][]byte) error {
 	if !ns.mayHaveIndexes() {
 		return req.Unknown()
 	}
-	q := &search{Request: req, srv: s, ns: ns, line: line, resp3: r.RESP3}
+	q := &search{Request: req, srv: s, ns: ns, line: line, like: command.Reply{RESP3: r.RESP3, Account: r.Account}}
 	page, total, err := q.run(smallAnswers)
 	if errors.Is(err, errPageSize) || err == nil && slices.ContainsFunc(page, lacksBody) {
-		if !q.takeTurn() {
+		r.Account.Clear() // the turn pays for the answers
+		if q.like.Account = nil; !q.takeTurn() {
 			return errSearchBusy
 		}
 		defer func() { <-s.largeSearches }()
@@ -151,7 +152,7 @@ func sizeOfHits(hits []index.Hit) (n int) {
 }
 
 func (q *search) ask(first, end int, share index.Share) ([]index.Answer, error) {
-	replies, err := q.srv.askLeaders(q.ns, first, end, command.SearchStep(share, q.line), q.resp3)
+	replies, err := q.srv.askLeaders(q.ns, first, end, command.SearchStep(share, q.line), q.like)
 	answers := make([]index.Answer, len(replies))
 	for i := 0; i < len(replies) && err == nil; i++ {
 		answers[i], err = index.DecodeAnswer(bulkOf(replies[i]))
@@ -295,7 +296,7 @@ func (q *search) deleteHits(partition int) error {
 		for _, h := range answers[0].Hits {
 			args = append(args, h.Key)
 		}
-		if _, err := q.srv.askLeaders(q.ns, partition, partition+1, command.Queued{Spec: del, Args: args}, false); err != nil {
+		if _, err := q.srv.askLeaders(q.ns, partition, partition+1, command.Queued{Spec: del, Args: args}, command.Reply{}); err != nil {
 			return err
 		}
 		share.From = append(args[len(args)-1], 0)

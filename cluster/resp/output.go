@@ -1,8 +1,11 @@
 package resp
 
 import (
+	"bytes"
 	"net"
 	"sync/atomic"
+
+	"github.com/zankv/zankv/cluster/command"
 )
 
 const (
@@ -18,6 +21,8 @@ type output struct {
 	buf     []byte       // replies that are ready but not written
 	broken  error        // the write error that ended the connection
 	writing atomic.Int64 // tick at which the current write began; 0 if there is none
+	// account pays for the replies of a round while they are built, wait and are written.
+	account command.Account
 	// putFirst writes the names of changed keys before the replies that aren't written yet. It is nil if the
 	// client keeps no cache (tracking.go). It may be called only between two replies.
 	putFirst  func()
@@ -28,6 +33,7 @@ type output struct {
 func (o *output) init(s *Server, nc net.Conn, m *meter) {
 	o.srv, o.nc, o.meter = s, nc, m
 	o.spillFunc = o.spill
+	s.openAccount(&o.account)
 }
 
 // flush writes the ready replies.
@@ -39,12 +45,12 @@ func (o *output) flush() {
 // write writes b after a flush, in chunks, so that the server can see whether the client takes
 // any.
 func (o *output) write(b []byte) {
-	if len(b) > writeChunk { // a slow client may keep it in memory for long
-		if !o.srv.budget.reserve(int64(len(b))) {
+	if unpaid := o.unpaid(int64(len(b))); unpaid > 0 { // a slow client may keep it in memory for long
+		if !o.srv.budget.reserve(unpaid) {
 			o.drop(errBuffersAreFull)
 			return
 		}
-		defer o.srv.budget.reserve(-int64(len(b)))
+		defer o.srv.budget.reserve(-unpaid)
 	}
 	for len(b) > 0 && o.broken == nil {
 		chunk := b[:min(len(b), writeChunk)]
@@ -60,6 +66,23 @@ func (o *output) write(b []byte) {
 		b = b[len(chunk):]
 	}
 	o.writing.Store(0)
+}
+
+// unpaid returns how much of n bytes of replies the budget has to pay for directly. Replies that the front end
+// puts together, and those to writes on other nodes, can't be refused, and so bypass the account.
+func (o *output) unpaid(n int64) int64 {
+	if n <= writeChunk {
+		return 0
+	}
+	return n - o.account.Used()
+}
+
+// settle clears the account when a round's replies are written, except for a short rest.
+func (o *output) settle() {
+	if cap(o.buf) > writeChunk {
+		o.buf = bytes.Clone(o.buf)
+	}
+	o.account.Clear()
 }
 
 // drop disconnects a client whose replies exceed the memory budget. The client doesn't learn the

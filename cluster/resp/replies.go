@@ -31,7 +31,9 @@ type replies struct {
 }
 
 // full reports whether the queue can take no further command.
-func (q *replies) full() bool { return q.used >= maxCalls || q.held >= heldLimit }
+func (q *replies) full() bool {
+	return q.used >= maxCalls || q.held >= heldLimit || q.out.account.Used() >= heldLimit
+}
 
 // size returns the length of all replies in the queue, parts included.
 func (q *replies) size() (n int64) {
@@ -101,9 +103,22 @@ func (q *replies) begin() *command.Reply {
 		return &q.immed.Reply
 	}
 	k := q.newCall()
-	k.Outcome = command.Answered
+	k.Outcome, k.Reply.Account = command.Answered, nil
 	q.queue = append(q.queue, k)
 	return &k.Reply
+}
+
+// bounded adds the reply of a command that changes nothing, or an error if the account can't pay for it.
+func (q *replies) bounded(answer func(*command.Reply)) {
+	r := q.begin()
+	from := len(r.Buf)
+	r.Account = &q.out.account
+	answer(r)
+	if err := r.Err(); err != nil {
+		r.Rewind(from)
+		r.Error(err.Error())
+	}
+	q.end(r)
 }
 
 // wanted reports whether the client wants a reply to the current command.
@@ -154,6 +169,13 @@ func (q *replies) emitConcat(k *call) {
 	}
 }
 
+// emitArray writes the elements of the parts' long arrays in the order of the keys, without joining them first.
+func (q *replies) emitArray(k *call) {
+	k.Reply.Array(len(k.order))
+	q.out.add(k.Reply.Buf)
+	mergeArrays(k, q.out.add)
+}
+
 func (q *replies) newCall() *call {
 	if q.used == len(q.calls) {
 		q.calls = append(q.calls, new(call))
@@ -163,6 +185,7 @@ func (q *replies) newCall() *call {
 	buf := k.Reply.Buf[:0]
 	*k = call{parts: k.parts[:0], order: k.order[:0], args: k.args[:0]}
 	k.Reply.Buf, k.Reply.RESP3, k.Client = buf, q.session.mu.resp3, q.session.noLoop
+	k.Reply.Account = &q.out.account
 	return k
 }
 
@@ -175,6 +198,10 @@ func (q *replies) enqueue(k *call) {
 // emit appends the reply of a call to out.
 func (q *replies) emit(k *call) {
 	if k.skip {
+		return
+	}
+	if len(k.parts) > 0 && k.Spec.Gather == command.GatherArray && k.size() > flushAt && failure(k) == nil {
+		q.emitArray(k)
 		return
 	}
 	if len(k.parts) > 0 {
@@ -192,6 +219,13 @@ func (q *replies) emit(k *call) {
 
 // raw sends an encoded reply.
 func (q *replies) raw(reply []byte) {
+	if len(reply) > flushAt && len(q.queue) == 0 && reply[0] != '-' {
+		if q.out.putFirst != nil {
+			q.out.putFirst()
+		}
+		q.rawLarge(reply)
+		return
+	}
 	r := q.begin()
 	r.Buf = append(r.Buf, reply...)
 	q.end(r)

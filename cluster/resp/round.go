@@ -62,7 +62,7 @@ func (rd *round) finish() {
 	if rd.lanes.open > 0 { // commands that had to wait for these lanes begin at this time
 		rd.meter.began = end
 	}
-	if held := rd.replies.size(); held > writeChunk {
+	if held := rd.out.unpaid(rd.replies.size()); held > 0 {
 		if !rd.srv.budget.reserve(held) {
 			rd.out.drop(errBuffersAreFull)
 		} else {
@@ -70,8 +70,11 @@ func (rd *round) finish() {
 		}
 	}
 	biggest := 0
-	for _, k := range rd.replies.queue {
+	for i, k := range rd.replies.queue {
 		rd.publish(k)
+		if command.LackedMemory(k.Reply.Buf) && k.mayRunAgain(rd.replies.queue[i+1:]) {
+			k.Reply.Buf, k.isLarge = k.Reply.Buf[:0], true
+		}
 		if k.isLarge && !k.skip {
 			rd.stream(k)
 		} else {
@@ -81,9 +84,13 @@ func (rd *round) finish() {
 			rd.putPushes()
 		}
 		rd.meter.noteCall(k, end)
-		biggest = max(biggest, len(k.Reply.Buf))
+		biggest = max(biggest, k.size())
+		if cap(k.Reply.Buf) > keepArgs { // make room for the reads that run again
+			k.Reply.Rewind(0)
+		}
 	}
 	rd.end(biggest)
+	rd.out.settle()
 }
 
 // end makes room for the next round. biggest is the length of the biggest reply of this one.

@@ -35,6 +35,8 @@ type Server struct {
 	forwarder *forwarder
 	stats     stats
 	budget    budget
+	lasting   atomic.Int64     // see keep
+	reserve   func(int64) bool // the method budget.reserve, bound once
 	cursors   cursors
 	sent      sentScripts
 	loans     loans
@@ -87,18 +89,20 @@ func New(opt Options) (*Server, error) {
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.saves.last = s.started
 	s.budget.limit = opt.MemoryBudget
+	s.reserve = s.budget.reserve
 	s.stats.init()
 	s.settings.init(&opt)
 	s.applySettings()
 	s.paused.changed = make(chan struct{})
-	s.cursors.init(opt.MaxCursors)
+	s.cursors.init(opt.MaxCursors, s.tableBytes())
+	s.tracked.most = s.tableBytes()
 	s.mu.conns = make(map[uint64]*conn)
 	s.mu.listeners = make(map[net.Listener]struct{})
 	s.mu.ports = make(map[PortKind]int)
 	s.tick.Store(1)
 	s.forwarder = newForwarder(s)
 	s.channels = pubsub.New(pubsub.Options{
-		Node: opt.NodeID, Logger: opt.Logger, Member: s.isMember,
+		Node: opt.NodeID, Logger: opt.Logger, Member: s.isMember, QueueBytes: s.tableBytes(),
 		Dial: func(addr string) (*grpc.ClientConn, error) { return direct.GRPC(addr, s.forwarder.dialOptions()...) },
 	})
 	return s, nil

@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,10 @@ import (
 // dropped, and the read runs again when its turn has come: then its parts go to the client as they
 // are made.
 const largeReply = 256 << 10
+
+// wholeArray is the largest reply to MGET that is built in one piece when it could go to the client in parts.
+// Parts need a snapshot, which is slower than reading single keys from the cache.
+const wholeArray = 4 << 20
 
 var (
 	errLarge  = errors.New("resp: the reply is large")
@@ -47,12 +52,15 @@ func readBounded(exec Executor, req *command.Request, bounded bool, large *bool)
 		return nil
 	}
 	ok := exec.Read(req)
-	req.Reply = command.Reply{Buf: req.Reply.Buf, RESP3: req.Reply.RESP3}
+	req.Reply.Spill = nil
 	switch {
 	case *large:
-		req.Reply.Buf = req.Reply.Buf[:0]
+		req.Reply.Rewind(0)
+	case req.Reply.Spilled() && req.Outcome == command.Unknown: // it has failed half way, and may run again
+		req.Reply.Rewind(0)
+		*large = true
 	case kept != nil:
-		req.Reply.Buf = append(kept, req.Reply.Buf...)
+		*large = req.Reply.Adopt(append(kept, req.Reply.Buf...)) != nil
 	}
 	if ok {
 		req.Outcome = command.Answered
@@ -66,11 +74,23 @@ func discardPart([]byte) error { return nil }
 // output's buffer with the reply appended. If the reply is large, parts of it have gone to the
 // client already, and r.Reply.Buf holds the rest.
 func (rd *round) direct(exec Executor, r *command.Request, wanted bool) bool {
-	r.Reply = command.Reply{Buf: rd.out.buf, RESP3: rd.session.mu.resp3}
-	if r.Spec.Flags&command.ManyRows == 0 {
-		return exec.Read(r)
+	if r.Spec.Flags&command.ManyRows != 0 {
+		return rd.inParts(exec, r, wanted)
 	}
-	r.Reply.Buf = rd.out.buf[len(rd.out.buf):]
+	r.Reply = command.Reply{Buf: rd.out.buf, RESP3: rd.session.mu.resp3, Account: &rd.out.account}
+	if r.Spec.Gather == command.GatherArray {
+		r.Reply.Most = wholeArray
+	}
+	if !exec.Read(r) {
+		return false
+	}
+	return !command.LackedMemory(r.Reply.Buf[len(rd.out.buf):]) || rd.inParts(exec, r, wanted)
+}
+
+// inParts is direct with a reply that may come in parts.
+func (rd *round) inParts(exec Executor, r *command.Request, wanted bool) bool {
+	r.Reply = command.Reply{Buf: rd.out.buf[len(rd.out.buf):], RESP3: rd.session.mu.resp3, Account: &rd.out.account}
+	defer r.Reply.Release()
 	if r.Reply.Spill = discardPart; wanted {
 		r.Reply.Spill = rd.out.spillFunc
 	}
@@ -81,12 +101,23 @@ func (rd *round) direct(exec Executor, r *command.Request, wanted bool) bool {
 	if rd.out.spilled && r.Outcome == command.Unknown && rd.out.broken == nil {
 		rd.out.drop(errCutOff)
 	}
-	r.Reply.Buf = append(rd.out.buf, r.Reply.Buf...)
-	if rd.out.spilled { // nothing may come before the rest
-		rd.out.write(r.Reply.Buf)
-		r.Reply.Buf, rd.out.spilled = r.Reply.Buf[:0], false
+	if rd.out.spilled || wanted && len(r.Reply.Buf) > flushAt { // nothing may come before the rest
+		rd.out.spill(r.Reply.Buf)
+		r.Reply.Buf, rd.out.spilled = nil, false
 	}
+	r.Reply.Buf = append(rd.out.buf, r.Reply.Buf...)
 	return true
+}
+
+// mayRunAgain reports whether a call that lacked memory may run again when its turn has come, with its reply in
+// parts. It must be a read of one partition that no write follows, and that needs no replica's goroutine.
+func (k *call) mayRunAgain(later []*call) bool {
+	const special = command.Write | command.Blocking | command.Scripted
+	if k.Spec == nil || k.ns == nil || k.inspected || k.Spec == command.Exec || k.Spec.Flags&special != 0 {
+		return false
+	}
+	writes := func(k *call) bool { return k.Spec != nil && k.isWrite() }
+	return !k.ns.ReadQuorum && k.ns.standIn == nil && !slices.ContainsFunc(later, writes)
 }
 
 // stream answers a call with a large reply when its turn has come.
@@ -115,7 +146,7 @@ func (rd *round) streamOnce(k *call) bool {
 	case exec != nil && (exec.Leading() || !away || k.ReadStale):
 		r := &rd.replies.immed
 		r.Spec, r.Args, r.ReadStale = k.Spec, k.Args, k.ReadStale
-		if !rd.direct(exec, r, true) {
+		if !rd.inParts(exec, r, true) {
 			return false
 		}
 		rd.out.buf = r.Reply.Buf
@@ -204,12 +235,19 @@ func (f *forwardService) Read(req *forwardpb.ReadRequest, stream grpc.ServerStre
 	f.srv.stats.served.Add(1)
 	parts := newPartSender(stream, f.srv.opt.OutputTimeout)
 	defer parts.end()
-	r.Reply.Spill = parts.send
+	r.Reply.Spill, r.Reply.Account = parts.send, f.srv.newAccount()
+	defer r.Reply.Account.Clear()
 	switch {
 	case !exec.Read(&r):
 		return refuse(forwardpb.Refusal_REFUSAL_NOT_HERE)
 	case parts.err != nil || parts.began && r.Outcome == command.Unknown:
 		return status.Error(codes.Aborted, errCutOff.Error())
+	}
+	if len(r.Reply.Buf) > largeReply { // gRPC would keep a copy that no account pays for
+		if parts.send(r.Reply.Buf) != nil {
+			return status.Error(codes.Aborted, errCutOff.Error())
+		}
+		r.Reply.Buf = nil
 	}
 	return stream.Send(&forwardpb.Part{Reply: r.Reply.Buf, Last: true})
 }
@@ -262,6 +300,15 @@ func sendPart(stream grpc.ServerStreamingServer[forwardpb.Part], part []byte) er
 
 // send implements Reply.Spill. It isn't called again after an error.
 func (s *partSender) send(part []byte) error {
+	for piece := range slices.Chunk(part, writeChunk) {
+		if s.sendPiece(piece) != nil {
+			break
+		}
+	}
+	return s.err
+}
+
+func (s *partSender) sendPiece(part []byte) error {
 	late := time.NewTimer(s.patience)
 	defer late.Stop()
 	s.began = true

@@ -41,7 +41,7 @@ func (s *subscriptions) add(to pubsub.Topic) bool {
 	if _, ok := s.topics[to]; ok {
 		return true
 	}
-	if !s.c.srv.budget.reserve(int64(len(to.Name) + subscriptionBytes)) {
+	if !s.c.srv.keep(int64(len(to.Name) + subscriptionBytes)) {
 		return false
 	}
 	if s.topics == nil {
@@ -68,7 +68,7 @@ func (s *subscriptions) remove(from pubsub.Topic) {
 	if !s.any() {
 		s.c.srv.stats.subscribers.Add(-1)
 	}
-	s.c.srv.budget.reserve(-int64(len(from.Name) + subscriptionBytes))
+	s.c.srv.keep(-int64(len(from.Name) + subscriptionBytes))
 }
 
 // clear removes all subscriptions.
@@ -166,7 +166,7 @@ func subscribe(word string, kind pubsub.Kind) func(c *conn, args [][]byte) (prob
 		c.finishEarlier()
 		for _, name := range args[1:] {
 			if !c.subs.add(pubsub.Topic{Namespace: c.session.mu.home, Kind: kind, Name: string(name)}) {
-				return "ERR " + errBuffersAreFull.Error()
+				return keepsTooMuch
 			}
 			c.subs.confirm(word, kind, name)
 		}

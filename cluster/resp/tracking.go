@@ -8,6 +8,7 @@ import (
 
 // tracking is the state of CLIENT TRACKING on a connection.
 type tracking struct {
+	kept    int64                        // bytes of the prefixes, for Server.keep
 	mode    atomic.Pointer[trackingMode] // nil if it is off; any goroutine may read it
 	caching bool                         // CLIENT CACHING, for the next command or transaction
 	reads   []trackedRead                // keys whose replies may not be written yet

@@ -32,6 +32,9 @@ const (
 	notOptOut      = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
+// prefixBytes is what a prefix costs beyond its length.
+const prefixBytes = 32
+
 func clientTracking(c *conn, r *command.Reply, args [][]byte) {
 	wanted, problem := c.parseTracking(args[3:])
 	switch on := isWord(args[2], "on"); {
@@ -121,6 +124,14 @@ func (c *conn) startTracking(m *trackingMode) (problem string) {
 	if problem := c.session.mayUseChannels(); problem != "" {
 		return problem
 	}
+	size := int64(0)
+	for _, p := range m.prefixes {
+		size += int64(len(p) + prefixBytes)
+	}
+	if !c.srv.keep(size) {
+		return keepsTooMuch
+	}
+	c.tracking.kept += size
 	was := c.tracking.mode.Load()
 	c.openPushes()
 	if m.redirect != nil && m.redirect != c {
@@ -180,7 +191,8 @@ func (c *conn) endTracking() {
 	if m.bcast {
 		c.srv.channels.Unsubscribe(broadcasts{c}, m.changes())
 	}
-	c.session.noLoop = 0
+	c.srv.keep(-c.tracking.kept)
+	c.session.noLoop, c.tracking.kept = 0, 0
 	c.srv.tracked.leave(c)
 	c.tracking.caching, c.tracking.reads, c.lanes.caches = false, nil, false
 }

@@ -13,6 +13,7 @@ import (
 // when this node's replica applies a change of the key, and its clients are told.
 type tracked struct {
 	recent recentChanges
+	most   int // bytes of the table; beyond that, keys are dropped and their clients told
 
 	active atomic.Int64 // number of tracking clients; without one, changes cost nothing
 	mu     struct {
@@ -28,10 +29,8 @@ type tracked struct {
 // those of closed connections.
 type trackers map[uint64]uint64
 
-const (
-	mostTracked  = 64 << 20 // bytes of the table; beyond that, keys are dropped and their clients told
-	trackedBytes = 128      // what a key costs beyond its name, for each client
-)
+// trackedBytes is what a key costs beyond its name, for each client.
+const trackedBytes = 128
 
 // join makes a connection one that can be told of changes.
 func (t *tracked) join(c *conn) {
@@ -79,7 +78,7 @@ func (t *tracked) add(c *conn, at partitionName, key string) (entry uint64) {
 func (t *tracked) shrinkLocked() {
 	for at, keys := range t.mu.keys {
 		for key := range keys {
-			if t.mu.bytes <= mostTracked {
+			if t.mu.bytes <= t.most {
 				return
 			}
 			t.dropLocked(at, key, nil)

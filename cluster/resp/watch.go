@@ -22,7 +22,7 @@ type watches struct {
 }
 
 func (w *watches) clear(s *Server) {
-	s.budget.reserve(-w.size)
+	s.keep(-w.size)
 	*w = watches{}
 }
 
@@ -34,7 +34,7 @@ func (w *watches) add(who *session, ns *Namespace, key, token []byte) bool {
 		return true
 	}
 	cost := int64(3*len(name) + len(token) + queuedOverhead)
-	if !who.srv.budget.reserve(cost) {
+	if !who.srv.keep(cost) {
 		return false
 	}
 	w.size += cost
@@ -59,7 +59,7 @@ func (w *watches) addAll(who *session, ns *Namespace, keys [][]byte, reply []byt
 		token := rest[valueHead(rest) : n-2]
 		rest = rest[n:]
 		if !w.add(who, ns, key, token) {
-			return "ERR " + errBuffersAreFull.Error()
+			return keepsTooMuch
 		}
 	}
 	return ""

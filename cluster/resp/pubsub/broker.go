@@ -50,6 +50,8 @@ type Options struct {
 	// Member reports whether a call comes from a node of the cluster (default: all do).
 	Member func(context.Context) bool
 	Logger *slog.Logger
+	// QueueBytes bounds the messages that wait for one node (64 MiB). More are dropped.
+	QueueBytes int
 }
 
 // Broker connects the publishers and subscribers of a node with those of the others.

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	maxQueue    = 64 << 20 // bytes of messages that may wait for a node
+	maxQueue    = 64 << 20 // the default of Options.QueueBytes
 	frameTarget = 1 << 20  // bytes after which a frame takes no further message
 	frameTopics = 4096     // the most topics in a frame
 	overhead    = 128      // bytes that a waiting message costs beyond its content
@@ -101,7 +102,7 @@ func (l *link) send(m *pubsubpb.Message) {
 	switch {
 	case !l.mu.open:
 		return
-	case l.mu.bytes > 0 && l.mu.bytes+size > maxQueue:
+	case l.mu.bytes > 0 && l.mu.bytes+size > cmp.Or(l.b.opt.QueueBytes, maxQueue):
 		l.b.dropped.Add(1)
 		if Kind(m.Topic.Kind) == Changes {
 			l.mu.missed[m.Topic.Namespace] = true
