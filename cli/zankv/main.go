@@ -27,10 +27,10 @@ func main() {
 	// RocksDB, rsync and etcd's logger create files with modes of their own.
 	syscall.Umask(0o077)
 	// A sync of the log and a call into RocksDB occupy one of Go's processors while they wait for
-	// the disk. One processor more than the machine has keeps the machine busy meanwhile. A value
-	// in the environment takes precedence.
+	// the disk. One processor more than Go's default keeps the CPUs busy meanwhile. That default follows
+	// a container's CPU limit. A value in the environment takes precedence.
 	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(runtime.NumCPU() + 1)
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 	}
 	ctx, stop := untilSignal()
 	defer stop()

@@ -15,6 +15,9 @@ var idle struct {
 // idle has at most one machine for each core, and this many more for scripts that wait for the disk.
 const spareMachines = 8
 
+// processors follows a container's CPU limit. It is read once, because GOMAXPROCS takes a lock.
+var processors = sync.OnceValue(func() int { return runtime.GOMAXPROCS(0) })
+
 // takeMachine returns the machine that was used last, which is likely to know the script.
 func takeMachine() *machine {
 	idle.Lock()
@@ -30,7 +33,7 @@ func takeMachine() *machine {
 
 func returnMachine(m *machine) {
 	idle.Lock()
-	full := len(idle.machines) >= runtime.NumCPU()+spareMachines
+	full := len(idle.machines) >= processors()+spareMachines
 	if !full {
 		idle.machines = append(idle.machines, m)
 	}
