@@ -57,7 +57,7 @@ type Call struct {
 
 func (c *Call) timeLimit() time.Duration { return cmp.Or(c.Time, DefaultTime) }
 
-func (c *Call) memoryLimit() uint64 { return cmp.Or(c.Memory, DefaultMemory) }
+func (c *Call) memoryLimit() uint64 { return withinShare(cmp.Or(c.Memory, DefaultMemory)) }
 
 func (c *Call) memoryError() error {
 	return fmt.Errorf("ERR the script needs more than %d MiB of memory: %w", c.memoryLimit()>>20, ErrLimit)

@@ -171,7 +171,7 @@ static int work(lua_State *L) {
 	}
 	lua_settop(L, 0);
 	// The factor keeps a machine that is nearly full from collecting after each run.
-	if (m->used > 2 * m->kept) {
+	if (m->used > 2 * m->kept || zk_crowds_others(m)) {
 		lua_gc(L, LUA_GCCOLLECT, 0);
 		m->run.worn = m->used > m->kept;
 	}

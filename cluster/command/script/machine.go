@@ -90,6 +90,8 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 		return nil, fmt.Errorf("%w %s: %w", errTime, c.timeLimit(), ErrLimit)
 	case outcome == C.ZK_MEMORY:
 		return nil, c.memoryError()
+	case outcome == C.ZK_CROWDED:
+		return nil, errCrowded
 	case outcome == C.ZK_FAILED:
 		return &failure{string(output[:r.text_size]), string(output[r.text_size:]), bool(r.compiled)}, nil
 	case c.Reply != nil:

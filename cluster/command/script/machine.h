@@ -44,7 +44,8 @@ struct machine {
 
 	struct link blocks; // all the memory
 	size_t used;
-	bool swollen; // it has been near the limit
+	size_t charged; // its part of the memory of all machines
+	bool swollen; // it has had much memory
 	size_t kept; // the memory that may stay between runs; 0 until the libraries are open
 
 	_Atomic enum zk_outcome ending; // why the run has to end; ZK_DONE while it may go on
@@ -79,6 +80,7 @@ enum {
 
 // memory.c
 void *zk_allocate(void *machine, void *block, size_t old_size, size_t size);
+bool zk_crowds_others(struct machine *m);
 void zk_free_all(struct machine *m);
 void zk_return_memory(struct machine *m);
 char *zk_reserve(struct machine *m, struct bytes *b, size_t more);

@@ -13,6 +13,35 @@
 // so that garbage doesn't end a run.
 #define TIGHT_PAUSE 120
 
+// Machines are charged for whole steps, rounded down. So a small one touches no shared counter.
+#define STEP ((size_t)1 << 20)
+
+static atomic_size_t limit_of_all, used_by_all;
+
+void zk_limit_all(size_t bytes) { limit_of_all = bytes; }
+size_t zk_used_by_all(void) { return used_by_all; }
+
+// charge sets a machine's part of the memory of all. It fails if the part can't grow so much.
+static bool charge(struct machine *m, size_t used) {
+	size_t part = used / STEP * STEP;
+	if (part == m->charged) {
+		return true;
+	}
+	size_t all = used_by_all, limit = limit_of_all;
+	do {
+		if (limit && part > m->charged && all - m->charged + part > limit) {
+			return false;
+		}
+	} while (!atomic_compare_exchange_weak(&used_by_all, &all, all - m->charged + part));
+	m->charged = part;
+	return true;
+}
+
+// zk_crowds_others reports whether a machine should drop its garbage, because memory is scarce.
+bool zk_crowds_others(struct machine *m) {
+	return m->charged && limit_of_all && used_by_all > limit_of_all / 4;
+}
+
 // zk_allocate is a lua_Alloc. It never returns NULL for a new block: it abandons the run instead,
 // so a script can't catch the error.
 void *zk_allocate(void *machine, void *block, size_t old_size, size_t size) {
@@ -22,6 +51,9 @@ void *zk_allocate(void *machine, void *block, size_t old_size, size_t size) {
 		zk_abandon(m, ZK_MEMORY);
 	}
 	zk_allow_abandon(m, false); // malloc takes locks
+	if (!charge(m, others + size)) {
+		zk_abandon(m, ZK_CROWDED);
+	}
 	struct link *old = block ? (struct link *)block - 1 : NULL, *new = NULL;
 	if (old) {
 		link_remove(old);
@@ -38,8 +70,8 @@ void *zk_allocate(void *machine, void *block, size_t old_size, size_t size) {
 	zk_allow_abandon(m, true);
 	if (m->used > m->run.memory / 3 && m->L) {
 		lua_gc(m->L, LUA_GCSETPAUSE, TIGHT_PAUSE); // only sets a field
-		m->swollen = true;
 	}
+	m->swollen |= m->used > m->run.memory / 16;
 	return new ? new + 1 : NULL;
 }
 
@@ -50,6 +82,7 @@ void zk_free_all(struct machine *m) {
 		free(block);
 	}
 	zk_return_memory(m);
+	charge(m, 0);
 }
 
 // zk_return_memory gives freed memory back to the system, if the machine has had much. malloc would

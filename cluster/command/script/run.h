@@ -19,6 +19,7 @@ enum zk_outcome {
 	ZK_STOPPED, // the host's answer ended the run
 	ZK_TIME,    // the run passed its time limit
 	ZK_MEMORY,  // the run passed its memory limit
+	ZK_CROWDED, // all machines together passed theirs
 };
 
 // What a run asks of Go, through zkAsk.
@@ -65,6 +66,10 @@ enum zk_outcome zk_start(struct zk_run *run, const char *code, size_t code_size,
 
 // zk_free frees a machine, with the scripts and functions that it knows.
 void zk_free(struct zk_run *run);
+
+// The limit of all machines together, and their use, in bytes. A limit of 0 is none.
+void zk_limit_all(size_t bytes);
+size_t zk_used_by_all(void);
 
 // machine.go exports these.
 ptrdiff_t zkAsk(uintptr_t owner, unsigned question, struct zk_value *values, int count, char *room, size_t room_size);
