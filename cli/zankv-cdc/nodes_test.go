@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -52,7 +53,8 @@ func newNodeCluster(t *testing.T, id string, partitions int, tune ...func(*datan
 	o := datanode.Options{
 		ClusterID: id, DataDir: t.TempDir(), Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Tick: 20 * time.Millisecond, ElectionTicks: 10, RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30,
+		Logger: slog.New(slog.DiscardHandler), Tick: 20 * time.Millisecond, ElectionTicks: 10, Memory: memory.Parts{RowCache: 1 << 20},
+		LogDiskBytes: 1 << 30,
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(), MemoryBytes: 16 << 20, Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},

@@ -41,6 +41,8 @@ Examples:
 			&cli.DurationFlag{Name: "tombstone-ttl", Usage: "how long to remember a deletion for other clusters (default 240h)"},
 			&cli.BoolFlag{Name: "syncer-write-only", Usage: "let only syncers write, until POST /synceronly?enable=false"},
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the cluster was down, until POST /synceronly?enable=false"},
+			&cli.Int64Flag{Name: "memory-bytes", DefaultText: "the container's limit, else the machine's memory",
+				Usage: "the most memory that the whole process takes, in `BYTES`"},
 			&cli.IntFlag{Name: "etcd-port", Value: 2379, Usage: "etcd's client `PORT`"},
 			&cli.IntFlag{Name: "redis-port", Value: 12381, Usage: "Redis `PORT` for all namespaces: keys are namespace:table:key"},
 			&cli.IntFlag{Name: "http-port", Value: 12380, Usage: "HTTP `PORT`"},
@@ -79,6 +81,7 @@ func runLocal(c *cli.Context) error {
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
 		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
+		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true,
 		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
 	})
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/cluster/local/process"
 	"github.com/zankv/zankv/cluster/loglevel"
-	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/partition"
 	_ "github.com/zankv/zankv/replay"          // the sink zankv://
@@ -100,9 +100,12 @@ func runNode(c *cli.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	shared := rocks.NewShared(rocks.SharedOptions{
-		BlockCacheBytes: uint64(conf.RocksDB.BlockCache), WriteBytesPerSecond: uint64(conf.RocksDB.RateBytesPerSec),
+	shared, err := process.Start(process.Options{
+		Settings: conf.Memory(), WriteBytesPerSecond: uint64(conf.RocksDB.RateBytesPerSec), Logger: log,
 	})
+	if err != nil {
+		return fmt.Errorf("config: %s: %w", c.String("config"), err)
+	}
 	defer shared.Close()
 	keys, err := secure.Load(conf.Files)
 	if err != nil {
@@ -127,16 +130,16 @@ func runNode(c *cli.Context) (err error) {
 	known := sink.All(sink.Options{Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log})
 	node, err := datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
-		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared, conf),
-		SyncRole: syncRole(conf, log), RowCacheBytes: int(conf.RowCacheBytes), ProbeDisk: true, Memory: memory.Split(conf.MemoryBytes),
-		AuditFile: conf.AuditLogFile,
-		Tick:      time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
+		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
+		SyncRole: syncRole(conf, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
+		Memory: shared.Parts, Guard: shared.Guard, EngineMemory: shared.Rocks.Use,
+		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: time.Duration(conf.WALRetainSeconds) * time.Second, Bytes: conf.WALRetainBytes,
 			ConsumerAge: time.Duration(conf.WALConsumerSeconds) * time.Second, MaxBytes: conf.WALConsumerBytes,
 		},
-		Limits: conf.Limits(), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),
-		Replication: conf.Replication(), ReplayMemoryBytes: conf.ReplayMemoryBytes, ClockOffset: offset,
+		Limits: conf.LimitsWithin(shared.Parts), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),
+		Replication: conf.Replication(), ClockOffset: offset,
 		Allow: allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
 		Snapshots: datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
 		Scrub: scrub.Settings{
@@ -146,13 +149,14 @@ func runNode(c *cli.Context) (err error) {
 		TLS: keys, TLSMode: conf.FirstMode,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
-			MemoryBytes: conf.ChangefeedMemoryBytes, Off: !conf.RunChangefeeds,
+			Off: !conf.RunChangefeeds,
 		},
 	})
 	if err != nil {
 		return err
 	}
-	log.Info("node started", "id", node.ID(), "cluster", conf.ClusterID, "version", version)
+	log.Info("node started", "id", node.ID(), "cluster", conf.ClusterID, "version", version,
+		"memory_bytes", shared.Parts.Limit.Bytes, "memory_from", shared.Parts.Limit.Source)
 	err = node.Run(c.Context)
 	return errors.Join(err, node.Close())
 }

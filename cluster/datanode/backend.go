@@ -113,6 +113,8 @@ func (b backend) Info(c *resp.Namespace, section string) []resp.InfoField {
 			{Name: "rocksdb", Value: b.n.opts.EngineName}, {Name: "http_port", Value: strconv.Itoa(port(b.n.opts.Listeners.HTTP))},
 			{Name: "grpc_port", Value: strconv.Itoa(port(b.n.opts.Listeners.GRPC))},
 		}
+	case "memory":
+		return b.n.memoryInfo()
 	case "stats":
 		return b.n.statsInfo(c)
 	case "persistence":

@@ -20,9 +20,6 @@ type Changefeeds struct {
 	OpenArchive worker.OpenArchive
 	// CloseSinks frees the resources that the sinks share when the node is closed. It may be nil.
 	CloseSinks func() error
-	// MemoryBytes bounds the events on their way to sinks, over all changefeeds that this node runs
-	// (256 MiB).
-	MemoryBytes int64
 	// Off means that this node runs no partitions. It still answers requests and stores
 	// definitions.
 	Off bool
@@ -65,10 +62,7 @@ func (n *Node) openChangefeeds() error {
 	if o.Off || n.opts.SyncRole != nil {
 		return nil
 	}
-	if o.MemoryBytes == 0 {
-		o.MemoryBytes = worker.DefaultBudget
-	}
-	n.cdc.budget = changefeed.NewBudget(o.MemoryBytes)
+	n.cdc.budget = changefeed.NewBudget(n.opts.Memory.Changefeeds)
 	n.cdc.manager, err = worker.New(worker.Options{
 		Registry: o.Registry, Source: n.cdc.source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
 		Budget: n.cdc.budget, Logger: n.opts.Logger,

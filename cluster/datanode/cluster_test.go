@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -110,10 +111,11 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 		ClusterID: "dc-a", DataDir: dir, Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Dial: c.dial, Tick: tick, ElectionTicks: c.electionTicks,
-		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: segmentBytes,
+		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
+		LogDiskBytes: 1 << 30, LogSegmentBytes: segmentBytes,
 		DiskReserveBytes: 1, // whatever this machine's disk has left
 		Changefeeds: Changefeeds{
-			Registry: c.store.Changefeeds(), MemoryBytes: 8 << 20, Off: off, Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive,
+			Registry: c.store.Changefeeds(), Off: off, Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive,
 			CloseSinks: known.Close,
 		},
 	}

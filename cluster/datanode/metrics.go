@@ -89,6 +89,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(up, time.Since(c.n.started).Seconds())
 	c.health(gauge)
+	c.memory(gauge)
 	c.log(out, gauge)
 	c.scrub(out, gauge)
 	active := c.n.clusters.activities()

@@ -68,12 +68,11 @@ type Options struct {
 
 	Tick          time.Duration
 	ElectionTicks int
-	// Memory bounds the parts of the node's memory.
-	Memory memory.Parts
-	// RowCacheBytes bounds the cache of recently used rows of the partitions that the node serves
-	// (default 256 MiB). LogCacheBytes bounds the cache of recent log entries (default 64 MiB).
-	RowCacheBytes int
-	LogCacheBytes int64
+	// Memory bounds the parts of the node's memory; a part of 0 has its usual size. Guard says when memory
+	// is short, and EngineMemory returns the use of the engine's parts. Both may be nil.
+	Memory       memory.Parts
+	Guard        *memory.Guard
+	EngineMemory func() memory.Parts
 	// LogDiskBytes caps the log's disk space (default: a quarter of the disk, at most 16 GiB). It
 	// overrides every reason to keep entries. A lack of free space lowers it.
 	LogDiskBytes int64
@@ -93,9 +92,6 @@ type Options struct {
 	// Replication configures how changes from other clusters are applied. Its Policy is taken from
 	// each namespace.
 	Replication partition.Replication
-	// ReplayMemoryBytes bounds the memory for ranges and chunks from other clusters (256 MiB; at
-	// least three events of the largest size).
-	ReplayMemoryBytes int64
 	// ClockOffset is added to the wall clock wherever it determines versions and expiries. It is
 	// for tests of clusters whose clocks disagree.
 	ClockOffset time.Duration
@@ -150,12 +146,7 @@ func (o *Options) grpcAddress() string {
 
 func (o *Options) setDefaults() {
 	o.Limits.SetDefaults()
-	if o.RowCacheBytes == 0 {
-		o.RowCacheBytes = 256 << 20
-	}
-	if o.LogCacheBytes == 0 {
-		o.LogCacheBytes = 64 << 20
-	}
+	o.Memory = o.Memory.OrUsual()
 	if o.Replication.ConflictBytes == 0 {
 		o.Replication.ConflictBytes = 256 << 20
 	}
@@ -269,17 +260,21 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err := n.resumeRemovals(); err != nil {
 		return nil, fmt.Errorf("removed replicas: %w", err)
 	}
-	n.cache, n.large = store.NewCache(opts.RowCacheBytes), partition.NewLargeWrites()
+	n.cache, n.large = store.NewCache(int(opts.Memory.RowCache)), partition.NewLargeWrites()
+	n.cache.LimitRankings(opts.Memory.Rankings)
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: opts.ClusterID, Listener: n.access.Listener(opts.Listeners.Raft),
 		Resolve: n.raftAddress, Dial: opts.Dial, Logger: opts.Logger, LogSyncs: n.logSyncs,
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
+
+		QueueBytes: opts.Memory.Queue,
 	}
 	opts.Snapshots.configure(&link, opts.DataDir, n.tlsModes)
 	n.transport = transport.New(link, handler{n})
 	n.raft = multiraft.New(multiraft.Options{
 		Log: n.log, Transport: sender{n.transport, n}, Logger: opts.Logger, Tick: opts.Tick, ElectionTicks: opts.ElectionTicks,
 		LostHistory: n.rejoin.asked, OnLostHistory: n.noteLostHistory, Space: n.space.now,
+		MaxBacklog: opts.Memory.Writes / 2, MaxCatchUp: opts.Memory.Queue / 2, Memory: opts.Guard,
 	})
 	n.clock = n.newClock()
 	n.table.init()
@@ -308,7 +303,9 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	n.opts.Listeners.HTTP, n.opts.Listeners.GRPC = may.bounded(opts.Listeners.HTTP), may.bounded(opts.Listeners.GRPC)
 	n.copies = psync.New(directory{n}, opts.DataDir, n.hasRoom, opts.Logger, opts.Dial.Option())
 	n.front, err = resp.New(resp.Options{
-		MaxClients: may.redis, MostClients: may.redis, MemoryBudget: opts.Memory.Clients,
+		MaxClients: may.redis, MostClients: may.redis,
+		MemoryBudget: opts.Memory.Clients, SearchBytes: opts.Memory.Searches,
+		Memory: opts.Guard, MemoryBound: opts.Memory.Limit.Bytes,
 		Backend: backend{n}, Feed: streams{n}, Guard: n.access, NodeID: uint64(n.id), Version: opts.Version,
 		Source: n.copies, Audit: n.audit, Throttle: n.access.Throttle,
 		Logger: opts.Logger, Limits: opts.Limits, MaxScanJobs: opts.MaxScanJobs, DialOptions: opts.dialOptions(),

@@ -308,6 +308,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		},
 		OnRangeDeleted: func(start, end []byte) { n.optimizer.RangeDeleted(id.String(), start, end) },
 		OnLitter:       func(rows engine.Range) { n.optimizer.Littered(id.String(), rows) },
+		FlightBytes:    int(n.opts.Memory.Writes),
 		BuildPace:      &n.builds,
 		TopKeysOff:     n.surveys.topKeysOff(id.Namespace),
 		Tracked:        func() bool { return n.front.Tracks(id.Namespace, number) },

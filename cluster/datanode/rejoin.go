@@ -50,7 +50,7 @@ func (n *Node) openLogOnce() error {
 	}
 	n.log, err = wal.Open(wal.Options{
 		Dir: filepath.Join(dir, logFolder), Bound: bound, Existing: partitions && !n.rejoin.asked,
-		SegmentBytes: n.opts.LogSegmentBytes, CacheBytes: n.opts.LogCacheBytes,
+		SegmentBytes: n.opts.LogSegmentBytes, CacheBytes: n.opts.Memory.LogCache, IndexBytes: n.opts.Memory.LogIndex,
 		Logger: n.opts.Logger, FS: n.opts.LogFS,
 	})
 	if err != nil {

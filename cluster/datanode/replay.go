@@ -1,7 +1,6 @@
 package datanode
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,7 +25,7 @@ import (
 // replayMemory returns the memory for changes from other clusters. It must fit a range of one
 // event, packed and unpacked.
 func (o *Options) replayMemory() int64 {
-	return max(cmp.Or(o.ReplayMemoryBytes, 256<<20), limits.Replay(o.Limits.Event))
+	return max(o.Memory.Replay, limits.Replay(o.Limits.Event))
 }
 
 // replayDirectory describes this cluster to other clusters' senders.

@@ -2,8 +2,8 @@
 // namespace. It is for trying ZanKV out and for tests.
 //
 // The nodes communicate over sockets like separate processes, without any short cut. They share
-// only RocksDB's resources in the process: the block cache, the memtable budget and the background
-// threads.
+// only the bound on memory and RocksDB's resources in the process: the block cache, the memtable
+// budget and the background threads.
 //
 // Concurrency: Start, Wait and Close are for one goroutine. Crash safety: that of the parts. After
 // the process is killed, a start on the same folder finds every acknowledged write.
@@ -23,11 +23,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/cluster/local/process"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -66,21 +70,28 @@ type Options struct {
 	SDKRouting                          bool
 	RowCacheBytes                       int
 	BlockCacheBytes, MemtableTotalBytes uint64
-	ChangefeedMemoryBytes               int64 // per node; 0: 256 MiB
+	ChangefeedMemoryBytes               int64 // per node; 0: a share of MemoryBytes
 	ConflictPolicy                      string
 	ExpirationPolicy                    string                // "": the default, or what the namespace has
 	Replication                         partition.Replication // see datanode.Options
-	ReplayMemoryBytes                   int64                 // per node; 0: 256 MiB
+	ReplayMemoryBytes                   int64                 // per node; 0: a share of MemoryBytes
 	ClockOffset                         time.Duration         // for tests: see datanode.Options
 	SyncerOnly, StartClosed             bool                  // see datanode.Options
 	LogLevel                            *slog.LevelVar        // see datanode.Options
+
+	// MemoryBytes is the memory from which the nodes derive their caches and buffers together. 0 means
+	// the container's limit, or else the machine's memory.
+	MemoryBytes int64
+	// OwnsProcess says that the process runs nothing but this cluster. Then the cluster also sets Go's
+	// memory limit, and watches the size of the process.
+	OwnsProcess bool
 }
 
 // Cluster is a running cluster.
 type Cluster struct {
 	opts   Options
 	etcd   *etcdserver.Server
-	shared *rocks.Shared
+	shared *process.Memory
 	metas  []*etcdmeta.Store
 	nodes  []*datanode.Node
 	addrs  []Addresses
@@ -105,11 +116,13 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 			err = errors.Join(err, c.Close())
 		}
 	}()
+	if c.shared, err = process.Start(opts.memory()); err != nil {
+		return nil, err
+	}
 	c.etcd, err = etcdserver.Start(ctx, etcdserver.Options{DataDir: filepath.Join(opts.DataDir, "etcd"), ClientPort: c.port(opts.EtcdPort, 0)})
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	c.shared = rocks.NewShared(rocks.SharedOptions{BlockCacheBytes: opts.BlockCacheBytes, MemtableBytes: opts.MemtableTotalBytes})
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	c.stop = stop
 	c.group, running = errgroup.WithContext(running)
@@ -131,6 +144,17 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 		}
 	}
 	return c, nil
+}
+
+func (o *Options) memory() process.Options {
+	fixed := memory.Parts{
+		RowCache: int64(o.RowCacheBytes), BlockCache: int64(o.BlockCacheBytes),
+		Changefeeds: o.ChangefeedMemoryBytes, Replay: o.ReplayMemoryBytes,
+	}
+	return process.Options{
+		Settings: memory.Settings{Bytes: o.MemoryBytes, Fixed: fixed, Event: limits.DefaultEvent, Nodes: o.Nodes},
+		Guest:    !o.OwnsProcess, MemtableBytes: o.MemtableTotalBytes, Logger: o.Logger,
+	}
 }
 
 // startDriver starts the placement driver.
@@ -184,12 +208,13 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	node, err := datanode.Open(ctx, datanode.Options{
 		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: "127.0.0.1",
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
-		OpenEngine: c.openEngine, EngineName: rocks.Library(), RowCacheBytes: c.opts.RowCacheBytes,
-		Replication: c.opts.Replication, ReplayMemoryBytes: c.opts.ReplayMemoryBytes, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
+		OpenEngine: c.openEngine, EngineName: rocks.Library(),
+		Memory: c.shared.Parts, Guard: c.shared.Guard, EngineMemory: c.shared.Rocks.Use,
+		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
+		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
-			MemoryBytes: c.opts.ChangefeedMemoryBytes,
 		},
 	})
 	if err != nil {
@@ -324,7 +349,7 @@ func (c *Cluster) Close() error {
 }
 
 func (c *Cluster) openEngine(dir string) (engine.Engine, error) {
-	e, err := rocks.Open(dir, c.shared, rocks.Options{})
+	e, err := rocks.Open(dir, c.shared.Rocks, rocks.Options{})
 	if err != nil {
 		return nil, err
 	}

@@ -290,7 +290,7 @@ func (g *Group) admits(m *raftpb.Message) bool {
 	case raftpb.MsgTimeoutNow:
 		return !g.passedOver(g.cfg.Replica)
 	case raftpb.MsgApp:
-		return g.cfg.Machine.Backlog() < g.node.opts.MaxBacklog && g.node.takesEntries(m.Entries)
+		return g.cfg.Machine.Backlog() < g.node.opts.mostBacklog() && g.node.takesEntries(m.Entries)
 	}
 	return true
 }

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
@@ -37,6 +38,9 @@ type Options struct {
 	// MaxBacklog bounds the entries that wait to be applied by one state machine, in bytes (default
 	// 64 MiB). A replica with a larger backlog takes no new entries until it has caught up.
 	MaxBacklog int64
+	// Memory says when memory is short. A sixteenth of MaxBacklog holds then, because the backlogs of
+	// many replicas add up. It may be nil.
+	Memory *memory.Guard
 	// LostHistory says that the log may lack acknowledged entries or votes. The replicas then
 	// rejoin their groups (rejoin.go). If such a loss is discovered while the node runs, the loop
 	// calls OnLostHistory and waits for it. OnLostHistory must durably record that the next Node is
@@ -50,6 +54,14 @@ type Options struct {
 	// Space returns how much can still be written to the node's disk (default: always enough). The
 	// loop calls it, so it must not block.
 	Space func() Space
+}
+
+// mostBacklog returns the bound that holds now for the backlog of one state machine.
+func (o *Options) mostBacklog() int64 {
+	if o.Memory.Short() {
+		return o.MaxBacklog / 16
+	}
+	return o.MaxBacklog
 }
 
 func (o *Options) setDefaults() {

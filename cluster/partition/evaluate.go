@@ -14,8 +14,8 @@ const (
 	batchBytes = 1 << 20
 	// batchRequests bounds the requests that one event answers.
 	batchRequests = 4096
-	// flightBatches and flightBytes bound the batches that are proposed but not applied. On slow
-	// disks window.go allows fewer bytes.
+	// flightBatches and, by default, flightBytes bound the batches that are proposed but not applied.
+	// On slow disks window.go allows fewer bytes.
 	flightBatches = 64
 	flightBytes   = 128 << 20
 )

@@ -29,9 +29,10 @@ type flights struct {
 	free  []*batch
 }
 
-func newFlights() flights {
+func newFlights(mostBytes int) flights {
 	return flights{
-		keys: make(map[string]flightKey), moves: make(map[string]consumerMove), window: flightWindow{size: firstWindow},
+		keys: make(map[string]flightKey), moves: make(map[string]consumerMove),
+		window: flightWindow{size: firstWindow, most: mostBytes},
 	}
 }
 

@@ -140,6 +140,8 @@ type Options struct {
 	// BlockedRequests bounds, separately, the requests in lanes that a blocking command holds up
 	// (default 65536).
 	BlockedRequests int
+	// FlightBytes bounds the batches that are proposed but not applied (default 128 MiB).
+	FlightBytes int
 	// LargeWrites is shared by all partitions of a node. Nil: no bound for them together.
 	LargeWrites *LargeWrites
 	// ExpiryBudget is shared by all partitions of a node (default: one for this partition).
@@ -150,6 +152,9 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
+	if o.FlightBytes == 0 {
+		o.FlightBytes = flightBytes
+	}
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
@@ -229,7 +234,7 @@ func newReplica(opts Options) *Replica {
 	w.catchDamage()
 	w.settings.Store(&opts.Settings)
 	w.members.Store(&opts.Members)
-	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(), replies: newReplies(w)}
+	r := &Replica{wiring: w, stop: make(chan struct{}), flights: newFlights(w.opts.FlightBytes), replies: newReplies(w)}
 	r.published.Store(&multiraft.Leadership{})
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,

@@ -25,6 +25,7 @@ const tooMuchText = "BUSY more is written to this partition than its disks take;
 // flightWindow bounds the bytes in flight.
 type flightWindow struct {
 	size    int
+	most    int       // the bound of size, and of small writes too
 	settled int       // bytes since the last measurement
 	short   bool      // a write had to wait for room since then
 	at      time.Time // of the last measurement
@@ -39,7 +40,7 @@ func (w *flightWindow) measure(now time.Time) {
 			second = (second + w.size) / 2 // a single slow moment says little
 		}
 		if second > w.size || w.short {
-			w.size = min(max(second, leastWindow), flightBytes)
+			w.size = min(max(second, leastWindow), w.most)
 		}
 	}
 	w.settled, w.short, w.at = 0, false, now
@@ -51,7 +52,7 @@ func (f *flights) full(large bool) bool {
 		f.window.short = true
 		return true
 	}
-	return f.count >= flightBatches || f.bytes >= flightBytes
+	return f.count >= flightBatches || f.bytes >= f.window.most
 }
 
 func isLarge(req *command.Request) bool { return size(req) >= largeWrite }

@@ -15,7 +15,7 @@ import (
 // TestFlightWindow checks how the bytes in flight follow what is settled in a second.
 func TestFlightWindow(t *testing.T) {
 	const mib = 1 << 20
-	w := flightWindow{size: firstWindow}
+	w := flightWindow{size: firstWindow, most: flightBytes}
 	now := time.Unix(1795255200, 0)
 	w.measure(now)
 	for i, step := range []struct {
@@ -32,7 +32,7 @@ func TestFlightWindow(t *testing.T) {
 			t.Errorf("step %d: %d bytes, want %d MiB", i, w.size, step.want)
 		}
 	}
-	f := flights{count: 1, bytes: 10 * mib, window: flightWindow{size: 8 * mib}}
+	f := flights{count: 1, bytes: 10 * mib, window: flightWindow{size: 8 * mib, most: flightBytes}}
 	if !f.full(true) || f.full(false) {
 		t.Error("beyond the window: only large writes wait")
 	}

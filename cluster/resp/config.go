@@ -23,7 +23,7 @@ func (s *Server) parameters() map[string]string {
 		"maxmemory-clients":          strconv.FormatInt(s.opt.MemoryBudget, 10),
 		"client-output-buffer-limit": fmt.Sprintf("normal 0 0 %d slave 0 0 0 pubsub %d %d %d", s.opt.OutputTimeout/time.Second, mostPushed, manyPushed, patientFor/time.Second),
 		"databases":                  "1",
-		"maxmemory":                  "0",
+		"maxmemory":                  strconv.FormatInt(s.opt.MemoryBound, 10),
 		"maxmemory-policy":           "noeviction",
 		"appendonly":                 "yes",
 		"appendfsync":                "always",

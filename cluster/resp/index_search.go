@@ -13,12 +13,11 @@ import (
 )
 
 // A query asks the leaders of all partitions for their first hits, and merges them. At first their answers
-// may take smallAnswers together. A query that needs more waits for one of largeSearches turns, and runs
-// again.
+// may take smallAnswers together. A query that needs more waits for a turn, and runs again. Each
+// turn takes largeAnswers of Options.SearchBytes.
 const (
-	smallAnswers  = 4 << 20
-	largeAnswers  = 64 << 20
-	largeSearches = 2
+	smallAnswers = 4 << 20
+	largeAnswers = 64 << 20
 	// buildPatience is how long a query waits for an index that isn't ready.
 	buildPatience = time.Second
 	// pageAttempts bounds the runs of a large query whose hits change before their bodies are read.
@@ -68,6 +67,9 @@ func (s *Server) search(ns *Namespace, r *command.Reply, line [][]byte) error {
 	}
 	return err
 }
+
+// SearchBytes returns the memory that large index queries have reserved.
+func (s *Server) SearchBytes() int64 { return int64(len(s.largeSearches)) * largeAnswers }
 
 func lacksBody(h index.Hit) bool { return len(h.Body) == 0 }
 

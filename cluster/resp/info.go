@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/memory"
 )
 
 // redisVersion is the version of Redis that INFO and HELLO report. Clients choose features by it.
@@ -144,20 +145,13 @@ func (s *Server) infoMemory() []InfoField {
 		{"total_system_memory", strconv.FormatUint(system, 10)}, {"total_system_memory_human", human(system)},
 		{"mem_fragmentation_ratio", strconv.FormatFloat(float64(rss())/float64(m.HeapAlloc), 'f', 2, 64)},
 		{"go_heap_sys", strconv.FormatUint(m.HeapSys, 10)}, {"go_gc_cycles", strconv.FormatUint(uint64(m.NumGC), 10)},
-		{"maxmemory", "0"}, {"maxmemory_policy", "noeviction"}, {"client_buffer_limit", strconv.FormatInt(s.opt.MemoryBudget, 10)},
+		{"maxmemory", strconv.FormatInt(s.opt.MemoryBound, 10)}, {"maxmemory_human", human(uint64(s.opt.MemoryBound))},
+		{"maxmemory_policy", "noeviction"}, {"client_buffer_limit", strconv.FormatInt(s.opt.MemoryBudget, 10)},
 	}
 }
 
 // rss returns the process's resident memory in bytes, or 0 if the system doesn't provide it.
-func rss() uint64 {
-	b, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	var size, resident uint64
-	fmt.Sscan(string(b), &size, &resident)
-	return resident * uint64(os.Getpagesize())
-}
+func rss() uint64 { return uint64(memory.Resident()) }
 
 // systemMemory returns the machine's memory in bytes, or 0 if the system doesn't provide it.
 func systemMemory() uint64 {

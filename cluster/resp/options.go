@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/password"
 )
 
@@ -82,6 +83,12 @@ type Options struct {
 	// MemoryBudget bounds the query and reply buffers of all connections together, in bytes (512
 	// MiB). The first few KiB of each connection don't count, since MaxClients bounds those.
 	MemoryBudget int64
+	// Memory says when the process's memory is short; then a quarter of MemoryBudget holds. It may be
+	// nil. MemoryBound is the process's bound in bytes, for maxmemory.
+	Memory      *memory.Guard
+	MemoryBound int64
+	// SearchBytes bounds the results of large index queries together (128 MiB). One can always run.
+	SearchBytes int64
 	// RetryFor is how long a command is retried while its partition has no reachable leader (4
 	// seconds).
 	RetryFor time.Duration
@@ -148,6 +155,7 @@ func (o Options) withDefaults() Options {
 	defaultInt(&o.IdleTimeout, 5*time.Minute)
 	defaultInt(&o.OutputTimeout, 30*time.Second)
 	defaultInt(&o.MemoryBudget, 512<<20)
+	defaultInt(&o.SearchBytes, 2*largeAnswers)
 	defaultInt(&o.RetryFor, 4*time.Second)
 	defaultInt(&o.ForwardTimeout, 10*time.Second)
 	defaultInt(&o.MaxCursors, 1<<16)

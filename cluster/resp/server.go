@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
@@ -85,11 +86,11 @@ func New(opt Options) (*Server, error) {
 	}
 	opt = opt.withDefaults()
 	s := &Server{opt: opt, backend: opt.Backend, stop: make(chan struct{}), runID: randomHex(20)}
-	s.started, s.largeSearches = s.now(), make(chan struct{}, largeSearches)
+	s.started, s.largeSearches = s.now(), make(chan struct{}, max(1, opt.SearchBytes/largeAnswers))
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.saves.last = s.started
-	s.budget.limit = opt.MemoryBudget
 	s.reserve = s.budget.reserve
+	s.budget.limit, s.budget.guard = opt.MemoryBudget, opt.Memory
 	s.stats.init()
 	s.settings.init(&opt)
 	s.applySettings()
@@ -335,13 +336,22 @@ func (s *Server) await() {
 // budget is a number of bytes shared by all connections.
 type budget struct {
 	limit int64
+	guard *memory.Guard
 	used  atomic.Int64
+}
+
+// most returns the limit that holds now.
+func (b *budget) most() int64 {
+	if b.guard.Short() {
+		return b.limit / 4
+	}
+	return b.limit
 }
 
 // reserve reserves n bytes, or frees them if n is negative. If fewer than n are left, it reserves
 // nothing and returns false.
 func (b *budget) reserve(n int64) bool {
-	if b.used.Add(n) > b.limit && n > 0 {
+	if b.used.Add(n) > b.most() && n > 0 {
 		b.used.Add(-n)
 		return false
 	}
@@ -350,4 +360,4 @@ func (b *budget) reserve(n int64) bool {
 
 // pressed reports whether more than half of the budget is used, so that buffers should be kept
 // small.
-func (s *Server) pressed() bool { return s.budget.used.Load() > s.budget.limit/2 }
+func (s *Server) pressed() bool { return s.budget.used.Load() > s.budget.most()/2 }

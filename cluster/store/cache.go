@@ -28,12 +28,20 @@ type Cache struct {
 	epoch atomic.Uint64
 	// ranked is the memory of the rankings of all stores, in bytes (see ranking.go).
 	ranked atomic.Int64
+	// mostRanked is the memory at which no further ranking is built. At twice as much they are dropped.
+	mostRanked int64
 }
 
 const epochSize = 8
 
 // NewCache returns a cache that takes at most this many bytes, or 32 MiB if that is more.
-func NewCache(bytes int) *Cache { return &Cache{rows: rowcache.New(bytes)} }
+func NewCache(bytes int) *Cache { return &Cache{rows: rowcache.New(bytes), mostRanked: maxRanked} }
+
+// LimitRankings bounds the rankings of all stores, in bytes. Call it before a store uses the cache.
+func (c *Cache) LimitRankings(bytes int64) { c.mostRanked = bytes / 2 }
+
+// RankingBytes returns the memory of the rankings of all stores.
+func (c *Cache) RankingBytes() int64 { return c.ranked.Load() }
 
 // Stats reads the counters. Don't call it on a hot path.
 func (c *Cache) Stats() rowcache.Stats { return c.rows.Stats() }

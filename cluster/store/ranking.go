@@ -52,8 +52,7 @@ const (
 	rankVersions = 4
 	// rankRow is the memory that a row takes besides its bytes.
 	rankRow = 40
-	// maxRanked is the memory in bytes at which no further ranking is built, for all stores with one
-	// Cache together. At twice as much they are dropped. maxRankings bounds a store's number.
+	// maxRanked is the default of Cache.mostRanked. maxRankings bounds a store's number of rankings.
 	maxRanked   = 64 << 20
 	maxRankings = 256
 	// maxRankChanges bounds the changes that are kept while a ranking is built.

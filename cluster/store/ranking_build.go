@@ -46,13 +46,14 @@ func (s *Store) TendRankings(now time.Time) (build func()) {
 	name := r.wanted.name
 	r.wanted.name = ""
 	r.wanted.Unlock()
-	if name == "" || r.refused[name] || r.of([]byte(name)) != nil || ranked >= maxRanked || r.count() >= maxRankings {
+	left := s.mostRanked() - ranked
+	if name == "" || r.refused[name] || r.of([]byte(name)) != nil || left <= 0 || r.count() >= maxRankings {
 		return nil
 	}
 	// Changes are noted from here on, so none is missing in both the snapshot and the notes. Some are in
 	// both, which does no harm.
 	r.building = &ranking{name: name, built: make(chan *btree.Set[string], 1)}
-	built, left := r.building.built, maxRanked-ranked
+	built := r.building.built
 	return func() {
 		snap := s.engine.NewSnapshot()
 		defer snap.Close()
@@ -69,10 +70,17 @@ func (s *Store) measureRankings() (ranked int64) {
 			total += one.bytes
 		}
 	}
-	if ranked = s.noteRanked(total); ranked > 2*maxRanked {
+	if ranked = s.noteRanked(total); ranked > 2*s.mostRanked() {
 		ranked = s.DropRankings()
 	}
 	return ranked
+}
+
+func (s *Store) mostRanked() int64 {
+	if s.cache == nil {
+		return maxRanked
+	}
+	return s.cache.mostRanked
 }
 
 // noteRanked notes the memory of this store's rankings, and returns that of all.

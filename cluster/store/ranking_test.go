@@ -153,7 +153,9 @@ func TestRankingsAreBounded(t *testing.T) {
 	must(t, a.Commit())
 	meta := w.keys["a"]
 	want := func() func() { s.WantRanking([]byte("a"), &meta); return s.TendRankings(now) }
-	cache.ranked.Store(maxRanked - 1)
+	const most = 1 << 20
+	cache.LimitRankings(2 * most)
+	cache.ranked.Store(most - 1)
 	build := want()
 	if build == nil {
 		t.Fatal("no ranking is built although there is room")
@@ -169,8 +171,8 @@ func TestRankingsAreBounded(t *testing.T) {
 	if s.TendRankings(now); s.rankings.count() != 1 || cache.ranked.Load() == 0 {
 		t.Errorf("%d rankings with %d bytes, want one", s.rankings.count(), cache.ranked.Load())
 	}
-	cache.ranked.Add(2 * maxRanked)
-	if s.TendRankings(now); s.rankings.count() != 0 || cache.ranked.Load() != 2*maxRanked {
-		t.Errorf("%d rankings with %d bytes, want none beyond the others'", s.rankings.count(), cache.ranked.Load()-2*maxRanked)
+	cache.ranked.Add(2 * most)
+	if s.TendRankings(now); s.rankings.count() != 0 || cache.ranked.Load() != 2*most {
+		t.Errorf("%d rankings with %d bytes, want none beyond the others'", s.rankings.count(), cache.ranked.Load()-2*most)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
 )
@@ -131,7 +132,8 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: n.noting(disk.openEngine), EngineName: "test", LogFS: logFS{wal.OS, disk},
 		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
 		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
-		ProbeDisk: true, RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
+		ProbeDisk: true, Memory: memory.Parts{RowCache: 1 << 20},
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
 		DiskReserveBytes: 1, // whatever this machine's disk has left
 	}
 	if tune := n.c.opts.Node; tune != nil {

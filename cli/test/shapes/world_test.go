@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -135,10 +136,11 @@ func (c *cluster) options(dir string, ports datanode.Listeners, store *memmeta.S
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Dial: dial, ClockOffset: c.clock,
 		Tick: time.Second, ElectionTicks: 10, // a lone node needs few ticks, and each costs CPU time
-		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
+		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
 		Changefeeds: datanode.Changefeeds{
-			Registry: store.Changefeeds(), MemoryBytes: 8 << 20,
-			Sinks: sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
+			Registry: store.Changefeeds(),
+			Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
 		},
 	}
 }

@@ -81,14 +81,15 @@ type Config struct {
 	WALConsumerBytes   int64 `json:"wal_consumer_bytes"`
 	// MemoryBytes bounds the node's memory. 0 means the container's limit, or else the machine's memory.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
-	// RowCacheBytes bounds the cache of recently used keys. 0 means 256 MiB; it takes at least 32 MiB.
+	// RowCacheBytes bounds the cache of recently used keys. 0 means a share of MemoryBytes. It takes at
+	// least 32 MiB.
 	RowCacheBytes int64 `json:"row_cache_bytes,omitempty"`
 	// RunChangefeeds says whether this node runs partitions of changefeeds (default true). If it
 	// doesn't, it still answers requests about changefeeds and stores definitions.
 	// ChangefeedMemoryBytes bounds the events on their way to sinks, over all changefeeds that the
-	// node runs (default 256 MiB).
+	// node runs. 0 means a share of MemoryBytes.
 	RunChangefeeds        bool  `json:"run_changefeeds"`
-	ChangefeedMemoryBytes int64 `json:"changefeed_memory_bytes"`
+	ChangefeedMemoryBytes int64 `json:"changefeed_memory_bytes,omitempty"`
 	// SyncerWriteOnly is the initial role of partitions that were never switched (POST
 	// /synceronly). When this node first leads such a partition, only the syncer may write to it
 	// from then on. Use the same value on all nodes of a cluster.
@@ -140,16 +141,15 @@ type ReplicationConfig struct {
 	ConflictLogSeconds   int64 `json:"conflict_log_seconds"`
 	ConflictLogBytes     int64 `json:"conflict_log_bytes"`
 	ConflictContentBytes int64 `json:"conflict_content_bytes"`
-	// ReplayMemoryBytes bounds the memory for changes from other clusters (default 268435456). The
-	// node uses at least three times max_event_bytes, because a range of one event must fit, packed
-	// and unpacked.
-	ReplayMemoryBytes int64 `json:"replay_memory_bytes"`
+	// ReplayMemoryBytes bounds the memory for changes from other clusters. 0 means a share of
+	// MemoryBytes. The node uses at least three times max_event_bytes, because a range of one event
+	// must fit, packed and unpacked.
+	ReplayMemoryBytes int64 `json:"replay_memory_bytes,omitempty"`
 }
 
 func defaultReplication() ReplicationConfig {
 	return ReplicationConfig{
 		MaxClockOffset: 60, TombstoneTTL: 10 * 24 * 3600, ConflictLogSeconds: 30 * 24 * 3600, ConflictLogBytes: 256 << 20, ConflictContentBytes: 16 << 10,
-		ReplayMemoryBytes: 256 << 20,
 	}
 }
 
@@ -276,7 +276,7 @@ func Default() *Config {
 	return &Config{
 		RedisPort: 12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30, LeaderReturnSeconds: 10,
 		WALConsumerSeconds: 72 * 3600, WALConsumerBytes: 256 << 20,
-		TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, ChangefeedMemoryBytes: 256 << 20, CommandLimits: defaultLimits(),
+		TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
 		ReplicationConfig: defaultReplication(), EtcdConfig: defaultEtcd(), SnapshotConfig: defaultSnapshots(),
 		ScrubConfig: defaultScrub(),
 	}

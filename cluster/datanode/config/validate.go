@@ -71,9 +71,12 @@ func (c *Config) Validate() error {
 	between("wal_retain_bytes", c.WALRetainBytes, 0, most)
 	between("wal_consumer_seconds", c.WALConsumerSeconds, 60, 10*365*24*3600)
 	between("wal_consumer_bytes", c.WALConsumerBytes, 1<<20, most)
-	if c.MemoryBytes != 0 {
-		between("memory_bytes", c.MemoryBytes, memory.Least, most)
+	unsetOrFrom := func(key string, v, lo int64) {
+		if v != 0 {
+			between(key, v, lo, most)
+		}
 	}
+	unsetOrFrom("memory_bytes", c.MemoryBytes, memory.Least)
 	between("row_cache_bytes", c.RowCacheBytes, 0, 256<<30)
 	between("rocksdb_opts.block_cache", c.RocksDB.BlockCache, 0, most)
 	between("rocksdb_opts.write_buffer_size", c.RocksDB.WriteBufferSize, 0, most)
@@ -88,14 +91,14 @@ func (c *Config) Validate() error {
 	between("max_event_bytes", int64(c.MaxEventBytes), 2*int64(cmp.Or(c.MaxValueBytes, leastValue)), limits.MaxEvent)
 	between("max_bit_offset", c.MaxBitOffset, 0, 8*int64(c.Limits().Value)-1)
 	between("max_scan_job", int64(c.MaxScanJob), 0, 100_000)
-	between("changefeed_memory_bytes", c.ChangefeedMemoryBytes, 1<<20, most)
+	unsetOrFrom("changefeed_memory_bytes", c.ChangefeedMemoryBytes, 1<<20)
 	const year = 365 * 24 * 3600
 	between("max_clock_offset", c.MaxClockOffset, 1, year)
 	between("tombstone_ttl", c.TombstoneTTL, 60, 10*year)
 	between("conflict_log_seconds", c.ConflictLogSeconds, 60, 100*year)
 	between("conflict_log_bytes", c.ConflictLogBytes, 1<<20, most)
 	between("conflict_content_bytes", c.ConflictContentBytes, 64, 1<<20)
-	between("replay_memory_bytes", c.ReplayMemoryBytes, 1<<20, most)
+	unsetOrFrom("replay_memory_bytes", c.ReplayMemoryBytes, 1<<20)
 	between("max_keys", int64(c.MaxKeys), 0, command.MostKeys)
 	errs = append(errs, c.SyncRoleConfig.validate())
 	return errors.Join(append(errs, c.validatePorts()...)...)

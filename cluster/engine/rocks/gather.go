@@ -214,7 +214,7 @@ func (e *Engine) dropPiles() {
 
 // takePile returns an empty pile, or nil if all of that size are in use.
 func (s *Shared) takePile(size pileSize) *pile {
-	if s.piles[size].Add(1) > int64(pileSizes[size].most) {
+	if s.piles[size].Add(1) > int64(pileSizes[size].most)*int64(s.options.GatheredBytes)/usualGathered {
 		s.piles[size].Add(-1)
 		return nil
 	}

@@ -19,7 +19,7 @@ const (
 )
 
 // pileSizes has the limits of each size, and the number of such piles that all databases of a node may
-// have together. rows is a power of two.
+// have together under usualGathered. rows is a power of two.
 var pileSizes = [...]struct{ bytes, rows, most int }{small: {32 << 10, 256, 1024}, large: {1 << 20, 8192, 32}}
 
 // holds reports whether a pile of this size has room for so many bytes and rows.

@@ -58,7 +58,9 @@ type Engine struct {
 	read   *C.rocksdb_readoptions_t
 	write  *C.rocksdb_writeoptions_t
 
-	gathered gathered
+	gathered     gathered
+	unchecked    atomic.Int64 // bytes written since keepMemtables looked
+	tablesCached bool         // Shared.Run owns it
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
@@ -91,9 +93,10 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 	}
 	e := &Engine{dir: dir, shared: shared}
 	if err := e.open(options); err != nil {
-		shared.release()
+		shared.release(e)
 		return nil, failure("open", dir, err)
 	}
+	shared.ready(e)
 	return e, nil
 }
 
@@ -217,6 +220,9 @@ func (e *Engine) Write(b *engine.Batch) error {
 	if f := e.failed.Load(); f != nil {
 		return f.err
 	}
+	if err := e.keepMemtables(b.Len()); err != nil {
+		return err
+	}
 	if done, err := e.gather(b); done || err != nil {
 		return err
 	}
@@ -318,7 +324,7 @@ func (e *Engine) Close() error {
 	C.rocksdb_writeoptions_destroy(e.write)
 	e.flush.Destroy()
 	e.destroyOptions()
-	e.shared.release()
+	e.shared.release(e)
 	return nil
 }
 

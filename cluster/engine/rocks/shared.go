@@ -2,7 +2,6 @@ package rocks
 
 import (
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -20,6 +19,13 @@ type SharedOptions struct {
 	// Above it, a database flushes when it is written to. The limit is soft: writes don't wait for
 	// those flushes until RocksDB slows them down because of a backlog.
 	MemtableBytes uint64
+	// MostMemtableBytes is the size of all memtables at which a writer waits for its database's flush;
+	// unlimited if zero.
+	MostMemtableBytes uint64
+	// TableBytes bounds the indexes and filters of open files while Run runs; unlimited if zero.
+	TableBytes uint64
+	// GatheredBytes bounds the piles of all databases (gather.go); 64 MiB if zero, and at most.
+	GatheredBytes uint64
 	// FlushThreads and CompactionThreads serve all databases together. Zero means 1 flush thread,
 	// and compaction threads for half the processors. RocksDB has one pool per process, sized by
 	// the largest numbers of all Shared.
@@ -28,18 +34,23 @@ type SharedOptions struct {
 	WriteBytesPerSecond uint64
 }
 
+const usualMemtables, usualGathered = 256 << 20, 64 << 20
+
 func (o *SharedOptions) complete() {
 	if o.BlockCacheBytes == 0 {
 		o.BlockCacheBytes = 128 << 20
 	}
 	if o.MemtableBytes == 0 {
-		o.MemtableBytes = 256 << 20
+		o.MemtableBytes = usualMemtables
+	}
+	if o.GatheredBytes == 0 || o.GatheredBytes > usualGathered {
+		o.GatheredBytes = usualGathered
 	}
 	if o.FlushThreads == 0 {
 		o.FlushThreads = 1
 	}
 	if o.CompactionThreads == 0 {
-		o.CompactionThreads = max(1, runtime.NumCPU()/2)
+		o.CompactionThreads = usualCompactionThreads()
 	}
 }
 
@@ -54,10 +65,14 @@ type Shared struct {
 	budget  *grocksdb.WriteBufferManager
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
 
+	tables       atomic.Int64 // bytes of indexes and filters outside the cache, at the last look
+	tablesCached bool         // further ones go into the cache; Run owns it
+
 	mu struct {
 		sync.Mutex
-		open   int // number of open databases
-		closed bool
+		open    int              // number of open databases
+		engines map[*Engine]bool // those of them that are ready
+		closed  bool
 		// native has RocksDB's form of the Options in use. To build that takes a tenth of an open's
 		// processor time.
 		native map[Options]*grocksdb.Options
@@ -73,7 +88,7 @@ func NewShared(options SharedOptions) *Shared {
 		env:     grocksdb.NewDefaultEnv(),
 		budget:  grocksdb.NewWriteBufferManager(int(options.MemtableBytes), false),
 	}
-	s.mu.native = make(map[Options]*grocksdb.Options)
+	s.mu.native, s.mu.engines = make(map[Options]*grocksdb.Options), make(map[*Engine]bool)
 	if n := options.FlushThreads; n > s.env.GetHighPriorityBackgroundThreads() {
 		s.env.SetHighPriorityBackgroundThreads(n)
 	}
@@ -118,9 +133,17 @@ func (s *Shared) native(o Options) (*grocksdb.Options, error) {
 	return s.mu.native[o].Clone(), nil
 }
 
-func (s *Shared) release() {
+// ready shows an open database to Run.
+func (s *Shared) ready(e *Engine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.mu.engines[e] = true
+}
+
+func (s *Shared) release(e *Engine) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.mu.engines, e)
 	s.mu.open--
 }
 

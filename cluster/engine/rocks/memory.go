@@ -1,0 +1,102 @@
+package rocks
+
+// #include <malloc.h>
+import "C"
+
+import (
+	"context"
+	"maps"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/memory"
+)
+
+// Within returns the options that keep RocksDB within its parts of the memory.
+func Within(p memory.Parts) SharedOptions {
+	o := SharedOptions{
+		BlockCacheBytes: uint64(p.BlockCache), TableBytes: uint64(p.Tables), GatheredBytes: uint64(p.Gathered),
+		MemtableBytes: min(uint64(p.Memtables/2), usualMemtables), MostMemtableBytes: uint64(p.Memtables),
+	}
+	if p.Limit.Bytes != 0 {
+		const perThread = 512 << 20 // a compaction holds a block of each input, and a block may be a large value
+		o.CompactionThreads = min(usualCompactionThreads(), int(max(1, p.Limit.Bytes/perThread)))
+	}
+	return o
+}
+
+// usualCompactionThreads is half of the processors. GOMAXPROCS follows a container's CPU limit.
+func usualCompactionThreads() int { return max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2) }
+
+// TrimMalloc gives the free memory of malloc's arenas back to the system.
+func TrimMalloc() { C.malloc_trim(0) }
+
+// Use returns the memory that all databases use, in the parts that Within reads.
+func (s *Shared) Use() memory.Parts {
+	use := memory.Parts{
+		BlockCache: int64(s.BlockCacheBytes()), Memtables: int64(s.MemtableBytes()), Tables: s.tables.Load(),
+	}
+	for size := range pileSizes {
+		use.Gathered += s.piles[size].Load() * int64(pileSizes[size].bytes)
+	}
+	return use
+}
+
+// memtableStep is how many bytes a database writes between two looks at the memtables of all.
+const memtableStep = 1 << 20
+
+// keepMemtables makes a writer wait for a flush while the memtables of all databases are too large.
+// RocksDB's own stall for this would wait forever if quiet databases hold the memory, because only a
+// write starts a flush.
+func (e *Engine) keepMemtables(written int) error {
+	most := e.shared.options.MostMemtableBytes
+	if most == 0 || e.unchecked.Add(int64(written)) < memtableStep {
+		return nil
+	}
+	e.unchecked.Store(0)
+	if e.shared.MemtableBytes() < most {
+		return nil
+	}
+	return e.flushEntered()
+}
+
+// Run keeps the indexes and filters of the open files within TableBytes, until ctx ends.
+func (s *Shared) Run(ctx context.Context) {
+	for wait.For(ctx, 2*time.Second) == nil {
+		s.tendTables()
+	}
+}
+
+// cachedTables makes RocksDB read the indexes and filters of files that it opens later through the block
+// cache. New files have them in small blocks, so that a miss is cheap.
+const cachedTables = "{cache_index_and_filter_blocks=true;index_type=kTwoLevelIndexSearch;partition_filters=true}"
+
+// tendTables measures the indexes and filters. Reads are fastest with them outside the block cache. When
+// they take half of TableBytes there, further ones go into the cache, which grows by the other half.
+func (s *Shared) tendTables() {
+	s.mu.Lock()
+	engines := slices.Collect(maps.Keys(s.mu.engines))
+	s.mu.Unlock()
+	each := func(do func(*Engine)) {
+		for _, e := range engines {
+			if e.enter() == nil {
+				do(e)
+				e.leave()
+			}
+		}
+	}
+	total, half := uint64(0), s.options.TableBytes/2
+	each(func(e *Engine) { total += e.property("estimate-table-readers-mem") })
+	s.tables.Store(int64(total))
+	if half > 0 && total > half && !s.tablesCached {
+		s.tablesCached = true
+		s.cache.SetCapacity(s.options.BlockCacheBytes + half)
+	}
+	each(func(e *Engine) {
+		if s.tablesCached && !e.tablesCached { // a full disk refuses the options' file; try again next time
+			e.tablesCached = e.db.SetOptions([]string{"block_based_table_factory"}, []string{cachedTables}) == nil
+		}
+	})
+}

@@ -1,0 +1,67 @@
+// Package process assembles the memory that the data nodes of one process share: the parts of the bound,
+// RocksDB's resources and the guard.
+package process
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/engine/rocks"
+	"github.com/zankv/zankv/cluster/memory"
+)
+
+// Options configures Memory.
+type Options struct {
+	memory.Settings
+	// Guest says that the process belongs to another program. Then the nodes keep to their parts, but
+	// Go's memory limit and the bound of all scripts stay as they are.
+	Guest bool
+	// MemtableBytes and WriteBytesPerSecond are those of rocks.SharedOptions, unless they are 0.
+	MemtableBytes, WriteBytesPerSecond uint64
+	Logger                             *slog.Logger
+}
+
+// Memory is what the nodes of a process share.
+type Memory struct {
+	Parts memory.Parts
+	Rocks *rocks.Shared
+	Guard *memory.Guard // nil for a guest
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// Start divides the bound, logs the settings that don't fit together, and starts to watch the memory.
+func Start(o Options) (*Memory, error) {
+	parts, warnings, err := memory.Plan(o.Settings, memory.Detect())
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range warnings {
+		o.Logger.Warn("the settings don't fit the memory", "problem", w)
+	}
+	engine := rocks.Within(parts)
+	engine.WriteBytesPerSecond = o.WriteBytesPerSecond
+	if o.MemtableBytes != 0 {
+		engine.MemtableBytes, engine.MostMemtableBytes = o.MemtableBytes, max(engine.MostMemtableBytes, 2*o.MemtableBytes)
+		parts.Memtables = int64(engine.MostMemtableBytes)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	m := &Memory{Parts: parts, Rocks: rocks.NewShared(engine), stop: stop}
+	m.running.Go(func() { m.Rocks.Run(ctx) })
+	if !o.Guest {
+		script.LimitMemory(parts.Scripts)
+		m.Guard = memory.NewGuard(parts.Limit.Bytes, rocks.TrimMalloc)
+		m.running.Go(func() { m.Guard.Run(ctx) })
+	}
+	return m, nil
+}
+
+// Close ends the watch and frees RocksDB's resources. Close the nodes first.
+func (m *Memory) Close() error {
+	m.stop()
+	m.running.Wait()
+	return m.Rocks.Close()
+}
