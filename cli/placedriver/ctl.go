@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -24,7 +25,7 @@ func ctlCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			healthCommand(), namespaceCommand(), nodeCommand(), partitionCommand(), stepsCommand(), balanceCommand(), upgradeCommand(),
 			optimizeCommand(),
-			tableCommand(), indexCommand(), tlsCommand(),
+			program.TakePassword(tableCommand())[0], program.TakePassword(indexCommand())[0], tlsCommand(),
 		},
 	}
 }

@@ -31,6 +31,9 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
-		Commands:    []*cli.Command{tailCommand(), historyCommand(), changefeedCommand(), checkpointCommand(), consumersCommand(), verifyCommand(), doctorCommand(), syncCommand()},
+		Commands: program.TakePassword(
+			tailCommand(), historyCommand(), changefeedCommand(), checkpointCommand(), consumersCommand(),
+			verifyCommand(), doctorCommand(), syncCommand(),
+		),
 	})
 }

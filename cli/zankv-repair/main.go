@@ -44,7 +44,10 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
-		Commands:    []*cli.Command{diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(), switchoverCommand(), failoverCommand(), statusCommand(), closeCommand()},
+		Commands: program.TakePassword(
+			diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
+			switchoverCommand(), failoverCommand(), statusCommand(), closeCommand(),
+		),
 	})
 	program.Each(app.Commands, func(c *cli.Command) {
 		if c.Name != "switchover" { // it limits only the time without writes

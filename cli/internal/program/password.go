@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -69,4 +71,34 @@ func readPassword(c *cli.Context, option string, twice bool) (string, error) {
 		err = errors.New("the two passwords differ")
 	}
 	return password, err
+}
+
+// TakePassword gives PasswordFlags to commands that read or write a namespace, or to their subcommands if
+// they have any. It returns the commands.
+func TakePassword(commands ...*cli.Command) []*cli.Command {
+	Each(commands, func(c *cli.Command) {
+		if len(c.Subcommands) == 0 {
+			c.Flags, c.Action = append(c.Flags, PasswordFlags()...), WithPassword(c.Action)
+		}
+	})
+	return commands
+}
+
+// WithPassword runs an action with the password of PasswordFlags, or else of --password, in both places
+// where clients look for it: the process's direct.PasswordEnv, and --password if the command has that.
+func WithPassword(action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		password, err := Password(c, false)
+		if err != nil {
+			return err
+		}
+		if password = cmp.Or(password, c.String("password")); password == "" {
+			return action(c)
+		}
+		if err := os.Setenv(direct.PasswordEnv, password); err != nil {
+			return failure.Misuse(errors.New("the password contains a zero byte"))
+		}
+		_ = c.Set("password", password) // fails if the command has no such option
+		return action(c)
+	}
 }
