@@ -39,3 +39,13 @@ func (k *call) size() int {
 	}
 	return n
 }
+
+// dropLongReplies frees the long replies of an answered call, to make room for reads that run again.
+func (k *call) dropLongReplies() {
+	if cap(k.Reply.Buf) > keepArgs {
+		k.Reply.Rewind(0)
+	}
+	for _, part := range k.parts {
+		part.dropLongReplies()
+	}
+}

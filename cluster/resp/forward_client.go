@@ -467,8 +467,6 @@ func (k *call) receive(reply []byte) {
 		k.Reply.Buf = reply
 	default:
 		k.Reply.Error(err.Error())
-		// A leader of an earlier release would send the parts of MGET without a snapshot.
-		k.inspected = k.inspected || k.Spec.Gather == command.GatherArray
 	}
 }
 

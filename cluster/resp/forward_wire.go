@@ -20,6 +20,10 @@ const (
 // refuse the command instead of taking something.
 const peekWord = "peek"
 
+// snapshotWord comes before an MGET whose reply is wanted in parts. A node that doesn't know it must refuse the
+// command: it would read without a snapshot, and begin the reply again if a write came between.
+const snapshotWord = "snapshot"
+
 // noPeek is the complete reply to a command that was refused for its peekWord.
 const noPeek = "-ERR the partition's leader can't wait without taking\r\n"
 
@@ -133,6 +137,9 @@ func (d *decoder) next() (spec *command.Spec, args [][]byte, problem string, ok 
 		args[i] = d.parser.arg(d.buf, i)
 	}
 	if d.peek = string(args[0]) == peekWord && len(args) > 1; d.peek {
+		args = args[1:]
+	}
+	if string(args[0]) == snapshotWord && len(args) > 1 {
 		args = args[1:]
 	}
 	if step := cmp.Or(command.LookupRangeStep(args), command.LookupIndexStep(args)); step != nil {

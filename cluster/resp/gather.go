@@ -126,7 +126,7 @@ func (rd *round) partIndex(partitions int) []int32 {
 // queue behind it.
 func (rd *round) emitEarly(k *call) {
 	if len(rd.replies.queue) == 1 && rd.lanes.open == 0 {
-		rd.replies.emit(k)
+		rd.answer(k, nil)
 		rd.replies.queue = rd.replies.queue[:0]
 	}
 }

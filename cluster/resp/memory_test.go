@@ -24,32 +24,41 @@ func (n *fakeNode) wantNoBuffers(t *testing.T) {
 	}
 }
 
-// TestArraysOfSeveralPartitions: MGET over partitions here and elsewhere is answered within the client's share of
-// the budget, and refused beyond it.
+// TestArraysOfSeveralPartitions: MGET over partitions here and elsewhere comes in parts if it doesn't fit.
 func TestArraysOfSeveralPartitions(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		ns := oneNamespace(2)
-		cl := tightCluster(t, 2, ns)
-		c := cl.nodes[0].dial(NamespacePort)
-		keys, want := []string{keyIn(ns, 0, "a"), keyIn(ns, 1, "b")}, ""
-		for _, key := range keys {
-			value := strings.Repeat(key[:1], 50_000)
-			c.want("+OK\r\n", "SET", key, value)
-			want += "$50000\r\n" + value + "\r\n"
-		}
-		mget := func(n int) string { return c.do(append([]string{"MGET"}, slices.Repeat(keys, n)...)...) }
-		if got := mget(8); got != "*16\r\n"+strings.Repeat(want, 8) {
-			t.Errorf("within the budget: %d bytes, %.100q", len(got), got)
-		}
-		for _, n := range []int{30, 100} { // too large together, and each by itself
-			if got := mget(n); !strings.HasPrefix(got, "-OOM ") {
-				t.Errorf("%d times: %.100q", n, got)
+	for nodes := 1; nodes <= 2; nodes++ {
+		testkit.Bubble(t, func(t *testing.T) {
+			ns := oneNamespace(2)
+			cl := tightCluster(t, nodes, ns)
+			c := cl.nodes[0].dial(NamespacePort)
+			keys, want := []string{"none", keyIn(ns, 1, "a"), keyIn(ns, 0, "b")}, "$-1\r\n"
+			for _, key := range keys[1:] {
+				value := strings.Repeat(key[:1], 50_000)
+				c.want("+OK\r\n", "SET", key, value)
+				want += "$50000\r\n" + value + "\r\n"
 			}
-		}
-		c.nc.Close()
-		cl.nodes[0].wantNoBuffers(t)
-		cl.nodes[1].wantNoBuffers(t)
-	})
+			mget := func(n int) string { return encode(append([]string{"MGET"}, slices.Repeat(keys, n)...)...) }
+			for _, n := range []int{8, 30, 100} { // it fits; too large together; each part too large
+				c.send(encode("PING") + mget(n) + encode("PING"))
+				c.expect("+PONG\r\n")
+				if got := c.reply(); got != fmt.Sprintf("*%d\r\n", 3*n)+strings.Repeat(want, n) {
+					t.Errorf("%d nodes, %d times: %d bytes, %.100q", nodes, n, len(got), got)
+				}
+				c.expect("+PONG\r\n")
+			}
+			c.send(mget(1000))
+			c.bytes(1 << 20)
+			c.nc.Close()
+			for _, n := range cl.nodes {
+				n.wantNoBuffers(t)
+			}
+			for i, p := range cl.parts[ns.Name] {
+				if p.reading.Load() != 0 {
+					t.Errorf("partition %d is still read for a client that is gone", i)
+				}
+			}
+		})
+	}
 }
 
 // TestSlowReadersShareTheBudget: replies that clients don't take count until they are gone.

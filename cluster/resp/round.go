@@ -72,25 +72,29 @@ func (rd *round) finish() {
 	biggest := 0
 	for i, k := range rd.replies.queue {
 		rd.publish(k)
-		if command.LackedMemory(k.Reply.Buf) && k.mayRunAgain(rd.replies.queue[i+1:]) {
-			k.Reply.Buf, k.isLarge = k.Reply.Buf[:0], true
-		}
-		if k.isLarge && !k.skip {
-			rd.stream(k)
-		} else {
-			rd.replies.emit(k)
-		}
+		rd.answer(k, rd.replies.queue[i+1:])
 		if len(k.Published) > 0 && rd.putPushes != nil { // the client may have subscribed to its own messages
 			rd.putPushes()
 		}
 		rd.meter.noteCall(k, end)
 		biggest = max(biggest, k.size())
-		if cap(k.Reply.Buf) > keepArgs { // make room for the reads that run again
-			k.Reply.Rewind(0)
-		}
+		k.dropLongReplies()
 	}
 	rd.end(biggest)
 	rd.out.settle()
+}
+
+// answer writes the reply of a call whose turn has come. later are the calls behind it.
+func (rd *round) answer(k *call, later []*call) {
+	switch {
+	case arrayLackedMemory(k, later):
+		rd.streamArray(k)
+	case !k.skip && (k.isLarge || command.LackedMemory(k.Reply.Buf) && k.mayRunAgain(later)):
+		k.Reply.Buf = k.Reply.Buf[:0]
+		rd.stream(k)
+	default:
+		rd.replies.emit(k)
+	}
 }
 
 // end makes room for the next round. biggest is the length of the biggest reply of this one.

@@ -113,7 +113,7 @@ func (rd *round) inParts(exec Executor, r *command.Request, wanted bool) bool {
 // parts. It must be a read of one partition that no write follows, and that needs no replica's goroutine.
 func (k *call) mayRunAgain(later []*call) bool {
 	const special = command.Write | command.Blocking | command.Scripted
-	if k.Spec == nil || k.ns == nil || k.inspected || k.Spec == command.Exec || k.Spec.Flags&special != 0 {
+	if k.Spec == nil || k.ns == nil || k.Spec == command.Exec || k.Spec.Flags&special != 0 {
 		return false
 	}
 	writes := func(k *call) bool { return k.Spec != nil && k.isWrite() }
@@ -137,13 +137,22 @@ func (rd *round) stream(k *call) {
 	}
 }
 
-// streamOnce asks the leader once. False means that nothing was answered.
-func (rd *round) streamOnce(k *call) bool {
-	exec := rd.srv.backend.Executor(k.ns, k.partition)
+// readerOf returns this node's replica if it is to answer a read in parts. Otherwise forward says whether the
+// leader's node may be asked.
+func (rd *round) readerOf(k *call) (exec Executor, leader Node, forward bool) {
+	exec = rd.srv.backend.Executor(k.ns, k.partition)
 	leader, known := rd.srv.backend.Leader(k.ns, k.partition)
 	away := known && leader.ID != rd.srv.opt.NodeID
-	switch {
-	case exec != nil && (exec.Leading() || !away || k.ReadStale):
+	if exec != nil && (exec.Leading() || !away || k.ReadStale) {
+		return exec, leader, false
+	}
+	return nil, leader, away && rd.session.kind != ClusterPort && k.ns.Forward
+}
+
+// streamOnce asks the leader once. False means that nothing was answered.
+func (rd *round) streamOnce(k *call) bool {
+	switch exec, leader, forward := rd.readerOf(k); {
+	case exec != nil:
 		r := &rd.replies.immed
 		r.Spec, r.Args, r.ReadStale = k.Spec, k.Args, k.ReadStale
 		if !rd.inParts(exec, r, true) {
@@ -151,7 +160,7 @@ func (rd *round) streamOnce(k *call) bool {
 		}
 		rd.out.buf = r.Reply.Buf
 		return true
-	case away && rd.session.kind != ClusterPort && k.ns.Forward:
+	case forward:
 		rd.out.spilled = false
 		answered, err := rd.srv.forwarder.read(leader, k, rd.out.spill)
 		rd.out.spilled = false
@@ -189,9 +198,13 @@ func (f *forwarder) read(to Node, k *call, pass func([]byte) error) (answered bo
 		case <-ctx.Done():
 		}
 	}()
+	args := k.Args
+	if k.Spec.Gather == command.GatherArray {
+		args = append([][]byte{[]byte(snapshotWord)}, args...)
+	}
 	stream, err := forwardpb.NewForwardClient(p.conn).Read(ctx, &forwardpb.ReadRequest{
 		Namespace: k.ns.Name, Partition: uint32(k.partition), Partitions: uint32(k.ns.Partitions),
-		Command: appendCommand(nil, k.Args), Flags: uint32(flagsOf(k)),
+		Command: appendCommand(nil, args), Flags: uint32(flagsOf(k)),
 	})
 	if err != nil {
 		return false, nil
