@@ -47,6 +47,7 @@ const nodeRoutes = `
 200 GET /node/allready ready
 200 GET /cluster/raft/end/PARTITION last_time
 200 GET /cluster/databases/NAMESPACE database_bits
+200 GET /cluster/settings/NAMESPACE magic_code settings_version
 200 GET /cluster/israftsynced/PARTITION ready
 400 POST /kv/delrange/NAMESPACE/TABLE body
 200 POST /kv/optimize "done"

@@ -87,6 +87,7 @@ const (
 	nsFeedLife     = "feedlife"
 	nsFeedResume   = "feedresume"
 	nsFeedState    = "feedstate"
+	nsUsers        = "users"
 )
 
 var (
@@ -97,7 +98,7 @@ var (
 		return processes.Start(context.Background(), processes.Options{
 			Binaries: built, Dir: sharedDir, Nodes: 3, Partitions: 4, Replicas: 3, Namespace: "default",
 			Configure: steadyLeaders,
-			Further:   []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState},
+			Further:   []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState, nsUsers},
 		})
 	})
 )
