@@ -66,7 +66,8 @@
 //
 // Only Context has state, and it serves one evaluation at a time. A reused Context keeps its
 // scratch memory, so that GET, SET and INCR allocate nothing of their own. The work per call is
-// bounded by Limits.Batch keys, and by the page sizes of FLUSHDB and SCAN.
+// bounded by Limits.Batch keys, and by the page sizes of FLUSHDB and SCAN. The memory per call is
+// bounded by the reply's Account: a command that keeps elements of the state must call Reply.Hold.
 package command
 
 import "github.com/zankv/zankv/cdc/event"

@@ -45,7 +45,8 @@
 //  6. A request's arguments lie in the query buffer, which isn't touched until every request of the
 //     round has its outcome.
 //  7. Memory grows with bytes received and replies made, never with declared lengths. All
-//     connections together stay within Options.MemoryBudget.
+//     connections together stay within Options.MemoryBudget. A request whose reply doesn't fit is
+//     answered in parts, or refused without any effect.
 //  8. A node runs forwarded commands only on its own replicas. It never forwards them again.
 //  9. A partition gets its share of a transaction as one request: either all of it is evaluated at
 //     its place in the order, or nothing.
