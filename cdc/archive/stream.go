@@ -19,7 +19,8 @@ import (
 func OpenStream(ctx context.Context, spec *changefeed.Spec, cluster string, partition uint32, at changefeed.Place) (changefeed.Stream, error) {
 	r, err := Open(spec.Archive, spec.Namespace, partition, ReadOptions{Cluster: cluster})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, lacks(fmt.Sprintf("the archive %s has nothing of %s", spec.Archive, folderOf(spec.Namespace, partition)))
+		return nil, lacks(fmt.Sprintf("the archive %s has nothing of %s",
+			changefeed.ListedURI(spec.Archive), folderOf(spec.Namespace, partition)))
 	}
 	if err != nil {
 		return nil, err

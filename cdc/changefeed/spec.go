@@ -249,24 +249,3 @@ func (s *Spec) Consumer() string {
 	}
 	return ConsumerID(s.ID)
 }
-
-// ShownURI returns a URI, valid or not, for errors and logs. It leaves out everything before an @
-// and the options, because people sometimes put passwords there.
-func ShownURI(uri string) string {
-	rest, query, options := strings.Cut(uri, "?")
-	if scheme, after, ok := strings.Cut(rest, "://"); ok {
-		if i := strings.LastIndex(after, "@"); i >= 0 {
-			rest = scheme + "://…" + after[i:]
-		}
-	} else if strings.Contains(rest, "@") {
-		rest = "…"
-	}
-	if options && query != "" {
-		rest += "?…"
-	}
-	const most = 80
-	if len(rest) > most {
-		rest = strings.ToValidUTF8(rest[:most], "") + "…"
-	}
-	return rest
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
@@ -35,6 +36,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: "broadcast-address", Usage: "`ADDRESS` by which clients reach this placement driver"},
 		&cli.StringFlag{Name: "broadcast-interface", Usage: "network `INTERFACE` that has this address"},
 		&cli.StringFlag{Name: "allow", Usage: "`ADDRESSES` and networks that may change the cluster, besides its own processes; all for everybody"},
+		&cli.StringFlag{Name: "operator-token-file", Usage: "`FILE` with the operator's token on its first line"},
 		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true, Usage: "move healthy replicas for balance, in a cluster that starts for the first time"},
 		&cli.StringFlag{Name: "balance-interval", Usage: "first and last `HOUR,HOUR` of the day for that (default 2,4)"},
 		&cli.StringFlag{Name: "learner-role", Usage: "place only the learners of this `ROLE`: role_log_syncer for nodes that send changes to another cluster"},
@@ -59,7 +61,7 @@ func settings(c *cli.Context) (*config.Config, error) {
 	}
 	for name, to := range map[string]*string{
 		"cluster-id": &conf.ClusterID, "http-address": &conf.HTTPAddress, "broadcast-address": &conf.BroadcastAddress, "broadcast-interface": &conf.BroadcastInterface,
-		"learner-role": &conf.LearnerRole, "audit-log-file": &conf.AuditLogFile,
+		"learner-role": &conf.LearnerRole, "operator-token-file": &conf.OperatorTokenFile, "audit-log-file": &conf.AuditLogFile,
 		"etcd-user": &conf.User, "etcd-password-file": &conf.PasswordFile, "etcd-ca-file": &conf.CAFile, "etcd-cert-file": &conf.CertFile, "etcd-key-file": &conf.KeyFile,
 	} {
 		if c.IsSet(name) {
@@ -110,6 +112,10 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	token, err := access.ReadToken(conf.OperatorTokenFile)
+	if err != nil {
+		return err
+	}
 	level := conf.LogLevel.Var()
 	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
 	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, DriverRole: conf.LearnerRole, Logger: log})
@@ -131,8 +137,9 @@ func serve(c *cli.Context) (err error) {
 	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", version)
 	return placedriver.New(placedriver.Options{
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
-		Audit:       changes,
-		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
+		Audit:         changes,
+		OperatorToken: token,
+		LearnerRole:   conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
 		TLS: keys, TLSMode: conf.FirstMode,
 	}).Run(c.Context)
 }

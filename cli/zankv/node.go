@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -123,6 +124,10 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	token, err := access.ReadToken(conf.OperatorTokenFile)
+	if err != nil {
+		return err
+	}
 	offset, err := clockOffset()
 	if err != nil {
 		return err
@@ -139,7 +144,7 @@ func runNode(c *cli.Context) (err error) {
 			ConsumerAge: time.Duration(conf.WALConsumerSeconds) * time.Second, MaxBytes: conf.WALConsumerBytes,
 		},
 		Limits: conf.LimitsWithin(shared.Parts), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),
-		Replication: conf.Replication(), ClockOffset: offset,
+		Replication: conf.Replication(), ClockOffset: offset, OperatorToken: token,
 		Allow: allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
 		Snapshots: datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
 		Scrub: scrub.Settings{

@@ -1,8 +1,17 @@
-// Package access decides who may use a process's ports without a password: its own machine, the
-// cluster's other processes, and the networks that the configuration allows.
+// Package access decides what the callers of a process's ports may do.
+//
+// A Caller gets its rights from its certificate, the operator's token or its address (caller.go). Each
+// port has a Table that says which rights a request needs (rule.go). A request on a namespace needs that
+// namespace's password or an allowed address as well (namespace.go).
 //
 // The cluster's processes are known by the hosts under which they registered. A host may be a name.
 // Names are never looked up while a connection waits: Watch does that.
+//
+// Invariants, which cli/test/roles tries:
+//
+//  1. A request without a rule is refused.
+//  2. A namespace's password gives no right.
+//  3. With a token, no address makes an operator. Under secure.Require, none makes a member either.
 package access
 
 import (
@@ -17,6 +26,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/password"
 )
 
@@ -37,6 +47,10 @@ type Options struct {
 	Token string
 	// Mode returns the mode of TLS between nodes. It is called for each request. Nil means secure.Accept.
 	Mode func() secure.Mode
+	// Passwords returns the stored passwords of all namespaces.
+	Passwords func() []string
+	// Audit takes the changes. It may be nil.
+	Audit *audit.Log
 	// Log takes refusals.
 	Log func(msg string, args ...any)
 }
@@ -64,42 +78,29 @@ func ipOf(a net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// Member reports whether a connection comes from a process of the cluster. to is this process's end.
-func (r *Rules) Member(from, to net.Addr) bool { return r.OfConn(from, to).Has(Member) }
-
-// admits reports whether a connection may use the namespaces that have no password.
-func (r *Rules) admits(from, to net.Addr) bool { return r.OfConn(from, to).Has(OpenNamespaces) }
-
-// Refusal returns why the other end of a connection needs a password, or "" if it doesn't.
-func (r *Rules) Refusal(from, to net.Addr) string {
-	if r.admits(from, to) {
+// Refusal returns why a caller may not use the namespaces without a password, or "" if it may.
+func (r *Rules) Refusal(c Caller) string {
+	if c.Has(OpenNamespaces) {
 		return ""
 	}
-	ip := ipOf(from)
-	why := fmt.Sprintf(`without a password this node lets in only its own machine and its cluster; to let this address in, add "allow": ["%s"] to the node's configuration and restart it`, ip)
-	const pause = int64(time.Minute)
-	if now, last := time.Now().UnixNano(), r.said.Load(); now-last > pause && r.said.CompareAndSwap(last, now) {
-		r.opts.Log("a connection was refused; further ones within a minute aren't logged", "from", ip.String(), "port", to.String(), "why", why)
-	}
+	why := "without a password this node lets in only its own machine and its cluster; " + addToAllow(c)
+	r.logRefusal(c, why)
 	return why
 }
 
-// Listener returns a listener that drops the connections of strangers.
-func (r *Rules) Listener(l net.Listener) net.Listener { return guarded{l, r} }
-
-type guarded struct {
-	net.Listener
-	rules *Rules
+func addToAllow(c Caller) string {
+	return fmt.Sprintf(`to let this address in, add "allow": [%q] to the node's configuration and restart it`, c.host())
 }
 
-// Accept implements net.Listener.
-func (g guarded) Accept() (net.Conn, error) {
-	for {
-		conn, err := g.Listener.Accept()
-		if err != nil || g.rules.Refusal(conn.RemoteAddr(), conn.LocalAddr()) == "" {
-			return conn, err
-		}
-		_ = conn.Close()
+func (c Caller) host() string {
+	host, _, _ := net.SplitHostPort(c.From) // an address that isn't TCP has none
+	return host
+}
+
+func (r *Rules) logRefusal(c Caller, why string) {
+	const pause = int64(time.Minute)
+	if now, last := time.Now().UnixNano(), r.said.Load(); now-last > pause && r.said.CompareAndSwap(last, now) {
+		r.opts.Log("a connection was refused; further ones within a minute aren't logged", "from", c.host(), "why", why)
 	}
 }
 

@@ -2,18 +2,16 @@ package access
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 )
 
@@ -28,6 +26,9 @@ const (
 	Member                            // do what nodes and placement drivers ask of each other
 	Operate                           // reach files, the environment, other hosts and other namespaces
 
+	// Anybody is for a Rule that needs no right.
+	Anybody
+
 	allRights = OpenNamespaces | AllNamespaces | Replicate | Member | Operate
 )
 
@@ -38,6 +39,9 @@ type Caller struct {
 	// From is its address and port.
 	From   string
 	Rights Rights
+
+	named bool   // it speaks TLS or has shown the token, so no web page has lent the process its own name
+	login *login // nil without a password
 }
 
 // Has reports whether the caller has one of the given rights.
@@ -50,8 +54,9 @@ func (c Caller) String() string { return c.Who + " from " + c.From }
 // after the connection's first read.
 func (r *Rules) OfConn(from, to net.Addr) Caller {
 	c := r.byAddress(ipOf(from), ipOf(to))
-	c.From = from.String()
-	switch p := secure.PeerOf(to); {
+	p := secure.PeerOf(to)
+	c.From, c.named = from.String(), p.TLS
+	switch {
 	case p.Role == secure.Syncer || p.Role == secure.Node && p.Cluster != r.opts.Cluster:
 		c.Who = fmt.Sprintf("syncer %q of cluster %q by certificate", p.Name, p.Cluster)
 		c.Rights |= Replicate
@@ -62,7 +67,6 @@ func (r *Rules) OfConn(from, to net.Addr) Caller {
 }
 
 func (r *Rules) byAddress(ip, own netip.Addr) Caller {
-	required := r.opts.Mode != nil && r.opts.Mode() == secure.Require
 	var c Caller
 	switch {
 	case ip.IsLoopback() || ip.IsValid() && ip == own:
@@ -77,7 +81,7 @@ func (r *Rules) byAddress(ip, own netip.Addr) Caller {
 		return Caller{Who: "unauthenticated client"}
 	}
 	switch {
-	case required || r.opts.Token != "" && !c.Has(Member):
+	case r.requiresTLS() || r.opts.Token != "" && !c.Has(Member):
 		c.Rights = OpenNamespaces
 	case r.opts.Token != "":
 		c.Rights &^= Operate
@@ -85,40 +89,40 @@ func (r *Rules) byAddress(ip, own netip.Addr) Caller {
 	return c
 }
 
-// WithToken returns the caller as the operator if token is the operator's, and otherwise unchanged.
-func (r *Rules) WithToken(c Caller, token string) (_ Caller, ok bool) {
-	given, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(r.opts.Token)) // hides the length
-	if r.opts.Token == "" || subtle.ConstantTimeCompare(given[:], want[:]) != 1 {
-		return c, false
-	}
-	if c.Rights != allRights {
-		c.Who, c.Rights = "operator by token", allRights
-	}
-	return c, true
+type callerKey struct{}
+
+// NewContext returns a context from which OfRequest and OfCall take the caller, so that its token and its
+// password are checked once.
+func NewContext(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
 }
 
-func (r *Rules) withAuthorization(c Caller, values []string) Caller {
-	for _, value := range values {
-		if token, ok := strings.CutPrefix(value, "Bearer "); ok {
-			c, _ = r.WithToken(c, token)
-			break
-		}
-	}
-	return c
-}
-
-// OfRequest returns the sender of an HTTP request.
+// OfRequest returns the sender of an HTTP request. The password comes by basic authentication.
 func (r *Rules) OfRequest(req *http.Request) Caller {
-	to, _ := req.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	ctx := req.Context()
+	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+		return c
+	}
+	to, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
 	from, _ := netip.ParseAddrPort(req.RemoteAddr) // an invalid address has no rights
-	return r.withAuthorization(r.OfConn(net.TCPAddrFromAddrPort(from), to), req.Header.Values("Authorization"))
+	c := r.OfConn(net.TCPAddrFromAddrPort(from), to)
+	_, given, _ := req.BasicAuth()
+	c.login = &login{password: given, several: req.Method == http.MethodGet}
+	return r.withBearer(ctx, c, req.Header.Values("Authorization"))
 }
 
 // OfCall returns the sender of a gRPC call, given the call's context.
 func (r *Rules) OfCall(ctx context.Context) Caller {
+	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+		return c
+	}
 	from, ok := peer.FromContext(ctx)
 	if !ok {
 		from = &peer.Peer{Addr: &net.TCPAddr{}}
 	}
-	return r.withAuthorization(r.OfConn(from.Addr, from.LocalAddr), metadata.ValueFromIncomingContext(ctx, "authorization"))
+	c := r.OfConn(from.Addr, from.LocalAddr)
+	if given := metadata.ValueFromIncomingContext(ctx, direct.PasswordKey); len(given) > 0 {
+		c.login = &login{password: given[len(given)-1]} // the call's own follows that of the environment
+	}
+	return r.withBearer(ctx, c, metadata.ValueFromIncomingContext(ctx, "authorization"))
 }

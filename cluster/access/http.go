@@ -7,54 +7,107 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-
-	passwords "github.com/zankv/zankv/cluster/password"
+	"github.com/zankv/zankv/cluster/audit"
 )
 
-// HTTP refuses requests that change something if they come from a stranger or from a web page.
-// Anybody may send requests that only read; a handler that shows keys asks MayRead. host is the
-// address or name under which this process registered.
-func (r *Rules) HTTP(host string, next http.Handler) http.Handler {
+// HTTP returns a handler that passes to mux the requests that table admits, and writes the changes to the
+// audit log. It takes no changes from web pages. host is the address or name under which this process
+// registered.
+func (r *Rules) HTTP(host string, table Table, mux *http.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method != http.MethodGet && req.Method != http.MethodHead {
-			if err := r.mayChange(host, req); err != nil {
-				w.Header().Set("Content-Type", "application/json")
-				w.WriteHeader(http.StatusForbidden)
-				_ = json.NewEncoder(w).Encode(map[string]string{"message": err.Error()}) // fails only if the client has gone
-				return
-			}
+		unknown, pattern := mux.Handler(req)
+		if pattern == "" {
+			unknown.ServeHTTP(w, req) // 404 or 405
+			return
 		}
-		next.ServeHTTP(w, req)
+		c := r.OfRequest(req)
+		rule, err := r.Admit(c, table, pattern)
+		if err == nil && req.Method != http.MethodGet && req.Method != http.MethodHead {
+			err = foreignPage(host, req)
+		}
+		if err != nil {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusForbidden)
+			_ = json.NewEncoder(w).Encode(map[string]string{"message": err.Error()}) // fails only if the client has gone
+			return
+		}
+		req = req.WithContext(NewContext(req.Context(), c))
+		if !rule.Changes {
+			mux.ServeHTTP(w, req)
+			return
+		}
+		answer := &outcome{ResponseWriter: w}
+		mux.ServeHTTP(answer, req)
+		r.opts.Audit.Record(audit.Entry{
+			Who: c.Who, From: c.From, What: req.Method + " " + req.URL.Path, Details: parameters(req),
+			Error: answer.failure,
+		})
 	})
 }
 
-// Knows reports whether a request may use a namespace with this password, or "" for none. It may if it
-// comes from this machine or the cluster, or has the password in HTTP's basic authentication.
-func (r *Rules) Knows(req *http.Request, password string) bool {
-	_, given, _ := req.BasicAuth()
-	if password == "" || passwords.Matches(password, []byte(given)) {
-		return true
-	}
-	to, _ := req.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	from, err := netip.ParseAddrPort(req.RemoteAddr)
-	return err == nil && to != nil && r.Member(net.TCPAddrFromAddrPort(from), to)
+// outcome notes the status of an answer.
+type outcome struct {
+	http.ResponseWriter
+	failure string
 }
 
-func (r *Rules) mayChange(host string, req *http.Request) error {
-	if err := foreignPage(host, req); err != nil {
+// WriteHeader implements http.ResponseWriter.
+func (o *outcome) WriteHeader(status int) {
+	if status >= http.StatusBadRequest {
+		o.failure = fmt.Sprintf("%d %s", status, http.StatusText(status))
+	}
+	o.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap is for http.ResponseController.
+func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
+
+// parameters returns those of an answered request: its query, and its body if the handler read it as a form.
+func parameters(req *http.Request) map[string]string {
+	form := req.Form
+	if form == nil {
+		form = req.URL.Query()
+	}
+	all := map[string]string{}
+	for name, values := range form {
+		if !strings.ContainsAny(name, "{\" ") { // curl -d calls JSON a form, too
+			all[name] = strings.Join(values, ",")
+		}
+	}
+	return all
+}
+
+// MayRead returns an error if the sender of a request may not see keys of a namespace. host is as for
+// HTTP. A refusal isn't logged, because monitoring systems ask for pages that show keys among other figures.
+func (r *Rules) MayRead(host string, req *http.Request, ns Namespace) error {
+	c := r.OfRequest(req)
+	switch err := r.MayUse(req.Context(), c, ns, Keys); {
+	case errors.Is(err, ErrPassword):
+		return fmt.Errorf("%w: give it by basic authentication, as in curl -u NAMESPACE:PASSWORD", err)
+	case errors.Is(err, ErrAddress):
+		return fmt.Errorf(`keys are shown only to this machine, the cluster and the networks in "allow": `+
+			`add %s to "allow" in the configuration of %s`, c.host(), host)
+	case err != nil:
 		return err
 	}
-	to, _ := req.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	from, err := netip.ParseAddrPort(req.RemoteAddr)
-	if err != nil || to == nil {
-		return nil // not over TCP
-	}
-	if why := r.Refusal(net.TCPAddrFromAddrPort(from), to); why != "" {
-		return errors.New(why)
+	// A web page can read the answer only if its own name leads to this process. Browsers send no
+	// header by which such a GET could be told from a program's.
+	if !c.named && foreignName(host, req) && (ns.Password == "" || !r.knows(req.Context(), c, ns)) {
+		return fmt.Errorf("the request could come from a web page: use an address or %q in its URL", host)
 	}
 	return nil
+}
+
+// MayWrite returns an error if the sender of a request may not change a namespace's data.
+func (r *Rules) MayWrite(req *http.Request, ns Namespace) error {
+	err := r.MayUse(req.Context(), r.OfRequest(req), ns, Rule{Use: Write})
+	if errors.Is(err, ErrPassword) {
+		return fmt.Errorf("%w: give it as in curl -u :PASSWORD", err)
+	}
+	return err
 }
 
 // foreignPage returns an error for a request that a web page of somebody else may have made a browser

@@ -14,31 +14,23 @@ import (
 // with an older folder let everybody in by default, because their clients rely on it.
 const guardedFile = "guarded"
 
-// nodeAccess says who may use the node's ports without a password.
-type nodeAccess struct {
-	*access.Rules
-	// open lets everybody do what older versions let them do, which includes gRPC access to namespaces
-	// with a password.
-	open bool
-}
-
 // openAccess reads from the data folder what applies if the options don't say who is allowed.
 func (n *Node) openAccess() error {
-	allow := n.opts.Allow
-	if allow == nil {
+	unguarded := false
+	if n.opts.Allow == nil {
 		_, err := os.Stat(filepath.Join(n.opts.DataDir, guardedFile))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		if n.access.open = err != nil; n.access.open {
-			allow = access.Everywhere
+		if unguarded = err != nil; unguarded {
 			n.opts.Logger.Warn(`anybody who reaches this node's ports can read and write without a password, as before the upgrade: ` +
 				`add the networks of your clients to the configuration, as in "allow": ["10.1.0.0/16"], or "allow": "all" if it is to stay so`)
 		}
 	}
-	n.access.Rules = access.New(access.Options{
+	n.access = access.New(access.Options{
 		Mode:    func() secure.Mode { return n.tlsModes().Nodes },
-		Cluster: n.opts.ClusterID, Hosts: n.hosts, Allow: allow, Unguarded: n.access.open, Log: n.opts.Logger.Warn,
+		Cluster: n.opts.ClusterID, Hosts: n.hosts, Allow: n.opts.Allow, Unguarded: unguarded, Log: n.opts.Logger.Warn,
+		Token: n.opts.OperatorToken, Passwords: n.passwords, Audit: n.audit,
 	})
 	return nil
 }
@@ -53,3 +45,17 @@ func (n *Node) hosts() (all []string) {
 	}
 	return all
 }
+
+// guarded returns what the rules need to know of a namespace, which may not exist.
+func (n *Node) guarded(name string) access.Namespace {
+	if ns := n.table.lookup(name); ns != nil {
+		return ns.guarded()
+	}
+	return access.Namespace{Name: name}
+}
+
+func (ns *namespace) guarded() access.Namespace {
+	return access.Namespace{Name: ns.config.Name, Password: ns.config.Password}
+}
+
+func (n *Node) passwords() []string { return n.opts.Meta.View().Passwords() }

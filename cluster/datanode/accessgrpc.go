@@ -2,48 +2,83 @@ package datanode
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
+	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
-	"github.com/zankv/zankv/cluster/password"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
-// guardGRPC returns the options that check every message which the gRPC server receives. A request on a
-// namespace with a password needs that password, unless it comes from this machine or the cluster.
-// Commands that nodes forward are checked by the front end.
+// guardGRPC returns the options that hold each call of the gRPC server against grpcRules.
 func (n *Node) guardGRPC() []grpc.ServerOption {
-	return []grpc.ServerOption{
-		grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-			if err := n.admit(ctx, req); err != nil {
-				return nil, err
-			}
-			return handle(ctx, req)
-		}),
-		grpc.StreamInterceptor(func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-			if from, ok := peer.FromContext(stream.Context()); n.access.open || ok && n.access.Member(from.Addr, from.LocalAddr) {
-				return handle(srv, stream)
-			}
-			return handle(srv, &guardedStream{ServerStream: stream, n: n})
-		}),
-	}
+	return []grpc.ServerOption{grpc.UnaryInterceptor(n.guardCall), grpc.StreamInterceptor(n.guardStream)}
 }
 
+// grpcCall is a call whose sender has the rights that its method needs.
+type grpcCall struct {
+	n      *Node
+	ctx    context.Context // has the caller
+	method string
+	caller access.Caller
+	rule   access.Rule
+}
+
+func (n *Node) beginCall(ctx context.Context, method string) (*grpcCall, error) {
+	caller := n.access.OfCall(ctx)
+	rule, err := n.access.Admit(caller, grpcRules, method)
+	if err != nil {
+		return nil, status.Error(codes.PermissionDenied, err.Error())
+	}
+	return &grpcCall{n: n, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
+}
+
+func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	call, err := n.beginCall(ctx, info.FullMethod)
+	if err == nil {
+		err = call.admit(req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	answer, err := handle(call.ctx, req)
+	if call.rule.Changes {
+		call.record(req, err)
+	}
+	if list, ok := answer.(*adminpb.ListResponse); ok && err == nil {
+		call.keepVisible(list)
+	}
+	return answer, err
+}
+
+func (n *Node) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	call, err := n.beginCall(stream.Context(), info.FullMethod)
+	if err != nil {
+		return err
+	}
+	return handle(srv, &guardedStream{ServerStream: stream, call: call})
+}
+
+// guardedStream checks each message that it receives.
 type guardedStream struct {
 	grpc.ServerStream
-	n     *Node
+	call  *grpcCall
 	begun bool
 }
+
+// Context implements grpc.ServerStream.
+func (s *guardedStream) Context() context.Context { return s.call.ctx }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *guardedStream) RecvMsg(m any) error {
@@ -54,28 +89,33 @@ func (s *guardedStream) RecvMsg(m any) error {
 		return nil // a further part of what the first message announced
 	}
 	s.begun = true
-	return s.n.admit(s.Context(), m)
+	return s.call.admit(m)
 }
 
-// admit returns an error if the sender of a message may not send it.
-func (n *Node) admit(ctx context.Context, m any) error {
-	from, ok := peer.FromContext(ctx)
-	if !ok || n.access.open || n.access.Member(from.Addr, from.LocalAddr) {
+// admit returns an error if the caller may not send a message.
+func (c *grpcCall) admit(m any) error {
+	if c.rule.Use == 0 {
 		return nil
 	}
-	name := n.namespaceOf(m)
-	if ns := n.table.lookup(name); ns != nil && ns.config.Password != "" {
-		for _, given := range metadata.ValueFromIncomingContext(ctx, direct.PasswordKey) {
-			if password.Matches(ns.config.Password, []byte(given)) {
-				return nil
-			}
-		}
-		return status.Errorf(codes.Unauthenticated, "namespace %s has a password: give it in the environment variable %s", name, direct.PasswordEnv)
+	if !c.caller.Has(access.Operate) && !c.n.isForSyncers(m) {
+		return status.Error(codes.PermissionDenied, "a syncer may use only the changefeeds of syncers; "+
+			c.n.access.NoOperator().Error())
 	}
-	if why := n.access.Refusal(from.Addr, from.LocalAddr); why != "" {
-		return status.Error(codes.PermissionDenied, why)
+	return c.mayUse(c.n.namespaceOf(m))
+}
+
+func (c *grpcCall) mayUse(name string) error {
+	switch err := c.n.access.MayUse(c.ctx, c.caller, c.n.guarded(name), c.rule); {
+	case err == nil:
+		return nil
+	case errors.Is(err, access.ErrPassword):
+		return status.Errorf(codes.Unauthenticated, "namespace %s has a password: give it in the environment variable %s",
+			name, direct.PasswordEnv)
+	case errors.Is(err, access.ErrAddress):
+		return status.Error(codes.PermissionDenied, c.n.access.Refusal(c.caller))
+	default:
+		return status.Error(codes.PermissionDenied, err.Error())
 	}
-	return nil
 }
 
 // namespaceOf returns the namespace that a message is about, or "".
@@ -90,37 +130,35 @@ func (n *Node) namespaceOf(m any) string {
 	case *adminpb.CreateRequest:
 		return m.GetSpec().GetNamespace()
 	case interface{ GetId() string }: // the other requests about a changefeed
-		return n.namespaceOfFeed(m.GetId())
+		return n.definitionOf(m.GetId()).Namespace
 	case *remotepb.ClientMessage:
-		return n.namespaceOfRequest(m.GetRequest())
+		return n.subjectOf(m.GetRequest()).Namespace
 	}
 	return ""
 }
 
-func (n *Node) namespaceOfFeed(id string) string {
-	if n.opts.Changefeeds.Registry == nil {
-		return ""
+// record writes a change to the audit log.
+func (c *grpcCall) record(req any, err error) {
+	e := audit.Entry{Who: c.caller.Who, From: c.caller.From, What: c.method[strings.LastIndex(c.method, ".")+1:]}
+	if m, ok := req.(proto.Message); ok {
+		e.Details = map[string]string{}
+		addDetails(e.Details, m.ProtoReflect())
 	}
-	if f := n.opts.Changefeeds.Registry.View().Feeds[id]; f != nil {
-		return f.Spec.Namespace
+	if err != nil {
+		e.Error = status.Code(err).String() // the text may repeat the request
 	}
-	return ""
+	c.n.audit.Record(e)
 }
 
-func (n *Node) namespaceOfRequest(req *remotepb.Request) string {
-	definition := req.GetCreate()
-	if definition == nil {
-		definition = req.GetUpdate()
-	}
-	if definition != nil {
-		var s changefeed.Spec
-		_ = json.Unmarshal(definition, &s) // the registry refuses what isn't a definition
-		return s.Namespace
-	}
-	for _, id := range []string{req.GetRemove(), req.GetClaim().GetChangefeed(), req.GetSetProgress().GetChangefeed()} {
-		if id != "" {
-			return n.namespaceOfFeed(id)
+// addDetails adds a request's plain fields, and those of a definition in it. Bytes and lists may be data.
+func addDetails(details map[string]string, m protoreflect.Message) {
+	for field, value := range m.Range {
+		switch kind := field.Kind(); {
+		case field.IsList() || field.IsMap() || kind == protoreflect.BytesKind:
+		case kind != protoreflect.MessageKind:
+			details[string(field.Name())] = fmt.Sprint(value.Interface())
+		case field.Name() == "spec":
+			addDetails(details, value.Message())
 		}
 	}
-	return ""
 }

@@ -53,10 +53,10 @@ func (n *Node) openChangefeeds() error {
 	n.cdc.source = &feedSource{n: n, far: far, patience: patience}
 	n.cdc.admin = admin.NewServer(admin.Options{
 		Registry: o.Registry, Source: n.cdc.source, Partitions: n.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: n.opts.Logger,
-		Databases: n.furtherDatabases, LocalDeletion: n.deletesLocally,
+		Databases: n.furtherDatabases, LocalDeletion: n.deletesLocally, MayTry: n.isOperator,
 	})
 	n.cdc.remote = remote.NewServer(remote.ServerOptions{
-		Registry: o.Registry, Cluster: n.opts.ClusterID, Logger: n.opts.Logger,
+		Registry: sessionRegistry{o.Registry, n}, Cluster: n.opts.ClusterID, Logger: n.opts.Logger,
 		Nodes: func() []string { return grpcAddresses(n.opts.Meta.View()) },
 	})
 	if o.Off || n.opts.SyncRole != nil {

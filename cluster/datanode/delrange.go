@@ -51,13 +51,14 @@ type rangeDatabase struct {
 func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	ns := n.table.lookup(name)
-	switch {
-	case ns == nil:
+	if ns == nil {
 		refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
-	case !n.access.Knows(req, ns.config.Password):
+	}
+	switch err := n.access.MayWrite(req, ns.guarded()); {
+	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
-		refuse(w, http.StatusUnauthorized, errors.New("the namespace has a password: give it as in curl -u :PASSWORD"))
+		refuse(w, http.StatusUnauthorized, err)
 		return
 	case ns.meta.Deleted():
 		refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))

@@ -54,7 +54,7 @@ func (n *Node) routes() http.Handler {
 	n.scrubRoutes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux, n.learner)
-	return mux
+	return n.access.HTTP(n.opts.Advertise, httpRules, mux)
 }
 
 // leaderOnly returns the query parameter leader_only. The default is true.

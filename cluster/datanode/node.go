@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
@@ -115,6 +116,8 @@ type Options struct {
 	// Allow lists the networks whose clients need no password, besides this machine and the cluster's
 	// nodes. With nil the data folder decides: everybody, if an earlier version made it, else nobody.
 	Allow []netip.Prefix
+	// OperatorToken makes a caller the operator. If it isn't "", addresses don't.
+	OperatorToken string
 	// AuditFile is the audit log (audit.log in DataDir).
 	AuditFile string
 	// HandOver bounds the time in which a stopping node hands its leaderships over. 0 means that it
@@ -183,7 +186,7 @@ type Node struct {
 	announcer announcer
 	scanner   scanner
 	stores    stores
-	access    nodeAccess
+	access    *access.Rules
 	audit     *audit.Log
 	gate      *secure.Gate
 	rejoin    rejoin
@@ -317,7 +320,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis front end: %w", err)
 	}
-	n.http = &http.Server{Handler: n.access.HTTP(n.opts.Advertise, n.unlessStuck(n.routes())), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
+	n.http = &http.Server{Handler: n.unlessStuck(n.routes()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute}
 	n.http.Handler = n.gate.Labeled(n.http.Handler)
 	n.grpc = n.services()
 	return n, nil

@@ -26,6 +26,19 @@ const (
 // client asks data nodes.
 type client struct{ http *http.Client }
 
+// bearer adds the operator's token to requests.
+type bearer struct {
+	next  http.RoundTripper
+	token string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b bearer) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context()) // a RoundTripper may not change the request
+	req.Header.Add("Authorization", "Bearer "+b.token)
+	return b.next.RoundTrip(req)
+}
+
 // groupReport is what a replica says about its raft group in GET /raft/stats.
 type groupReport struct {
 	Partition string `json:"partition"`

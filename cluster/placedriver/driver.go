@@ -31,8 +31,11 @@ type Options struct {
 	Listener net.Listener // of the HTTP API. Run closes it
 	// Allow are the networks from which the API takes changes, besides this machine and the cluster's
 	// processes. Everybody may ask, except for the names of tables.
-	Allow  []netip.Prefix
-	Logger *slog.Logger
+	Allow []netip.Prefix
+	// OperatorToken makes a caller the operator. If it isn't "", addresses don't. The driver shows it to
+	// data nodes, which don't know its address.
+	OperatorToken string
+	Logger        *slog.Logger
 	// Audit records the changes that the API takes. It may be nil.
 	Audit *audit.Log
 	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
@@ -87,9 +90,13 @@ func New(opts Options) *Driver {
 	d := &Driver{opts: opts}
 	d.openGate()
 	d.client = &client{http: direct.HTTP(2, d.opts.Dial)}
+	if opts.OperatorToken != "" {
+		d.client.http.Transport = bearer{d.client.http.Transport, opts.OperatorToken}
+	}
 	d.rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return d.tlsModes().Nodes },
 		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
+		Token: opts.OperatorToken, Audit: opts.Audit, Passwords: func() []string { return opts.Meta.View().Passwords() },
 	})
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
@@ -104,7 +111,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, d.opts.Listener.Close())
 	}
-	server := &http.Server{Handler: d.rules.HTTP(d.opts.Self.BroadcastAddr, d.routes()), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: d.routes(), ReadHeaderTimeout: 10 * time.Second}
 	server.Handler = d.gate.Labeled(server.Handler)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.rules.Watch(ctx) })

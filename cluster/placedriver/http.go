@@ -66,7 +66,7 @@ func (d *Driver) routes() http.Handler {
 	} {
 		mux.HandleFunc(pattern, d.byLeader(d.opts.LearnerRole == "", change))
 	}
-	return mux
+	return d.rules.HTTP(d.opts.Self.BroadcastAddr, httpRules, mux)
 }
 
 // byLeader answers a request for the elected driver. mine is false if it is for drivers of another

@@ -87,6 +87,10 @@ func (l *leader) indexedTable(r *http.Request) (ns *meta.NamespaceView, table st
 		return nil, "", err
 	}
 	ns, table = v.Namespaces[params.Get("namespace")], params.Get("table")
+	var refused error
+	if ns != nil {
+		refused = l.rules.MayWrite(r, guarded(ns))
+	}
 	switch kind := params.Get("indextype"); {
 	case kind == "json_secondary":
 		err = refuse(http.StatusBadRequest, "json_secondary is not supported: index JSON with FT.CREATE … ON JSON")
@@ -96,8 +100,8 @@ func (l *leader) indexedTable(r *http.Request) (ns *meta.NamespaceView, table st
 		err = refuse(http.StatusBadRequest, "parameter table: got %.40q, want a name without a colon", table)
 	case ns == nil:
 		err = refuse(http.StatusNotFound, "there is no namespace %.40q", params.Get("namespace"))
-	case !l.rules.Knows(r, ns.Password):
-		err = refuse(http.StatusForbidden, "the namespace has a password: give it as in curl -u :PASSWORD")
+	case refused != nil:
+		err = refuse(http.StatusForbidden, "%s", refused)
 	case ns.Deleted():
 		err = refuse(http.StatusConflict, "%s", ns.WhyDeleted())
 	case ns.Database != 0:

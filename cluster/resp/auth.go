@@ -24,7 +24,7 @@ func auth(who *session, r *command.Reply, args [][]byte) {
 		r.Error(noPasswordSet)
 		return
 	}
-	if !who.authenticate(user, args[len(args)-1]) {
+	if !who.logIn(user, args[len(args)-1]) {
 		r.Error(wrongPass)
 		return
 	}
@@ -38,7 +38,7 @@ func hello(who *session, r *command.Reply, args [][]byte) {
 	case problem != "":
 		r.Error(problem)
 		return
-	case h.auth && !who.authenticate(h.user, h.password):
+	case h.auth && !who.logIn(h.user, h.password):
 		r.Error(wrongPass)
 		return
 	case who.strict && who.refusal != "" && (who.home == nil || who.home.Password == ""):

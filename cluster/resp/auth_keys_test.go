@@ -1,19 +1,27 @@
 package resp
 
 import (
+	"context"
+	"errors"
 	"net"
 	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/store"
 )
 
 // nobodyAllowed is a Guard that refuses every client.
 type nobodyAllowed struct{}
 
-func (nobodyAllowed) Member(_, _ net.Addr) bool    { return true }
-func (nobodyAllowed) Refusal(_, _ net.Addr) string { return "not in allow" }
+func (nobodyAllowed) OfConn(_, _ net.Addr) access.Caller { return access.Caller{} }
+func (nobodyAllowed) OfCall(context.Context) access.Caller {
+	return access.Caller{Rights: access.Member}
+}
+func (nobodyAllowed) IsToken(context.Context, access.Caller, string) bool { return false }
+func (nobodyAllowed) Refusal(access.Caller) string                        { return "not in allow" }
+func (nobodyAllowed) NoOperator() error                                   { return errors.New("only the operator may do this") }
 
 func lockedNamespace(name, password string) *Namespace {
 	return &Namespace{Name: name, Partitions: 2, Hash: store.HashCRC16, Forward: true, Password: password}

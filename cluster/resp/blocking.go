@@ -274,7 +274,7 @@ func clientUnblock(who *session, r *command.Reply, args [][]byte) {
 		return
 	}
 	n := int64(0)
-	if other := who.srv.connection(uint64(id)); other != nil {
+	if other := who.reachable(uint64(id)); other != nil {
 		if w := other.blocked.Load(); w != nil && w.unblock(how) {
 			n = 1
 		}

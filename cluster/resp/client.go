@@ -129,8 +129,9 @@ func clientList(c *conn, r *command.Reply, args [][]byte) {
 	}
 	c.meter.publish()
 	var text strings.Builder
+	reaches := c.session.reach()
 	for _, other := range c.srv.connections() {
-		if (ids == nil || slices.Contains(ids, other.session.id)) && (kind == "" || other.ofType(kind)) {
+		if reaches(other) && (ids == nil || slices.Contains(ids, other.session.id)) && (kind == "" || other.ofType(kind)) {
 			text.WriteString(other.line())
 			text.WriteByte('\n')
 		}

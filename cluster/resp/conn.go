@@ -43,9 +43,6 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c.session.init(s, kind, namespace)
 	c.session.from = nc.RemoteAddr().String()
 	c.session.socket = nc
-	if s.opt.Guard != nil {
-		c.session.refusal = s.opt.Guard.Refusal(nc.RemoteAddr(), nc.LocalAddr())
-	}
 	c.in.init(s, nc, &c.meter)
 	c.out.init(s, nc, &c.meter)
 	c.meter.srv, c.meter.session, c.meter.client = s, &c.session, nc
@@ -99,6 +96,9 @@ func (c *conn) serve() {
 func (c *conn) read() bool {
 	c.rest()
 	more := c.in.read()
+	if more && !c.session.identified {
+		c.session.identify()
+	}
 	c.resume()
 	c.deliverPushes() // they came before the commands
 	return more

@@ -19,6 +19,9 @@ func (c *conn) command(args [][]byte) {
 		problem = c.session.passwordNeeded()
 	}
 	if problem == "" {
+		problem = c.ruleRefusal(spec, args)
+	}
+	if problem == "" {
 		problem = c.hooks(spec, args)
 	}
 	if problem == "" {

@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
 )
@@ -121,8 +121,7 @@ func (f *forwardService) Exchange(stream grpc.BidiStreamingServer[forwardpb.Requ
 
 // isMember reports whether a call comes from this machine or from a node of the cluster.
 func (s *Server) isMember(ctx context.Context) bool {
-	from, ok := peer.FromContext(ctx)
-	return s.opt.Guard == nil || ok && s.opt.Guard.Member(from.Addr, from.LocalAddr)
+	return s.opt.Guard == nil || s.opt.Guard.OfCall(ctx).Has(access.Member)
 }
 
 // beginStream counts a stream among the work that Close waits for. It returns false if the server

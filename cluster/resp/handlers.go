@@ -74,7 +74,7 @@ func init() {
 	for _, s := range command.All() {
 		for _, sub := range append([]*command.Spec{s}, s.Subcommands...) {
 			if h := handlerOf(s, sub); h != nil {
-				handlers[sub] = h
+				handlers[sub] = audited(sub, h)
 			}
 			if h := partitionWalks[sub.Name]; h != nil {
 				own[sub] = h

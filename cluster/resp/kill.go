@@ -132,8 +132,9 @@ func (f *clientFilter) fits(c *conn) bool {
 // kill closes the matching connections and returns their number. This connection is closed after
 // its reply.
 func (c *conn) kill(f *clientFilter) (n int64) {
+	reaches := c.session.reach()
 	for _, other := range c.srv.connections() {
-		if other == c && f.skipMe || !f.fits(other) || other.killed.Swap(true) {
+		if other == c && f.skipMe || !reaches(other) || !f.fits(other) || other.killed.Swap(true) {
 			continue
 		}
 		n++

@@ -80,7 +80,7 @@ func showMonitors(c *conn, database int, from string, args [][]byte) {
 
 // mayMonitor does the same as session.maySee, but another goroutine may call it.
 func (c *conn) mayMonitor(o owner) bool {
-	if !o.private {
+	if !o.private && !c.session.confined.Load() {
 		return true
 	}
 	c.session.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
@@ -41,14 +42,13 @@ func (k PortKind) String() string {
 	return "unknown"
 }
 
-// Guard decides what the other end of a connection may do without a password. to is this node's end.
-// Its methods may be called concurrently and must not block.
+// Guard says who a client is. *access.Rules has these methods, and describes them.
 type Guard interface {
-	// Member reports whether the connection comes from this machine or from a node of the cluster.
-	Member(from, to net.Addr) bool
-	// Refusal returns "" if the other end may use the namespaces that have no password, and otherwise
-	// the reason why not.
-	Refusal(from, to net.Addr) string
+	OfConn(from, to net.Addr) access.Caller
+	OfCall(ctx context.Context) access.Caller
+	IsToken(ctx context.Context, c access.Caller, given string) bool
+	Refusal(c access.Caller) string
+	NoOperator() error
 }
 
 // Options configures a Server. Zero values stand for the defaults in parentheses.
@@ -140,8 +140,8 @@ type Options struct {
 	Save func(stop <-chan struct{}) error
 	// ResetStats sets the counters in Backend.Info to 0, for CONFIG RESETSTAT. It may be nil.
 	ResetStats func()
-	// Guard says which clients need a password. If it is nil, every client may use the namespaces
-	// without one.
+	// Guard says which clients need a password, and who is the operator. If it is nil, every client
+	// is the operator, and may use the namespaces without a password.
 	Guard Guard
 	// Throttle slows and logs wrong passwords. Audit records changes of the cluster. Both may be nil.
 	Throttle *password.Throttle

@@ -103,7 +103,7 @@ func New(opt Options) (*Server, error) {
 	s.tick.Store(1)
 	s.forwarder = newForwarder(s)
 	s.channels = pubsub.New(pubsub.Options{
-		Node: opt.NodeID, Logger: opt.Logger, Member: s.isMember, QueueBytes: s.tableBytes(),
+		Node: opt.NodeID, Logger: opt.Logger, QueueBytes: s.tableBytes(),
 		Dial: func(addr string) (*grpc.ClientConn, error) { return direct.GRPC(addr, s.forwarder.dialOptions()...) },
 	})
 	return s, nil

@@ -35,7 +35,12 @@ type session struct {
 	// loginFailed records a wrong password in a namespace's ACL LOG.
 	loginFailed  func(ns *Namespace, user string)
 	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running
-	mu           struct {
+
+	identified bool        // refusal is known
+	hasToken   bool        // the client gave the operator's token
+	confined   atomic.Bool // refusal isn't ""; for other goroutines
+
+	mu struct {
 		sync.Mutex
 		home                      string // namespace that the connection is bound to, or empty: it has the password, the channels and database 0
 		database                  int    // SELECT
@@ -78,7 +83,8 @@ func (s *session) reset() {
 	s.mu.Lock()
 	s.mu.name, s.mu.resp3, s.mu.noEvict, s.mu.noTouch = "", false, false, false
 	s.mu.Unlock()
-	s.readonly = false
+	s.readonly, s.hasToken = false, false
+	s.identify()
 	if s.kind == SharedPort {
 		s.bind("", 0, false)
 	} else {
@@ -162,7 +168,9 @@ func (s *session) owner() owner {
 }
 
 // maySee reports whether this connection may see an owner's commands.
-func (s *session) maySee(o owner) bool { return !o.private || o.namespace == s.mu.home && !s.strict }
+func (s *session) maySee(o owner) bool {
+	return !o.private && s.refusal == "" || o.namespace == s.mu.home && !s.strict
+}
 
 // speaks3 reports whether the client has chosen RESP3. Any goroutine may call it.
 func (s *session) speaks3() bool {

@@ -79,7 +79,7 @@ func (c *conn) parseTracking(args [][]byte) (m *trackingMode, problem string) {
 			case !ok:
 				return nil, command.ErrNotInteger
 			}
-			if m.redirect = c.srv.connection(uint64(id)); m.redirect == nil {
+			if m.redirect = c.session.reachable(uint64(id)); m.redirect == nil {
 				return nil, noSuchRedirect
 			}
 		default:

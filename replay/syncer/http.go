@@ -12,8 +12,19 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/peer/writestats"
 )
+
+// httpRules says who may use each route. A route without a rule is refused. The port only shows figures:
+// the operator changes a syncer through its changefeeds, at the data nodes.
+var httpRules = access.Table{
+	"GET /ping":            access.Public,
+	"GET /logsync/stats":   access.Public,
+	"GET /syncer/runnings": access.Public,
+	"GET /stats":           access.Public,
+	"GET /metrics":         access.Public,
+}
 
 // Handler serves the process's state and statistics: /logsync/stats, /syncer/runnings, /stats,
 // /metrics and /ping.
@@ -26,7 +37,8 @@ func (s *Syncer) Handler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), s)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	return mux
+	rules := access.New(access.Options{Hosts: func() []string { return nil }, Log: s.log.Warn})
+	return rules.HTTP("", httpRules, mux)
 }
 
 func reply(w http.ResponseWriter, v any) {

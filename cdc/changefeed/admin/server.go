@@ -36,7 +36,9 @@ type Options struct {
 	// Sinks maps a URI's scheme to the function that checks such a sink's definition.
 	Sinks map[string]func(ctx context.Context, s *changefeed.Spec) error
 	// Open opens the sinks by scheme, to try a new changefeed's. nil: they aren't tried.
-	Open   map[string]worker.OpenSink
+	Open map[string]worker.OpenSink
+	// MayTry reports whether a call may make this node connect to a sink. nil: all may.
+	MayTry func(ctx context.Context) bool
 	Logger *slog.Logger
 	// PauseWithin is how long Pause waits until the owners have stopped (15 s).
 	PauseWithin time.Duration
@@ -164,7 +166,9 @@ func (s *Server) await(ctx context.Context, within time.Duration, ok func(*chang
 func (s *Server) show(f *changefeed.Feed) *adminpb.Changefeed {
 	partitions, _ := s.opts.Partitions(f.Spec.Namespace)
 	partitions = f.Spec.Partitions(partitions)
-	return statusToPB(&Status{Feed: *f, Partitions: partitions, State: State(f, partitions, s.now())})
+	shown := Status{Feed: *f, Partitions: partitions, State: State(f, partitions, s.now())}
+	shown.Spec.SinkURI, shown.Spec.Archive = changefeed.ListedURI(f.Spec.SinkURI), changefeed.ListedURI(f.Spec.Archive)
+	return statusToPB(&shown)
 }
 
 // State returns the worst state of a changefeed's partitions.

@@ -31,6 +31,9 @@ func (s *Server) admitSink(ctx context.Context, spec *changefeed.Spec) (problem 
 			return "", err
 		}
 	}
+	if s.opts.MayTry != nil && !s.opts.MayTry(ctx) {
+		return "", nil
+	}
 	for i := 0; i < len(all) && err == nil; i++ {
 		err = s.try(ctx, &all[i])
 	}

@@ -52,6 +52,10 @@ func (s *Server) validateSink(ctx context.Context, spec *changefeed.Spec) error 
 		return failure(Invalid, "changefeed %s: sink %q: no sink is called %.20s; there are %s", spec.ID, changefeed.ShownURI(spec.SinkURI), scheme,
 			strings.Join(slices.Sorted(maps.Keys(s.opts.Sinks)), ", "))
 	}
+	if spec.Generation == 0 && strings.Contains(spec.SinkURI, changefeed.Hidden) {
+		return failure(Invalid, "changefeed %s: the sink's URI has %q, which lists show for a secret: give the whole URI",
+			spec.ID, changefeed.Hidden)
+	}
 	err := check(ctx, spec)
 	var cause *changefeed.Error
 	if errors.As(err, &cause) && cause.Action != "" {

@@ -215,7 +215,7 @@ func (a *attempt) rejoin(cause error) error {
 	}
 	lost := fmt.Sprintf("the log no longer has what follows %s", from)
 	if a.w.spec.Archive != "" && a.w.o.OpenArchive != nil {
-		a.w.setLost(lost + ": it is read from the archive " + a.w.spec.Archive)
+		a.w.setLost(lost + ": it is read from the archive " + changefeed.ListedURI(a.w.spec.Archive))
 		if moved, err := a.readArchive(); err != nil || moved {
 			return err
 		}

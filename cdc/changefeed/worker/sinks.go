@@ -80,7 +80,7 @@ func (s *sinks) open(spec *changefeed.Spec) (changefeed.Sink, error) {
 	}
 	u, err := url.Parse(spec.SinkURI)
 	if err != nil {
-		bad.Err = err
+		bad.Err = errors.Unwrap(err) // err has the whole URI
 		return nil, bad
 	}
 	open := s.openers[u.Scheme]

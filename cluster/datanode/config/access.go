@@ -19,6 +19,8 @@ type AccessConfig struct {
 	// Allow lists the addresses and networks whose clients need no password, besides this machine and the
 	// cluster's nodes. "all" stands for everywhere, "none" for nowhere else.
 	Allow Addresses `json:"allow,omitempty"`
+	// OperatorTokenFile has the operator's token on its first line.
+	OperatorTokenFile string `json:"operator_token_file,omitempty"`
 	// AuditLogFile is the audit log (default: audit.log in the data directory).
 	AuditLogFile string `json:"audit_log_file,omitempty"`
 }

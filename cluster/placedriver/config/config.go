@@ -36,6 +36,8 @@ type Config struct {
 	// Allow lists the addresses and networks that may change the cluster, besides this machine and the
 	// cluster's processes, as in a data node's configuration.
 	Allow config.Addresses `json:"allow,omitempty"`
+	// OperatorTokenFile has the operator's token on its first line, the same as the data nodes have.
+	OperatorTokenFile string `json:"operator_token_file,omitempty"`
 	// AuditLogFile is the audit log (default: standard error).
 	AuditLogFile string `json:"audit_log_file,omitempty"`
 	// LogLevel is the lowest level that is logged (default info).

@@ -45,10 +45,8 @@ type Node struct {
 
 // Options configures a Broker. Node and Dial are required.
 type Options struct {
-	Node uint64 // this node's id
-	Dial func(addr string) (*grpc.ClientConn, error)
-	// Member reports whether a call comes from a node of the cluster (default: all do).
-	Member func(context.Context) bool
+	Node   uint64 // this node's id
+	Dial   func(addr string) (*grpc.ClientConn, error)
 	Logger *slog.Logger
 	// QueueBytes bounds the messages that wait for one node (64 MiB). More are dropped.
 	QueueBytes int

@@ -34,9 +34,6 @@ var errReplaced = status.Error(codes.Aborted, "the node has opened another strea
 
 // Connect takes another node's messages and interests until the stream ends.
 func (s *service) Connect(stream grpc.BidiStreamingServer[pubsubpb.Frame, pubsubpb.Known]) error {
-	if s.b.opt.Member != nil && !s.b.opt.Member(stream.Context()) {
-		return status.Error(codes.PermissionDenied, "published messages are taken only from nodes of the cluster")
-	}
 	f, err := stream.Recv()
 	if err != nil {
 		return err

@@ -1,0 +1,74 @@
+package access
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"sync"
+
+	"github.com/zankv/zankv/cluster/password"
+)
+
+// Namespace is what the rules know of a namespace.
+type Namespace struct {
+	Name string
+	// Password is as the metadata stores it, or "".
+	Password string
+}
+
+// The errors of MayUse.
+var (
+	ErrPassword = errors.New("the namespace has a password")
+	ErrAddress  = errors.New("the namespace has no password, and the address isn't allowed")
+)
+
+// login is the password that came with a request. Copies of a Caller share it.
+type login struct {
+	password string
+	// several says that the request is about many namespaces. Its password is then no guess if one has it.
+	several bool
+	tried   sync.Once
+	genuine bool // the throttle has let it through, and a namespace has it
+}
+
+// MayUse returns an error if a caller may not use a namespace over HTTP or gRPC. It may wait if the
+// caller's address has sent wrong passwords.
+func (r *Rules) MayUse(ctx context.Context, c Caller, ns Namespace, rule Rule) error {
+	switch {
+	case c.Has(AllNamespaces) || rule.Replication && c.Has(Replicate):
+		return nil
+	case ns.Password != "" && !r.knows(ctx, c, ns):
+		return ErrPassword
+	case ns.Password == "" && !c.Has(OpenNamespaces):
+		return ErrAddress
+	}
+	return nil
+}
+
+// knows reports whether a request has brought a namespace's password. It counts as one guess at most.
+func (r *Rules) knows(ctx context.Context, c Caller, ns Namespace) bool {
+	l := c.login
+	if l == nil || l.password == "" {
+		return false
+	}
+	given := []byte(l.password)
+	// Nodes behind address translation and placement drivers are in "allow", and have only the stored form.
+	if c.Has(Operate) && subtle.ConstantTimeCompare(given, []byte(ns.Password)) == 1 {
+		return true
+	}
+	l.tried.Do(func() {
+		l.genuine = r.Throttle.Try(ctx, c.From, "namespace "+ns.Name, func() bool {
+			return password.Matches(ns.Password, given) || l.several && r.anyHas(given)
+		})
+	})
+	return l.genuine && password.Matches(ns.Password, given)
+}
+
+func (r *Rules) anyHas(given []byte) bool {
+	for _, stored := range r.opts.Passwords() {
+		if password.Matches(stored, given) {
+			return true
+		}
+	}
+	return false
+}
