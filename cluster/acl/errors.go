@@ -38,7 +38,7 @@ const (
 	defaultRights mistake = "The 'default' user has all rights, and can only be switched on and off: " +
 		"create other users, and switch it off"
 	defaultPassword mistake = "The password of the 'default' user is the namespace's: " +
-		"an operator sets it with placedriver ctl namespace update"
+		"an operator sets it with placedriver ctl namespace set"
 	lockedOut mistake = "While the 'default' user is off, another user must be on, have a password or nopass, " +
 		"and be allowed ACL SETUSER"
 )

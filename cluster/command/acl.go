@@ -10,11 +10,11 @@ const (
 var aclCommand = &Spec{Name: "acl", Arity: -2, Scope: ScopeConnection,
 	Summary: "Commands about the users of a namespace.", Since: "6.0.0", Group: "server",
 	Complexity: "Depends on subcommand.", Subcommands: []*Spec{
-		aclSpec("cat", "[category]", -2, aclOpenFlags, "Lists the categories, or the commands of one."),
+		aclSpec("cat", "[categoryname]", -2, aclOpenFlags, "Lists the categories, or the commands of one."),
 		aclSpec("deluser", "username...", -3, adminFlags, "Deletes users on all nodes, and closes their connections."),
 		since("7.0.0", aclSpec("dryrun", "username command [arg...]", -4, adminFlags,
 			"Says whether a user may run a command.")),
-		aclSpec("genpass", "[bits]", -2, aclOpenFlags, "Returns a random password."),
+		aclSpec("genpass", "[bits:integer]", -2, aclOpenFlags, "Returns a random password."),
 		aclSpec("getuser", "username", 3, adminFlags, "Describes a user."),
 		aclSpec("list", "", 2, adminFlags, "Describes all users by their rules."),
 		withoutACLFile("load"),
