@@ -47,12 +47,18 @@ func TestPasswordsBecomeHashes(t *testing.T) {
 		want("after a change", "second", true)
 
 		for _, name := range []string{"default", "default_db1"} {
-			_, err := store.Update(t.Context(), name, func(ns *meta.Namespace) error { ns.Password = "third"; return nil })
+			_, err := store.Update(t.Context(), name, func(ns *meta.Namespace) error {
+				ns.Password, ns.Lock.Former = "third", "while the default user was off"
+				return nil
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(time.Minute)
 		want("after a change by a command of an earlier release", "third", true)
+		if former := store.View().Namespaces["default"].Lock.Former; !password.IsHash(former) {
+			t.Errorf("the former password is stored as %q", former)
+		}
 	})
 }

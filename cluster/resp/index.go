@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/index"
 )
@@ -32,7 +33,7 @@ func answerAlone(answer func(*session, *command.Reply, [][]byte) error) func(*ro
 func ftCreate(who *session, r *command.Reply, args [][]byte) error {
 	d, err := index.ParseDefinition(args[1:])
 	if err == nil {
-		err = who.srv.CreateIndex(who.ns, d)
+		err = who.recordIndex("FT.CREATE", d.Name, who.srv.CreateIndex(who.ns, d))
 	}
 	r.OK()
 	return err
@@ -48,7 +49,22 @@ func ftDropIndex(who *session, r *command.Reply, args [][]byte) error {
 		}
 	}
 	r.OK()
-	return who.srv.DropIndex(who.ns, string(args[1]))
+	return who.recordIndex("FT.DROPINDEX", string(args[1]), who.srv.DropIndex(who.ns, string(args[1])))
+}
+
+// recordIndex writes a change of an index to the audit log, and returns its error. It leaves out the
+// commands that found nothing to do: applications create their indexes at each start.
+func (s *session) recordIndex(what, name string, err error) error {
+	if errors.Is(err, ErrIndexExists) || errors.Is(err, index.ErrUnknown) {
+		return err
+	}
+	details := map[string]string{"namespace": s.ns.Name, "index": name}
+	e := audit.Entry{Who: s.author(), From: s.from, What: what, Details: details}
+	if err != nil {
+		e.Error = err.Error()
+	}
+	s.srv.opt.Audit.Record(e)
+	return err
 }
 
 func ftList(who *session, r *command.Reply, _ [][]byte) error {

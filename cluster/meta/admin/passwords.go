@@ -35,18 +35,23 @@ func (h Hasher) After(change func(*meta.Namespace) error) func(*meta.Namespace) 
 }
 
 func (h Hasher) hash(ns *meta.Namespace) {
-	if !needsHash(ns) {
-		return
+	for _, stored := range unhashed(ns) {
+		key := clearText{database.Home(ns.Name, ns.Database), *stored}
+		if h[key] == "" {
+			h[key] = password.Hash(*stored)
+		}
+		*stored = h[key]
 	}
-	key := clearText{database.Home(ns.Name, ns.Database), ns.Password}
-	if h[key] == "" {
-		h[key] = password.Hash(ns.Password)
-	}
-	ns.Password = h[key]
 }
 
-func needsHash(ns *meta.Namespace) bool {
-	return ns.Password != "" && ns.EventFormat >= hashedFormat && !password.IsHash(ns.Password)
+// unhashed returns the namespace's passwords that could be hashes and aren't.
+func unhashed(ns *meta.Namespace) (all []*string) {
+	for _, stored := range []*string{&ns.Password, &ns.Lock.Former} {
+		if *stored != "" && ns.EventFormat >= hashedFormat && !password.IsHash(*stored) {
+			all = append(all, stored)
+		}
+	}
+	return all
 }
 
 // HashPasswords hashes the passwords that v shows in clear text although they needn't be: those that a
@@ -54,7 +59,7 @@ func needsHash(ns *meta.Namespace) bool {
 func HashPasswords(ctx context.Context, s meta.Catalog, v *meta.View) error {
 	hash := Hasher{}.After(func(*meta.Namespace) error { return nil })
 	for name, ns := range v.Namespaces {
-		if !needsHash(&ns.Namespace) {
+		if len(unhashed(&ns.Namespace)) == 0 {
 			continue
 		}
 		if _, err := s.Update(ctx, name, hash); err != nil && !errors.Is(err, meta.ErrNotFound) {
