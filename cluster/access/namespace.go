@@ -53,15 +53,16 @@ func (r *Rules) knows(ctx context.Context, c Caller, ns Namespace) bool {
 	}
 	given := []byte(l.password)
 	// Nodes behind address translation and placement drivers are in "allow", and have only the stored form.
-	if c.Has(Operate) && subtle.ConstantTimeCompare(given, []byte(ns.Password)) == 1 {
-		return true
+	matches := func() bool {
+		return c.Has(Operate) && subtle.ConstantTimeCompare(given, []byte(ns.Password)) == 1 ||
+			password.Matches(ns.Password, given)
 	}
 	l.tried.Do(func() {
 		l.genuine = r.Throttle.Try(ctx, c.From, "namespace "+ns.Name, func() bool {
-			return password.Matches(ns.Password, given) || l.several && r.anyHas(given)
+			return matches() || l.several && r.anyHas(given)
 		})
 	})
-	return l.genuine && password.Matches(ns.Password, given)
+	return l.genuine && matches()
 }
 
 func (r *Rules) anyHas(given []byte) bool {
