@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -213,7 +214,8 @@ func (c *cluster) startNode(host string) *datanode.Node {
 		ClusterID: c.id, DataDir: n.dir, Advertise: host, Version: "test", Listeners: ports, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Dial: c.from(host), Tick: time.Second, ElectionTicks: 10,
-		RowCacheBytes: 1 << 20, LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
+		Memory:       memory.Parts{RowCache: 1 << 20},
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
 		Allow: allow, OperatorToken: c.setup.token, TLSMode: c.setup.mode, TLS: c.processKeys(host),
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(), Off: true, // no sink is ever opened for writing
