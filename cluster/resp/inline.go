@@ -10,6 +10,9 @@ import (
 // it.
 func (p *parser) nextInline(buf []byte) (bool, error) {
 	rest := buf[p.pos:min(len(buf), p.pos+maxInline+1)]
+	if bytes.HasPrefix(rest, []byte("\x16\x03")) { // a client's hello has a zero byte, so it would wait forever
+		return false, errNoTLS
+	}
 	nl := bytes.IndexByte(rest, '\n')
 	if zero := bytes.IndexByte(rest, 0); zero >= 0 && (nl < 0 || zero < nl) {
 		nl = -1 // like in line: Redis's strchr ends at a zero byte

@@ -19,6 +19,7 @@ const (
 // connection is closed.
 var (
 	errBigInline      = errors.New("too big inline request")
+	errNoTLS          = errors.New("this node has no TLS certificate")
 	errBigCount       = errors.New("too big mbulk count string")
 	errBigBulkCount   = errors.New("too big bulk count string")
 	errMultibulk      = errors.New("invalid multibulk length")

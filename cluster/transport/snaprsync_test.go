@@ -40,6 +40,28 @@ func TestSnapshotByRsync(t *testing.T) {
 	}
 }
 
+func TestRsyncOff(t *testing.T) {
+	dir := writeFiles(t, 10, 20)
+	root := filepath.Dir(dir)
+	port, _ := rsyncDaemon(t, root)
+	for _, off := range []NodeID{1, 2} {
+		configure := func(o *Options, node *testNode) {
+			receiving(t.TempDir())(o, node)
+			rsyncing(port, "files", root)(o, node)
+			o.Rsync.Off = func() bool { return o.Self == off }
+		}
+		n := newTestNet()
+		b, a := startNode(t, n, 2, configure), startNode(t, n, 1, configure)
+		if err := a.SendSnapshot(t.Context(), 2, testHeader, dir); err != nil {
+			t.Fatal(err)
+		}
+		checkSameFiles(t, dir, await(t, b.finished, "snapshot"))
+		if b.Metrics().SnapshotReceivedBytes == 0 {
+			t.Errorf("rsync has fetched the files, though it is off on node %d", off)
+		}
+	}
+}
+
 // TestRsyncFails checks that a snapshot arrives in spite of a wrong configuration, and that the
 // log says what is wrong.
 func TestRsyncFails(t *testing.T) {

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"net"
 	"syscall"
 	"testing"
@@ -27,5 +28,32 @@ func TestUserTimeoutIsSet(t *testing.T) {
 			t.Errorf("kind %d: TCP_USER_TIMEOUT %d ms, want %d (%v, %v)", kind, got, want, cerr, err)
 		}
 		_ = conn.Close()
+	}
+}
+
+func TestSocketOptionsReachBelowTLS(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	secured := tls.Client(conn, &tls.Config{})
+	keepAlive(secured)
+	setUserTimeout(secured, time.Second)
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for option, want := range map[int]int{tcpUserTimeout: 1000, syscall.TCP_KEEPIDLE: 5} {
+		var got int
+		failed := raw.Control(func(fd uintptr) { got, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, option) })
+		if failed != nil || err != nil || got != want {
+			t.Errorf("option %d is %d, want %d (%v, %v)", option, got, want, failed, err)
+		}
 	}
 }

@@ -96,7 +96,7 @@ func (g *Gate) admit(c *Conn, s *stream) error {
 		g.mu.Lock()
 		g.rememberLocked(c)
 		g.mu.Unlock()
-		refuse(c.Conn, port)
+		refuse(c.Conn, s, port)
 		return io.EOF
 	case s.secured == nil:
 	case s.secured.ConnectionState().NegotiatedProtocol == renewal:

@@ -12,7 +12,7 @@ type Mode string
 // The modes, in order.
 const (
 	Accept  Mode = "accept"  // ports serve both, and nodes dial in clear text if TLS fails
-	Prefer  Mode = "prefer"  // ports serve both, and nodes dial TLS without falling back
+	Prefer  Mode = "prefer"  // ports serve both, every node has a certificate, and dials only TLS
 	Require Mode = "require" // ports close connections without TLS
 )
 

@@ -82,7 +82,7 @@ type Conn struct {
 func (n *Node) Connect(timeout time.Duration) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := n.c.Host.Dial(ctx, n.RedisAddress())
+	conn, err := n.c.dial(ctx, n.RedisAddress())
 	if err != nil {
 		return nil, err
 	}

@@ -5,13 +5,16 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cluster/datanode"
@@ -41,6 +44,8 @@ type Options struct {
 	Node      func(*Node, *datanode.Options)
 	Driver    func(*placedriver.Options)
 	Namespace func(*meta.Namespace)
+	// ClientKeys returns the first argument of UseTLS. It may be nil.
+	ClientKeys func() *secure.Keys
 }
 
 // Cluster is a simulated cluster.
@@ -55,6 +60,7 @@ type Cluster struct {
 	Host *memnet.Host
 	Web  *http.Client
 
+	keys    atomic.Pointer[secure.Keys]
 	opts    Options
 	dir     string
 	journal *journal
@@ -75,7 +81,10 @@ func start(t *testing.T, o Options) *Cluster {
 	// The clock stops when the test ends, and some goroutines of libraries end only after a pause.
 	t.Cleanup(func() { time.Sleep(2 * time.Minute) })
 	c.log, c.Host = c.journal.logger("TEST"), c.Network.Host()
-	c.Web = direct.HTTP(2, c.Host.Dial)
+	c.Web = direct.HTTP(2, c.dial)
+	if o.ClientKeys != nil {
+		c.UseTLS(o.ClientKeys())
+	}
 	c.Etcd = newEtcd(c)
 	c.Driver = &Driver{c: c}
 	t.Cleanup(c.end)
@@ -92,6 +101,20 @@ func start(t *testing.T, o Options) *Cluster {
 	}
 	c.Await("all replicas", c.Settled)
 	return c
+}
+
+// UseTLS makes Web and new Redis connections use TLS, or clear text with nil.
+func (c *Cluster) UseTLS(keys *secure.Keys) {
+	c.keys.Store(keys)
+	c.Web.CloseIdleConnections()
+}
+
+func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := c.Host.Dial(ctx, address)
+	if keys := c.keys.Load(); err == nil && keys != nil {
+		return keys.Client(ctx, conn, address)
+	}
+	return conn, err
 }
 
 // scratch returns a directory for the test. It prefers one in memory, where an fsync costs nothing.

@@ -46,6 +46,7 @@ type Writer struct {
 		acks       [][]time.Time // by partition
 		idle       map[*Node][]*Conn
 		violations []error
+		failures   []error
 	}
 }
 
@@ -112,6 +113,14 @@ func (w *Writer) Acknowledged() (n int) {
 		n += len(acks)
 	}
 	return n
+}
+
+// TakeFailures returns the errors of the commands that have failed since its last call.
+func (w *Writer) TakeFailures() (all []error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	all, w.mu.failures = w.mu.failures, nil
+	return all
 }
 
 // LongestGap returns the longest time between since and now in which a partition acknowledged no write.
@@ -216,6 +225,13 @@ var errNotSent = errors.New("no node takes a connection")
 
 // send sends a command to a random node that takes a connection.
 func (w *Writer) send(command ...string) (reply string, n *Node, err error) {
+	defer func() {
+		if err != nil {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.mu.failures = append(w.mu.failures, fmt.Errorf("%v: %w", command, err))
+		}
+	}()
 	conn, n := w.connect()
 	if conn == nil {
 		return "", nil, errNotSent
