@@ -27,7 +27,8 @@ func (r Reason) String() string {
 // Denial is the result of a check. The zero Denial means that the command is allowed.
 type Denial struct {
 	Reason Reason
-	// At is the index of the refused key or channel among the arguments.
+	// At is the index of the refused key or channel among the arguments. For keys that the command doesn't
+	// name, it is that of their prefix, table or pattern, or 0 for all keys.
 	At int
 }
 
@@ -35,6 +36,9 @@ type Denial struct {
 func (d Denial) Object(spec *command.Spec, args [][]byte) string {
 	if d.Reason == NoCommand {
 		return spec.Name
+	}
+	if d.At == 0 {
+		return "*"
 	}
 	return string(args[d.At])
 }
@@ -56,8 +60,9 @@ func (r Reason) Explain(user, object string) string {
 	return fmt.Sprintf("User %s has no permissions to access the '%s' %s", user, object, r)
 }
 
-// Check checks a command line with its keys and channels. Its number of arguments must fit the spec, and its
-// keys must not begin with their namespace. It doesn't matter whether the user is on.
+// Check checks a command line with its keys and channels, and the keys that it reaches without naming them
+// (unnamed.go). Its number of arguments must fit the spec, and its keys must not begin with their namespace. It
+// doesn't matter whether the user is on.
 func (u *User) Check(spec *command.Spec, args [][]byte) Denial {
 	if u == nil {
 		return Denial{}
@@ -91,14 +96,7 @@ func (u *User) MayAccess(spec *command.Spec, args [][]byte, key []byte, need Rig
 // MayAccessAll is MayAccess for all keys that begin with a prefix; an empty prefix means every key. Only
 // patterns that consist of a literal text and one star can give that right.
 func (u *User) MayAccessAll(spec *command.Spec, args [][]byte, prefix []byte, need Rights) bool {
-	return u.anySelector(spec, args, func(s *selector) bool {
-		for i := range s.keys {
-			if p := &s.keys[i]; p.rights&need == need && p.prefix && bytes.HasPrefix(prefix, p.literal) {
-				return true
-			}
-		}
-		return s.allKeys
-	})
+	return u.anySelector(spec, args, func(s *selector) bool { return s.allowsPrefix(prefix, need) })
 }
 
 // MayUseChannel reports whether a selector allows a channel, or a pattern of PSUBSCRIBE.
@@ -129,6 +127,9 @@ func (s *selector) check(spec *command.Spec, args [][]byte) Denial {
 	case !s.allKeys:
 		if at := s.refusedKey(spec, args); at != 0 {
 			return Denial{NoKey, at}
+		}
+		if rule := unnamedRules[spec.Number()]; rule != nil {
+			return rule(s, args)
 		}
 	}
 	return Denial{}
@@ -173,6 +174,9 @@ func (s *selector) refusedKey(spec *command.Spec, args [][]byte) int {
 // allowsKey reports whether one pattern gives all rights that the command needs to the key at an index. It
 // finds out which these are only if a matching pattern lacks one.
 func (s *selector) allowsKey(spec *command.Spec, args [][]byte, at int) bool {
+	if command.IsFeedKey(args[at]) && !s.allowsPrefix(nil, Read) { // its entries show all keys
+		return false
+	}
 	for i := range s.keys {
 		p := &s.keys[i]
 		if !p.matches(args[at]) {

@@ -13,7 +13,8 @@
 //
 //  1. Decode(u.Name(), u.Encode()) has the same rights as u.
 //  2. A change with an invalid rule changes nothing.
-//  3. Check allocates nothing, except for commands whose keys follow a keyword, such as XREAD.
+//  3. Check allocates nothing, except for commands whose keys follow a keyword, such as XREAD, and for
+//     SORT, FT.CREATE and HIDX.FROM.
 //  4. While a namespace's own user is off, another user can log in and run ACL SETUSER.
 package acl
 

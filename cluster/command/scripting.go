@@ -3,13 +3,28 @@ package command
 import "crypto/sha1"
 
 // Scripting is what the front end and a partition tell each other about the scripts of a Request. It is
-// zero for nearly all requests. A leader of an earlier release ignores it.
+// zero for nearly all requests. A leader of an earlier release ignores it, but refuses a request with a Caller.
 type Scripting struct {
 	Mode ScriptMode
 	// Shared are the libraries of the namespace, for a request to one of its databases 1 to 15.
 	Shared *SharedLibraries
-	// Trace is set by the partition, if Mode asks for it and a script has called a command.
+	// Caller has the rights of the client's user. It is nil if the scripts may call every command.
+	Caller Caller
+	// Trace is set by the partition, if Mode asks for it and a script has called a command, or if Caller
+	// has refused one.
 	Trace *Trace
+}
+
+// Caller decides which commands a client's scripts may call.
+type Caller interface {
+	// CheckCall returns the error for a command line that isn't allowed, or "".
+	CheckCall(spec *Spec, args [][]byte) (d Denial, problem string)
+}
+
+// Denial describes a refused command for ACL LOG.
+type Denial struct {
+	Reason uint8  // an acl.Reason
+	Object string // the command, key or channel
 }
 
 // ScriptMode holds the options of Scripting. The numbers are those of a command's flags between nodes.
@@ -48,4 +63,6 @@ type Trace struct {
 	// Reads are the keys that they read without declaring them. MoreReads says that not all fit.
 	Reads     [][]byte
 	MoreReads bool
+	// Denied are the first commands that Scripting.Caller has refused.
+	Denied []Denial
 }

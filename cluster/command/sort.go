@@ -71,6 +71,16 @@ func sortKeys(dst []int, args [][]byte) []int {
 	return dst
 }
 
+// SortPatterns returns the indexes of the patterns after BY and GET in a command line of SORT or SORT_RO.
+func SortPatterns(args [][]byte) (at []int) {
+	for i := 2; i+1 < len(args); i += max(1, sortWords(args[i])) {
+		if equalFold(args[i], "by") || equalFold(args[i], "get") {
+			at = append(at, i+1)
+		}
+	}
+	return at
+}
+
 // sortOptions parses the options of SORT and SORT_RO.
 func (c *Context) sortOptions() (o sortOptions, ok bool) {
 	o.count = -1

@@ -28,6 +28,15 @@ func (c Classes) Notify(database int, mutations []event.Mutation, wall, told int
 	d.all(mutations)
 }
 
+// KeyOf returns the key of a message that Notify may have published. ok is false for any other message.
+func KeyOf(channel, message []byte) (key []byte, ok bool) {
+	if bytes.HasPrefix(channel, []byte("__keyspace@")) {
+		_, key, ok = bytes.Cut(channel, []byte("__:"))
+		return key, ok
+	}
+	return message, bytes.HasPrefix(channel, []byte("__keyevent@"))
+}
+
 type deriver struct {
 	wall  int64
 	told  int64

@@ -11,13 +11,14 @@ import (
 const (
 	tracedCommands = 256 << 10
 	tracedReads    = 1 << 20
+	tracedDenials  = 64 << 10
 	tracedOverhead = 24 // of each argument and key
 )
 
 // traced counts the bytes in the traces of a lane.
-type traced struct{ commands, reads int }
+type traced struct{ commands, reads, denials int }
 
-// tracer records what the scripts of a request do, for MONITOR and CLIENT TRACKING.
+// tracer records what the scripts of a request do, for MONITOR, CLIENT TRACKING and ACL LOG.
 type tracer struct {
 	of   *command.Scripting
 	used *traced
@@ -43,6 +44,21 @@ func (t *tracer) declare(spec *command.Spec, args [][]byte) {
 		t.seen[string(key)] = struct{}{}
 		return true
 	})
+}
+
+// Refusal implements script.Host.
+func (t *tracer) Refusal(spec *command.Spec, args [][]byte, called bool) (problem string) {
+	if t.of.Caller == nil {
+		return ""
+	}
+	denial, problem := t.of.Caller.CheckCall(spec, args)
+	if problem != "" && called {
+		if t.used.denials += len(denial.Object) + tracedOverhead; t.used.denials <= tracedDenials {
+			trace := t.trace()
+			trace.Denied = append(trace.Denied, denial)
+		}
+	}
+	return problem
 }
 
 // Trace implements script.Host.

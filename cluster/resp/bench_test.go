@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -19,11 +20,26 @@ func BenchmarkConnSet(b *testing.B) {
 	benchPipelines(b, encode("SET", "key:000000001", string(make([]byte, 128))))
 }
 
-func benchPipelines(b *testing.B, cmd string) {
-	node := startOurs(b, nil, oneNamespace(4))
+// BenchmarkConnGetAsUser is BenchmarkConnGet for a user whose third key pattern matches.
+func BenchmarkConnGetAsUser(b *testing.B) {
+	benchPipelines(b, encode("GET", "key:000000001"), "on", "nopass", "+@all", "-@dangerous", "~a:*", "%R~b:*", "~key:*")
+}
+
+// benchPipelines logs in as a user if there are rules for one.
+func benchPipelines(b *testing.B, cmd string, rules ...string) {
+	user, err := acl.New("app").Change(rules)
+	if err != nil {
+		b.Fatal(err)
+	}
+	ns := oneNamespace(4)
+	ns.Users = map[string]*acl.User{"app": user}
+	node := startOurs(b, nil, ns)
 	for _, pipeline := range []int{1, 16} {
 		b.Run(strconv.Itoa(pipeline), func(b *testing.B) {
 			c := dial(b, loopback{}, node.addr[NamespacePort])
+			if rules != nil {
+				c.do("AUTH", "app", "any")
+			}
 			c.do("SET", "key:000000001", string(make([]byte, 128)))
 			batch := ""
 			for range pipeline {

@@ -46,7 +46,7 @@ func blockTime(spec *command.Spec, args [][]byte) time.Duration {
 }
 
 // wait is the state of a running blocking command. The connection's goroutine owns it. Others may
-// only call unblock.
+// only call unblock and read awaited.
 type wait struct {
 	c       *conn
 	k       *call
@@ -60,6 +60,7 @@ type wait struct {
 	client  *watcher           // nil until the connection counts as blocked
 	since   int64              // tick at which the connection began to count as blocked
 	ended   atomic.Bool        // unblock was called
+	awaited command.Queued     // a copy of an ACL user's command, which never changes
 }
 
 // beforeWait answers the earlier commands. It returns false if the connection ends, so that
@@ -86,6 +87,7 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	k.Spec, k.Args, k.prefixed = spec, args, t.prefixed
 	k.ns, k.partition = t.ns, t.partition
 	w := &wait{c: c, k: k, began: c.srv.now(), total: blockTime(spec, args), told: make(chan command.UnblockHow, 1)}
+	w.remember(spec, args)
 	if t.ns.standIn == nil || w.leaveUnused(t) {
 		apart := t.spread == spreadMany || c.leadsElsewhere(t)
 		if !apart || !(&spreadWait{wait: w, t: *t}).run() {
@@ -94,6 +96,10 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 		}
 	}
 	w.end()
+	if w.how == command.UnblockError && string(k.Reply.Buf) == unblocked {
+		k.Reply.Buf = k.Reply.Buf[:0]
+		k.Reply.Error(w.unblockedError())
+	}
 	c.replies.enqueue(k)
 	c.meter.waited(w, spec, args)
 	c.round.finish()

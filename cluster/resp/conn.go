@@ -12,30 +12,31 @@ import (
 // conn is one client connection. Its parts share the goroutine of serve, which owns every field
 // that is neither atomic nor under a lock.
 type conn struct {
-	srv       *Server
-	nc        net.Conn
-	session   session
-	in        input
-	out       output
-	meter     meter
-	router    router
-	replies   replies
-	lanes     lanes
-	round     round
-	tx        transaction
-	subs      subscriptions
-	pushes    *pushes                // nil until the client gets anything but replies
-	reach     atomic.Pointer[pushes] // pushes, for other goroutines
-	gone      atomic.Bool            // the connection is closed
-	monitor   atomic.Bool            // MONITOR
-	tracking  tracking
-	described *Replica             // REPLCONF
-	copying   atomic.Bool          // PSYNC
-	closing   bool                 // the connection ends after this round
-	until     time.Time            // when the client of a closing server must have sent its command
-	killed    atomic.Bool          // CLIENT KILL
-	blocked   atomic.Pointer[wait] // the wait for which the connection counts as blocked, or nil
-	hung      hungRound            // Server.sweep owns it
+	srv         *Server
+	nc          net.Conn
+	session     session
+	in          input
+	out         output
+	meter       meter
+	router      router
+	replies     replies
+	lanes       lanes
+	round       round
+	tx          transaction
+	subs        subscriptions
+	pushes      *pushes                // nil until the client gets anything but replies
+	reach       atomic.Pointer[pushes] // pushes, for other goroutines
+	gone        atomic.Bool            // the connection is closed
+	monitor     atomic.Bool            // MONITOR
+	tracking    tracking
+	described   *Replica             // REPLCONF
+	copying     atomic.Bool          // PSYNC
+	closing     bool                 // the connection ends after this round
+	until       time.Time            // when the client of a closing server must have sent its command
+	killed      atomic.Bool          // CLIENT KILL
+	blocked     atomic.Pointer[wait] // the wait for which the connection counts as blocked, or nil
+	userChanges uint64               // Server.userChanges as of session.rights
+	hung        hungRound            // Server.sweep owns it
 }
 
 func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {

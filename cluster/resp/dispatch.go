@@ -9,6 +9,7 @@ import (
 // command runs one command or adds it to its lanes.
 func (c *conn) command(args [][]byte) {
 	c.meter.counts.commands++
+	c.followUsers()
 	c.replies.beginCommand()
 	spec, stale, problem := command.Resolve(args, &c.srv.opt.Limits)
 	spec = c.feedSpec(spec, args)
@@ -17,6 +18,9 @@ func (c *conn) command(args [][]byte) {
 	}
 	if problem == "" && c.session.needsPassword(spec) {
 		problem = c.session.passwordNeeded()
+	}
+	if problem == "" {
+		problem = c.permit(spec, args)
 	}
 	if problem == "" {
 		problem = c.ruleRefusal(spec, args)

@@ -10,6 +10,7 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 	if !c.tx.open() {
 		return execWithoutMulti
 	}
+	c.permitQueued()
 	if problem := c.prepareQueued(); problem != "" {
 		c.tx.end()
 		return execAbortFor + problem
@@ -159,7 +160,11 @@ func answerItems(c *conn, items []queuedCommand) {
 		case it.problem != "":
 			c.replies.fail(it.problem)
 		case it.Spec.Scope == command.ScopeConnection:
-			if problem := handlers[it.Spec](c, it.Args); problem != "" {
+			problem := c.permitItem(it)
+			if problem == "" {
+				problem = handlers[it.Spec](c, it.Args)
+			}
+			if problem != "" {
 				c.replies.fail(problem)
 			}
 		default:

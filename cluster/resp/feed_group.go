@@ -91,6 +91,7 @@ type groupReading struct {
 
 func xreadgroup(c *conn, spec *command.Spec, args [][]byte) (problem string) {
 	g := groupReading{feedReading: feedReading{c: c, again: feedGroupAgain}, spec: spec}
+	g.line = command.Queued{Spec: spec, Args: args}
 	if g.q, g.asks, problem = command.SplitXReadGroup(args); problem != "" {
 		return problem
 	}

@@ -112,11 +112,12 @@ func streamPartition(c *conn, key []byte) (partition int, ok bool, problem strin
 	return 0, false, problem
 }
 
-var typeSpec = command.Lookup([]byte("type"))
+var typeSpec, xreadSpec = command.Lookup([]byte("type")), command.Lookup([]byte("xread"))
 
 // feedReading is a running XREAD or XREADGROUP.
 type feedReading struct {
 	c       *conn
+	line    command.Queued
 	q       command.XRead
 	streams []feedStream
 	// look fills the streams that have entries. It is called again after each wait.
@@ -127,7 +128,7 @@ type feedReading struct {
 
 // xread answers XREAD.
 func xread(c *conn, args [][]byte) (problem string) {
-	f := feedReading{c: c}
+	f := feedReading{c: c, line: command.Queued{Spec: xreadSpec, Args: args}}
 	f.q, problem = command.ParseXRead(args)
 	if problem == "" && len(f.q.Keys) > c.srv.opt.Limits.Batch {
 		problem = c.srv.opt.Limits.BatchError(len(f.q.Keys))
@@ -272,6 +273,7 @@ func (f *feedReading) await() (problem string) {
 		return ""
 	}
 	w := &wait{c: c, told: make(chan command.UnblockHow, 1)}
+	w.remember(f.line.Spec, f.line.Args)
 	w.begin()
 	defer w.end()
 	var late <-chan time.Time
@@ -322,7 +324,7 @@ func (f *feedReading) awaitOnce(w *wait, late <-chan time.Time) (problem string,
 		return "", true
 	case how := <-w.told:
 		if w.how = how; how == command.UnblockError {
-			return command.ErrUnblocked, false
+			return w.unblockedError(), false
 		}
 	case <-late:
 	case <-w.client.gone:

@@ -133,7 +133,8 @@ func (f *forwarder) send(to Node, l *lane, done func()) {
 
 func newFlight(s *Server, l *lane, done func()) *flight {
 	fl := &flight{lane: l, done: done, wire: encodeLane(l), since: s.now()}
-	fl.size = len(fl.wire.Commands) + laneOverhead
+	fl.wire.User = s.laneUsers.of(l)
+	fl.size = len(fl.wire.Commands) + len(fl.wire.User) + laneOverhead
 	for _, t := range fl.wire.Transactions {
 		fl.size += len(t.Commands) + laneOverhead
 		for _, w := range t.Watched {

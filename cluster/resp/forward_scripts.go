@@ -63,6 +63,9 @@ func encodeTrace(index int, t *command.Trace) *forwardpb.Trace {
 	for _, args := range t.Commands {
 		w.Called = append(w.Called, &forwardpb.Called{Args: args})
 	}
+	for _, d := range t.Denied {
+		w.Denied = append(w.Denied, &forwardpb.Denial{Reason: uint32(d.Reason), Object: []byte(d.Object)})
+	}
 	return w
 }
 
@@ -70,6 +73,9 @@ func decodeTrace(w *forwardpb.Trace) *command.Trace {
 	t := &command.Trace{Omitted: w.Omitted, Reads: w.Reads, MoreReads: w.MoreReads}
 	for _, called := range w.Called {
 		t.Commands = append(t.Commands, called.Args)
+	}
+	for _, d := range w.Denied {
+		t.Denied = append(t.Denied, command.Denial{Reason: uint8(d.Reason), Object: string(d.Object)})
 	}
 	return t
 }

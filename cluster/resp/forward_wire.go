@@ -45,6 +45,9 @@ func encodeLane(l *lane) *forwardpb.Lane {
 		if k.Peek {
 			args = append([][]byte{[]byte(peekWord)}, args...)
 		}
+		if k.Scripting.Caller != nil {
+			args = append([][]byte{[]byte(restrictedWord)}, args...)
+		}
 		w.Commands = appendCommand(w.Commands, args)
 		if shared := k.Scripting.Shared; shared != nil { // the same for all calls of a round
 			w.LibrariesDigest, w.Libraries = []byte(shared.Digest), shared.Dump
@@ -115,10 +118,11 @@ func appendCommand(dst []byte, args [][]byte) []byte {
 
 // decoder reads commands from another node. Its results point into buf.
 type decoder struct {
-	parser parser
-	buf    []byte
-	limits *command.Limits
-	peek   bool // the last command has Request.Peek
+	parser     parser
+	buf        []byte
+	limits     *command.Limits
+	peek       bool // the last command has Request.Peek
+	restricted bool // it has the lane's user
 }
 
 func (s *Server) newDecoder(buf []byte) *decoder {
@@ -135,6 +139,9 @@ func (d *decoder) next() (spec *command.Spec, args [][]byte, problem string, ok 
 	args = make([][]byte, d.parser.count())
 	for i := range args {
 		args[i] = d.parser.arg(d.buf, i)
+	}
+	if d.restricted = string(args[0]) == restrictedWord && len(args) > 1; d.restricted {
+		args = args[1:]
 	}
 	if d.peek = string(args[0]) == peekWord && len(args) > 1; d.peek {
 		args = args[1:]
@@ -176,6 +183,9 @@ func (s *Server) decode(l *forwardpb.Lane) (reqs []*command.Request) {
 		req.Reply.RESP3 = flags&flagRESP3 != 0
 		req.Scripting.Mode = command.ScriptMode(flags) & flagsScripting
 		req.Scripting.Shared = shared
+		if d.restricted {
+			req.Scripting.Caller = s.laneUsers.decode(l.User)
+		}
 		if spec == command.Exec && problem == "" {
 			if len(transactions) == 0 {
 				return nil

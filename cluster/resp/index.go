@@ -44,7 +44,7 @@ func ftDropIndex(who *session, r *command.Reply, args [][]byte) error {
 		return errors.New(command.ErrSyntax)
 	}
 	if len(args) == 3 {
-		if err := who.srv.deleteIndexed(who.ns, string(args[1])); err != nil {
+		if err := who.srv.deleteIndexed(who.ns, who.rights, string(args[1])); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func ftList(who *session, r *command.Reply, _ [][]byte) error {
 }
 
 func ftSearch(who *session, r *command.Reply, args [][]byte) error {
-	return who.srv.search(who.ns, r, args)
+	return who.srv.search(who.ns, who.rights, r, args)
 }
 
 // hidxFrom answers HIDX.FROM. The table needs its namespace in front unless the connection has one.
@@ -95,7 +95,7 @@ func hidxFrom(who *session, r *command.Reply, args [][]byte) error {
 			return errors.New(problem)
 		}
 	}
-	return who.srv.search(ns, r, append([][]byte{args[0], table}, args[2:]...))
+	return who.srv.search(ns, who.rights, r, append([][]byte{args[0], table}, args[2:]...))
 }
 
 func ftInfo(who *session, r *command.Reply, args [][]byte) error {

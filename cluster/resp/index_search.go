@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pauses "github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/index"
 )
@@ -42,9 +43,11 @@ type search struct {
 	ns   *Namespace
 	line [][]byte
 	like command.Reply // for askLeaders; the client's account pays for small answers
+	user *acl.User     // needs the rights need to each key that is found
+	need acl.Rights
 }
 
-func (s *Server) search(ns *Namespace, r *command.Reply, line [][]byte) error {
+func (s *Server) search(ns *Namespace, user *acl.User, r *command.Reply, line [][]byte) error {
 	req, err := index.Parse(line)
 	if err != nil {
 		return err
@@ -52,7 +55,8 @@ func (s *Server) search(ns *Namespace, r *command.Reply, line [][]byte) error {
 	if !ns.mayHaveIndexes() {
 		return req.Unknown()
 	}
-	q := &search{Request: req, srv: s, ns: ns, line: line, like: command.Reply{RESP3: r.RESP3, Account: r.Account}}
+	q := &search{Request: req, srv: s, ns: ns, line: line, user: user, need: acl.Read}
+	q.like = command.Reply{RESP3: r.RESP3, Account: r.Account}
 	page, total, err := q.run(smallAnswers)
 	if errors.Is(err, errPageSize) || err == nil && slices.ContainsFunc(page, lacksBody) {
 		r.Account.Clear() // the turn pays for the answers
@@ -158,9 +162,14 @@ func (q *search) ask(first, end int, share index.Share) ([]index.Answer, error) 
 	answers := make([]index.Answer, len(replies))
 	for i := 0; i < len(replies) && err == nil; i++ {
 		answers[i], err = index.DecodeAnswer(bulkOf(replies[i]))
+		if slices.ContainsFunc(answers[i].Hits, q.forbids) { // the index was replaced after permitIndex
+			err = errIndexChanged
+		}
 	}
 	return answers, err
 }
+
+func (q *search) forbids(h index.Hit) bool { return !q.user.MayAccess(nil, nil, h.Key, q.need) }
 
 // unreadyIndexes returns the indexes that the partitions have used, unless all have the same and have
 // built it.
@@ -271,13 +280,13 @@ func (q *search) addBodies(page []index.Hit) error {
 var del = command.Lookup([]byte("del"))
 
 // deleteIndexed removes the keys that an index covers.
-func (s *Server) deleteIndexed(ns *Namespace, name string) error {
+func (s *Server) deleteIndexed(ns *Namespace, user *acl.User, name string) error {
 	if _, err := s.settleIndex(ns, name, 0); err != nil {
 		return err
 	}
 	line := append([][]byte{[]byte("ft.search"), []byte(name)}, bytes.Fields(fmt.Append(nil, "* nocontent limit 0 ", deletedAtOnce))...)
 	req, err := index.Parse(line)
-	q := &search{Request: req, srv: s, ns: ns, line: line}
+	q := &search{Request: req, srv: s, ns: ns, line: line, user: user, need: acl.Read | acl.Write}
 	for partition := 0; partition < ns.Partitions && err == nil; partition++ {
 		err = q.deleteHits(partition)
 	}

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -15,6 +16,7 @@ import (
 type roundScripts struct {
 	c      *conn              // nil until the first script
 	mode   command.ScriptMode // for the latest script
+	user   *acl.User          // of all scripts of this round; nil if they may do everything
 	shown  bool               // a script of this round has its commands traced
 	shared borrowed
 }
@@ -28,6 +30,10 @@ func runsScript(spec *command.Spec) bool {
 // error reply, or "".
 func (c *conn) prepareScript(ns *Namespace, spec *command.Spec, args [][]byte) (problem string) {
 	s := &c.round.scripts
+	if user := c.session.rights; user != s.user {
+		c.round.finish() // a lane has one user
+		s.user = user
+	}
 	s.c, s.mode = c, 0
 	if c.session.kind == ClusterPort {
 		s.mode |= command.OnClusterPort
@@ -49,6 +55,9 @@ func (rd *round) equip(k *call) {
 		return
 	}
 	k.Scripting.Mode = s.mode
+	if s.user != nil {
+		k.Scripting.Caller = s.user
+	}
 	if k.ns.Name == s.shared.namespace {
 		k.Scripting.Shared = s.shared.libraries
 	}
@@ -61,6 +70,7 @@ func (rd *round) equip(k *call) {
 // followTrace acts on the trace of a call whose reply is about to be written.
 func (c *conn) followTrace(k *call) {
 	trace := k.Scripting.Trace
+	c.logScriptDenials(k)
 	for _, args := range trace.Commands {
 		showMonitors(c, k.ns.Database, "lua", args)
 	}

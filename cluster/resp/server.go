@@ -61,6 +61,9 @@ type Server struct {
 
 	largeSearches chan struct{} // has an element for each: see index_search.go
 
+	userChanges atomic.Uint64 // counts the changes of users
+	laneUsers   laneUsers
+
 	tick       atomic.Int64 // number of tickEvery intervals, counted by Run
 	stopping   atomic.Bool
 	stop       chan struct{}
@@ -261,6 +264,7 @@ func (s *Server) sweep(tick int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.mu.conns {
+		c.revoke()
 		since := c.out.writing.Load()
 		switch {
 		case hangs && c.waitsForDisk(tick):

@@ -4,8 +4,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
@@ -22,6 +24,11 @@ type subscriptions struct {
 	counts [pubsub.Shard + 1]atomic.Int64 // by kind; any goroutine may read them
 	// unsettled says that a reply confirms a subscription that other nodes may not know yet.
 	unsettled bool
+	// mu is held to change topics, and by other goroutines to read them.
+	mu struct {
+		sync.Mutex
+		checked *acl.User // a user that may have all topics, or nil
+	}
 }
 
 // any reports whether the client is a subscriber. Any goroutine may call it.
@@ -44,11 +51,13 @@ func (s *subscriptions) add(to pubsub.Topic) bool {
 	if !s.c.srv.keep(int64(len(to.Name) + subscriptionBytes)) {
 		return false
 	}
+	s.c.openPushes()
+	s.mu.Lock()
 	if s.topics == nil {
 		s.topics = make(map[pubsub.Topic]struct{})
 	}
-	s.c.openPushes()
-	s.topics[to] = struct{}{}
+	s.topics[to], s.mu.checked = struct{}{}, nil
+	s.mu.Unlock()
 	if !s.any() {
 		s.c.srv.stats.subscribers.Add(1)
 	}
@@ -63,7 +72,9 @@ func (s *subscriptions) remove(from pubsub.Topic) {
 		return
 	}
 	s.c.srv.channels.Unsubscribe(s, from)
+	s.mu.Lock()
 	delete(s.topics, from)
+	s.mu.Unlock()
 	s.counts[from.Kind].Add(-1)
 	if !s.any() {
 		s.c.srv.stats.subscribers.Add(-1)
@@ -97,6 +108,9 @@ func rebinding(answer func(*session, *command.Reply, [][]byte)) func(*conn, *com
 
 // Receive implements pubsub.Subscriber.
 func (s *subscriptions) Receive(m *pubsub.Message) {
+	if !s.c.session.mayHear(m) {
+		return
+	}
 	resp3 := s.c.session.speaks3()
 	form := &m.Encoded[0]
 	if resp3 {

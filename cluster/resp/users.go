@@ -32,10 +32,12 @@ func (c *conn) refresh() {
 	}
 }
 
-// NamespacesChanged closes the connections whose logins have ended. Call it after Backend shows other users,
-// or a namespace more or less. A client that logs in meanwhile notices the change by itself, in refresh.
+// NamespacesChanged closes the connections whose logins have ended, and ends what their users have lost the right
+// to. Call it after Backend shows other users, or a namespace more or less. A client that logs in meanwhile
+// notices the change by itself, in refresh.
 func (s *Server) NamespacesChanged() {
 	s.denials.prune(s.backend)
+	s.revokeAll()
 	for _, c := range s.connections() {
 		who := &c.session
 		who.mu.Lock()

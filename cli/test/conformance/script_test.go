@@ -64,6 +64,9 @@ func (l *layerScripts) Run(_ *command.Spec, args [][]byte, reply *command.Reply)
 // Publish implements script.Host.
 func (l *layerScripts) Publish(command.Publication) (int64, error) { return 0, nil }
 
+// Refusal implements script.Host.
+func (l *layerScripts) Refusal(*command.Spec, [][]byte, bool) string { return "" }
+
 // Trace implements script.Host.
 func (l *layerScripts) Trace([][]byte) {}
 

@@ -20,6 +20,14 @@ const (
 
 // command answers redis.call and redis.pcall.
 func (m *machine) command(values []value) (problem string) {
+	if problem := m.takeArguments(values); problem != "" || m.stopped != nil {
+		return problem
+	}
+	return m.runCommand()
+}
+
+// takeArguments copies a command line into m.args.
+func (m *machine) takeArguments(values []value) (problem string) {
 	if len(values) == 0 {
 		return noArguments
 	}
@@ -44,19 +52,25 @@ func (m *machine) command(values []value) (problem string) {
 		}
 		m.args = append(m.args, slices.Clip(m.text[from:]))
 	}
-	return m.runCommand()
+	return ""
 }
 
 // longestNumber is room enough for a number as an argument.
 const longestNumber = 32
 
+// lookUp returns the command or subcommand of a command line, or nil.
+func lookUp(args [][]byte) *command.Spec {
+	spec := command.Lookup(args[0])
+	if spec != nil && len(spec.Subcommands) > 0 && len(args) > 1 {
+		return spec.Subcommand(args[1])
+	}
+	return spec
+}
+
 // runCommand runs the command in m.args.
 func (m *machine) runCommand() (problem string) {
 	args := m.args
-	spec := command.Lookup(args[0])
-	if spec != nil && len(spec.Subcommands) > 0 && len(args) > 1 {
-		spec = spec.Subcommand(args[1])
-	}
+	spec := lookUp(args)
 	switch {
 	case spec == nil:
 		return unknownCommand
@@ -64,6 +78,10 @@ func (m *machine) runCommand() (problem string) {
 		return wrongArity
 	case spec.Flags&command.NoScript != 0:
 		return notFromScript
+	}
+	switch problem := m.call.Host.Refusal(spec, args, true); {
+	case problem != "":
+		return problem
 	case m.call.ReadOnly && spec.Flags&command.Write != 0:
 		return notFromReadOnly
 	case spec.Group == "stream" && command.BlockAt(args) > 0:

@@ -28,6 +28,9 @@ type Host interface {
 	// Run evaluates a command whose arguments have passed Spec.Check, and appends its reply. An error
 	// ends the script, and Eval returns it. Run also answers INFO, LASTSAVE and PUBSUB.
 	Run(spec *command.Spec, args [][]byte, reply *command.Reply) error
+	// Refusal returns the error for a command that the client's user may not run, or "". called is false if
+	// the script only asks.
+	Refusal(spec *command.Spec, args [][]byte, called bool) (problem string)
 	// Trace is told of each command that the script may call, before it runs. args are borrowed.
 	Trace(args [][]byte)
 	// Log takes a message of redis.log. The level is 0 for debug, up to 3 for a warning.

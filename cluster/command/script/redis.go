@@ -1,10 +1,6 @@
 package script
 
-import (
-	"math"
-
-	"github.com/zankv/zankv/cluster/command"
-)
+import "math"
 
 // The small functions of the library redis. Their error texts are Redis's.
 
@@ -66,10 +62,18 @@ func (m *machine) setRepl(args []value) (problem string) {
 
 // mayCall answers redis.acl_check_cmd.
 func (m *machine) mayCall(args []value) (problem string) {
-	if len(args) == 0 || command.Lookup(args[0].text) == nil {
+	if problem := m.takeArguments(args); problem != "" || m.stopped != nil {
+		return problem
+	}
+	spec := lookUp(m.args)
+	if spec == nil {
 		return "ERR Invalid command passed to redis.acl_check_cmd()"
 	}
-	m.answer.Buf = append(m.answer.Buf, "#t\r\n"...)
+	answer := "#t\r\n"
+	if m.call.Host.Refusal(spec, m.args, false) != "" {
+		answer = "#f\r\n"
+	}
+	m.answer.Buf = append(m.answer.Buf, answer...)
 	return ""
 }
 

@@ -30,6 +30,8 @@ func (h *host) Run(_ *command.Spec, args [][]byte, reply *command.Reply) error {
 
 func (h *host) Publish(command.Publication) (int64, error) { return 0, nil }
 
+func (h *host) Refusal(*command.Spec, [][]byte, bool) string { return "" }
+
 func (h *host) Trace([][]byte) {}
 
 func (h *host) Log(_ int, text string) { h.logged = append(h.logged, text) }

@@ -902,8 +902,11 @@ type Lane struct {
 	// the stream has carried it since the libraries on it last exceeded 16 MiB.
 	LibrariesDigest []byte `protobuf:"bytes,12,opt,name=libraries_digest,json=librariesDigest,proto3" json:"libraries_digest,omitempty"`
 	Libraries       []byte `protobuf:"bytes,13,opt,name=libraries,proto3" json:"libraries,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// user has the ACL rules for the scripts of the commands that begin with the word "restricted". Earlier
+	// releases don't know that word, and refuse the lane.
+	User          []byte `protobuf:"bytes,14,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Lane) Reset() {
@@ -1002,6 +1005,13 @@ func (x *Lane) GetLibrariesDigest() []byte {
 func (x *Lane) GetLibraries() []byte {
 	if x != nil {
 		return x.Libraries
+	}
+	return nil
+}
+
+func (x *Lane) GetUser() []byte {
+	if x != nil {
+		return x.User
 	}
 	return nil
 }
@@ -1182,6 +1192,7 @@ type Trace struct {
 	Omitted       uint64    `protobuf:"varint,3,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	Reads         [][]byte  `protobuf:"bytes,4,rep,name=reads,proto3" json:"reads,omitempty"`
 	MoreReads     bool      `protobuf:"varint,5,opt,name=more_reads,json=moreReads,proto3" json:"more_reads,omitempty"`
+	Denied        []*Denial `protobuf:"bytes,6,rep,name=denied,proto3" json:"denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1262,66 @@ func (x *Trace) GetMoreReads() bool {
 	return false
 }
 
+func (x *Trace) GetDenied() []*Denial {
+	if x != nil {
+		return x.Denied
+	}
+	return nil
+}
+
+// Denial is a command.Denial.
+type Denial struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reason        uint32                 `protobuf:"varint,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Object        []byte                 `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Denial) Reset() {
+	*x = Denial{}
+	mi := &file_forward_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Denial) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Denial) ProtoMessage() {}
+
+func (x *Denial) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Denial.ProtoReflect.Descriptor instead.
+func (*Denial) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Denial) GetReason() uint32 {
+	if x != nil {
+		return x.Reason
+	}
+	return 0
+}
+
+func (x *Denial) GetObject() []byte {
+	if x != nil {
+		return x.Object
+	}
+	return nil
+}
+
 type Called struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Args          [][]byte               `protobuf:"bytes,1,rep,name=args,proto3" json:"args,omitempty"`
@@ -1260,7 +1331,7 @@ type Called struct {
 
 func (x *Called) Reset() {
 	*x = Called{}
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1343,7 @@ func (x *Called) String() string {
 func (*Called) ProtoMessage() {}
 
 func (x *Called) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1356,7 @@ func (x *Called) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Called.ProtoReflect.Descriptor instead.
 func (*Called) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{17}
+	return file_forward_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Called) GetArgs() [][]byte {
@@ -1308,7 +1379,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1391,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1404,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{18}
+	return file_forward_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Published) GetCommand() uint32 {
@@ -1430,7 +1501,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x04Part\x123\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x14\n" +
 	"\x05reply\x18\x02 \x01(\fR\x05reply\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\bR\x04last\"\xcc\x02\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\"\xe0\x02\n" +
 	"\x04Lane\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -1443,7 +1514,8 @@ const file_forward_proto_rawDesc = "" +
 	"\ftransactions\x18\a \x03(\v2\x1d.zankv.forward.v1.TransactionR\ftransactions\x12\x1a\n" +
 	"\bpassword\x18\b \x01(\fR\bpassword\x12)\n" +
 	"\x10libraries_digest\x18\f \x01(\fR\x0flibrariesDigest\x12\x1c\n" +
-	"\tlibraries\x18\r \x01(\fR\tlibraries\">\n" +
+	"\tlibraries\x18\r \x01(\fR\tlibraries\x12\x12\n" +
+	"\x04user\x18\x0e \x01(\fR\x04user\">\n" +
 	"\bResponse\x122\n" +
 	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xcd\x02\n" +
 	"\x06Answer\x12\x0e\n" +
@@ -1456,14 +1528,18 @@ const file_forward_proto_rawDesc = "" +
 	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04term\x18\x0e \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x0f \x01(\x04R\x05index\x12\x18\n" +
-	"\ahistory\x18\x10 \x01(\x06R\ahistory\"\xa2\x01\n" +
+	"\ahistory\x18\x10 \x01(\x06R\ahistory\"\xd4\x01\n" +
 	"\x05Trace\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x120\n" +
 	"\x06called\x18\x02 \x03(\v2\x18.zankv.forward.v1.CalledR\x06called\x12\x18\n" +
 	"\aomitted\x18\x03 \x01(\x04R\aomitted\x12\x14\n" +
 	"\x05reads\x18\x04 \x03(\fR\x05reads\x12\x1d\n" +
 	"\n" +
-	"more_reads\x18\x05 \x01(\bR\tmoreReads\"\x1c\n" +
+	"more_reads\x18\x05 \x01(\bR\tmoreReads\x120\n" +
+	"\x06denied\x18\x06 \x03(\v2\x18.zankv.forward.v1.DenialR\x06denied\"8\n" +
+	"\x06Denial\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\rR\x06reason\x12\x16\n" +
+	"\x06object\x18\x02 \x01(\fR\x06object\"\x1c\n" +
 	"\x06Called\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\fR\x04args\"s\n" +
 	"\tPublished\x12\x18\n" +
@@ -1495,7 +1571,7 @@ func file_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_forward_proto_goTypes = []any{
 	(Refusal)(0),          // 0: zankv.forward.v1.Refusal
 	(*StatusRequest)(nil), // 1: zankv.forward.v1.StatusRequest
@@ -1515,12 +1591,13 @@ var file_forward_proto_goTypes = []any{
 	(*Response)(nil),      // 15: zankv.forward.v1.Response
 	(*Answer)(nil),        // 16: zankv.forward.v1.Answer
 	(*Trace)(nil),         // 17: zankv.forward.v1.Trace
-	(*Called)(nil),        // 18: zankv.forward.v1.Called
-	(*Published)(nil),     // 19: zankv.forward.v1.Published
-	nil,                   // 20: zankv.forward.v1.Statuses.ReplicasEntry
+	(*Denial)(nil),        // 18: zankv.forward.v1.Denial
+	(*Called)(nil),        // 19: zankv.forward.v1.Called
+	(*Published)(nil),     // 20: zankv.forward.v1.Published
+	nil,                   // 21: zankv.forward.v1.Statuses.ReplicasEntry
 }
 var file_forward_proto_depIdxs = []int32{
-	20, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
+	21, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
 	5,  // 1: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
 	7,  // 2: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
 	14, // 3: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
@@ -1530,21 +1607,22 @@ var file_forward_proto_depIdxs = []int32{
 	10, // 7: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
 	16, // 8: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
 	0,  // 9: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	19, // 10: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	20, // 10: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
 	17, // 11: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
-	18, // 12: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
-	3,  // 13: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
-	8,  // 14: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	12, // 15: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	1,  // 16: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
-	15, // 17: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	13, // 18: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	2,  // 19: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	19, // 12: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	18, // 13: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
+	3,  // 14: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
+	8,  // 15: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	12, // 16: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	1,  // 17: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
+	15, // 18: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	13, // 19: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	2,  // 20: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
+	18, // [18:21] is the sub-list for method output_type
+	15, // [15:18] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }
@@ -1558,7 +1636,7 @@ func file_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_forward_proto_rawDesc), len(file_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
