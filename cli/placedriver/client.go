@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -72,7 +73,7 @@ func (d *drivers) send(ctx context.Context, method, address, path string, params
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	if d.password != "" {
-		req.SetBasicAuth("", d.password)
+		req.SetBasicAuth(os.Getenv(direct.UserEnv), d.password)
 	}
 	resp, err := d.http.Do(req)
 	if err != nil {

@@ -179,7 +179,7 @@ func (o *rangeOrder) post(ctx context.Context, client *http.Client) (*http.Respo
 			return nil, err
 		}
 		if password := os.Getenv(direct.PasswordEnv); password != "" {
-			req.SetBasicAuth("", password)
+			req.SetBasicAuth(os.Getenv(direct.UserEnv), password)
 		}
 		var reply *http.Response
 		if reply, err = client.Do(req); err == nil || ctx.Err() != nil {

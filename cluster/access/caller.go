@@ -106,8 +106,8 @@ func (r *Rules) OfRequest(req *http.Request) Caller {
 	to, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
 	from, _ := netip.ParseAddrPort(req.RemoteAddr) // an invalid address has no rights
 	c := r.OfConn(net.TCPAddrFromAddrPort(from), to)
-	_, given, _ := req.BasicAuth()
-	c.login = &login{password: given, several: req.Method == http.MethodGet}
+	user, given, _ := req.BasicAuth()
+	c.login = &login{user: user, password: given, several: req.Method == http.MethodGet}
 	return r.withBearer(ctx, c, req.Header.Values("Authorization"))
 }
 
@@ -123,6 +123,10 @@ func (r *Rules) OfCall(ctx context.Context) Caller {
 	c := r.OfConn(from.Addr, from.LocalAddr)
 	if given := metadata.ValueFromIncomingContext(ctx, direct.PasswordKey); len(given) > 0 {
 		c.login = &login{password: given[len(given)-1]} // the call's own follows that of the environment
+		// The environment's user goes with the environment's password only.
+		if user := metadata.ValueFromIncomingContext(ctx, direct.UserKey); len(user) == len(given) {
+			c.login.user = user[len(user)-1]
+		}
 	}
 	return r.withBearer(ctx, c, metadata.ValueFromIncomingContext(ctx, "authorization"))
 }

@@ -95,7 +95,7 @@ func (r *Rules) MayRead(host string, req *http.Request, ns Namespace) error {
 	}
 	// A web page can read the answer only if its own name leads to this process. Browsers send no
 	// header by which such a GET could be told from a program's.
-	if !c.named && foreignName(host, req) && (ns.Password == "" || !r.knows(req.Context(), c, ns)) {
+	if !c.named && foreignName(host, req) && !r.broughtPassword(req.Context(), c, ns) {
 		return fmt.Errorf("the request could come from a web page: use an address or %q in its URL", host)
 	}
 	return nil

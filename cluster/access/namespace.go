@@ -14,6 +14,10 @@ type Namespace struct {
 	Name string
 	// Password is as the metadata stores it, or "".
 	Password string
+	// Home is the namespace that has its users: itself, unless it is a database. User returns one of them, or
+	// nil. It may be nil if there are none.
+	Home string
+	User func(name string) User
 }
 
 // The errors of MayUse.
@@ -22,21 +26,26 @@ var (
 	ErrAddress  = errors.New("the namespace has no password, and the address isn't allowed")
 )
 
-// login is the password that came with a request. Copies of a Caller share it.
+// login is the user and the password that came with a request. Copies of a Caller share it.
 type login struct {
-	password string
+	user, password string
 	// several says that the request is about many namespaces. Its password is then no guess if one has it.
 	several bool
 	tried   sync.Once
 	genuine bool // the throttle has let it through, and a namespace has it
+	// triedUser and genuineUser are the same for an ACL user.
+	triedUser   sync.Once
+	genuineUser bool
 }
 
 // MayUse returns an error if a caller may not use a namespace over HTTP or gRPC. It may wait if the
 // caller's address has sent wrong passwords.
 func (r *Rules) MayUse(ctx context.Context, c Caller, ns Namespace, rule Rule) error {
-	switch {
+	switch u, named := c.login.userIn(ns); {
 	case c.Has(AllNamespaces) || rule.Replication && c.Has(Replicate):
 		return nil
+	case named:
+		return r.mayUseAs(ctx, c, ns, u, rule.Use)
 	case ns.Password != "" && !r.knows(ctx, c, ns):
 		return ErrPassword
 	case ns.Password == "" && !c.Has(OpenNamespaces):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/database"
 )
 
 // guardedFile marks a data folder whose node lets strangers in only if its configuration says so. Nodes
@@ -49,13 +50,20 @@ func (n *Node) hosts() (all []string) {
 // guarded returns what the rules need to know of a namespace, which may not exist.
 func (n *Node) guarded(name string) access.Namespace {
 	if ns := n.table.lookup(name); ns != nil {
-		return ns.guarded()
+		return n.guardedOf(ns)
 	}
 	return access.Namespace{Name: name}
 }
 
-func (ns *namespace) guarded() access.Namespace {
-	return access.Namespace{Name: ns.config.Name, Password: ns.config.Password}
+func (n *Node) guardedOf(ns *namespace) access.Namespace {
+	home := database.Home(ns.config.Name, ns.config.Database)
+	user := func(name string) access.User {
+		if of := n.table.lookup(home); of != nil && of.config.Users[name] != nil {
+			return of.config.Users[name]
+		}
+		return nil
+	}
+	return access.Namespace{Name: ns.config.Name, Password: ns.config.Password, Home: home, User: user}
 }
 
 func (n *Node) passwords() []string { return n.opts.Meta.View().Passwords() }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -75,6 +76,8 @@ type guardedStream struct {
 	grpc.ServerStream
 	call  *grpcCall
 	begun bool
+	// namespace is that of the last message received. It is nil before the first.
+	namespace atomic.Pointer[string]
 }
 
 // Context implements grpc.ServerStream.
@@ -86,10 +89,35 @@ func (s *guardedStream) RecvMsg(m any) error {
 		return err
 	}
 	if part, ok := m.(*replaypb.ApplyRequest); ok && s.begun && part.GetHeader() == nil {
-		return nil // a further part of what the first message announced
+		return s.stillAdmitted() // a further part of what the first message announced
 	}
 	s.begun = true
+	if s.call.rule.Use != 0 {
+		name := s.call.n.namespaceOf(m)
+		s.namespace.Store(&name)
+	}
 	return s.call.admit(m)
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *guardedStream) SendMsg(m any) error {
+	if err := s.stillAdmitted(); err != nil {
+		return err
+	}
+	return s.ServerStream.SendMsg(m)
+}
+
+// stillAdmitted returns an error if the stream's user has lost its right or is off. As on a Redis port, another
+// password for the namespace ends nothing.
+func (s *guardedStream) stillAdmitted() error {
+	name := s.namespace.Load()
+	if name == nil {
+		return nil
+	}
+	if ns := s.call.n.table.lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.config.DefaultOff {
+		return nil
+	}
+	return s.call.mayUse(*name)
 }
 
 // admit returns an error if the caller may not send a message.
@@ -111,6 +139,9 @@ func (c *grpcCall) mayUse(name string) error {
 	case errors.Is(err, access.ErrPassword):
 		return status.Errorf(codes.Unauthenticated, "namespace %s has a password: give it in the environment variable %s",
 			name, direct.PasswordEnv)
+	case errors.Is(err, access.ErrLogin):
+		return status.Errorf(codes.Unauthenticated, "namespace %s: %v: see the environment variables %s and %s",
+			name, err, direct.UserEnv, direct.PasswordEnv)
 	case errors.Is(err, access.ErrAddress):
 		return status.Error(codes.PermissionDenied, c.n.access.Refusal(c.caller))
 	default:

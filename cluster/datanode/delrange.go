@@ -55,7 +55,7 @@ func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
 	}
-	switch err := n.access.MayWrite(req, ns.guarded()); {
+	switch err := n.access.MayWrite(req, n.guardedOf(ns)); {
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
 		refuse(w, http.StatusUnauthorized, err)

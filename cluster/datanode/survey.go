@@ -159,7 +159,7 @@ func (s *scope) noteErrors(errs []error) {
 
 // mayRead returns an error if the sender of a request may not see a namespace's keys.
 func (n *Node) mayRead(req *http.Request, ns *namespace) error {
-	return n.access.MayRead(n.opts.Advertise, req, ns.guarded())
+	return n.access.MayRead(n.opts.Advertise, req, n.guardedOf(ns))
 }
 
 // family returns a namespace and its databases, or all namespaces if name is "", ordered by name. It

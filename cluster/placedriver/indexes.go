@@ -89,7 +89,7 @@ func (l *leader) indexedTable(r *http.Request) (ns *meta.NamespaceView, table st
 	ns, table = v.Namespaces[params.Get("namespace")], params.Get("table")
 	var refused error
 	if ns != nil {
-		refused = l.rules.MayWrite(r, guarded(ns))
+		refused = l.rules.MayWrite(r, guarded(v, ns))
 	}
 	switch kind := params.Get("indextype"); {
 	case kind == "json_secondary":

@@ -2,12 +2,23 @@ package placedriver
 
 import (
 	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
 // guarded returns what the rules need to know of a namespace.
-func guarded(ns *meta.NamespaceView) access.Namespace {
-	return access.Namespace{Name: ns.Name, Password: ns.Password}
+func guarded(v *meta.View, ns *meta.NamespaceView) access.Namespace {
+	home := database.Home(ns.Name, ns.Database)
+	user := func(name string) access.User {
+		if of := v.Namespaces[home]; of != nil {
+			if u, err := acl.Load(name, acl.Record(of.Users[name])); err == nil && of.Users[name].Rules != "" {
+				return u
+			}
+		}
+		return nil
+	}
+	return access.Namespace{Name: ns.Name, Password: ns.Password, Home: home, User: user}
 }
 
 // ownData is for routes that change one namespace. Their handlers ask access.Rules.MayWrite.

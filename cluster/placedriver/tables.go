@@ -112,7 +112,7 @@ func (d *Driver) readable(r *http.Request, v *meta.View, missing *tablestats.Mis
 		if ns.Deleted() || wanted != "" && wanted != name && wanted != database.Home(name, ns.Database) {
 			continue
 		}
-		err := d.rules.MayRead(d.opts.Self.BroadcastAddr, r, guarded(ns))
+		err := d.rules.MayRead(d.opts.Self.BroadcastAddr, r, guarded(v, ns))
 		if err == nil {
 			all = append(all, ns)
 			continue

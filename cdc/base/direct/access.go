@@ -1,9 +1,11 @@
 package direct
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"os"
+	"strings"
 )
 
 const (
@@ -14,6 +16,10 @@ const (
 	// or writes over gRPC. PasswordKey is the metadata that carries it.
 	PasswordEnv = "ZANKV_PASSWORD"
 	PasswordKey = "zankv-password-bin" // gRPC encodes values of such keys, so they may hold any bytes
+	// UserEnv is the environment variable with the ACL user whose password that is. Without it the password
+	// is the namespace's. UserKey is the metadata that carries it.
+	UserEnv = "ZANKV_USER"
+	UserKey = "zankv-user-bin"
 )
 
 // transport adds Header to requests.
@@ -26,14 +32,23 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return t.Transport.RoundTrip(req)
 }
 
-// password is the content of PasswordEnv, sent with every call.
-type password string
+// LoginName returns the user name with which a program logs in to a namespace on the shared Redis port.
+func LoginName(namespace string) string {
+	user := os.Getenv(UserEnv)
+	if user == "" || strings.Contains(user, "/") {
+		return cmp.Or(user, namespace)
+	}
+	return namespace + "/" + user
+}
 
-func environmentPassword() password { return password(os.Getenv(PasswordEnv)) }
+// password is the content of UserEnv and PasswordEnv, sent with every call.
+type password struct{ user, secret string }
+
+func environmentPassword() password { return password{os.Getenv(UserEnv), os.Getenv(PasswordEnv)} }
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (p password) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{PasswordKey: string(p)}, nil
+	return map[string]string{UserKey: p.user, PasswordKey: p.secret}, nil
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials. Clients send passwords in AUTH

@@ -30,7 +30,7 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if !slices.Contains(opts, ByEnvironment()) {
 		own = append(own, grpc.WithNoProxy())
 	}
-	if p := environmentPassword(); p != "" {
+	if p := environmentPassword(); p != (password{}) {
 		own = append(own, grpc.WithPerRPCCredentials(p))
 	}
 	return grpc.NewClient(address, append(own, opts...)...)

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -35,7 +36,8 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 			continue
 		}
 		client := redis.NewClient(&redis.Options{
-			Addr: n.Redis, Username: namespace, Password: password, Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: -1,
+			Addr: n.Redis, Username: direct.LoginName(namespace), Password: password,
+			Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: -1,
 			DialTimeout: askWithin, ReadTimeout: redisWithin, WriteTimeout: redisWithin, ContextTimeoutEnabled: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		})

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/database"
 )
 
@@ -78,7 +79,7 @@ func dial(address string, o *Options) (*conn, error) {
 	}
 	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
 	go c.read()
-	c.command("AUTH", nil, []byte(database.Home(o.Namespace, o.NewDatabase)), []byte(password))
+	c.command("AUTH", nil, []byte(direct.LoginName(database.Home(o.Namespace, o.NewDatabase))), []byte(password))
 	if o.NewDatabase != 0 {
 		c.command("SELECT", nil, []byte(strconv.Itoa(o.NewDatabase)))
 	}
