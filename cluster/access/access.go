@@ -2,7 +2,8 @@
 //
 // A Caller gets its rights from its certificate, the operator's token or its address (caller.go). Each
 // port has a Table that says which rights a request needs (rule.go). A request on a namespace needs that
-// namespace's password or an allowed address as well (namespace.go).
+// namespace's password or an allowed address as well (namespace.go), or an ACL user with rights to all its
+// keys (users.go).
 //
 // The cluster's processes are known by the hosts under which they registered. A host may be a name.
 // Names are never looked up while a connection waits: Watch does that.

@@ -121,7 +121,8 @@ func TestEveryWriteNeedsTheRightToWrite(t *testing.T) {
 	asInRedis := []string{"pfcount", "xreadgroup"}
 	for _, family := range command.All() {
 		for _, spec := range append([]*command.Spec{family}, family.Subcommands...) {
-			if spec.Scope != command.ScopeKeys || spec.Flags&command.Write == 0 || slices.Contains(asInRedis, spec.Name) {
+			writes := spec.Scope == command.ScopeKeys && spec.Flags&command.Write != 0
+			if !writes || slices.Contains(asInRedis, spec.Name) {
 				continue
 			}
 			rest := lines[spec.Name]
@@ -138,7 +139,8 @@ func TestEveryWriteNeedsTheRightToWrite(t *testing.T) {
 
 func TestCheckOfPatternsAllocatesNothing(t *testing.T) {
 	u := withRules(t, "+@all -@dangerous %R~shared:* ~app:*:[0-9]* ~app:*")
-	for _, line := range []string{"GET app:1", "GET shared:1", "SET app:x:1 v", "MSET app:1 v app:2 v", "EVAL x 1 app:1"} {
+	lines := []string{"GET app:1", "GET shared:1", "SET app:x:1 v", "MSET app:1 v app:2 v", "EVAL x 1 app:1"}
+	for _, line := range lines {
 		spec, args := resolved(t, line)
 		var d Denial
 		if n := testing.AllocsPerRun(10, func() { d = u.Check(spec, args) }); n > 0 || d.Reason != Allowed {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -22,8 +23,8 @@ type usersScene struct {
 	admin *redis.Client
 }
 
-func startWithUsers(t *testing.T) *usersScene {
-	n, outside := startGuarded(t, nil)
+func startWithUsers(t *testing.T, allow ...netip.Prefix) *usersScene {
+	n, outside := startGuarded(t, func(o *Options) { o.Allow = allow })
 	s := &usersScene{t: t, n: n}
 	s.from = func(ctx context.Context, addr string) (net.Conn, error) { return outside.dialContext(ctx, "", addr) }
 	s.admin = n.connect(redis.Options{Addr: n.redis, Username: "secret", Password: "sésame"})
@@ -66,7 +67,7 @@ func (s *usersScene) status(method, path, user, password string) int {
 
 func TestUsersNeedAllKeysOverGRPCAndHTTP(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		s := startWithUsers(t)
+		s := startWithUsers(t, netip.MustParsePrefix("10.9.0.2/32")) // HTTP takes no changes from other addresses
 		const readAll, wrong = "the right to read all keys", "wrong user or password"
 		for _, c := range []struct {
 			user, password, refusal string
@@ -75,7 +76,7 @@ func TestUsersNeedAllKeysOverGRPCAndHTTP(t *testing.T) {
 			{"reader", "pw", "", false}, {"secret/reader", "pw", "", false}, {"admin", "pw", "", true},
 			{"default", "sésame", "", true}, {"writer", "pw", readAll, true}, {"partial", "pw", readAll, false},
 			{"pinger", "pw", readAll, false}, {"reader", "sésame", wrong, false}, {"asleep", "pw", wrong, false},
-			{"anybody", "pw", wrong, false}, {"other/reader", "pw", wrong, false},
+			{"anybody", "pw", "", true}, {"other/reader", "pw", wrong, false},
 			{"nobody", "pw", "has a password", false},
 		} {
 			s.login(c.user, c.password)
@@ -87,6 +88,16 @@ func TestUsersNeedAllKeysOverGRPCAndHTTP(t *testing.T) {
 				t.Errorf("deleting a range as %s: status %d", c.user, got)
 			}
 		}
+	})
+}
+
+func TestUsersOfOtherAddressesNeedAPassword(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		s := startWithUsers(t)
+		s.login("anybody", "pw")
+		wants(t, "tail with nopass", tail(s.n, "secret", s.from), "wrong user or password")
+		s.login("reader", "pw")
+		wants(t, "tail with a password", tail(s.n, "secret", s.from), "")
 	})
 }
 

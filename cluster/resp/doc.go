@@ -59,12 +59,14 @@
 //  13. A message never comes between the parts of a reply, nor before the reply that confirms its
 //     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds
 //     for invalidations and MONITOR's lines. Nobody waits for a client to take its messages.
+//  14. No command runs, nor is called by a script, that the client's user has no right to (rights.go).
 //
 // # Concurrency
 //
 // Server's methods may be called concurrently. Run owns the timers; Serve owns its listener and
 // the connections' goroutines; Close waits for all of them. Lock order: monitors.mu, tracked.mu or
-// the lock of pubsub.Broker before pushes.mu before session.mu, forwarder.mu before nodeStream.mu.
+// the lock of pubsub.Broker before pushes.mu before session.mu, forwarder.mu before nodeStream.mu,
+// Server.mu before subscriptions.mu.
 //
 // # Crash safety
 //

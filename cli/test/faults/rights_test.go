@@ -240,7 +240,8 @@ func TestListenersEndWithTheirRights(t *testing.T) {
 			return newTalker(c.Nodes[1], namespacePort, loginApp, "OK", line, reply)
 		}
 		lose := map[string]talker{
-			"SUBSCRIBE": listen("SUBSCRIBE b", "subscribe b 1"), "PSUBSCRIBE": listen("PSUBSCRIBE b*", "psubscribe b* 1"),
+			"SUBSCRIBE":  listen("SUBSCRIBE b", "subscribe b 1"),
+			"PSUBSCRIBE": listen("PSUBSCRIBE b*", "psubscribe b* 1"),
 			"SSUBSCRIBE": listen("SSUBSCRIBE b", "ssubscribe b 1"), "MONITOR": listen("MONITOR", "OK"),
 			"BCAST":  listen("CLIENT TRACKING ON BCAST", "OK"),
 			"PREFIX": listen("CLIENT TRACKING ON BCAST PREFIX a PREFIX b", "OK"),
@@ -292,7 +293,8 @@ func TestIndexesNeedTheRightToTheirPrefixes(t *testing.T) {
 			"FT.CREATE more SCHEMA n NUMERIC", noKey, "FT.CREATE own PREFIX 1 a: SCHEMA n NUMERIC", "OK",
 			"FT.CREATE read PREFIX 1 r: SCHEMA n NUMERIC", "OK",
 			"FT.SEARCH all * LIMIT 0 0", noKey, "FT.SEARCH mixed *", noKey, "FT.INFO mixed", noKey,
-			"FT.SEARCH none *", "-Unknown index name", "FT.SEARCH own *", "1 a:1 n 1", "FT.SEARCH read * NOCONTENT", "1 r:1",
+			"FT.SEARCH none *", "-Unknown index name", "FT.SEARCH own *", "1 a:1 n 1",
+			"FT.SEARCH read * NOCONTENT", "1 r:1",
 			"HIDX.FROM x WHERE n>0", noKey, "HIDX.FROM default:x WHERE n>0", noKey,
 			"FT.DROPINDEX mixed", noKey, "FT.DROPINDEX read DD", noKey, "FT.DROPINDEX read", "OK",
 			"FT.DROPINDEX own DD", "OK", "DBSIZE", "2")
