@@ -38,7 +38,7 @@ func TestPasswordsBecomeHashes(t *testing.T) {
 			t.Fatalf("status %d with a node of an earlier release", status)
 		}
 		w.register(3, event.IndexFormat)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Second)
 		want("while nodes may go back", "first", false)
 
 		w.command("POST", "/cluster/upgrade/formats", address)
@@ -47,18 +47,22 @@ func TestPasswordsBecomeHashes(t *testing.T) {
 		want("after a change", "second", true)
 
 		for _, name := range []string{"default", "default_db1"} {
-			_, err := store.Update(t.Context(), name, func(ns *meta.Namespace) error {
-				ns.Password, ns.Lock.Former = "third", "while the default user was off"
-				return nil
-			})
+			_, err := store.Update(t.Context(), name, func(ns *meta.Namespace) error { ns.Password = "third"; return nil })
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Second)
 		want("after a change by a command of an earlier release", "third", true)
-		if former := store.View().Namespaces["default"].Lock.Former; !password.IsHash(former) {
-			t.Errorf("the former password is stored as %q", former)
+
+		_, err := store.Update(t.Context(), "default", func(ns *meta.Namespace) error {
+			ns.Password = "fourth"
+			ns.SwitchDefault(true, password.Hash("unknown"))
+			return nil
+		})
+		time.Sleep(time.Second)
+		if ns := store.View().Namespaces["default"]; err != nil || !ns.DefaultOff() || !password.IsHash(ns.Lock.Former) {
+			t.Errorf("with the default user off: %v, %+v", err, ns.Lock)
 		}
 	})
 }

@@ -43,6 +43,7 @@ func checkSameFiles(t *testing.T, want, got string) {
 		t.Fatalf("%d files, want %d", len(b), len(a))
 	}
 	for name, w := range a {
+		w.mode &^= 0o077 // other users get no rights on what arrives
 		if g := b[name]; g != w {
 			t.Errorf("file %s differs: mode %s and %d bytes, want mode %s and %d bytes", name, g.mode, len(g.data), w.mode, len(w.data))
 		}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -63,6 +64,7 @@ func TestGuessesAreSlow(t *testing.T) {
 				t.Errorf("%s: 20 guesses take %s, want 10 at once and 10 in a second", way, time.Since(start))
 			}
 			time.Sleep(time.Second)
+			synctest.Wait()
 		}
 	})
 }
