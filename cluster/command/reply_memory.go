@@ -22,7 +22,8 @@ type expenses struct {
 // fits makes room for an element with n bytes of content. If it returns false, the reply is refused.
 func (r *Reply) fits(n int) bool { return n+framing <= cap(r.Buf)-len(r.Buf) || r.grow(n+framing) }
 
-// grow doubles the buffer. If the account can't pay for that, it tries a smaller step.
+// grow doubles the buffer, as far as the account reaches. If the node's budget can't pay for that, it tries a
+// smaller step. Each step leaves the old buffer as garbage, so there should be few.
 func (r *Reply) grow(n int) bool {
 	need := len(r.Buf) + n
 	switch {
@@ -34,7 +35,8 @@ func (r *Reply) grow(n int) bool {
 		r.spent.refused = errMost(int64(r.Most))
 		return false
 	}
-	for _, size := range [...]int{max(need, 2*cap(r.Buf)), max(need, cap(r.Buf)+cap(r.Buf)/8)} {
+	step := min(cap(r.Buf), int(r.Account.Most-r.Account.Used()))
+	for _, size := range [...]int{max(need, cap(r.Buf)+step), max(need, cap(r.Buf)+step/4)} {
 		more := int64(size - cap(r.Buf))
 		if r.spent.refused = r.Account.take(more); r.spent.refused == nil {
 			r.spent.buffer += more

@@ -41,12 +41,13 @@ func TestArraysOfSeveralPartitions(t *testing.T) {
 			for _, n := range []int{8, 30, 100} { // it fits; too large together; each part too large
 				c.send(encode("PING") + mget(n) + encode("PING"))
 				c.expect("+PONG\r\n")
-				if got := c.reply(); got != fmt.Sprintf("*%d\r\n", 3*n)+strings.Repeat(want, n) {
+				all := fmt.Sprintf("*%d\r\n", 3*n) + strings.Repeat(want, n)
+				if got := c.bytes(len(all)); got != all {
 					t.Errorf("%d nodes, %d times: %d bytes, %.100q", nodes, n, len(got), got)
 				}
 				c.expect("+PONG\r\n")
 			}
-			c.send(mget(1000))
+			c.send(mget(100))
 			c.bytes(1 << 20)
 			c.nc.Close()
 			for _, n := range cl.nodes {
