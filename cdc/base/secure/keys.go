@@ -190,6 +190,12 @@ func (k *Keys) latest() *loaded {
 // Status describes the keys in force.
 func (k *Keys) Status() Status { return k.latest().Status }
 
+// Serves reports whether the certificate names a host, so that it can be a server's.
+func (k *Keys) Serves() bool {
+	l := k.latest()
+	return len(l.certificates) > 0 && len(l.leaf().DNSNames)+len(l.leaf().IPAddresses) > 0
+}
+
 // handshakeWithin bounds a handshake.
 const handshakeWithin = 10 * time.Second
 

@@ -1,0 +1,66 @@
+package secure
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+)
+
+// Ring holds the keys of a program that talks to several clusters. It has at least one element.
+type Ring []*Keys
+
+// Client is Keys.Client with the keys that fit the server: their authorities accept its certificate, and
+// among several such keys, the first that belong to its cluster, or else the first.
+func (r Ring) Client(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
+	host, _, _ := net.SplitHostPort(address) // without a host the handshake fails
+	var chosen *loaded
+	secured := tls.Client(conn, &tls.Config{
+		MinVersion: tls.VersionTLS12, ServerName: host,
+		// VerifyConnection does the whole verification, because there are several sets of authorities.
+		// It runs before GetClientCertificate.
+		InsecureSkipVerify: true,
+		VerifyConnection: func(s tls.ConnectionState) (err error) {
+			chosen, err = r.choose(s.PeerCertificates, host)
+			return err
+		},
+		// By default a client hides a certificate whose authority the server doesn't name. Its user
+		// would then read about missing rights, and not about the authority.
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if len(chosen.certificates) == 0 {
+				return new(tls.Certificate), nil
+			}
+			return &chosen.certificates[0], nil
+		},
+	})
+	ctx, cancel := context.WithTimeout(ctx, handshakeWithin)
+	defer cancel()
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("TLS with %s: %w", address, err)
+	}
+	return secured, nil
+}
+
+// choose verifies a server's certificates, of which there is at least one.
+func (r Ring) choose(shown []*x509.Certificate, host string) (chosen *loaded, err error) {
+	between := x509.NewCertPool()
+	for _, cert := range shown[1:] {
+		between.AddCert(cert)
+	}
+	cluster := peerOf(shown[0]).Cluster
+	for _, k := range r {
+		l := k.latest()
+		if _, err = shown[0].Verify(x509.VerifyOptions{Roots: l.authorities, Intermediates: between}); err != nil {
+			continue
+		}
+		if chosen == nil || chosen.Self.Cluster != cluster && l.Self.Cluster == cluster {
+			chosen = l
+		}
+	}
+	if chosen == nil {
+		return nil, err
+	}
+	return chosen, shown[0].VerifyHostname(host)
+}
