@@ -27,7 +27,7 @@ const (
 type ClientOptions struct {
 	// Nodes are the gRPC addresses (host:port) of any nodes of the cluster.
 	Nodes []string
-	// Dial are additional gRPC options. If there are none, connections are not encrypted.
+	// Dial are additional gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
 	// Logger gets changes of leaders; nil discards them.
 	Logger *slog.Logger

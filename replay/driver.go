@@ -13,10 +13,15 @@ func init() { sink.Register(Scheme, driver) }
 // driver lets the changefeeds of a process write into other clusters. All its sinks confirm over
 // one client of the process's own cluster.
 func driver(o sink.Options) sink.Driver {
-	own := NewClient(ClientOptions{Nodes: o.Nodes, Logger: o.Logger})
+	own := NewClient(ClientOptions{Nodes: o.Nodes, Dial: []grpc.DialOption{o.TLS.Own().Option()}, Logger: o.Logger})
 	return sink.Driver{
 		Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-			dial := []grpc.DialOption{direct.ByEnvironment()}
+			c, err := ParseURI(s.SinkURI)
+			if err != nil {
+				return nil, misconfigured(err)
+			}
+			// With a Dial the other cluster gets no token that this process has in its environment.
+			dial := []grpc.DialOption{o.TLS.Link(direct.ByEnvironment(), c.TLS).Option()}
 			opened, err := Open(s, Options{Confirm: own, Dial: dial, Logger: o.Logger})
 			if err == nil {
 				opened.elsewhere = s.Runner == changefeed.RunBySyncer

@@ -47,7 +47,7 @@ type Confirmer interface {
 type Options struct {
 	// Confirm calls the source cluster. It is required.
 	Confirm Confirmer
-	// Dial are additional gRPC options. If there are none, connections are not encrypted.
+	// Dial are additional gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
 	// Logger gets messages for operators; nil discards them.
 	Logger *slog.Logger

@@ -39,6 +39,8 @@ type Config struct {
 	RangeBytes int
 	// Idle is how often an idle target partition gets a new checkpoint without changes.
 	Idle time.Duration
+	// TLS says whether a node connects to the target with TLS. With nil its cluster's mode decides.
+	TLS *bool
 }
 
 // ParseURI parses a sink's URI. It doesn't connect.
@@ -61,6 +63,9 @@ func ParseURI(uri string) (*Config, error) {
 		Zstd:       o.OneOf("compression", "zstd", "none") == "zstd",
 		RangeBytes: int(o.Bytes("range-bytes", DefaultRangeBytes, minRangeBytes, maxRangeBytes)),
 		Idle:       o.Duration("idle", DefaultIdle, minIdle, maxIdle),
+	}
+	if wanted := o.Bool("tls"); o.Has("tls") {
+		c.TLS = &wanted
 	}
 	if c.Namespace == "" && o.Has("namespace") {
 		o.Fail("option namespace: want a name")

@@ -35,7 +35,8 @@ type Config struct {
 	// only if it is less than the server's own; 0 means the server's own (20 ms). A smaller value
 	// costs both sides processor time while the partition is busy.
 	Linger time.Duration
-	// Dial are additional gRPC dial options. Without any, connections are not encrypted.
+	// Dial are additional gRPC dial options. For TLS and the operator's token give the Option of
+	// direct.Credentials, or set the variables ZANKV_TLS_CA, ZANKV_TLS_CERT and ZANKV_TLS_KEY.
 	Dial []grpc.DialOption
 	// Logger receives warnings about lost and changed replicas; nil discards them.
 	Logger *slog.Logger

@@ -50,7 +50,8 @@ type SnapshotConfig struct {
 	// Silence is how long the stream may deliver no message before it is given up; 0 means 15 s. A
 	// server without rows to send yet sends an empty message every second.
 	Silence time.Duration
-	// Dial are additional gRPC dial options. Without any, connections are not encrypted.
+	// Dial are additional gRPC dial options. For TLS and the operator's token give the Option of
+	// direct.Credentials, or set the variables ZANKV_TLS_CA, ZANKV_TLS_CERT and ZANKV_TLS_KEY.
 	Dial []grpc.DialOption
 	// Logger receives warnings about replicas that can't serve; nil discards them.
 	Logger *slog.Logger

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -31,6 +32,8 @@ type Options struct {
 	Logger  *slog.Logger
 	// Dial are further options for an archive's connections to Nodes.
 	Dial []grpc.DialOption
+	// TLS is that of the node, for connections to Nodes and to other clusters. It may be nil.
+	TLS direct.NodeTLS
 }
 
 // Driver has the functions of one kind of sink within a process.
@@ -73,7 +76,7 @@ func kafkaDriver(o Options) Driver {
 
 func archiveDriver(o Options) Driver {
 	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-		source := &archive.Source{Nodes: o.Nodes, Dial: o.Dial}
+		source := &archive.Source{Nodes: o.Nodes, Dial: append([]grpc.DialOption{o.TLS.Own().Option()}, o.Dial...)}
 		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Source: source}))
 	}}
 }

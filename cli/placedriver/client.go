@@ -39,7 +39,7 @@ type drivers struct {
 func driversOf(c *cli.Context) (*drivers, error) {
 	var addresses []string
 	for address := range strings.SplitSeq(c.String("driver"), ",") {
-		address = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(address), "http://"), "/")
+		address, _ = direct.HostPort(strings.TrimSuffix(strings.TrimSpace(address), "/"))
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, failure.Misuse(fmt.Errorf("--driver: want HOST:PORT[,…]: %w", err))
 		}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"io"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -36,7 +37,7 @@ The command ctl shows the cluster and changes it, through a running placement dr
 
 Exit codes: 0 done, 1 failed or not well, 2 a mistake in the command line, 3 refused, 4 not found, 5 no answer in time.`,
 		Reader: stdin, Writer: stdout, ErrWriter: stderr,
-		Flags:    append(serverFlags(), program.OriginalFlags(config.OriginalKeys...)...),
+		Flags:    slices.Concat(serverFlags(), program.ServerFlags(), program.OriginalFlags(config.OriginalKeys...)),
 		Commands: []*cli.Command{ctlCommand()},
 	})
 	app.Action = func(c *cli.Context) error {

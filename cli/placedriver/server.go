@@ -85,6 +85,7 @@ func settings(c *cli.Context) (*config.Config, error) {
 			return nil, fmt.Errorf("--log-level: %w", err)
 		}
 	}
+	program.ApplyServerFlags(c, &conf.Files)
 	return conf, conf.Validate()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -138,10 +139,15 @@ func (j *job) plan() (err error) {
 			return err
 		}
 	}
+	credentials, err := direct.CredentialsOf(c.Context)
+	if err != nil {
+		return err
+	}
 	for _, p := range j.parts {
 		p.options = restore.Options{
 			Backup: p.Backup, Table: c.String("table"), Password: c.String("password"), IfAbsent: c.Bool("if-absent"),
 			Anew: c.Bool("anew"), Keep: len(j.parts) > 1, KeysPerSecond: c.Int64("qps"), Now: time.Now, Say: j.say,
+			Credentials: credentials,
 		}
 		if p.options.Namespace, err = j.target(p.Number); err != nil {
 			return err

@@ -76,6 +76,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	})
 	app.Action = func(c *cli.Context) error { return failure.Interrupted(run(c)) }
 	app.Flags, app.Action = append(app.Flags, program.PasswordFlags()...), program.WithPassword(app.Action)
+	app.Flags, app.Action = append(app.Flags, program.CredentialFlags()...), program.WithCredentials(app.Action)
 	return app
 }
 

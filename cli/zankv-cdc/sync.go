@@ -90,6 +90,8 @@ func syncCommand() *cli.Command {
 			&cli.StringFlag{Name: "memory", DefaultText: "256MiB", Usage: "limit of the memory for changes in transit, in `BYTES`"},
 			&cli.StringFlag{Name: "proxy", Usage: "reach both clusters through the HTTP proxy at `http://HOST:PORT`; HTTPS_PROXY and NO_PROXY don't count then"},
 			&cli.StringFlag{Name: "http", Usage: "serve statistics and metrics at `HOST:PORT`"},
+			&cli.StringFlag{Name: "http-tls", DefaultText: "require with --tls-cert",
+				Usage: "`MODE` of the port in --http: require TLS, or accept clear text, too"},
 			&cli.StringFlag{Name: "pprof", Usage: "serve Go's pprof profiles at `HOST:PORT`"},
 			&cli.BoolFlag{Name: "redefine", Usage: "change existing changefeeds that differ from these options: target, bandwidth, compression"},
 			&cli.StringFlag{Name: "config", Usage: "read options from a JSON `FILE`"},
@@ -117,11 +119,17 @@ func runSync(c *cli.Context) error {
 		return err
 	}
 	defer figures.close()
+	if err := set.secure(c, figures); err != nil {
+		return err
+	}
 	profiles, err := listen(c, "pprof", set.Pprof)
 	if err != nil {
 		return err
 	}
 	defer profiles.close()
+	if err := set.checkTLS(c); err != nil {
+		return err
+	}
 	screen := &screen{w: c.App.ErrWriter, live: term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")}
 	options.Logger, options.Version = syncLogger(c, screen), version
 	if os.Getenv("GOMEMLIMIT") == "" {
@@ -165,6 +173,7 @@ type web struct {
 	listener net.Listener
 	server   *http.Server
 	served   chan struct{}
+	onlyTLS  bool
 }
 
 // listen opens the address in an option. It returns nil if the address is empty.
@@ -182,6 +191,9 @@ func listen(c *cli.Context, flag, address string) (*web, error) {
 func (w *web) serve(log *slog.Logger, h http.Handler) {
 	if w == nil {
 		return
+	}
+	if w.onlyTLS {
+		h = refuseClearText(h)
 	}
 	w.server, w.served = &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second}, make(chan struct{})
 	log.Info("syncer serves HTTP", "option", w.flag, "addr", w.listener.Addr().String())

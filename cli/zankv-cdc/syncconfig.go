@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay/syncer"
 	"github.com/zankv/zankv/replay/viakafka"
@@ -35,6 +37,16 @@ type settings struct {
 	HTTP        string `json:"http"`
 	Pprof       string `json:"pprof"`
 	Redefine    bool   `json:"redefine"`
+	HTTPTLS     string `json:"http-tls"`
+
+	CA        string `json:"tls-ca"`
+	Cert      string `json:"tls-cert"`
+	Key       string `json:"tls-key"`
+	Except    string `json:"tls-except"`
+	TokenFile string `json:"operator-token-file"`
+
+	credentials *direct.Credentials
+	dial        direct.Dial // below TLS
 }
 
 // names is a list of names. In JSON it is a list, or a string with commas.
@@ -76,6 +88,7 @@ func syncSettings(c *cli.Context) (*settings, error) {
 	}
 	for flag, to := range map[string]*string{
 		"name": &s.Name, "bandwidth": &s.Bandwidth, "compression": &s.Compression, "memory": &s.Memory, "proxy": &s.Proxy, "http": &s.HTTP, "pprof": &s.Pprof,
+		"http-tls": &s.HTTPTLS,
 	} {
 		if c.IsSet(flag) {
 			*to = c.String(flag)
@@ -84,7 +97,30 @@ func syncSettings(c *cli.Context) (*settings, error) {
 	if c.IsSet("redefine") {
 		s.Redefine = c.Bool("redefine")
 	}
-	return s, nil
+	return s, s.loadCredentials(c)
+}
+
+// loadCredentials completes the options for TLS and the token from the file, and drops the addresses' schemes.
+func (s *settings) loadCredentials(c *cli.Context) (err error) {
+	for flag, value := range map[string]string{
+		"tls-ca": s.CA, "tls-cert": s.Cert, "tls-key": s.Key, "tls-except": s.Except, "operator-token-file": s.TokenFile,
+	} {
+		if err := c.Set(flag, cmp.Or(c.String(flag), value)); err != nil {
+			return err
+		}
+	}
+	if s.credentials, err = program.LoadCredentials(c); err != nil {
+		return err
+	}
+	for flag, side := range map[string]names{"source": s.Source, "target": s.Target} {
+		if err := program.CheckSchemes(s.credentials, side); err != nil {
+			return misused(c, flag, err)
+		}
+		for i := range side {
+			side[i], _ = direct.HostPort(side[i])
+		}
+	}
+	return program.CheckPprof(s.Pprof, s.credentials.Keys() != nil)
 }
 
 func (s *settings) read(path string) error {
@@ -102,7 +138,8 @@ func (s *settings) read(path string) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(s); err != nil {
-		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, proxy, http, pprof, redefine", path, err)
+		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, proxy, http, pprof, redefine, "+
+			"http-tls, tls-ca, tls-cert, tls-key, tls-except, operator-token-file", path, err)
 	}
 	if d.More() {
 		return fmt.Errorf("%s: something stands behind the object", path)
@@ -149,14 +186,14 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 		}
 		o.MemoryBytes = n
 	}
-	o.Dial = append(o.Dial, direct.ByEnvironment())
+	dial := direct.ByEnvironment()
 	if s.Proxy != "" {
-		through, err := direct.Through(s.Proxy)
-		if err != nil {
+		var err error
+		if dial, err = direct.Through(s.Proxy); err != nil {
 			return nil, misused(c, "proxy", err)
 		}
-		o.Dial = []grpc.DialOption{through}
 	}
+	o.Dial, s.dial = []grpc.DialOption{dial.Option(), s.credentials.Option()}, dial
 	return o, nil
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
@@ -23,6 +25,7 @@ same folder every acknowledged write is there again. Node i, from 0, adds 10·i 
 Examples:
 
    zankv local
+   zankv local --tls --data-dir data/secure
    zankv local --nodes 1 --replicas 1 --data-dir /tmp/zankv
    zankv local --cluster-id dc-b --data-dir data/dc-b --etcd-port 3379 --redis-port 13381 --http-port 13380 --grpc-port 13382 \
      --raft-port 13379 --namespace-port 26379 --cluster-port 27379 --driver-port 19001     (a second cluster, beside the first)
@@ -43,6 +46,7 @@ Examples:
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the cluster was down, until POST /synceronly?enable=false"},
 			&cli.Int64Flag{Name: "memory-bytes", DefaultText: "the container's limit, else the machine's memory",
 				Usage: "the most memory that the whole process takes, in `BYTES`"},
+			&cli.BoolFlag{Name: "tls", Usage: "make an authority and certificates in the data directory, and require TLS"},
 			&cli.IntFlag{Name: "etcd-port", Value: 2379, Usage: "etcd's client `PORT`"},
 			&cli.IntFlag{Name: "redis-port", Value: 12381, Usage: "Redis `PORT` for all namespaces: keys are namespace:table:key"},
 			&cli.IntFlag{Name: "http-port", Value: 12380, Usage: "HTTP `PORT`"},
@@ -61,6 +65,9 @@ Examples:
 func runLocal(c *cli.Context) error {
 	if c.Args().Present() {
 		return fmt.Errorf("local takes no arguments; got %q", c.Args().Slice())
+	}
+	if err := program.CheckPprof(c.String("pprof"), c.Bool("tls")); err != nil {
+		return err
 	}
 	if err := servePprof(c.String("pprof")); err != nil {
 		return err
@@ -82,7 +89,7 @@ func runLocal(c *cli.Context) error {
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
 		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
 		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true,
-		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level,
+		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
 	})
 	if err != nil {
 		return err
@@ -114,15 +121,20 @@ func printReady(out io.Writer, c *local.Cluster) {
 		fmt.Fprintf(w, "  placement driver: http %s\n", c.DriverAddress())
 	}
 	first := c.Addresses()[0]
+	redis, tool := "redis-cli", ""
+	if cert, key, ca := c.Operator(); ca != "" {
+		redis, tool = "redis-cli --tls --cacert "+shellWord(ca), " "+tlsOptions(secure.Files{Cert: cert, Key: key, CA: ca})
+	}
 	fmt.Fprintln(w, "try:")
 	if _, port, err := net.SplitHostPort(first.Namespace); err == nil {
-		fmt.Fprintf(w, "  redis-cli -p %s set greeting hello\n", port)
+		fmt.Fprintf(w, "  %s -p %s set greeting hello\n", redis, port)
 	} else if _, port, err := net.SplitHostPort(first.Redis); err == nil {
-		fmt.Fprintf(w, "  redis-cli -p %s set %s:demo:greeting hello\n", port, local.Namespace)
+		fmt.Fprintf(w, "  %s -p %s set %s:demo:greeting hello\n", redis, port, local.Namespace)
 	}
-	fmt.Fprintf(w, "  bin/zankv-cdc tail --nodes %s --namespace %s --partition 0 --from earliest\n", first.GRPC, local.Namespace)
+	fmt.Fprintf(w, "  bin/zankv-cdc tail%s --nodes %s --namespace %s --partition 0 --from earliest\n",
+		tool, first.GRPC, local.Namespace)
 	if c.DriverAddress() != "" {
-		fmt.Fprintf(w, "  bin/placedriver ctl partition list --driver %s\n", c.DriverAddress())
+		fmt.Fprintf(w, "  bin/placedriver ctl partition list%s --driver %s\n", tool, c.DriverAddress())
 	}
 	_, _ = out.Write(w.Bytes())
 }

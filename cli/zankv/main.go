@@ -58,6 +58,8 @@ func untilSignal() (context.Context, context.CancelFunc) {
 }
 
 func app() *cli.App {
+	namespace, inspect := namespaceCommand(), inspectCommand()
+	program.Connects(namespace, inspect)
 	return &cli.App{
 		Name:    "zankv",
 		Usage:   "a distributed, durable store behind the Redis protocol",
@@ -73,9 +75,9 @@ To try ZanKV out, start a whole cluster in one process:
 			&cli.StringFlag{Name: "config", Usage: "run a data node with the settings in this JSON `FILE`"},
 			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the whole cluster was down, until POST /synceronly?enable=false"},
-		}, program.OriginalFlags("logage")...),
+		}, append(program.ServerFlags(), program.OriginalFlags("logage")...)...),
 		Action:          runNode,
 		HideHelpCommand: true,
-		Commands:        []*cli.Command{localCommand(), namespaceCommand(), etcdCommand(), inspectCommand()},
+		Commands:        []*cli.Command{localCommand(), certsCommand(), namespace, etcdCommand(), inspect},
 	}
 }

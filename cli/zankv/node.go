@@ -86,6 +86,10 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	program.ApplyServerFlags(c, &conf.Files)
+	if err := conf.Settings.Validate(); err != nil {
+		return err
+	}
 	level, err := logLevel(c, conf.LogLevel)
 	if err != nil {
 		return err
@@ -132,11 +136,16 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	known := sink.All(sink.Options{Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log})
-	node, err := datanode.Open(c.Context, datanode.Options{
+	var node *datanode.Node
+	tls := datanode.TLSOf(&node)
+	known := sink.All(sink.Options{
+		Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log,
+		TLS: tls,
+	})
+	node, err = datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
-		SyncRole: syncRole(conf, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
+		SyncRole: syncRole(conf, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, EngineMemory: shared.Rocks.Use,
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{

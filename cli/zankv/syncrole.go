@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/replay/syncer"
@@ -11,18 +12,21 @@ import (
 
 // syncRole returns the role of a node that only sends the cluster's changes to another cluster, or
 // nil for a node that holds data.
-func syncRole(conf *config.Config, log *slog.Logger) *datanode.SyncRole {
+func syncRole(conf *config.Config, tls direct.NodeTLS, log *slog.Logger) *datanode.SyncRole {
 	if conf.LearnerRole == "" {
 		return nil
 	}
 	return &datanode.SyncRole{Name: conf.LearnerRole, NormalInit: conf.SyncerNormalInit, Open: func(ctx context.Context, from datanode.SyncSource) (datanode.Syncer, error) {
-		target, err := syncer.Locate(ctx, conf.RemoteSyncCluster)
+		remote, wanted := conf.Remote()
+		link := tls.Link(direct.TCP, wanted)
+		target, err := syncer.Locate(ctx, remote, link)
 		if err != nil {
 			return nil, err
 		}
 		s, err := syncer.Open(ctx, syncer.Options{
 			Source: from.Nodes, Target: target, AnyTarget: true, Redefine: true, Feed: from.Feed, NormalInit: from.NormalInit,
 			Name: from.Process, MemoryBytes: max(conf.ChangefeedMemoryBytes, syncer.MinMemory), Version: version, Logger: log,
+			SourceDial: tls.Own(), TargetDial: link,
 		})
 		if err != nil {
 			return nil, err // not a nil *Syncer in an interface

@@ -3,16 +3,20 @@ package client
 import (
 	"net"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 // defaultPort is a node's gRPC port unless its configuration says another one.
 const defaultPort = "12382"
 
 // Addresses splits a comma-separated list of gRPC addresses. Hosts without a port get a node's default.
+// A scheme such as https:// is dropped.
 func Addresses(s string) []string {
 	all := Split(s)
 	for i := range all {
-		all[i] = withPort(all[i])
+		address, _ := direct.HostPort(all[i])
+		all[i] = withPort(address)
 	}
 	return all
 }

@@ -15,6 +15,6 @@
 // The client doesn't word the errors that users read. It returns a call's own error, ErrNoLeader,
 // *NoPartition or Unanswered, and each caller says what that means for its work.
 //
-// Concurrency: a Client may be used from any goroutine. Connections aren't encrypted unless an
-// option says so.
+// Concurrency: a Client may be used from any goroutine. Package direct says when connections
+// have TLS.
 package client

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 	"github.com/zankv/zankv/cluster/peer/problem"
 )
@@ -88,6 +89,8 @@ func Classify(err error) Class {
 	}
 	st, fromNode := status.FromError(err)
 	switch {
+	case st.Code() == codes.Unavailable && direct.NeedsCorrection(err):
+		return Unclear
 	case errors.Is(err, ErrNoLeader), st.Code() == codes.Unavailable:
 		return Temporary
 	case err == nil, !fromNode, st.Code() == codes.InvalidArgument, st.Code() == codes.Unimplemented:

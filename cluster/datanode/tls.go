@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"context"
 	"net"
 	"net/http"
 
@@ -57,5 +58,15 @@ func certificateHealth(c *secure.Certificate, gauge func(*prometheus.Desc, float
 	if c != nil {
 		gauge(certificateEnd, float64(c.Expires.Unix()))
 		gauge(authorityEnd, float64(c.AuthorityExpires.Unix()))
+	}
+}
+
+// TLSOf returns Secure for the sinks and the syncer of a node, which are made before it. The caller sets
+// *node before it calls Run.
+func TLSOf(node **Node) direct.NodeTLS {
+	return func(below direct.Dial) direct.Dial {
+		return func(ctx context.Context, address string) (net.Conn, error) {
+			return (*node).Secure(below)(ctx, address)
+		}
 	}
 }

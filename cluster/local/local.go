@@ -23,6 +23,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cluster/audit"
@@ -66,6 +67,9 @@ type Options struct {
 	OptimizedFsync          bool
 	Version                 string
 	Logger                  *slog.Logger
+	// TLS makes an authority and certificates in DataDir/tls, and requires TLS on the ports of the nodes and
+	// the placement driver. See Cluster.Operator.
+	TLS bool
 	// SDKRouting is the setting sdk_routing of a new namespace. It makes murmur3 the default hash.
 	SDKRouting                          bool
 	RowCacheBytes                       int
@@ -98,6 +102,8 @@ type Cluster struct {
 	driver string // address of the placement driver
 	stop   context.CancelFunc
 	group  *errgroup.Group
+
+	server, operator secure.Files // empty without TLS
 }
 
 // Addresses holds the addresses of one node's ports. An address is empty if the port isn't open.
@@ -118,6 +124,11 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	}()
 	if c.shared, err = process.Start(opts.memory()); err != nil {
 		return nil, err
+	}
+	if opts.TLS {
+		if err := c.makeCertificates(); err != nil {
+			return nil, fmt.Errorf("certificates: %w", err)
+		}
 	}
 	c.etcd, err = etcdserver.Start(ctx, etcdserver.Options{DataDir: filepath.Join(opts.DataDir, "etcd"), ClientPort: c.port(opts.EtcdPort, 0)})
 	if err != nil {
@@ -163,6 +174,10 @@ func (c *Cluster) startDriver(running context.Context) error {
 	if err != nil {
 		return err
 	}
+	keys, err := secure.Load(c.server)
+	if err != nil {
+		return err
+	}
 	address := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 	listener, err := net.Listen("tcp", address(c.port(c.opts.DriverPort, 0)))
 	if errors.Is(err, syscall.EADDRINUSE) { // another local cluster's driver has it
@@ -175,7 +190,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 	driver := placedriver.New(placedriver.Options{
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: "127.0.0.1", HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
-		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
+		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, TLS: keys, TLSMode: c.tlsMode(), Audit: changes,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil
@@ -193,6 +208,10 @@ func (c *Cluster) port(base, node int) int {
 }
 
 func (c *Cluster) startNode(ctx, running context.Context, i int) error {
+	keys, err := secure.Load(c.server)
+	if err != nil {
+		return err
+	}
 	listeners, addrs, err := c.listen(i)
 	if err != nil {
 		return err
@@ -204,8 +223,12 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		return err
 	}
 	c.metas = append(c.metas, store)
-	known := sink.All(sink.Options{Cluster: c.opts.ClusterID, Nodes: []string{listeners.GRPC.Addr().String()}, Logger: c.opts.Logger})
-	node, err := datanode.Open(ctx, datanode.Options{
+	var node *datanode.Node
+	known := sink.All(sink.Options{
+		Cluster: c.opts.ClusterID, Nodes: []string{listeners.GRPC.Addr().String()}, Logger: c.opts.Logger,
+		TLS: datanode.TLSOf(&node),
+	})
+	node, err = datanode.Open(ctx, datanode.Options{
 		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: "127.0.0.1",
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
@@ -213,6 +236,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
+		TLS: keys, TLSMode: c.tlsMode(),
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},

@@ -12,7 +12,7 @@ import (
 // never work. The data nodes can't tell, because they may have no route to the target.
 func (s *Syncer) admit(ctx context.Context, namespace, uri string) error {
 	spec := &changefeed.Spec{Namespace: namespace, SinkURI: uri}
-	sink, err := replay.Open(spec, replay.Options{Confirm: s.target, Dial: s.o.Dial}) // Check confirms nothing
+	sink, err := replay.Open(spec, replay.Options{Confirm: s.target, Dial: s.o.toTarget()}) // Check confirms nothing
 	if err != nil {
 		return err
 	}

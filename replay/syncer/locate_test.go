@@ -45,7 +45,7 @@ func TestLocate(t *testing.T) {
 		{given: []string{serve(404, `{"message":"no"}`)}, problem: "something else"},
 		{given: []string{serve(200, `<html>`)}, problem: "something else"},
 	} {
-		got, err := Locate(t.Context(), test.given)
+		got, err := Locate(t.Context(), test.given, nil)
 		if !slices.Equal(got, test.want) || (err == nil) != (test.problem == "") || err != nil && !strings.Contains(err.Error(), test.problem) {
 			t.Errorf("%v: got %v, %v; want %v, %q", test.given, got, err, test.want, test.problem)
 		}

@@ -15,12 +15,12 @@ func (s *Syncer) normalInit(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	source, err := equal.Dial(s.o.Source, s.o.Dial...)
+	source, err := equal.DialWith(s.o.SourceDial, s.o.Source, s.o.Dial...)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
-	target, err := equal.Dial(s.o.Target, s.o.Dial...)
+	target, err := equal.DialWith(s.o.TargetDial, s.o.Target, s.o.toTarget()...)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 )
@@ -49,8 +50,11 @@ type Options struct {
 	NormalInit bool
 	// Version is the program's version, shown in statistics.
 	Version string
-	// Dial are additional gRPC options. If there are none, connections are not encrypted.
-	Dial   []grpc.DialOption
+	// Dial are additional gRPC options, such as that of direct.Credentials.
+	Dial []grpc.DialOption
+	// SourceDial and TargetDial are the ways of a node to two clusters, TLS included. Set both or neither.
+	SourceDial, TargetDial direct.Dial
+
 	Logger *slog.Logger
 	// LookEvery is how often the process looks for new namespaces and databases (1 s).
 	LookEvery time.Duration
@@ -59,7 +63,13 @@ type Options struct {
 // MinMemory is the smallest value of MemoryBytes.
 const MinMemory = 8 << 20
 
+// toTarget returns the gRPC options for a target that isn't the process's own cluster.
+func (o *Options) toTarget() []grpc.DialOption {
+	return append(slices.Clip(o.Dial), o.TargetDial.Option())
+}
+
 func (o *Options) setDefaults() error {
+	o.Dial = append(slices.Clip(o.Dial), o.SourceDial.Option())
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown"

@@ -130,7 +130,7 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	if s.source, s.sourceID, err = s.connectHome(ctx, "source", s.o.Source); err != nil {
 		return err
 	}
-	s.target = replay.NewClient(replay.ClientOptions{Nodes: s.o.Target, Dial: s.o.Dial, Logger: s.log})
+	s.target = replay.NewClient(replay.ClientOptions{Nodes: s.o.Target, Dial: s.o.toTarget(), Logger: s.log})
 	s.from, s.to = s.source, s.target
 	if s.atStart, err = s.source.Topology(ctx, ""); err != nil {
 		return unreachable("source", s.o.Source, err)
@@ -170,7 +170,7 @@ func (s *Syncer) id(namespace string) string {
 }
 
 func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
-	sink, err := replay.Open(spec, replay.Options{Confirm: s.source, Dial: s.o.Dial, Logger: s.log})
+	sink, err := replay.Open(spec, replay.Options{Confirm: s.source, Dial: s.o.toTarget(), Logger: s.log})
 	if err != nil {
 		return nil, err
 	}

@@ -22,13 +22,20 @@ const (
 	UserKey = "zankv-user-bin"
 )
 
-// transport adds Header to requests.
-type transport struct{ *http.Transport }
+// transport adds Header and the operator's token to requests.
+type transport struct {
+	*http.Transport
+	sendsToken bool
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context()) // a RoundTripper may not change the request
 	req.Header.Set(Header, "1")
+	// If there are no credentials because their files are bad, the dial reports it.
+	if c, err := CredentialsOf(req.Context()); t.sendsToken && err == nil && c.tokenFor(req.URL.Host) != "" {
+		req.Header.Add("Authorization", "Bearer "+c.tokenFor(req.URL.Host)) // after a namespace's password
+	}
 	return t.Transport.RoundTrip(req)
 }
 

@@ -6,42 +6,24 @@
 // nodes and in commands, is made here; cli/test/archtest finds those that aren't. Only a
 // connection to another cluster may go through a proxy: the environment's (ByEnvironment) or a
 // given one (Through), and one to a server that belongs to no cluster (Foreign).
+//
+// Credentials give a client TLS and the operator's token. They come from an option, from the context
+// of its calls, or from the environment, in that order. A client with a Dial takes none from the
+// context or the environment: nodes bring their own TLS that way, and never send a token. Foreign
+// clients get no credentials at all.
 package direct
 
 import (
-	"bufio"
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/http"
-	"net/url"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
-// GRPC returns a client for a node's gRPC address. The connection isn't encrypted unless an option
-// says so. If the environment has a password (PasswordEnv), every call brings it.
-func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	own := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
-	if !slices.Contains(opts, ByEnvironment()) {
-		own = append(own, grpc.WithNoProxy())
-	}
-	if p := environmentPassword(); p != (password{}) {
-		own = append(own, grpc.WithPerRPCCredentials(p))
-	}
-	return grpc.NewClient(address, append(own, opts...)...)
-}
-
-type byEnvironment struct{ grpc.EmptyDialOption }
-
-// ByEnvironment makes GRPC use the environment's proxy for an address, as gRPC does by default.
-func ByEnvironment() grpc.DialOption { return byEnvironment{} }
-
-// Dial connects to a node's address. nil stands for TCP; tests use a network in memory.
+// Dial connects to a node's address. It does TLS itself, if any. nil stands for TCP with
+// Credentials. Tests use a network in memory.
 type Dial func(ctx context.Context, address string) (net.Conn, error)
 
 // Option makes GRPC connect with d.
@@ -49,70 +31,32 @@ func (d Dial) Option() grpc.DialOption {
 	if d == nil {
 		return grpc.EmptyDialOption{}
 	}
-	return grpc.WithContextDialer(d)
+	return dialOption{grpc.WithContextDialer(d)}
 }
+
+type dialOption struct{ grpc.DialOption }
 
 // HTTP returns a client for nodes' HTTP APIs, which keeps up to idle connections to each node. It
 // follows no redirection, because a node answers for itself. Requests must bring their own time
-// limit in their context.
+// limit in their context. Their URLs begin with http:// even if the connection has TLS.
 func HTTP(idle int, dial Dial) *http.Client {
-	connect := (&net.Dialer{Timeout: 2 * time.Second}).DialContext
-	if dial != nil {
-		connect = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	connect := dial
+	if dial == nil {
+		connect = dialWithCredentials
 	}
 	return &http.Client{
-		Transport: transport{&http.Transport{
-			DialContext:         connect,
+		Transport: transport{sendsToken: dial == nil, Transport: &http.Transport{
+			DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address) },
 			MaxIdleConnsPerHost: idle, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10,
 		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// Through makes gRPC connect through an HTTP proxy that supports CONNECT, given as
-// http://host:port.
-func Through(proxy string) (grpc.DialOption, error) {
-	u, err := url.Parse(proxy)
-	if err != nil || u.Scheme != "http" || u.Port() == "" || u.User != nil || u.Path != "" {
-		return nil, fmt.Errorf("proxy %q: want http://host:port", proxy)
-	}
-	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		var d net.Dialer
-		conn, err := d.DialContext(ctx, "tcp", u.Host)
-		if err != nil {
-			return nil, fmt.Errorf("proxy %s: %w", u.Host, err)
-		}
-		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-		defer stop()
-		from, err := tunnel(conn, address)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("proxy %s: connect to %s: %w", u.Host, address, err), conn.Close())
-		}
-		return &tunneled{conn, from}, nil
-	}), nil
-}
-
-// tunnel asks the proxy for a connection to address. The node's first bytes may already be in the
-// returned reader.
-func tunnel(conn net.Conn, address string) (*bufio.Reader, error) {
-	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: address}, Host: address}
-	if err := req.Write(conn); err != nil {
-		return nil, err
-	}
-	from := bufio.NewReader(conn)
-	resp, err := http.ReadResponse(from, req)
+func dialWithCredentials(ctx context.Context, address string) (net.Conn, error) {
+	c, err := CredentialsOf(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode != http.StatusOK {
-		return nil, errors.New(resp.Status)
-	}
-	return from, nil
+	return c.Dial(ctx, address)
 }
-
-type tunneled struct {
-	net.Conn
-	from *bufio.Reader
-}
-
-func (t *tunneled) Read(b []byte) (int, error) { return t.from.Read(b) }

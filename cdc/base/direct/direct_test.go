@@ -70,7 +70,7 @@ func TestNoProxyIsAsked(t *testing.T) {
 		t.Errorf("the proxy was asked %d times", len(asked))
 	}
 
-	other, err := GRPC(byName(node), ByEnvironment())
+	other, err := GRPC(byName(node), ByEnvironment().Option())
 	if err != nil {
 		t.Fatal(err)
 	}

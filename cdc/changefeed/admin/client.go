@@ -37,7 +37,7 @@ const (
 const maxAnswer = 64 << 20
 
 // Dial returns a client for nodes, given as host:port of their gRPC. It connects at the first call.
-// Without options, connections aren't encrypted. The caller closes the client.
+// Package direct says when connections have TLS. The caller closes the client.
 func Dial(nodes []string, opts ...grpc.DialOption) (*Client, error) {
 	if len(nodes) == 0 {
 		return nil, failure(Invalid, "changefeeds: no nodes given: name at least one, host:port")

@@ -26,7 +26,7 @@ type FeedSourceOptions struct {
 	// Nodes are feed addresses, host:port, of any nodes of the cluster. The first one that answers
 	// is used.
 	Nodes []string
-	// Dial is added to the gRPC options. Without it, connections aren't encrypted.
+	// Dial is added to the gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
 	// Preference returns how long this process should leave a partition to others; nil means not at
 	// all.

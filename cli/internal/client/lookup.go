@@ -20,8 +20,9 @@ func Lookup(ctx context.Context, lookup string) ([]string, error) {
 	if len(all) == 0 {
 		return nil, failure.Misuse(errors.New("-lookup is missing: name placement drivers (port 18001 by default), or gRPC addresses of data nodes (12382)"))
 	}
-	for _, address := range all {
-		if _, _, err := net.SplitHostPort(address); err != nil {
+	for i := range all {
+		all[i], _ = direct.HostPort(all[i])
+		if _, _, err := net.SplitHostPort(all[i]); err != nil {
 			return nil, failure.Misuse(fmt.Errorf("-lookup: want HOST:PORT[,…]: %w", err))
 		}
 	}
@@ -39,7 +40,7 @@ func Lookup(ctx context.Context, lookup string) ([]string, error) {
 		return found, nil
 	}
 	for _, address := range all {
-		if found, err := direct.DataNodes(ctx, address); err == nil && len(found) > 0 {
+		if found, err := direct.DataNodes(ctx, address, nil); err == nil && len(found) > 0 {
 			return found, nil
 		}
 	}

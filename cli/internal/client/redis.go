@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -30,6 +31,11 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 	if password == "" {
 		password = anyPassword
 	}
+	credentials, err := direct.CredentialsOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return credentials.Redis(ctx, address) }
 	var failed []string
 	for _, n := range top.Nodes {
 		if !n.Alive || n.Redis == "" {
@@ -37,7 +43,7 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 		}
 		client := redis.NewClient(&redis.Options{
 			Addr: n.Redis, Username: direct.LoginName(namespace), Password: password,
-			Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: -1,
+			Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: -1, Dialer: dial,
 			DialTimeout: askWithin, ReadTimeout: redisWithin, WriteTimeout: redisWithin, ContextTimeoutEnabled: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		})

@@ -11,7 +11,7 @@ import (
 )
 
 // explained makes a command name the likely cause if no node answers: an address that isn't the gRPC
-// port of a node.
+// port of a node, or TLS that doesn't fit.
 func explained(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
@@ -19,7 +19,13 @@ func explained(action cli.ActionFunc) cli.ActionFunc {
 			return err
 		}
 		f := failure.Of(err)
-		if f.Code != failure.Unavailable && f.Code != failure.NotSupported {
+		unanswered := f.Code == failure.Unavailable || f.Code == failure.NotSupported
+		if unanswered || f.Code == failure.Error && strings.Contains(strings.ToUpper(f.Message), "TLS") {
+			if wrong := wrongTLS(c); wrong != nil {
+				return wrong
+			}
+		}
+		if !unanswered {
 			return err
 		}
 		for _, option := range c.Command.Flags {
@@ -34,22 +40,38 @@ func explained(action cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// nodesOf returns the addresses in an option whose description says that it names nodes. Some of
-// these options take placement drivers, too.
+// nodesOf returns the addresses in an option that names nodes. Some of these options take placement
+// drivers, too.
 func nodesOf(c *cli.Context, option cli.Flag) (all []string, drivers bool) {
+	given, of := addressesIn(c, option)
+	if of == onlyDrivers {
+		return nil, false
+	}
+	return client.Addresses(strings.Join(given, ",")), of == nodesOrDrivers
+}
+
+// The beginnings of the descriptions of options that take addresses in a cluster.
+const (
+	onlyNodes      = "`HOST:GRPC"
+	nodesOrDrivers = "`HOST:PORT[,…]`"
+	onlyDrivers    = "HTTP `ADDRESS[,…]`"
+)
+
+// addressesIn returns the addresses in an option as they were given, and the beginning of its description.
+// It returns none for other options.
+func addressesIn(c *cli.Context, option cli.Flag) (given []string, of string) {
 	described, ok := option.(cli.DocGenerationFlag)
-	if !ok {
-		return nil, false
+	for _, of := range []string{onlyNodes, nodesOrDrivers, onlyDrivers} {
+		if !ok || !strings.HasPrefix(described.GetUsage(), of) {
+			continue
+		}
+		name := option.Names()[0]
+		if lists := c.StringSlice(name); len(lists) > 0 {
+			return List(lists, false), of
+		}
+		return client.Split(c.String(name)), of
 	}
-	drivers = strings.HasPrefix(described.GetUsage(), "`HOST:PORT[,…]`")
-	if !drivers && !strings.HasPrefix(described.GetUsage(), "`HOST:GRPC") {
-		return nil, false
-	}
-	name := option.Names()[0]
-	if lists := c.StringSlice(name); len(lists) > 0 {
-		return client.Addresses(strings.Join(lists, ",")), drivers
-	}
-	return client.Addresses(c.String(name)), drivers
+	return nil, ""
 }
 
 // unreached finds the errors of commands that reached no node at all. If a node went away later, the

@@ -52,6 +52,7 @@ func Prepare(app *cli.App) *cli.App {
 			c.Action = explained(c.Action)
 		}
 	})
+	Connects(app.Commands...)
 	return app
 }
 

@@ -82,7 +82,7 @@ func identifyHTTP(ctx context.Context, address string, drivers bool) string {
 	case answer.Etcd != "":
 		return "etcd: " + wanted
 	}
-	found, err := direct.DataNodes(ctx, address)
+	found, err := direct.DataNodes(ctx, address, nil)
 	switch {
 	case err != nil:
 		return "the HTTP port of something else: " + wanted
@@ -92,10 +92,23 @@ func identifyHTTP(ctx context.Context, address string, drivers bool) string {
 	return "a placement driver: the data nodes' gRPC addresses are " + strings.Join(found, ",")
 }
 
+// dial connects as the command does. It sends no token, because anything may serve there.
+func dial(ctx context.Context, address string, below direct.Dial) (net.Conn, error) {
+	credentials, err := direct.CredentialsOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := below(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return credentials.Secure(ctx, conn, address)
+}
+
 // isRedis reports whether a server answers PING as Redis does. It returns an error if there is no
 // server.
 func isRedis(ctx context.Context, address string) (bool, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dial(ctx, address, direct.TCP)
 	if err != nil {
 		return false, err
 	}
@@ -115,7 +128,7 @@ func get(ctx context.Context, address, path string, answer any) bool {
 	if err != nil {
 		return false
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dial(ctx, address, direct.TCP)
 	if err != nil {
 		return false
 	}

@@ -31,7 +31,7 @@ type Options struct {
 	Cluster string
 	// Process names this process for people, in the nodes' logs.
 	Process string
-	// Dial is added to the gRPC options. Without it, connections aren't encrypted.
+	// Dial is added to the gRPC options. Package direct says when connections have TLS.
 	Dial   []grpc.DialOption
 	Logger *slog.Logger
 }

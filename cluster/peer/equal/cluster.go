@@ -28,7 +28,7 @@ const (
 type Cluster struct{ nodes *client.Client }
 
 // Dial returns a client for the cluster that has these nodes, given by gRPC address. It connects on
-// the first call. Without options, connections are not encrypted.
+// the first call. Package direct says when connections have TLS.
 func Dial(nodes []string, opts ...grpc.DialOption) (*Cluster, error) {
 	return DialWith(nil, nodes, opts...)
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -20,7 +21,6 @@ const (
 	batchBytes = 64 << 10
 	// unanswered is the number of batches that a connection may have sent without an answer.
 	unanswered  = 4
-	dialWithin  = 3 * time.Second
 	replyWithin = time.Minute
 )
 
@@ -73,7 +73,10 @@ var errPassword = errors.New("wrong password")
 // dial connects to a node and binds the connection to the namespace, so that keys have no prefix.
 func dial(address string, o *Options) (*conn, error) {
 	password := cmp.Or(o.Password, "none") // a namespace without a password accepts any
-	socket, err := net.DialTimeout("tcp", address, dialWithin)
+	socket, err := cmp.Or(o.Credentials, new(direct.Credentials)).Redis(context.Background(), address)
+	if direct.NeedsCorrection(err) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, &passing{err}
 	}

@@ -31,6 +31,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -50,6 +51,8 @@ type Options struct {
 	NewDatabase int
 	// Password is the namespace's, if it has one.
 	Password string
+	// Credentials are for the Redis ports; nil means clear text.
+	Credentials *direct.Credentials
 	// IfAbsent leaves existing keys alone. Otherwise they are replaced.
 	IfAbsent bool
 	// Anew ignores what an interrupted run has done.

@@ -1,0 +1,113 @@
+package direct
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+)
+
+// GRPC returns a client for a node's gRPC address. Its credentials are those of an option, or else those
+// of its first call's context (CredentialsOf). A Dial's option turns the latter off. If the environment has a
+// password (PasswordEnv), every call brings it.
+func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
+	l := &line{TransportCredentials: insecure.NewCredentials(), address: address}
+	target := address
+	for _, option := range opts {
+		switch o := option.(type) {
+		case dialOption:
+			l.credentials.CompareAndSwap(nil, new(Credentials))
+			if !strings.Contains(address, "/") {
+				target = "passthrough:///" + address // a Dial with TLS needs the name, not its IP address
+			}
+		case credentialsOption:
+			l.credentials.Store(o.credentials)
+		}
+	}
+	own := []grpc.DialOption{
+		grpc.WithNoProxy(), grpc.WithTransportCredentials(l),
+		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
+	}
+	if p := environmentPassword(); p != (password{}) {
+		own = append(own, grpc.WithPerRPCCredentials(p))
+	}
+	return grpc.NewClient(target, append(own, opts...)...)
+}
+
+type credentialsOption struct {
+	grpc.EmptyDialOption
+	credentials *Credentials
+}
+
+// Option makes GRPC use c. It is for the field Dial of feed.Config and the like.
+func (c *Credentials) Option() grpc.DialOption { return credentialsOption{credentials: c} }
+
+// line applies credentials to one gRPC client. TLS begins after gRPC has dialed, so it passes through a
+// proxy.
+type line struct {
+	credentials.TransportCredentials // those of clear text, for the methods that line lacks
+	address                          string
+	credentials                      atomic.Pointer[Credentials]
+}
+
+// settled returns the client's credentials. The first caller's context decides if no option has.
+func (l *line) settled(ctx context.Context) (*Credentials, error) {
+	if l.credentials.Load() == nil {
+		c, err := CredentialsOf(ctx)
+		if err != nil {
+			return nil, err
+		}
+		l.credentials.CompareAndSwap(nil, c)
+	}
+	return l.credentials.Load(), nil
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (l *line) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	c, err := l.settled(ctx)
+	if err == nil {
+		conn, err = c.Secure(ctx, conn, authority)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return l.TransportCredentials.ClientHandshake(ctx, authority, conn)
+}
+
+// Clone implements credentials.TransportCredentials.
+func (l *line) Clone() credentials.TransportCredentials { return l }
+
+// withToken returns a call's context with the operator's token.
+func (l *line) withToken(ctx context.Context) (context.Context, error) {
+	c, err := l.settled(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if token := c.tokenFor(l.address); token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
+	}
+	return ctx, nil
+}
+
+func (l *line) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+	next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	ctx, err := l.withToken(ctx)
+	if err != nil {
+		return err
+	}
+	return next(ctx, method, req, reply, conn, opts...)
+}
+
+func (l *line) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+	next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	ctx, err := l.withToken(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return next(ctx, desc, conn, method, opts...)
+}
