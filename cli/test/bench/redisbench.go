@@ -60,6 +60,8 @@ type redisRoute struct {
 	targets func(context.Context) ([]target, error)
 	// alive returns an error if the system can no longer be measured.
 	alive func() error
+	// flags are more flags for redis-benchmark.
+	flags []string
 
 	rate   map[load]float64 // requests per second in the last run
 	filled bool
@@ -149,7 +151,7 @@ func combine(results []result) (rps, p50 float64) {
 func (r *redisRoute) runOne(ctx context.Context, l load, t target, keys, n int) (result, error) {
 	args := []string{"-h", "127.0.0.1", "-p", strconv.Itoa(t.port), "--csv", "--precision", "3",
 		"-c", strconv.Itoa(l.clients), "-P", strconv.Itoa(l.pipeline), "-r", strconv.Itoa(keys), "-n", strconv.Itoa(n)}
-	args = append(args, l.command, t.key)
+	args = append(append(args, r.flags...), l.command, t.key)
 	switch l.command {
 	case "SET":
 		args = append(args, value)

@@ -106,6 +106,7 @@ func allSections(o *Options) []Section {
 		multiSection(o, redis, one),
 		statsSection(o, one),
 		followerSection(o),
+		securitySection(o),
 	}
 }
 

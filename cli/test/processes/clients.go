@@ -47,9 +47,20 @@ func (c *Cluster) LeaderOfSlot(ctx context.Context, namespace string, slot int) 
 	return leader, err
 }
 
+// Dialer returns a dialer for go-redis that has TLS if a context's credentials have: see direct.CredentialsOf.
+func Dialer(of context.Context) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	credentials, err := direct.CredentialsOf(of)
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		if err != nil {
+			return nil, err
+		}
+		return credentials.Dial(ctx, addr)
+	}
+}
+
 // LeaderPorts asks the server at addr for the cluster port of each slot's leader.
 func LeaderPorts(ctx context.Context, addr string, slots ...int) (ports []int, err error) {
-	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Dialer: Dialer(ctx)})
 	defer client.Close()
 	shards, err := client.ClusterShards(ctx).Result()
 	if err != nil {

@@ -276,7 +276,9 @@ func (c *Cluster) CreateNamespace(ctx context.Context, name string, flags ...str
 // Ready waits until a node answers DBSIZE, for which every partition has to answer, wherever its
 // leader is.
 func (c *Cluster) Ready(ctx context.Context, n *Node) error {
-	client := redis.NewClient(&redis.Options{Addr: n.Bound(c.Namespace), MaxRetries: -1, ContextTimeoutEnabled: true})
+	client := redis.NewClient(&redis.Options{
+		Addr: n.Bound(c.Namespace), MaxRetries: -1, ContextTimeoutEnabled: true, Dialer: Dialer(ctx),
+	})
 	defer client.Close()
 	return n.await(ctx, func(ctx context.Context) error { return client.DBSize(ctx).Err() })
 }
