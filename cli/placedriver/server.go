@@ -36,7 +36,6 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: "broadcast-address", Usage: "`ADDRESS` by which clients reach this placement driver"},
 		&cli.StringFlag{Name: "broadcast-interface", Usage: "network `INTERFACE` that has this address"},
 		&cli.StringFlag{Name: "allow", Usage: "`ADDRESSES` and networks that may change the cluster, besides its own processes; all for everybody"},
-		&cli.StringFlag{Name: "operator-token-file", Usage: "`FILE` with the operator's token on its first line"},
 		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true, Usage: "move healthy replicas for balance, in a cluster that starts for the first time"},
 		&cli.StringFlag{Name: "balance-interval", Usage: "first and last `HOUR,HOUR` of the day for that (default 2,4)"},
 		&cli.StringFlag{Name: "learner-role", Usage: "place only the learners of this `ROLE`: role_log_syncer for nodes that send changes to another cluster"},
@@ -61,7 +60,7 @@ func settings(c *cli.Context) (*config.Config, error) {
 	}
 	for name, to := range map[string]*string{
 		"cluster-id": &conf.ClusterID, "http-address": &conf.HTTPAddress, "broadcast-address": &conf.BroadcastAddress, "broadcast-interface": &conf.BroadcastInterface,
-		"learner-role": &conf.LearnerRole, "operator-token-file": &conf.OperatorTokenFile, "audit-log-file": &conf.AuditLogFile,
+		"learner-role": &conf.LearnerRole, "audit-log-file": &conf.AuditLogFile,
 		"etcd-user": &conf.User, "etcd-password-file": &conf.PasswordFile, "etcd-ca-file": &conf.CAFile, "etcd-cert-file": &conf.CertFile, "etcd-key-file": &conf.KeyFile,
 	} {
 		if c.IsSet(name) {
@@ -85,7 +84,7 @@ func settings(c *cli.Context) (*config.Config, error) {
 			return nil, fmt.Errorf("--log-level: %w", err)
 		}
 	}
-	program.ApplyServerFlags(c, &conf.Files)
+	program.ApplyServerFlags(c, &conf.Files, &conf.OperatorTokenFile)
 	return conf, conf.Validate()
 }
 

@@ -86,7 +86,7 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	program.ApplyServerFlags(c, &conf.Files)
+	program.ApplyServerFlags(c, &conf.Files, &conf.OperatorTokenFile)
 	if err := conf.Settings.Validate(); err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"net"
 )
 
@@ -16,7 +15,7 @@ type Ring []*Keys
 func (r Ring) Client(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address) // without a host the handshake fails
 	var chosen *loaded
-	secured := tls.Client(conn, &tls.Config{
+	secured, err := begin(ctx, conn, address, &tls.Config{
 		MinVersion: tls.VersionTLS12, ServerName: host,
 		// VerifyConnection does the whole verification, because there are several sets of authorities.
 		// It runs before GetClientCertificate.
@@ -34,11 +33,8 @@ func (r Ring) Client(ctx context.Context, conn net.Conn, address string) (net.Co
 			return &chosen.certificates[0], nil
 		},
 	})
-	ctx, cancel := context.WithTimeout(ctx, handshakeWithin)
-	defer cancel()
-	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = conn.Close()
-		return nil, fmt.Errorf("TLS with %s: %w", address, err)
+	if err != nil {
+		return nil, err
 	}
 	return secured, nil
 }

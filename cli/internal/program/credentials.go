@@ -92,18 +92,20 @@ func CheckSchemes(credentials *direct.Credentials, addresses []string) error {
 const giveCredentials = "give --tls-ca, --tls-cert and --tls-key, or set " +
 	direct.CAEnv + ", " + direct.CertEnv + " and " + direct.KeyEnv
 
-// ServerFlags returns the options for the certificate of a node or a placement driver. They have no
-// variables: those hold the certificate of the person who starts the server.
+// ServerFlags returns the options for the certificate and the token of a node or a placement driver.
+// They have no variables: those hold the certificate of the person who starts the server.
 func ServerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "tls-ca", Usage: "`FILE` in the place of tls_ca_file"},
 		&cli.StringFlag{Name: "tls-cert", Usage: "`FILE` in the place of tls_cert_file"},
 		&cli.StringFlag{Name: "tls-key", Usage: "`FILE` in the place of tls_key_file"},
+		&cli.StringFlag{Name: "operator-token-file", Usage: "`FILE` in the place of operator_token_file"},
 	}
 }
 
 // ApplyServerFlags overrides a configuration's files with those in ServerFlags.
-func ApplyServerFlags(c *cli.Context, files *secure.Files) {
+func ApplyServerFlags(c *cli.Context, files *secure.Files, tokenFile *string) {
+	*tokenFile = cmp.Or(c.String("operator-token-file"), *tokenFile)
 	files.CA = cmp.Or(c.String("tls-ca"), files.CA)
 	files.Cert, files.Key = cmp.Or(c.String("tls-cert"), files.Cert), cmp.Or(c.String("tls-key"), files.Key)
 }
