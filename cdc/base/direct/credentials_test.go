@@ -122,7 +122,9 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 
 	contains(t, "gRPC with a Dial", call(ctx, c.grpc, Dial(TCP).Option()), "tls=false / []")
 	contains(t, "HTTP with a Dial", get(ctx, HTTP(1, TCP), c.http), "tls=false / []")
-	contains(t, "a foreign server", get(ctx, Foreign(nil), c.http), "tls=false / []")
+	foreign := Foreign(nil)
+	foreign.Transport.(*http.Transport).Proxy = nil // TestNoProxyIsAsked must be the first to read the variables
+	contains(t, "a foreign server", get(ctx, foreign, c.http), "tls=false / []")
 
 	t.Setenv(CAEnv, filepath.Join(t.TempDir(), "missing"))
 	contains(t, "gRPC with a bad file", call(t.Context(), c.grpc), "no such file")
