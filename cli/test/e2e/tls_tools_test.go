@@ -54,7 +54,9 @@ func TestAllCommandsTakeTLS(t *testing.T) {
 		_, commands, group := strings.Cut(help, "\nCOMMANDS:\n")
 		commands, _, _ = strings.Cut(commands, "OPTIONS:\n")
 		for _, match := range listed.FindAllStringSubmatch(commands, -1) {
-			walk(slices.Concat(line, match[1:2]))
+			if match[1] != "help" {
+				walk(slices.Concat(line, match[1:2]))
+			}
 		}
 		want := []string{"--tls-ca", "--tls-cert", "--tls-key", "--operator-token-file"}
 		switch {
