@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -115,6 +116,15 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 	ctx = must(Settings{CA: c.operator.CA, Token: "of-context"}.Load()).Context(ctx)
 	contains(t, "gRPC with a context", call(ctx, c.grpc), "tls=true / [Bearer of-context]")
 	contains(t, "HTTP with a context", get(ctx, HTTP(1, nil), c.http), "tls=true / [Bearer of-context]")
+
+	early := must(GRPC(c.grpc))
+	defer early.Close()
+	Connect(ctx, early)
+	for state := early.GetState(); state != connectivity.Ready && early.WaitForStateChange(ctx, state); {
+		state = early.GetState()
+	}
+	err := early.Invoke(ctx, "/test/Who", new(emptypb.Empty), new(emptypb.Empty))
+	contains(t, "gRPC that connects before its first call", fmt.Sprint(err), "tls=true / [Bearer of-context]")
 
 	option := must(c.settings().Load()).Option()
 	contains(t, "an option", call(ctx, c.grpc, option), "tls=true a/operator []")

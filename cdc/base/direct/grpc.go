@@ -39,6 +39,16 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient(target, append(own, opts...)...)
 }
 
+// Connect is conn.Connect for a client of GRPC. That method has no context, so the client would take the
+// environment's credentials, or none, whatever its calls bring.
+func Connect(ctx context.Context, conn *grpc.ClientConn) {
+	_ = conn.Invoke(ctx, settle, nil, nil) // the handshake reports bad credentials again
+	conn.Connect()
+}
+
+// settle is a method that only gives a client its credentials. No request leaves the process.
+const settle = "/direct/settle"
+
 type credentialsOption struct {
 	grpc.EmptyDialOption
 	credentials *Credentials
@@ -97,7 +107,7 @@ func (l *line) withToken(ctx context.Context) (context.Context, error) {
 func (l *line) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 	next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	ctx, err := l.withToken(ctx)
-	if err != nil {
+	if err != nil || method == settle {
 		return err
 	}
 	return next(ctx, method, req, reply, conn, opts...)

@@ -218,7 +218,7 @@ func (c *Client) connect(ctx context.Context, node string) (*grpc.ClientConn, er
 		conn.ResetConnectBackoff()
 		conn.WaitForStateChange(ctx, connectivity.TransientFailure)
 	}
-	conn.Connect()
+	direct.Connect(ctx, conn)
 	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
 		if state == connectivity.TransientFailure || state == connectivity.Shutdown {
 			return nil, errors.New("no connection")
@@ -226,7 +226,7 @@ func (c *Client) connect(ctx context.Context, node string) (*grpc.ClientConn, er
 		if !conn.WaitForStateChange(ctx, state) {
 			return nil, fmt.Errorf("no connection: %w", ctx.Err())
 		}
-		conn.Connect()
+		direct.Connect(ctx, conn)
 	}
 	return conn, nil
 }
