@@ -78,7 +78,8 @@ func (l *line) settled(ctx context.Context) (*Credentials, error) {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (l *line) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (l *line) ClientHandshake(ctx context.Context, authority string,
+	conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c, err := l.settled(ctx)
 	if err == nil {
 		conn, err = c.Secure(ctx, conn, authority)

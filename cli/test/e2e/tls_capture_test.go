@@ -188,8 +188,8 @@ func (w *captured) snapshot() {
 
 func (w *captured) tools() {
 	nodes, backup := strings.Join(w.a.GRPCAddrs(), ","), filepath.Join(w.dir, "backup")
-	if out := succeeds(w.T, built.CDC, "tail", "--nodes", nodes, "--snapshot"); !strings.Contains(out, "missed") {
-		w.Errorf("tail lacks a key: %.200s", out)
+	if out := succeeds(w.T, built.CDC, "tail", "--nodes", nodes, "--snapshot"); len(out) < 4*16<<10 {
+		w.Errorf("tail lacks values: %.200s", out)
 	}
 	w.check("tail", w.a.GRPCAddrs())
 	succeeds(w.T, built.Backup, "-lookup", nodes, "-ns", "default", "-data_dir", backup, "-qps", "0")

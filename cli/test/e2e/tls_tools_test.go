@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -230,7 +231,13 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	}
 	credentials, err := direct.Settings{CA: f.CA}.Load()
 	must(t, "authority", err)
-	must(t, "the syncer's port", processes.GetJSON(credentials.Context(t.Context()), web, "/metrics", nil))
+	client := direct.HTTP(1, credentials.Dial)
+	defer client.CloseIdleConnections()
+	resp, err := client.Get("http://" + web + "/metrics")
+	must(t, "the syncer's port", err)
+	if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		t.Errorf("the syncer's port with TLS: %s", resp.Status)
+	}
 	if err := processes.GetJSON(t.Context(), web, "/metrics", nil); !strings.Contains(fmt.Sprint(err), "requires TLS") {
 		t.Errorf("the syncer's port in clear text: %v", err)
 	}
@@ -249,7 +256,7 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	proxy.Heal()
 	a.reaches(t, b, "after-the-change")
 
-	succeeds(t, built.Repair, append([]string{"switchover", "--from", a.grpc, "--to", b.grpc, "--no-reverse", "--no-confirm",
+	succeeds(t, built.Repair, append([]string{"switchover", "--from", a.grpc, "--to", b.grpc, "--no-reverse",
 		"--state", filepath.Join(t.TempDir(), "state")}, operator...)...)
 	must(t, "syncer", syncer.Stop(bounded(t)))
 }
