@@ -138,8 +138,9 @@ func (s *settings) read(path string) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(s); err != nil {
-		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, proxy, http, pprof, redefine, "+
-			"http-tls, tls-ca, tls-cert, tls-key, tls-except, operator-token-file", path, err)
+		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, "+
+			"proxy, http, pprof, redefine, http-tls, tls-ca, tls-cert, tls-key, tls-except, "+
+			"operator-token-file", path, err)
 	}
 	if d.More() {
 		return fmt.Errorf("%s: something stands behind the object", path)

@@ -21,7 +21,7 @@ func certsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "certs",
 		Usage: "make a certificate authority and TLS certificates for a cluster, and renew them",
-		Description: `The first run makes the authority, a certificate for each host, one for an operator and one for a syncer.
+		Description: `The first run makes the authority, and certificates for the hosts, an operator and a syncer.
 Later runs add certificates under the same authority. Only --renew and --change-authority switch replace keys.
 
 Examples:
@@ -188,7 +188,7 @@ func shellWord(path string) string {
 var afterStep = map[string]string{
 	"add": "ca.crt has the new authority beside the old one. Copy it to all nodes, placement drivers, syncers, tools\n" +
 		"and Redis clients, and let other clusters --trust authority.crt again. Then do the step switch.",
-	"switch": "The new authority has signed all certificates. Copy each with its key to its holder. Then do the step drop.",
+	"switch": "The new authority has signed all certificates. Copy them with their keys. Then do the step drop.",
 	"drop":   "The old authority is deleted. Copy ca.crt everywhere, and let other clusters --trust authority.crt again.",
 }
 

@@ -18,7 +18,8 @@ func (c *Cluster) makeCertificates() error {
 		return err
 	}
 	files := map[secure.Role]secure.Files{}
-	for _, h := range []certdir.Holder{{Role: secure.Node, Name: "127.0.0.1"}, {Role: secure.Operator}, {Role: secure.Syncer}} {
+	holders := []certdir.Holder{{Role: secure.Node, Name: "127.0.0.1"}, {Role: secure.Operator}, {Role: secure.Syncer}}
+	for _, h := range holders {
 		cert, err := dir.Ensure(h, certdir.DefaultValidity)
 		if err == nil && time.Until(cert.Expires) < renewBefore {
 			c.opts.Logger.Info("a certificate expires soon; it and its key are replaced", "file", cert.Cert)

@@ -55,7 +55,8 @@ func newCluster(t *testing.T, id string, tls bool) *cluster {
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 		from, _ := peer.FromContext(s.Context())
-		return status.Error(codes.Aborted, describe(from.LocalAddr, metadata.ValueFromIncomingContext(s.Context(), "authorization")))
+		sent := metadata.ValueFromIncomingContext(s.Context(), "authorization")
+		return status.Error(codes.Aborted, describe(from.LocalAddr, sent))
 	}))
 	api := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		local := req.Context().Value(http.LocalAddrContextKey).(net.Addr)

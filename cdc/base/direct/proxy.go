@@ -56,7 +56,8 @@ func tunnel(conn net.Conn, user *url.Userinfo, address string) (*bufio.Reader, e
 	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: address}, Host: address, Header: http.Header{}}
 	if user != nil {
 		password, _ := user.Password()
-		req.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+		both := base64.StdEncoding.EncodeToString([]byte(user.Username() + ":" + password))
+		req.Header.Set("Proxy-Authorization", "Basic "+both)
 	}
 	if err := req.Write(conn); err != nil {
 		return nil, err

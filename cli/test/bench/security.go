@@ -48,7 +48,8 @@ func securitySection(o *Options) Section {
 		},
 	}
 	for _, l := range []load{{"SET", 50, 1}, {"SET", 50, 16}, {"GET", 50, 1}, {"GET", 50, 16}} {
-		s.Measurements = append(s.Measurements, secured.direct.measurement(l), plain.direct.measurement(l), user.measurement(l))
+		s.Measurements = append(s.Measurements,
+			secured.direct.measurement(l), plain.direct.measurement(l), user.measurement(l))
 		rps := "." + l.String() + ".rps"
 		s.Rows = append(s.Rows,
 			Row{What: what(l) + ", TLS / clear text", Of: secured.name + rps, Over: plain.name + rps, AtLeast: 0.8},

@@ -162,7 +162,8 @@ func (s *site) testHints(t *testing.T) {
 
 func testTLSMistakes(t *testing.T, a, b, old *site) {
 	backup := t.TempDir()
-	succeeds(t, built.Backup, append(a.options("operator"), "-lookup", "https://"+a.driver, "-ns", "default", "-data_dir", backup)...)
+	succeeds(t, built.Backup, append(a.options("operator"),
+		"-lookup", "https://"+a.driver, "-ns", "default", "-data_dir", backup)...)
 	both := b.file("ca.crt") + "+a"
 	succeeds(t, "sh", "-c", `cat "$1" "$2" > "$3"`, "sh", a.file("ca.crt"), b.file("ca.crt"), both)
 	for _, mistake := range []struct {
@@ -199,8 +200,8 @@ func testTLSMistakes(t *testing.T, a, b, old *site) {
 func testDifferentSteps(t *testing.T, a, old *site) {
 	operator := append(a.options("operator"), "--tls-except", old.grpc+","+old.Addr(processes.HTTPPort, 0))
 	feed := []string{"--nodes", a.grpc, "-c", "to-old"}
-	succeeds(t, built.CDC, slices.Concat([]string{"changefeed", "create", "--sink-uri", "zankv://" + old.grpc + "?tls=false"},
-		feed, operator)...)
+	succeeds(t, built.CDC, slices.Concat(
+		[]string{"changefeed", "create", "--sink-uri", "zankv://" + old.grpc + "?tls=false"}, feed, operator)...)
 	a.reaches(t, old, "by-changefeed")
 	succeeds(t, built.Repair, append([]string{"diff", "--a", a.grpc, "--b", old.grpc}, operator...)...)
 	succeeds(t, built.CDC, slices.Concat([]string{"changefeed", "remove", "--no-confirm"}, feed, operator)...)
@@ -210,11 +211,13 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	a.run(t, "--trust", b.file("authority.crt"))
 	b.run(t, "--trust", a.file("authority.crt"))
 	operator := []string{
-		"--tls-ca", a.file("ca.crt") + "," + b.file("ca.crt"), "--tls-cert", a.file("operator.crt") + "," + b.file("operator.crt"),
+		"--tls-ca", a.file("ca.crt") + "," + b.file("ca.crt"),
+		"--tls-cert", a.file("operator.crt") + "," + b.file("operator.crt"),
 		"--tls-key", a.file("operator.key") + "," + b.file("operator.key"),
 	}
 	testkit.Await(t, "b trusts a", func() error {
-		_, err := processes.Output(t.Context(), built.CDC, append([]string{"tail", "--nodes", b.grpc}, a.options("syncer")...)...)
+		_, err := processes.Output(t.Context(), built.CDC,
+			append([]string{"tail", "--nodes", b.grpc}, a.options("syncer")...)...)
 		return err
 	})
 	proxy, err := processes.NewLink()
@@ -249,7 +252,8 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	b.run(t, "--change-authority", "drop")
 	a.run(t, "--trust", b.file("authority.crt"))
 	testkit.Await(t, "b's new certificate", func() error {
-		_, err := processes.Output(t.Context(), built.CDC, append([]string{"tail", "--nodes", b.grpc}, b.options("operator")...)...)
+		_, err := processes.Output(t.Context(), built.CDC,
+			append([]string{"tail", "--nodes", b.grpc}, b.options("operator")...)...)
 		return err
 	})
 	proxy.Cut(b.grpc)

@@ -58,7 +58,9 @@ func StartCapture(needle []byte) (*Capture, error) {
 	if err != nil {
 		return nil, fmt.Errorf("processes: packet socket: %w", err)
 	}
-	c := &Capture{needle: needle, socket: socket, marks: make(chan Seen), ended: make(chan struct{}), silent: map[[2]int]bool{}}
+	c := &Capture{
+		needle: needle, socket: socket, marks: make(chan Seen), ended: make(chan struct{}), silent: map[[2]int]bool{},
+	}
 	err = errors.Join(
 		unix.SetsockoptInt(socket, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1), // each packet also comes in
 		unix.SetsockoptInt(socket, unix.SOL_PACKET, unix.PACKET_VERSION, unix.TPACKET_V3),

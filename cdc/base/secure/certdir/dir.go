@@ -67,7 +67,8 @@ func Open(path, cluster string) (d *Dir, err error) {
 		return nil, err
 	}
 	if d.Cluster = clusterOf(d.root); cluster != "" && cluster != d.Cluster {
-		return nil, fmt.Errorf("%s is for cluster %s, not %s: give each cluster its own directory", d.Path, d.Cluster, cluster)
+		return nil, fmt.Errorf("%s is for cluster %s, not %s: give each cluster its own directory",
+			d.Path, d.Cluster, cluster)
 	}
 	return d, d.publish()
 }
