@@ -9,6 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 const (
@@ -60,7 +62,9 @@ func (r *redisRoute) keys(targets int) int { return max(1, r.o.Keys/targets) }
 
 // fillKeys writes a half-open range of a target's keys.
 func fillKeys(ctx context.Context, t target, first, end int) error {
-	c := redis.NewClient(&redis.Options{Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(t.port)), MaxRetries: -1})
+	c := redis.NewClient(&redis.Options{
+		Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(t.port)), MaxRetries: -1, Dialer: processes.Dialer(ctx),
+	})
 	defer func() { _ = c.Close() }()
 	for first < end {
 		n := min(fillPipeline, end-first)

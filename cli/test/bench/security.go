@@ -22,14 +22,9 @@ func securitySection(o *Options) Section {
 	plain, secured := newZankvLocal(o, "cleartext", 3, 3), newZankvLocal(o, "tls", 3, 3)
 	ca := filepath.Join(o.Dir, secured.name, "tls", "ca.crt")
 	secured.flags, secured.direct.flags = []string{"--tls"}, []string{"--tls", "--cacert", ca}
+	var credentials *direct.Credentials // the cluster makes its authority when it starts
 	leaders := secured.direct.targets
-	secured.direct.targets = func(ctx context.Context) ([]target, error) {
-		credentials, err := direct.Settings{CA: ca}.Load()
-		if err != nil {
-			return nil, err
-		}
-		return leaders(credentials.Context(ctx))
-	}
+	secured.direct.targets = func(ctx context.Context) ([]target, error) { return leaders(credentials.Context(ctx)) }
 	user := &redisRoute{
 		o: o, name: "user", rate: map[load]float64{}, alive: plain.direct.alive, targets: plain.direct.targets,
 		flags: []string{"--user", benchUser, "-a", benchPassword},
@@ -37,11 +32,14 @@ func securitySection(o *Options) Section {
 	s := Section{
 		Name: "security", About: "3 nodes, 3 replicas: required TLS, and an ACL user with key patterns",
 		Systems: []System{plain, secured},
-		Prepare: func(ctx context.Context) error {
+		Prepare: func(ctx context.Context) (err error) {
+			if credentials, err = (direct.Settings{CA: ca}).Load(); err != nil {
+				return err
+			}
 			if err := plain.direct.fill(ctx); err != nil {
 				return err
 			}
-			if err := secured.direct.fill(ctx); err != nil {
+			if err := secured.direct.fill(credentials.Context(ctx)); err != nil {
 				return err
 			}
 			return addUser(ctx, plain)
