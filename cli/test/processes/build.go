@@ -44,6 +44,12 @@ func Build(race bool) (Binaries, error) {
 	return BinariesIn(dir), err
 }
 
+// BuildNode is Build for zankv alone, and without the race detector, which multiplies its memory.
+func BuildNode() (Binaries, error) {
+	dir, err := build(false, "./cli/zankv")
+	return Binaries{Zankv: BinariesIn(dir).Zankv}, err
+}
+
 // BuildExample is Build for a program in deployments/examples. It returns the program's path.
 func BuildExample(name string) (string, error) {
 	dir, err := build(false, "./deployments/examples/"+name)
