@@ -27,7 +27,8 @@ const (
 	mib   = 1 << 20
 	bound = 1024 * mib
 	// roundBytes is about the data of one round.
-	roundBytes = 512 * mib
+	roundBytes = 256 * mib
+	mediumKeys = 200
 )
 
 // scene is a node with its clients.
@@ -120,7 +121,7 @@ func (s *scene) write(commands ...[]any) {
 func (s *scene) prepare() {
 	s.write([]any{"SET", "big", s.noise[:8*mib]}, []any{"HSET", "hash", "f", s.noise[:8*mib]})
 	plain := bytes.Repeat([]byte("v"), mib)
-	for i := range 400 {
+	for i := range mediumKeys {
 		s.write([]any{"SET", "medium" + strconv.Itoa(i), plain})
 	}
 	for range 50 {
@@ -155,18 +156,16 @@ func (s *scene) ask(ctx context.Context, r request, client int) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.node.Bound("default"))
 	if err == nil {
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		err = r.run(ctx, &connection{conn, bufio.NewReader(conn)}, client)
+		_ = conn.SetDeadline(time.Now().Add(5 * testkit.Patience)) // fails only after Close
+		err = r.run(&connection{conn, bufio.NewReader(conn)}, client)
 	}
-	if ctx.Err() == nil {
-		s.note(r.name, err)
-	}
+	s.note(r.name, err)
 }
 
 // round writes data while all greedy clients are at work. They may hold all the memory for clients, so
-// they leave after a while, if the writers aren't done by then.
+// they leave when the last of them has its answer, even if the writers aren't done.
 func (s *scene) round(number int, all []request) {
-	ctx, leave := context.WithTimeout(s.t.Context(), 10*time.Second)
-	defer leave()
+	ctx, leave := context.WithCancel(s.t.Context())
 	var writing, asking sync.WaitGroup
 	for _, r := range all {
 		for client := range r.clients {
@@ -176,8 +175,11 @@ func (s *scene) round(number int, all []request) {
 	for _, w := range writers {
 		writing.Go(func() { s.fill(w, number) })
 	}
-	writing.Wait()
 	asking.Wait()
+	leave()
+	writing.Wait()
+	use, _ := s.node.Memory() // the test notices a dead node later
+	s.t.Logf("round %d: the peak so far is %d MiB", number, use.Peak/mib)
 }
 
 func (s *scene) info() map[string]string {

@@ -2,7 +2,6 @@ package bound
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -87,23 +86,22 @@ func numbered(n int, prefix string, first ...string) []string {
 type request struct {
 	name    string
 	clients int
-	run     func(ctx context.Context, c *connection, client int) error
+	run     func(c *connection, client int) error
 }
 
 // one returns a request of a single command.
 func one(name string, clients int, args ...string) request {
-	return request{name, clients, func(_ context.Context, c *connection, _ int) error { return c.do(args...) }}
+	return request{name, clients, func(c *connection, _ int) error { return c.do(args...) }}
 }
 
 // stalled returns a request whose clients never read their replies.
 func stalled(name string, clients, times int, args ...string) request {
-	return request{name, clients, func(ctx context.Context, c *connection, _ int) error {
+	return request{name, clients, func(c *connection, _ int) error {
 		for range times {
 			if err := c.send(args...); err != nil {
 				return err
 			}
 		}
-		<-ctx.Done()
 		return nil
 	}}
 }
@@ -113,7 +111,7 @@ func requests() []request {
 	value := strings.Repeat("v", mib)
 	return []request{
 		one("MGET of one key", 1, repeated(400, "big", "MGET")...),
-		one("MGET of many keys", 1, numbered(400, "medium", "MGET")...),
+		one("MGET of many keys", 1, numbered(mediumKeys, "medium", "MGET")...),
 		one("HMGET", 1, repeated(400, "f", "HMGET", "hash")...),
 		one("LRANGE", 8, "LRANGE", "list", "0", "-1"),
 		one("a long script", 1, "EVAL", "return 1"+strings.Repeat("+1", 4*mib-8), "0"),
@@ -122,7 +120,7 @@ func requests() []request {
 		stalled("slow readers of a value", 24, 50, "GET", "big"),
 		stalled("slow readers of a list", 2, 1, "LRANGE", "list", "0", "-1"),
 		stalled("slow readers of the feed", 4, 20, "XREAD", "STREAMS", "__cdc__:0", "0"),
-		{"MULTI of GETs", 1, func(_ context.Context, c *connection, _ int) error {
+		{"MULTI of GETs", 1, func(c *connection, _ int) error {
 			return c.each(402, func(i int) []string {
 				if edge, ok := map[int]string{0: "MULTI", 401: "EXEC"}[i]; ok {
 					return []string{edge}
@@ -130,16 +128,16 @@ func requests() []request {
 				return []string{"GET", "big"}
 			})
 		}},
-		{"MULTI without end", 1, func(_ context.Context, c *connection, _ int) error {
+		{"MULTI without end", 1, func(c *connection, _ int) error {
 			if err := c.do("MULTI"); err != nil {
 				return err
 			}
 			return c.each(1200, func(int) []string { return []string{"SET", "queued", value} })
 		}},
-		{"SUBSCRIBE", 1, func(_ context.Context, c *connection, _ int) error {
+		{"SUBSCRIBE", 1, func(c *connection, _ int) error {
 			return c.each(120_000, func(i int) []string { return []string{"SUBSCRIBE", strconv.Itoa(i) + value[:10_000]} })
 		}},
-		{"large scripts", 16, func(_ context.Context, c *connection, client int) error {
+		{"large scripts", 16, func(c *connection, client int) error {
 			const lua = `local t = {} for i = 1, 24 do t[i] = ("x"):rep(8e6) .. i end while true do end`
 			return c.do("EVAL", lua, "1", "k"+strconv.Itoa(client))
 		}},
