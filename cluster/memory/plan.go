@@ -41,8 +41,8 @@ const (
 	// eventsInBound is how many events of the largest size a node's bound should hold. An event is copied
 	// several times on its way, and the caches stay full meanwhile.
 	eventsInBound = 16
-	// ample is the memory for each node from which all parts have their usual size.
-	ample = 4 * gib
+	// Ample is the memory for each node from which all parts have their usual size.
+	Ample = 4 * gib
 )
 
 // Plan divides the bound into parts. Without a bound in s it takes the system's limit. The warnings
@@ -101,8 +101,8 @@ func (p *Parts) fixed(nodes int64) (keys []string, sum, excess int64) {
 func (p *Parts) derive(bytes, nodes int64) {
 	// Indexes and filters grow with the data, and reads are fastest while all of them are in memory. So
 	// they get half of the memory that the usual sizes don't need.
-	if spare := bytes - nodes*ample; p.Tables == 0 && spare > 0 {
-		p.Tables = nodes*ample/32 + spare/2
+	if spare := bytes - nodes*Ample; p.Tables == 0 && spare > 0 {
+		p.Tables = nodes*Ample/32 + spare/2
 	}
 	for _, r := range rules {
 		size := bytes / 128 * r.share

@@ -30,7 +30,7 @@ func TestPartsOfOneGiB(t *testing.T) {
 // With ample memory that nobody has promised to the nodes, each part has exactly its usual size.
 func TestUsualSizes(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		for _, system := range []Limit{{int64(nodes) * ample, Container}, {1024 * gib, Machine}} {
+		for _, system := range []Limit{{int64(nodes) * Ample, Container}, {1024 * gib, Machine}} {
 			p := plan(t, Settings{Nodes: nodes, Event: 64 * mib}, system)
 			for i, r := range rules {
 				if got := *r.size(&p); r.usual != unbounded && got != r.usual || got < 32*mib {

@@ -30,6 +30,13 @@ func Within(p memory.Parts) SharedOptions {
 // usualCompactionThreads is half of the processors. GOMAXPROCS follows a container's CPU limit.
 func usualCompactionThreads() int { return max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2) }
 
+// KeepMallocSmall makes malloc free large blocks at once, at some cost in CPU time. Otherwise each of its
+// arenas keeps up to 64 MiB after a few large values, which TrimMalloc doesn't return.
+func KeepMallocSmall() {
+	C.mallopt(C.M_MMAP_THRESHOLD, 1<<20)
+	C.mallopt(C.M_TRIM_THRESHOLD, 2<<20)
+}
+
 // TrimMalloc gives the free memory of malloc's arenas back to the system.
 func TrimMalloc() { C.malloc_trim(0) }
 

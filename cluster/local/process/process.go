@@ -52,6 +52,9 @@ func Start(o Options) (*Memory, error) {
 	m := &Memory{Parts: parts, Rocks: rocks.NewShared(engine), stop: stop}
 	m.running.Go(func() { m.Rocks.Run(ctx) })
 	if !o.Guest {
+		if parts.Limit.Bytes != 0 && parts.Limit.Bytes < memory.Ample {
+			rocks.KeepMallocSmall()
+		}
 		script.LimitMemory(parts.Scripts)
 		m.Guard = memory.NewGuard(parts.Limit.Bytes, rocks.TrimMalloc)
 		m.running.Go(func() { m.Guard.Run(ctx) })
