@@ -136,8 +136,9 @@ var writers = []writer{{32 * mib, 1}, {8 * mib, 1}, {256 << 10, 4}, {2 << 10, 51
 
 func (w writer) values() int { return roundBytes / len(writers) / w.size }
 
+// entry returns a key and its value. The keys of one pipeline lie in one partition.
 func (s *scene) entry(w writer, i int) (key string, value []byte) {
-	return fmt.Sprintf("%d:%d", w.size, i), s.noise[i*4099%(len(s.noise)-w.size):][:w.size]
+	return fmt.Sprintf("{%d:%d}%d", w.size, i/w.atOnce, i), s.noise[i*4099%(len(s.noise)-w.size):][:w.size]
 }
 
 func (s *scene) fill(w writer, round int) {

@@ -119,7 +119,7 @@ func requests() []request {
 		one("SADD of many members", 1, numbered(130_000, "member", "SADD", "set")...),
 		stalled("slow readers of a value", 24, 50, "GET", "big"),
 		stalled("slow readers of a list", 2, 1, "LRANGE", "list", "0", "-1"),
-		stalled("slow readers of the feed", 4, 20, "XREAD", "STREAMS", "__cdc__:0", "0"),
+		stalled("slow readers of the feed", 4, 20, "XREAD", "STREAMS", "__cdc__:default:0", "0"),
 		{"MULTI of GETs", 1, func(c *connection, _ int) error {
 			return c.each(402, func(i int) []string {
 				if edge, ok := map[int]string{0: "MULTI", 401: "EXEC"}[i]; ok {
