@@ -19,39 +19,45 @@ import (
 )
 
 func tlsCommand() *cli.Command {
-	show := func(c *cli.Context, d *drivers) error {
-		var s placedriver.TLSState
-		if err := d.ask(c.Context, "/cluster/tls", &s); err != nil {
-			return err
+	usage := "show the TLS modes, certificates and clients without TLS; or set a mode: accept, prefer or require"
+	tls := command("tls", "[MODE]", usage, setTLS,
+		&cli.BoolFlag{Name: "clients", Usage: "set the mode only for the Redis ports and HTTP"},
+		&cli.BoolFlag{Name: "nodes", Usage: "set the mode only for raft and gRPC"},
+		&cli.BoolFlag{Name: "force", Usage: "set it even if nodes or clients would be cut off"})
+	set, show := tls.Action, command("tls", "", usage, showTLS).Action
+	tls.Action = func(c *cli.Context) error {
+		if c.NArg() > 0 || c.Bool("clients") || c.Bool("nodes") || c.Bool("force") {
+			return set(c)
 		}
-		return printTLS(c, &s)
-	}
-	tls := command("tls", "", "show the TLS modes, the certificates, and who connects without TLS; or set a mode", show)
-	tls.Subcommands = []*cli.Command{
-		modeCommand(secure.Accept, "serve TLS and clear text; nodes fall back to clear text if TLS fails"),
-		modeCommand(secure.Prefer, "serve TLS and clear text; every node needs a certificate, and dials only TLS"),
-		modeCommand(secure.Require, "refuse clear text"),
+		return show(c)
 	}
 	return tls
 }
 
-func modeCommand(mode secure.Mode, usage string) *cli.Command {
-	return command(string(mode), "", usage, func(c *cli.Context, d *drivers) error {
-		change := url.Values{"force": {strconv.FormatBool(c.Bool("force"))}}
-		for _, side := range []string{"clients", "nodes"} {
-			if c.Bool(side) || c.Bool("clients") == c.Bool("nodes") {
-				change.Set(side, string(mode))
-			}
+func showTLS(c *cli.Context, d *drivers) error {
+	var s placedriver.TLSState
+	if err := d.ask(c.Context, "/cluster/tls", &s); err != nil {
+		return err
+	}
+	return printTLS(c, &s)
+}
+
+func setTLS(c *cli.Context, d *drivers) error {
+	mode, err := secure.ParseMode(c.Args().First())
+	if err != nil {
+		return failure.Misuse(err)
+	}
+	change := url.Values{"force": {strconv.FormatBool(c.Bool("force"))}}
+	for _, side := range []string{"clients", "nodes"} {
+		if c.Bool(side) || c.Bool("clients") == c.Bool("nodes") {
+			change.Set(side, string(mode))
 		}
-		var s placedriver.TLSState
-		if err := d.change(c.Context, "POST", "/cluster/tls", change, &s); err != nil {
-			return err
-		}
-		return printTLS(c, &s)
-	},
-		&cli.BoolFlag{Name: "clients", Usage: "only for the Redis ports and HTTP"},
-		&cli.BoolFlag{Name: "nodes", Usage: "only for raft and gRPC"},
-		&cli.BoolFlag{Name: "force", Usage: "even if nodes or clients would be cut off"})
+	}
+	var s placedriver.TLSState
+	if err := d.change(c.Context, "POST", "/cluster/tls", change, &s); err != nil {
+		return err
+	}
+	return printTLS(c, &s)
 }
 
 // printTLS prints the state. It returns an error that names the processes whose part of it is unknown.
@@ -127,5 +133,6 @@ func processRow(p *placedriver.TLSProcess) []string {
 	for _, authority := range c.Trusted {
 		trusted = append(trusted, fmt.Sprintf("%.8s", authority))
 	}
-	return append(row, c.Name, term.Time(c.Expires.UnixNano()), fmt.Sprintf("%.8s", c.Authority), strings.Join(trusted, ","))
+	row = append(row, c.Name, term.Time(c.Expires.UnixNano()))
+	return append(row, fmt.Sprintf("%.8s", c.Authority), strings.Join(trusted, ","))
 }

@@ -19,7 +19,7 @@ func TestTLSWithoutCertificates(t *testing.T) {
 		{"tls", 0, `(?s)^TLS for clients: accept\nTLS for nodes: accept\n.*driver .* has no certificate: all its`},
 		{"tls require --nodes", 6, `(?s)--force.*node .* no certificate, and would stop`},
 		{"tls accept --clients --json", 0, `"changed": \d+`},
-		{"tls off", 2, `off|arguments`},
+		{"tls off", 2, `want accept`},
 	} {
 		code, stdout, stderr := run(t, "placedriver ctl "+step.line)
 		if code != step.code || !regexp.MustCompile(step.prints).MatchString(stdout+stderr) {

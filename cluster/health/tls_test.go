@@ -38,7 +38,8 @@ func TestCertificates(t *testing.T) {
 			for _, f := range r.Findings {
 				got += fmt.Sprint(f.Code, " ", f.Reason)
 			}
-			if len(r.Findings) != min(len(c.want), 1) || !strings.HasPrefix(got, string(c.want)) || !strings.Contains(got, c.says) {
+			if len(r.Findings) != min(len(c.want), 1) || !strings.HasPrefix(got, string(c.want)) ||
+				!strings.Contains(got, c.says) {
 				t.Errorf("%+v: found %q", c, got)
 			}
 		}

@@ -116,7 +116,8 @@ func (l *leader) setTLS(r *http.Request) (any, error) {
 		return nil, err
 	}
 	behind := func(p TLSProcess) bool { return p.Unknown == "" && p.Modes.Changed < want.Changed }
-	for end := time.Now().Add(followWithin); err == nil && time.Now().Before(end) && slices.ContainsFunc(s.Processes, behind); {
+	end := time.Now().Add(followWithin)
+	for err == nil && time.Now().Before(end) && slices.ContainsFunc(s.Processes, behind) {
 		if err = wait.For(r.Context(), 100*time.Millisecond); err == nil {
 			s, err = l.surveyTLS(r.Context())
 		}

@@ -172,14 +172,17 @@ func TestFromClearTextToRequiredTLSAndAnotherAuthority(t *testing.T) {
 		w.Progress()
 		c.Nodes[1].Must("CLIENT", "SETNAME", "nightly")
 		c.Sleep(time.Second)
-		wantError(t, step("clients=require"), "127.0.0.1 is connected to redis port 10014", `nightly\") used redis port 10024`)
+		wantError(t, step("clients=require"),
+			"127.0.0.1 is connected to redis port 10014", `nightly\") used redis port 10024`)
 
 		w.Stop()
 		c.UseTLS(s.keys("operator"))
 		c.Sleep(secure.Remembered + 2*time.Second)
 		w.Resume()
 		checkMessages := publishing(c, c.Nodes[0], c.Nodes[1])
-		for _, query := range []string{"nodes=require", "clients=require", "nodes=accept&clients=accept", "nodes=require&clients=require"} {
+		for _, query := range []string{
+			"nodes=require", "clients=require", "nodes=accept&clients=accept", "nodes=require&clients=require",
+		} {
 			c.Must(step(query))
 			c.Sleep(2 * time.Second)
 		}
