@@ -48,7 +48,8 @@ func evaluate(t *testing.T, s *commandtest.Store, line string, r *command.Reply)
 	if problem != "" {
 		t.Fatalf("%.40s: %s", line, problem)
 	}
-	c := command.Context{Spec: spec, Args: args, Now: 1000, View: s, Reply: r, SinglePartition: true, Streams: true, JSON: true}
+	c := command.Context{Spec: spec, Args: args, Now: 1000, View: s, Reply: r}
+	c.SinglePartition, c.Streams, c.JSON = true, true, true
 	if spec.Flags&command.Write != 0 {
 		c.Tx = s
 	}
@@ -116,7 +117,8 @@ func TestAccountsShareTheBudget(t *testing.T) {
 	second.Rewind(0)
 	var parts []byte
 	second.Spill = func(part []byte) error { parts = append(parts, part...); return nil }
-	if err := evaluate(t, s, "lrange l 0 -1", &second); err != nil || !bytes.Equal(append(parts, second.Buf...), first.Buf) {
+	err := evaluate(t, s, "lrange l 0 -1", &second)
+	if err != nil || !bytes.Equal(append(parts, second.Buf...), first.Buf) {
 		t.Errorf("in parts: %d bytes, %v", len(parts), err)
 	}
 	if first.Account.Clear(); b.used != 0 {
