@@ -33,7 +33,8 @@ func (n *Node) isForSyncers(m any) bool {
 	case *adminpb.UpdateRequest:
 		was := n.definitionOf(m.GetId())
 		next := was
-		for field, value := range map[*string]*string{&next.SinkURI: m.SinkUri, &next.Runner: m.Runner, &next.Archive: m.Archive} {
+		given := map[*string]*string{&next.SinkURI: m.SinkUri, &next.Runner: m.Runner, &next.Archive: m.Archive}
+		for field, value := range given {
 			if value != nil {
 				*field = *value
 			}

@@ -45,7 +45,8 @@ func (n *Node) beginCall(ctx context.Context, method string) (*grpcCall, error) 
 	return &grpcCall{n: n, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
 }
 
-func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
+	handle grpc.UnaryHandler) (any, error) {
 	call, err := n.beginCall(ctx, info.FullMethod)
 	if err == nil {
 		err = call.admit(req)
@@ -63,7 +64,8 @@ func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInf
 	return answer, err
 }
 
-func (n *Node) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (n *Node) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
+	handle grpc.StreamHandler) error {
 	call, err := n.beginCall(stream.Context(), info.FullMethod)
 	if err != nil {
 		return err
@@ -137,7 +139,8 @@ func (c *grpcCall) mayUse(name string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, access.ErrPassword):
-		return status.Errorf(codes.Unauthenticated, "namespace %s has a password: give it in the environment variable %s",
+		return status.Errorf(codes.Unauthenticated,
+			"namespace %s has a password: give it in the environment variable %s",
 			name, direct.PasswordEnv)
 	case errors.Is(err, access.ErrLogin):
 		return status.Errorf(codes.Unauthenticated, "namespace %s: %v: see the environment variables %s and %s",

@@ -12,8 +12,10 @@ var (
 	forwarded   = access.Rule{Needs: access.Member | access.Operate, Use: access.Read}
 	operatesCDC = access.Rule{Needs: access.Operate, Use: access.Read, Changes: true}
 	// A caller that isn't the operator gets only the changefeeds of syncers: see accessfeeds.go.
-	definesCDC = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true, Changes: true}
-	runsCDC    = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true}
+	definesCDC = access.Rule{
+		Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true, Changes: true,
+	}
+	runsCDC = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true}
 )
 
 // grpcRules says who may call each gRPC method. A method without a rule is refused.

@@ -55,7 +55,7 @@ func TestGuessesAreSlow(t *testing.T) {
 			for range 20 {
 				all.Go(guess)
 			}
-			time.Sleep(time.Second / 2)
+			w.pause(time.Second / 2)
 			w.as(shopper).redis(n.shared, shopLogin)
 			if waited := time.Since(start) - time.Second/2; waited > 0 {
 				t.Errorf("%s: a client with the right password waits %s", way, waited)
@@ -63,7 +63,7 @@ func TestGuessesAreSlow(t *testing.T) {
 			if all.Wait(); time.Since(start) != time.Second {
 				t.Errorf("%s: 20 guesses take %s, want 10 at once and 10 in a second", way, time.Since(start))
 			}
-			time.Sleep(time.Second)
+			w.pause(time.Second)
 			synctest.Wait()
 		}
 	})

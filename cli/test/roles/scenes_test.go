@@ -63,7 +63,7 @@ func TestPasswordReachesOnlyItsNamespace(t *testing.T) {
 		theirs := billing.do("CLIENT ID")[1:]
 		_, err := billing.Write([]byte("BLPOP t:q 0\r\n"))
 		w.must(err)
-		time.Sleep(time.Second)
+		w.pause(time.Second)
 
 		shop.want("CONFIG SET notify-keyspace-events KEA", "+OK")
 		shop.want("CONFIG SET notify-keyspace-events KEA MaxClients 1", "-NOPERM")
@@ -79,7 +79,8 @@ func TestPasswordReachesOnlyItsNamespace(t *testing.T) {
 		}
 
 		operator.want("SET open:t:k not-for-the-shop", "+OK")
-		if log := shop.do("SLOWLOG GET 100"); strings.Contains(log, "not-for-the-shop") || !strings.Contains(log, "KILL") {
+		log := shop.do("SLOWLOG GET 100")
+		if strings.Contains(log, "not-for-the-shop") || !strings.Contains(log, "KILL") {
 			t.Errorf("SLOWLOG GET of shop: %s", log)
 		}
 		shop.want("MONITOR", "+OK")
@@ -129,15 +130,16 @@ func TestOnlyTheOperatorDefinesSinks(t *testing.T) {
 			_, paused := feeds(c).Pause(c.context(), &adminpb.PauseRequest{Id: "hook"})
 			definition, _ := json.Marshal(changefeed.Spec{ID: "x", Namespace: "shop", SinkURI: file})
 			for what, err := range map[string]error{
-				"a file":                  create(c, "x", file, ""),
-				"a file run by a syncer":  create(c, "x", file, changefeed.RunBySyncer),
-				"a link run by nodes":     create(c, "x", link().SinkURI, ""),
-				"a link becomes a file":   update(&adminpb.UpdateRequest{Id: "link", SinkUri: &file}),
-				"a link gets an archive":  update(&adminpb.UpdateRequest{Id: "link", Archive: &file}),
-				"a link goes to nodes":    update(&adminpb.UpdateRequest{Id: "link", Runner: new("")}),
-				"a webhook is changed":    update(&adminpb.UpdateRequest{Id: "hook", Digests: new(true)}),
-				"a webhook is paused":     paused,
-				"a file through sessions": inSession(c, cl, &remotepb.Request{What: &remotepb.Request_Create{Create: definition}}),
+				"a file":                 create(c, "x", file, ""),
+				"a file run by a syncer": create(c, "x", file, changefeed.RunBySyncer),
+				"a link run by nodes":    create(c, "x", link().SinkURI, ""),
+				"a link becomes a file":  update(&adminpb.UpdateRequest{Id: "link", SinkUri: &file}),
+				"a link gets an archive": update(&adminpb.UpdateRequest{Id: "link", Archive: &file}),
+				"a link goes to nodes":   update(&adminpb.UpdateRequest{Id: "link", Runner: new("")}),
+				"a webhook is changed":   update(&adminpb.UpdateRequest{Id: "hook", Digests: new(true)}),
+				"a webhook is paused":    paused,
+				"a file through sessions": inSession(c, cl,
+					&remotepb.Request{What: &remotepb.Request_Create{Create: definition}}),
 				"a webhook is claimed": inSession(c, cl,
 					&remotepb.Request{What: &remotepb.Request_Claim{Claim: &remotepb.Claim{Changefeed: "hook"}}}),
 			} {
@@ -154,7 +156,8 @@ func TestOnlyTheOperatorDefinesSinks(t *testing.T) {
 				t.Errorf("%s: the list has %s", c.name, got)
 			}
 		}
-		if list, err := feeds(w.as(allowed)).List(w.t.Context(), &adminpb.ListRequest{}); err != nil || list.Changefeeds != nil {
+		list, err := feeds(w.as(allowed)).List(w.t.Context(), &adminpb.ListRequest{})
+		if err != nil || list.Changefeeds != nil {
 			t.Errorf("an allowed address sees changefeeds of shop: %v, %v", list, err)
 		}
 	})
@@ -195,24 +198,26 @@ func TestClusterWorksWithAToken(t *testing.T) {
 			second.want(fmt.Sprintf("GET t:%d", i), "v")
 		}
 		second.want("SUBSCRIBE news", "*3")
-		time.Sleep(time.Second)
+		w.pause(time.Second)
 		first.want("PUBLISH news hello", ":")
 		if got := second.reply(); !strings.HasSuffix(got, "hello") {
 			t.Errorf("the subscriber got %q", got)
 		}
-		if code, body := operator.http(http.MethodPost, cl.nodes[0].http+"/synceronly?enable=false"); code != http.StatusOK {
+		code, body := operator.http(http.MethodPost, cl.nodes[0].http+"/synceronly?enable=false")
+		if code != http.StatusOK {
 			t.Errorf("a node passes a change on: %d %s", code, body)
 		}
-		code, body := operator.http(http.MethodGet, cl.driver+"/querytable/stats?namespace=shop")
+		code, body = operator.http(http.MethodGet, cl.driver+"/querytable/stats?namespace=shop")
 		if code != http.StatusOK || !strings.Contains(body, `"complete": true`) {
 			t.Errorf("the driver asks for tables: %d %s", code, body)
 		}
-		code, body = operator.http(http.MethodPost, cl.driver+"/cluster/namespace/meta/update?namespace=shop&replicator=2")
+		code, body = operator.http(http.MethodPost,
+			cl.driver+"/cluster/namespace/meta/update?namespace=shop&replicator=2")
 		if code != http.StatusOK {
 			w.t.Fatalf("more replicas: %d %s", code, body)
 		}
 		testkit.Await(w.t, "the driver has added replicas", func() error {
-			time.Sleep(time.Second)
+			w.pause(time.Second)
 			_, body := operator.http(http.MethodGet, cl.nodes[0].http+"/raft/stats?namespace=shop&leader_only=false")
 			if strings.Count(body, `"raft_replica_id"`) != 4 { // two groups of two
 				_, steps := operator.http(http.MethodGet, cl.driver+"/cluster/steps")

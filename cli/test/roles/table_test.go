@@ -131,7 +131,9 @@ func link() changefeed.Spec {
 // aboutShop makes a request name the namespace shop, or the changefeed link.
 func aboutShop(m protoreflect.Message) {
 	s := link()
-	texts := map[protoreflect.Name]string{"namespace": s.Namespace, "id": s.ID, "sink_uri": s.SinkURI, "runner": s.Runner}
+	texts := map[protoreflect.Name]string{
+		"namespace": s.Namespace, "id": s.ID, "sink_uri": s.SinkURI, "runner": s.Runner,
+	}
 	for fields, i := m.Descriptor().Fields(), 0; i < fields.Len(); i++ {
 		switch f := fields.Get(i); {
 		case f.Kind() == protoreflect.StringKind && texts[f.Name()] != "":
@@ -166,7 +168,8 @@ func TestMethods(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(want)) {
 				_ = cl.store.Changefeeds().Create(c.t.Context(), link()) // it exists, unless a call has removed it
 				s := status.Convert(call(c.context(), conn, name, all[name]))
-				c.check(name, want[name], s.Code() != codes.PermissionDenied && s.Code() != codes.Unauthenticated, s.String())
+				admitted := s.Code() != codes.PermissionDenied && s.Code() != codes.Unauthenticated
+				c.check(name, want[name], admitted, s.String())
 				if s.Code() == codes.Unimplemented {
 					c.t.Errorf("%s isn't served", name)
 				}

@@ -82,6 +82,9 @@ func (w *world) must(err error) {
 	}
 }
 
+// pause lets time pass in the bubble.
+func (w *world) pause(d time.Duration) { time.Sleep(d) }
+
 // keys returns the keys of a holder; without a role they only trust the authority.
 func (w *world) keys(holder secure.Peer, hosts ...string) *secure.Keys {
 	dir := w.t.TempDir()
@@ -174,7 +177,9 @@ type node struct {
 
 // stored returns the namespaces with their passwords. Hashing is slow, so all clusters share the hashes.
 var stored = sync.OnceValue(func() map[string]string {
-	return map[string]string{"shop": hashes.Hash(password), "billing": hashes.Hash("the-password-of-billing"), "open": ""}
+	return map[string]string{
+		"shop": hashes.Hash(password), "billing": hashes.Hash("the-password-of-billing"), "open": "",
+	}
 })
 
 func (w *world) cluster(id string, hosts ...string) *cluster {
@@ -187,7 +192,8 @@ func (w *world) cluster(id string, hosts ...string) *cluster {
 	for name, secret := range stored() {
 		ns := meta.DefaultNamespace()
 		ns.Name, ns.Partitions, ns.Replicas, ns.Password = name, len(hosts), 1, secret
-		_, err := admin.CreateNamespace(w.t.Context(), c.store, admin.CreateOptions{Namespace: ns, MinNodes: len(hosts)})
+		_, err := admin.CreateNamespace(w.t.Context(), c.store,
+			admin.CreateOptions{Namespace: ns, MinNodes: len(hosts)})
 		w.must(err)
 	}
 	for name := range stored() {
@@ -209,7 +215,9 @@ func (c *cluster) startNode(host string) *datanode.Node {
 	ports.HTTP, n.http = c.listen(host)
 	ports.GRPC, n.grpc = c.listen(host)
 	ports.Raft, n.raft = c.listen(host)
-	sinks := sink.All(sink.Options{Cluster: c.id, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{c.from(host).Option()}})
+	sinks := sink.All(sink.Options{
+		Cluster: c.id, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{c.from(host).Option()},
+	})
 	opened, err := datanode.Open(c.t.Context(), datanode.Options{
 		ClusterID: c.id, DataDir: n.dir, Advertise: host, Version: "test", Listeners: ports, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
