@@ -260,6 +260,7 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	proxy.Heal()
 	a.reaches(t, b, "after-the-change")
 
+	succeeds(t, built.Repair, append([]string{"close", "--cluster", b.grpc}, operator...)...)
 	succeeds(t, built.Repair, append([]string{"switchover", "--from", a.grpc, "--to", b.grpc, "--no-reverse",
 		"--state", filepath.Join(t.TempDir(), "state")}, operator...)...)
 	must(t, "syncer", syncer.Stop(bounded(t)))
