@@ -43,7 +43,7 @@ func settings(v reflect.Value, prefix string) map[string]string {
 			maps.Copy(all, settings(value, prefix))
 		case value.Kind() == reflect.Struct:
 			maps.Copy(all, settings(value, prefix+key+"."))
-		case value.Kind() == reflect.Map || value.Kind() == reflect.Slice:
+		case value.Kind() == reflect.Map || value.Kind() == reflect.Slice || value.Kind() == reflect.Pointer:
 			all[prefix+key] = ""
 		default:
 			all[prefix+key] = fmt.Sprint(value.Interface())
