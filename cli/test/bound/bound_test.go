@@ -73,7 +73,9 @@ func start(t *testing.T) (s *scene, source string) {
 	}
 	t.Cleanup(c.Kill)
 	s = &scene{t: t, node: c.Nodes[0], noise: make([]byte, 40*mib)}
-	s.client = redis.NewClient(&redis.Options{Addr: s.node.Bound("default"), MaxRetries: -1, ReadTimeout: testkit.Patience})
+	s.client = redis.NewClient(&redis.Options{
+		Addr: s.node.Bound("default"), MaxRetries: -1, ReadTimeout: testkit.Patience,
+	})
 	t.Cleanup(func() { _ = s.client.Close() })
 	s.mu.outcomes = map[string]int{}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(s.noise)
