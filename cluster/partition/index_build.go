@@ -13,6 +13,9 @@ const (
 	buildKeys    = 512 // of a slice: about 2 ms
 	busyNodeCost = 10
 	busyOwnPause = 3
+	// busyFor is how long a node counts as busy after its last work. Slices that take all cores would
+	// otherwise keep clients from working, and then find the node idle.
+	busyFor = 20 * time.Millisecond
 )
 
 // BuildPace shares a node's time for building indexes among its replicas. All may use it at once.
@@ -23,6 +26,7 @@ type BuildPace struct {
 	mu struct {
 		sync.Mutex
 		work uint64    // at the last slice
+		busy time.Time // until then
 		next time.Time // the slices so far are paid for by then
 	}
 }
@@ -35,8 +39,11 @@ func (p *BuildPace) after(took time.Duration, now time.Time) time.Duration {
 	work := p.Work()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	cost, least := took, time.Duration(0)
 	if work != p.mu.work {
+		p.mu.busy = now.Add(busyFor)
+	}
+	cost, least := took, time.Duration(0)
+	if now.Before(p.mu.busy) {
 		cost, least = busyNodeCost*took, busyOwnPause*took
 	}
 	if began := now.Add(-took); p.mu.next.Before(began) {

@@ -23,8 +23,8 @@ func TestBuildPace(t *testing.T) {
 		t.Errorf("idle node: a slice more than cores pauses for %s, want 1ms", got)
 	}
 	now = now.Add(time.Hour) // idle time is no credit
+	work++                   // the later slices find no further work, and still count as busy
 	for i := 1; i <= cores; i++ {
-		work++
 		want := max(time.Duration(10*i)*time.Millisecond-took, 3*took)
 		if got := p.after(took, now); got != want {
 			t.Errorf("busy node: slice %d pauses for %s, want %s", i, got, want)
