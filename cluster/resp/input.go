@@ -126,7 +126,9 @@ func (in *input) shrink() {
 	case len(in.buf) == 0:
 		in.calm++
 	}
-	if cap(in.buf) > keptBuffer && len(in.buf) == 0 && (in.calm >= 64 || in.srv.pressed()) {
+	// A connection may stay idle for minutes. A few with the largest buffers would hold much of the budget.
+	costly := int64(cap(in.buf)) > in.srv.budget.limit/32
+	if cap(in.buf) > keptBuffer && len(in.buf) == 0 && (costly || in.calm >= 64 || in.srv.pressed()) {
 		in.buf = make([]byte, 0, firstBuffer)
 	}
 }

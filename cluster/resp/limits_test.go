@@ -65,6 +65,14 @@ func TestBudget(t *testing.T) {
 	})
 }
 
+func TestIdleClientKeepsNoCostlyBuffer(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, func(o *Options) { o.MemoryBudget = 16 << 20 }, oneNamespace(1)).nodes[0]
+		n.dial(NamespacePort).want("+OK\r\n", "SET", "k", strings.Repeat("x", 1<<20))
+		testkit.Eventually(t, "the buffer is given back", func() bool { return n.srv.Stats().BufferBytes == 0 })
+	})
+}
+
 // TestManyArguments checks that lists of arguments count toward the budget.
 func TestManyArguments(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
