@@ -48,25 +48,25 @@ type rule struct {
 	key string
 	// The part gets share 128ths of the bound, but between least and usual.
 	share, least, usual int64
-	// A cache may exceed its usual size under a bound that the operator has set.
-	cache bool
+	// grows lets the part exceed its usual size under a bound that the operator has set.
+	grows bool
 	// shared says that the nodes of a process have the part together.
 	shared bool
 }
 
 var rules = []rule{
 	{size: func(p *Parts) *int64 { return &p.BlockCache }, key: "rocksdb_opts.block_cache",
-		share: 8, least: 8 * mib, usual: 128 * mib, cache: true, shared: true},
+		share: 8, least: 8 * mib, usual: 128 * mib, grows: true, shared: true},
 	{size: func(p *Parts) *int64 { return &p.Memtables }, share: 16, least: 16 * mib, usual: unbounded, shared: true},
 	{size: func(p *Parts) *int64 { return &p.Tables }, share: 4, least: 4 * mib, usual: unbounded, shared: true},
 	{size: func(p *Parts) *int64 { return &p.Gathered }, share: 2, least: 4 * mib, usual: 64 * mib, shared: true},
 	{size: func(p *Parts) *int64 { return &p.Scripts }, share: 16, least: 16 * mib, usual: unbounded, shared: true},
 	{size: func(p *Parts) *int64 { return &p.RowCache }, key: "row_cache_bytes",
-		share: 8, least: 32 * mib, usual: 256 * mib, cache: true},
+		share: 8, least: 32 * mib, usual: 256 * mib, grows: true},
 	{size: func(p *Parts) *int64 { return &p.Rankings }, share: 4, least: 2 * mib, usual: 128 * mib},
 	{size: func(p *Parts) *int64 { return &p.LogCache }, share: 2, least: 2 * mib, usual: 64 * mib},
 	{size: func(p *Parts) *int64 { return &p.LogIndex }, share: 1, least: 2 * mib, usual: 32 * mib},
-	{size: func(p *Parts) *int64 { return &p.Clients }, share: 24, least: 32 * mib, usual: 512 * mib},
+	{size: func(p *Parts) *int64 { return &p.Clients }, share: 24, least: 32 * mib, usual: 512 * mib, grows: true},
 	{size: func(p *Parts) *int64 { return &p.Searches }, share: 8, least: 64 * mib, usual: 128 * mib},
 	{size: func(p *Parts) *int64 { return &p.Changefeeds }, key: "changefeed_memory_bytes",
 		share: 8, least: 8 * mib, usual: 256 * mib},

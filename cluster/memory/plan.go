@@ -109,7 +109,7 @@ func (p *Parts) derive(bytes, nodes int64) {
 		if !r.shared {
 			size /= nodes
 		}
-		if !r.cache || p.Limit.Source != Setting {
+		if !r.grows || p.Limit.Source != Setting {
 			size = min(size, r.usual)
 		}
 		*r.size(p) = cmp.Or(*r.size(p), max(size, r.least))

@@ -46,7 +46,7 @@ func TestUsualSizes(t *testing.T) {
 
 func TestCachesGrowUnderSetBound(t *testing.T) {
 	p := plan(t, Settings{Bytes: 32 * gib}, Limit{64 * gib, Machine})
-	if p.RowCache != 2*gib || p.BlockCache != 2*gib || p.Clients != 512*mib || p.Limit != (Limit{32 * gib, Setting}) {
+	if p.RowCache != 2*gib || p.BlockCache != 2*gib || p.Clients != 6*gib || p.Limit != (Limit{32 * gib, Setting}) {
 		t.Errorf("got %+v", p)
 	}
 }
