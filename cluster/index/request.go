@@ -176,8 +176,6 @@ func (r *Request) Choose(all []*Definition) (chosen *Definition) {
 }
 
 // ErrUnknown has the text by which Redis's libraries tell that an index doesn't exist.
-//
-//lint:ignore ST1005 the text is part of the protocol
 var ErrUnknown = errors.New("Unknown index name")
 
 // Unknown returns the error for a request without an index.
