@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cli/test/conformance"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/password"
 )
 
 // TestDatabasesLikeRedis compares two clients of different nodes that select databases with those of Redis.
@@ -123,7 +124,7 @@ func TestDatabasesShareSettings(t *testing.T) {
 		must(t, c.database(1).Set(ctx, "k", "v", 0).Err())
 		_, err := metaadmin.Update(ctx, c.store, "default", func(ns *meta.Namespace) error { ns.Password = "secret"; return nil })
 		must(t, err)
-		if got := c.store.View().Namespaces["default_db1"].Password; got != "secret" {
+		if got := c.store.View().Namespaces["default_db1"].Password; !password.Matches(got, []byte("secret")) {
 			t.Errorf("the database has the password %q", got)
 		}
 		testkit.Eventually(t, "the password is needed", func() bool {
