@@ -48,7 +48,7 @@ func TestSyncMisuse(t *testing.T) {
 // Every key of the file is the name of an option. The error about an unknown key lists them all.
 func TestSyncKeys(t *testing.T) {
 	known := map[string]bool{}
-	for _, f := range syncCommand().Flags {
+	for _, f := range newApp(nil, nil, nil).Command("sync").Flags {
 		known[f.Names()[0]] = true
 	}
 	file := filepath.Join(t.TempDir(), "sync.json")
@@ -57,6 +57,9 @@ func TestSyncKeys(t *testing.T) {
 	}
 	refused := (&settings{}).read(file).Error()
 	for f := range reflect.TypeFor[settings]().Fields() {
+		if !f.IsExported() {
+			continue
+		}
 		key := f.Tag.Get("json")
 		if !known[key] {
 			t.Errorf("there is no --%s", key)
