@@ -56,6 +56,8 @@ func (r *Rules) Admit(c Caller, table Table, name string) (Rule, error) {
 		return rule, ErrNoRule
 	case rule.Needs == Anybody || c.Has(rule.Needs):
 		return rule, nil
+	case c.login != nil && c.login.password != "" && rule.Needs&OpenNamespaces == 0:
+		// The usual refusal would say that a password is missing.
 	case rule.Needs&OpenNamespaces != 0 || !c.Has(OpenNamespaces) && r.trustsAddresses():
 		return rule, errors.New(r.Refusal(c))
 	}

@@ -101,6 +101,18 @@ const (
 	listedWebhook = "https://127.0.0.1:1/…?key=…&zankv-timeout=5s"
 )
 
+func TestAPasswordIsToldThatItNeedsTheOperator(t *testing.T) {
+	inWorld(t, byAddress, func(w *world) {
+		c := w.as(shopper)
+		feeds := adminpb.NewChangefeedsClient(c.grpc(w.cluster(home, firstNode).nodes[0].grpc))
+		spec := &adminpb.Spec{Id: "hook", Namespace: "shop", SinkUri: webhook}
+		_, err := feeds.Create(c.context(), &adminpb.CreateRequest{Spec: spec})
+		if !strings.Contains(status.Convert(err).Message(), "only the operator") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestOnlyTheOperatorDefinesSinks(t *testing.T) {
 	inWorld(t, byToken, func(w *world) {
 		cl := w.cluster(home, firstNode)
