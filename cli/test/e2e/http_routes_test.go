@@ -27,6 +27,7 @@ const nodeRoutes = `
 400 POST /health/driver body
 200 GET /info cluster_id
 200 GET /stats ns_stats
+200 GET /tls "certificate": null
 200 GET /raft/stats raft_stat
 200 GET /metrics zankv_
 200 GET /tablestats?table=users default
@@ -47,7 +48,7 @@ const nodeRoutes = `
 200 GET /node/allready ready
 200 GET /cluster/raft/end/PARTITION last_time
 200 GET /cluster/databases/NAMESPACE database_bits
-200 GET /cluster/settings/NAMESPACE magic_code settings_version
+200 GET /cluster/settings/NAMESPACE settings_version
 200 GET /cluster/israftsynced/PARTITION ready
 400 POST /kv/delrange/NAMESPACE/TABLE body
 200 POST /kv/optimize "done"
@@ -121,6 +122,9 @@ const driverRoutes = `
 200 GET /cluster/health partitions
 200 GET /cluster/raft/forcenew/PARTITION default-0
 200 GET /cluster/steps steps
+200 GET /tls certificate
+200 GET /cluster/tls processes
+400 POST /cluster/tls give a TLS mode
 400 GET /cluster/node/safe-to-stop node is missing
 200 POST /cluster/namespace/create?namespace=other&partition_num=1&replicator=1 other
 200 POST /cluster/namespace/meta/update?namespace=other&optimizefsync=true other
