@@ -125,7 +125,7 @@ func TestManifest(t *testing.T) {
 	if err := json.Unmarshal(data, &fields); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]error{string(data[:len(data)/2]): ErrCorrupt, `{"format":5}`: ErrVersion, `{"name":"x"}`: ErrForeign, `[]`: ErrCorrupt} {
+	for text, want := range map[string]error{string(data[:len(data)/2]): ErrCorrupt, `{"format":6}`: ErrVersion, `{"name":"x"}`: ErrForeign, `[]`: ErrCorrupt} {
 		if _, err := ParseManifest([]byte(text), "x.json"); !errors.Is(err, want) || !strings.HasPrefix(err.Error(), "x.json: at offset ") {
 			t.Errorf("%.20s: %v", text, err)
 		}
