@@ -22,3 +22,12 @@ type Compacter interface {
 	// goroutine at a time may call it.
 	Compact(ctx context.Context, r Range) error
 }
+
+// DeletionCounter is an Iterator of a Compacter. Its moves take time for each deleted row on their way,
+// until a compaction removes it. Call neither method after Close.
+type DeletionCounter interface {
+	// CountDeleted makes the following moves count those rows.
+	CountDeleted()
+	// Deleted returns the count.
+	Deleted() int64
+}

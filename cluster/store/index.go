@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -53,6 +54,8 @@ type secondary struct {
 	// keys in order.
 	sources map[string][]int
 	names   []string
+	// litter counts the deleted entries that searches have passed over since they last reported a range.
+	litter atomic.Int64
 
 	// Only the goroutine that applies uses these.
 	progress buildProgress

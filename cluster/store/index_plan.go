@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/index"
@@ -74,14 +73,12 @@ func (r *searcher) count(ranges []index.Span, limit int64) (n int64) {
 		if n >= limit || !r.proceed() {
 			break
 		}
-		r.iterate(span, func(it engine.Iterator, w *rangeWork) {
-			size := len(it.Key())
+		r.iterate(span, func(it engine.Iterator) int64 {
+			before := n
 			for it.Valid() && n < limit && r.proceed() {
-				began := r.Elapsed()
-				passed := it.Skip(min(limit-n, stepRows), nil)
-				n += passed
-				w.add(r.Elapsed()-began, passed, size)
+				n += it.Skip(min(limit-n, stepRows), nil)
 			}
+			return n - before
 		})
 	}
 	return n
@@ -123,50 +120,42 @@ func (p *plan) wants(x *secondary, e *indexEntry) bool {
 	return slices.ContainsFunc(p.leaves, func(leaf *index.Node) bool { return leaf.Field == e.field && leaf.Has(e.term) })
 }
 
-// A range is littered if deleted entries make it slow. The time alone can't tell, because a disk read or
-// another process may have taken it. So the engine's size of the range has to agree.
+// A range is littered if it has more deleted entries than live ones, by leastLitter. It is reported when the
+// searches of its index have passed over litterBudget of them: they have then lost about the time that a
+// compaction takes. So a range that is rarely read costs no compaction.
 const (
-	litterTime    = 200 * time.Microsecond
-	timePerEntry  = time.Microsecond
-	litterBytes   = 64 << 10
-	bytesPerEntry = 4 // times the length of its key
+	leastLitter  = 64
+	litterBudget = 1 << 20
 )
 
-// rangeWork is what the reading of one range has cost and found.
-type rangeWork struct {
-	took        time.Duration
-	rows, bytes int64
-}
-
-func (w *rangeWork) add(took time.Duration, rows int64, rowBytes int) {
-	w.took, w.rows, w.bytes = w.took+took, w.rows+rows, w.bytes+rows*int64(rowBytes)
-}
-
-// iterate calls read with an iterator on the first row of a range of entries, if there is one. It reports
-// the part that was read if that is littered.
-func (r *searcher) iterate(span index.Span, read func(engine.Iterator, *rangeWork)) {
+// iterate calls read with an iterator on the first row of a range of entries, if there is one. read returns
+// the number of rows that it has passed. iterate reports the part that was read if that is littered.
+func (r *searcher) iterate(span index.Span, read func(engine.Iterator) int64) {
 	it, err := r.snap.reader.NewIterator(span.From, span.To)
 	if err != nil {
 		r.fail(iterateError(span.From, err))
 		return
 	}
 	defer it.Close()
-	var w rangeWork
-	began := r.Elapsed()
-	found := it.First()
-	if w.took = r.Elapsed() - began; found {
-		read(it, &w)
+	counter, counts := it.(engine.DeletionCounter)
+	if counts {
+		counter.CountDeleted()
+	}
+	var live int64
+	if it.First() {
+		live = read(it)
 	}
 	r.fail(iterateError(span.From, it.Err()))
-	if w.took < litterTime+time.Duration(w.rows)*timePerEntry || r.OnLitter == nil {
+	if !counts || r.OnLitter == nil {
 		return
 	}
+	if deleted := counter.Deleted(); deleted < live+leastLitter || r.index.litter.Add(deleted) < litterBudget {
+		return
+	}
+	r.index.litter.Store(0)
 	rows := engine.Range{Lower: span.From, Upper: span.To}
 	if it.Valid() {
 		rows.Upper = append(bytes.Clone(it.Key()), 0)
 	}
-	size, err := r.snap.of.engine.Size(rows.Lower, rows.Upper)
-	if r.fail(err); int64(size) > litterBytes+bytesPerEntry*w.bytes {
-		r.OnLitter(rows)
-	}
+	r.OnLitter(rows)
 }

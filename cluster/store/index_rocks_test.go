@@ -5,33 +5,46 @@ package store
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cluster/engine"
 )
 
-// A range is reported only if it is both slow and much larger than its live entries.
+// Deleted entries count in memtables as in files. They are reported when they have cost enough, and are gone
+// after the compaction of the reported range.
 func TestLitterIsReportedRocks(t *testing.T) {
-	e := rocksEngine(t)
-	x := newIndexed(t, e, "i SCHEMA n NUMERIC")
-	reports := func(step time.Duration) (n int) {
-		s := x.prepare("FT.SEARCH", "i", "@n>=0")
-		tick(s, step)
-		s.OnLitter = func(engine.Range) { n++ }
-		if a := x.search(s); a.Total != 1 {
-			t.Fatalf("%d hits, want 1", a.Total)
+	const overwrites = 1 << 14
+	for _, flushed := range []bool{false, true} {
+		e := rocksEngine(t)
+		x := newIndexed(t, e, "i SCHEMA n NUMERIC")
+		reports := func(searches int) (all []engine.Range) {
+			for range searches {
+				s := x.prepare("FT.SEARCH", "i", "@n>=0")
+				s.OnLitter = func(rows engine.Range) { all = append(all, rows) }
+				if a := x.search(s); a.Total != 1 {
+					t.Fatalf("%d hits, want 1", a.Total)
+				}
+			}
+			return all
 		}
-		return n
-	}
-	x.numbered(1)
-	if n := reports(time.Millisecond); n != 0 {
-		t.Errorf("%d reports of a slow range without deleted entries", n)
-	}
-	for i := range 20_000 {
-		x.write(func() { x.field("a:0000", "n", fmt.Sprint(uint64(i)*0x9E3779B97F4A7C15)) })
-	}
-	must(t, e.Flush())
-	if slow, quick := reports(time.Millisecond), reports(0); slow != 1 || quick != 0 || len(x.entries()) != 2 {
-		t.Errorf("%d reports if slow, %d if quick, of %d rows; want 1, 0 and 2", slow, quick, len(x.entries()))
+		x.numbered(1)
+		held := e.NewSnapshot() // keeps RocksDB's own compactions from removing the deleted entries
+		for i := range overwrites {
+			x.write(func() { x.field("a:0000", "n", fmt.Sprint(i+1)) })
+		}
+		if flushed {
+			must(t, e.Flush())
+		}
+		if early := reports(litterBudget/overwrites - 1); len(early) != 0 {
+			t.Fatalf("flushed %v: %d reports before the deleted entries have cost a compaction", flushed, len(early))
+		}
+		due := reports(2)
+		if len(due) != 1 {
+			t.Fatalf("flushed %v: %d reports, want 1", flushed, len(due))
+		}
+		held.Close()
+		must(t, e.Compact(t.Context(), due[0]))
+		if later := reports(2 * litterBudget / overwrites); len(later) != 0 {
+			t.Errorf("flushed %v: %d reports after the compaction", flushed, len(later))
+		}
 	}
 }

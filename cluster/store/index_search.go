@@ -172,18 +172,17 @@ func (r *searcher) searchEntries(p plan) {
 		if !r.proceed() {
 			return
 		}
-		r.iterate(span, func(it engine.Iterator, w *rangeWork) {
-			for it.Valid() && r.spend(len(p.leaves)) {
+		r.iterate(span, func(it engine.Iterator) (passed int64) {
+			for ; it.Valid() && r.spend(len(p.leaves)); passed++ {
 				if r.fail(e.decode(r.index, it.Key())); r.err != nil || r.past(&e) {
-					return
+					break
 				}
 				if p.wants(r.index, &e) && !r.checked[string(e.key)] && r.load(e.key) && r.firstEntry(&p, it.Key()) {
 					r.check()
 				}
-				size, began := len(it.Key()), r.Elapsed()
 				it.Next()
-				w.add(r.Elapsed()-began, 1, size)
 			}
+			return passed
 		})
 	}
 }

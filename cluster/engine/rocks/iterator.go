@@ -59,6 +59,10 @@ func (it *iterator) Skip(n int64, to []byte) int64 {
 	return passed
 }
 
+// CountDeleted and Deleted implement engine.DeletionCounter.
+func (it *iterator) CountDeleted()  { it.c.counting = 1 }
+func (it *iterator) Deleted() int64 { return int64(it.c.deleted) }
+
 func (it *iterator) Valid() bool { return it.valid }
 
 // Key and Value point into RocksDB's memory and are valid until the next move.

@@ -125,7 +125,20 @@ static void seek_lt(zankv_iterator* it, const char* key, size_t key_length) {
   if (compare(found, length, key, key_length) == 0) rocksdb_iter_prev(it->iterator);
 }
 
-static int read_position(zankv_iterator* it) {
+// Returns the deleted rows that all iterators have passed over on this thread, or 0 if the iterator
+// doesn't count. A goroutine may change its thread between two calls, so each move takes the difference.
+static int64_t deleted_on_thread(const zankv_iterator* it) {
+  enum { count_only = 2 };  // RocksDB's kEnableCount
+  if (!it->counting) return 0;
+  rocksdb_set_perf_level(count_only);
+  rocksdb_perfcontext_t* counters = rocksdb_perfcontext_create();
+  const uint64_t deleted = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
+  rocksdb_perfcontext_destroy(counters);
+  return (int64_t)deleted;
+}
+
+static int end_move(zankv_iterator* it, int64_t deleted_before) {
+  it->deleted += deleted_on_thread(it) - deleted_before;
   it->valid = rocksdb_iter_valid(it->iterator);
   if (!it->valid) return 0;
   it->key = rocksdb_iter_key(it->iterator, &it->key_length);
@@ -134,6 +147,7 @@ static int read_position(zankv_iterator* it) {
 }
 
 int zankv_iterator_move(zankv_iterator* it, int move, const char* key, size_t key_length) {
+  const int64_t deleted = deleted_on_thread(it);
   if (key == NULL) key = "";
   switch (move) {
     case zankv_first: rocksdb_iter_seek_to_first(it->iterator); break;
@@ -143,10 +157,11 @@ int zankv_iterator_move(zankv_iterator* it, int move, const char* key, size_t ke
     case zankv_seek_ge: rocksdb_iter_seek(it->iterator, key, key_length); break;
     case zankv_seek_lt: seek_lt(it, key, key_length); break;
   }
-  return read_position(it);
+  return end_move(it, deleted);
 }
 
 int64_t zankv_iterator_skip(zankv_iterator* it, int64_t n, const char* to, size_t to_length) {
+  const int64_t deleted = deleted_on_thread(it);
   const int back = n < 0;
   if (back) n = n == INT64_MIN ? INT64_MAX : -n;
   int64_t passed = 0;
@@ -163,7 +178,7 @@ int64_t zankv_iterator_skip(zankv_iterator* it, int64_t n, const char* to, size_
       rocksdb_iter_next(it->iterator);
     }
   }
-  read_position(it);
+  end_move(it, deleted);
   return passed;
 }
 

@@ -51,7 +51,9 @@ typedef struct {
   rocksdb_iterator_t* iterator;
   rocksdb_readoptions_t* options;
   char* bounds;
-  int valid;  // 1 if it stands on a key
+  int valid;        // 1 if it stands on a key
+  int counting;     // 1 if the moves add to deleted
+  int64_t deleted;  // the deleted rows that the moves have passed over
 } zankv_iterator;
 // A bound of length 0 is open.
 zankv_iterator* zankv_iterator_create(rocksdb_t* db, const rocksdb_snapshot_t* snapshot, const char* lower, size_t lower_length,
