@@ -20,6 +20,14 @@ type Status struct {
 	Figures
 }
 
+// Whoever asks for a Status says how many rows may be counted. These numbers ask for less.
+const (
+	// SizesOnly asks for Bytes and Progress. They cost a walk over the rows in memtables.
+	SizesOnly = 0
+	// StateOnly asks for no figure. Progress is 0 until the index is built.
+	StateOnly = -1
+)
+
 // Figures are the sizes of an index.
 type Figures struct {
 	Bytes int64 `json:"bytes"`

@@ -67,14 +67,14 @@ func (v *indexView) IndexStatus(name string, rows, now int64) (index.Status, err
 	return v.snap.IndexStatus(name, rows, now)
 }
 
-// Indexes describes this replica's secondary indexes, without counts. The replica may be behind its
+// Indexes describes this replica's secondary indexes, without figures. The replica may be behind its
 // leader. Indexes returns ErrClosed if it is closed.
 func (a *applier) Indexes() (all []index.Status, err error) {
 	err = a.read(func(s *store.Store) error {
 		snap := s.Snapshot()
 		defer snap.Close()
 		for _, d := range s.Indexes() {
-			st, err := snap.IndexStatus(d.Name, 0, 0)
+			st, err := snap.IndexStatus(d.Name, index.StateOnly, 0)
 			if err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ func (s *Server) DropIndex(ns *Namespace, name string) error {
 
 // changeIndex carries out a client's change. unchanged is the error if there is nothing to do.
 func (s *Server) changeIndex(ns *Namespace, c index.Change, unchanged error) error {
-	all, err := s.indexStatus(ns, c.Name, 0)
+	all, err := s.indexStatus(ns, c.Name, index.StateOnly)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (s *Server) IndexNames(ns *Namespace) ([]string, error) {
 		if n == ns.Partitions {
 			continue
 		}
-		if _, err := s.settleIndex(ns, name, 0); errors.Is(err, index.ErrUnknown) {
+		if _, err := s.settleIndex(ns, name, index.StateOnly); errors.Is(err, index.ErrUnknown) {
 			delete(holders, name)
 		} else if err != nil {
 			return nil, err
@@ -139,7 +139,7 @@ func (s *Server) IndexNames(ns *Namespace) ([]string, error) {
 }
 
 func (s *Server) dropUnlessOfTable(ns *Namespace, name string) error {
-	x, err := s.settleIndex(ns, name, 0)
+	x, err := s.settleIndex(ns, name, index.StateOnly)
 	if err == nil {
 		if _, _, ofTable := x.Table(); !ofTable {
 			err = s.DropIndex(ns, name)

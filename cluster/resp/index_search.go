@@ -193,11 +193,15 @@ func (q *search) await(names []string, deadline time.Time) error {
 	backoff := pauses.Backoff{First: time.Millisecond, Longest: 100 * time.Millisecond}
 	for _, name := range names {
 		for {
-			x, err := q.srv.settleIndex(q.ns, name, 0)
+			// The progress is costly to estimate, and only the error has it.
+			late, rows := !q.srv.pause(backoff.Next()) || q.srv.now().After(deadline), int64(index.StateOnly)
+			if late {
+				rows = index.SizesOnly
+			}
+			x, err := q.srv.settleIndex(q.ns, name, rows)
 			if err != nil && !errors.Is(err, index.ErrUnknown) {
 				return err
 			}
-			late := !q.srv.pause(backoff.Next()) || q.srv.now().After(deadline)
 			if err != nil || x.State == index.Ready {
 				break
 			}
@@ -281,7 +285,7 @@ var del = command.Lookup([]byte("del"))
 
 // deleteIndexed removes the keys that an index covers.
 func (s *Server) deleteIndexed(ns *Namespace, user *acl.User, name string) error {
-	if _, err := s.settleIndex(ns, name, 0); err != nil {
+	if _, err := s.settleIndex(ns, name, index.StateOnly); err != nil {
 		return err
 	}
 	line := append([][]byte{[]byte("ft.search"), []byte(name)}, bytes.Fields(fmt.Append(nil, "* nocontent limit 0 ", deletedAtOnce))...)

@@ -11,7 +11,7 @@ import (
 // SurveyIndexes describes the secondary indexes that any partition of a namespace has, sorted by name.
 // It counts no rows and changes nothing.
 func (s *Server) SurveyIndexes(ns *Namespace) (all []index.Summary, err error) {
-	err = s.eachIndex(ns, func(partitions []index.Status) error {
+	err = s.eachIndex(ns, index.SizesOnly, func(partitions []index.Status) error {
 		x, err := index.Summarize(partitions)
 		if errors.Is(err, index.ErrUnknown) { // dropped meanwhile
 			return nil
@@ -25,7 +25,7 @@ func (s *Server) SurveyIndexes(ns *Namespace) (all []index.Summary, err error) {
 // CompleteIndexes completes each creation and deletion that has reached only some partitions of a
 // namespace. It returns the names of those indexes.
 func (s *Server) CompleteIndexes(ns *Namespace) (completed []string, err error) {
-	err = s.eachIndex(ns, func(partitions []index.Status) error {
+	err = s.eachIndex(ns, index.StateOnly, func(partitions []index.Status) error {
 		latest, even := index.Latest(partitions)
 		if even {
 			return nil
@@ -37,7 +37,7 @@ func (s *Server) CompleteIndexes(ns *Namespace) (completed []string, err error) 
 }
 
 // eachIndex visits the indexes that any partition has, with their status in all partitions.
-func (s *Server) eachIndex(ns *Namespace, visit func([]index.Status) error) error {
+func (s *Server) eachIndex(ns *Namespace, rows int64, visit func([]index.Status) error) error {
 	if !ns.mayHaveIndexes() {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (s *Server) eachIndex(ns *Namespace, visit func([]index.Status) error) erro
 	names := slices.Concat(lists...)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		partitions, err := s.indexStatus(ns, name, 0)
+		partitions, err := s.indexStatus(ns, name, rows)
 		if err == nil {
 			err = visit(partitions)
 		}

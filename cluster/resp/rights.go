@@ -68,7 +68,7 @@ func (c *conn) permitIndex(spec *command.Spec, args [][]byte) (problem string) {
 		who.ns == nil || who.rights.MayAccessAll(spec, args, nil, need) {
 		return ""
 	}
-	x, err := c.srv.settleIndex(who.ns, string(args[1]), 0)
+	x, err := c.srv.settleIndex(who.ns, string(args[1]), index.StateOnly)
 	if errors.Is(err, index.ErrUnknown) { // the command has its own error for that
 		return ""
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // IndexStatus describes a secondary index. It counts about rows keys and as many entries, and estimates
-// the rest. With rows 0 it counts nothing. Keys that have expired by now, in ms since 1970, don't count.
+// the rest. rows may also be index.SizesOnly or index.StateOnly. Keys that have expired by now, in ms since
+// 1970, don't count.
 func (n *Snapshot) IndexStatus(name string, rows, now int64) (st index.Status, err error) {
 	st.Name = name
 	if st.Time, st.Code, err = n.definition(name); err != nil || len(st.Code) == 0 {
@@ -22,10 +23,18 @@ func (n *Snapshot) IndexStatus(name string, rows, now int64) (st index.Status, e
 		return st, nil
 	}
 	progress, err := x.readProgress(n.reader)
+	if st.Built = progress.built; st.Built {
+		st.Progress = 1
+	}
+	if rows == index.StateOnly {
+		return st, err
+	}
 	c := &indexCensus{snap: n, err: err}
-	st.Built, st.Progress = progress.built, c.progress(x, progress)
+	if !st.Built {
+		st.Progress = c.progress(x, progress)
+	}
 	st.Bytes = c.size(x.rows().Lower, x.rows().Upper)
-	if rows == 0 {
+	if rows == index.SizesOnly {
 		return st, c.err
 	}
 	c.left = rows
@@ -83,9 +92,6 @@ func (c *indexCensus) size(lower, upper []byte) int64 {
 
 // progress estimates the share of the keys that have entries.
 func (c *indexCensus) progress(x *secondary, p buildProgress) float64 {
-	if p.built {
-		return 1
-	}
 	var done, all int64
 	for _, keys := range x.KeySpans() {
 		lower, upper := keyRange([]byte{famMeta}, keys.From, keys.To)
