@@ -20,7 +20,12 @@ import (
 func indexSection(o *Options) Section {
 	small, middle, large := newIndexed(o, "small", o.Keys/10), newIndexed(o, "middle", o.Keys), newIndexed(o, "large", 10*o.Keys)
 	measure := func(name string, run func(context.Context) (Samples, error)) Measurement {
-		return Measurement{Name: "index." + name, Turn: turnIndex, Run: run}
+		return Measurement{Name: "index." + name, Turn: turnIndex, Run: func(ctx context.Context) (Samples, error) {
+			if err := awaitIdle(ctx, o.Each, small.p.PID(), middle.p.PID(), large.p.PID()); err != nil {
+				return nil, err
+			}
+			return run(ctx)
+		}}
 	}
 	return Section{
 		Name: "index", About: "a secondary index over hashes of four fields, 1 node, 1 replica",
@@ -46,6 +51,7 @@ func indexSection(o *Options) Section {
 			{What: "a field overwritten --keys times: index size / before", Of: "index.churn.after.bytes", Over: "index.churn.before.bytes", AtMost: 1.2},
 			{What: "  latency of a query over its values / before", Of: "index.churn.after.us", Over: "index.churn.before.us", AtMost: 1.2},
 			{What: "  the first such query, µs", Of: "index.churn.first.us"},
+			{What: "  those before the compaction, median µs", Of: "index.churn.early.us"},
 		},
 	}
 }
@@ -128,8 +134,10 @@ func (x *indexed) drop(ctx context.Context, field string) error {
 	return errors.Join(x.client.Do(ctx, "FT.DROPINDEX", field).Err(), x.settle(ctx))
 }
 
-// settle leaves the node time for the compactions that the last step has caused.
-func (x *indexed) settle(ctx context.Context) error { return wait.For(ctx, 3*x.o.Each) }
+// settle waits for the compactions that the last step has caused. Some begin after a second.
+func (x *indexed) settle(ctx context.Context) error {
+	return errors.Join(wait.For(ctx, x.o.Each), awaitIdle(ctx, x.o.Each, x.p.PID()))
+}
 
 // search returns the number of keys whose field lies in a range. It reads ten of them.
 func (x *indexed) search(ctx context.Context, field string, low, high int) (int64, error) {
@@ -291,6 +299,9 @@ func (x *indexed) churn(ctx context.Context) (s Samples, err error) {
 	began := time.Now()
 	err = errors.Join(err, query())
 	s["index.churn.first.us"] = float64(time.Since(began).Microseconds())
+	if err == nil { // only a range that is read gets compacted
+		s["index.churn.early.us"], err = x.latency(query)
+	}
 	return s, errors.Join(err, x.settle(ctx), look("after"))
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -101,25 +99,4 @@ func idleCost(ctx context.Context, c *processes.Cluster) (percent, mib float64, 
 		mib, err = mib+inMiB(one.Resident)/float64(len(c.Nodes)), errors.Join(err, rerr)
 	}
 	return percent, mib, err
-}
-
-// processorTime returns the seconds that the nodes have used so far.
-func processorTime(pids ...int) (seconds float64, err error) {
-	const ticksPerSecond = 100 // USER_HZ is the same on all of Linux's common platforms
-	for _, pid := range pids {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			return 0, fmt.Errorf("processor time: %w", err)
-		}
-		_, fields, _ := strings.Cut(string(b), ") ") // the name before it may have spaces
-		var user, system float64
-		if f := strings.Fields(fields); len(f) > 12 {
-			_, err = fmt.Sscan(f[11]+" "+f[12], &user, &system)
-		}
-		if err != nil {
-			return 0, fmt.Errorf("processor time of process %d: %w", pid, err)
-		}
-		seconds += (user + system) / ticksPerSecond
-	}
-	return seconds, nil
 }
