@@ -14,8 +14,9 @@ import (
 const (
 	// The guard looks often while the process has more than a quarter of its bound.
 	often, seldom = 20 * time.Millisecond, 100 * time.Millisecond
-	// reclaimPause is the time between two attempts to free memory.
-	reclaimPause = time.Second
+	// looksToForget is the number of looks in which the guard forgets a peak as large as the bound: a
+	// quarter of it in five minutes.
+	looksToForget = 1 << 16
 )
 
 // Guard keeps the resident size of the process below its bound. A nil Guard never reports a shortage.
@@ -40,27 +41,26 @@ func (g *Guard) Run(ctx context.Context) {
 	ownLimit := os.Getenv("GOMEMLIMIT") == ""
 	before := debug.SetMemoryLimit(-1)
 	defer debug.SetMemoryLimit(before)
-	// A collection takes long, and the guard must keep looking meanwhile.
-	var reclaiming sync.WaitGroup
-	defer reclaiming.Wait()
-	reclaim := make(chan verdict, 1)
-	defer close(reclaim)
-	reclaiming.Go(func() { g.reclaim(ctx, reclaim) })
+	var working sync.WaitGroup
+	defer working.Wait()
+	trim := chore(ctx, &working, time.Second, 10, g.trim)
+	// Without this an idle process never learns that its heap has become garbage.
+	collect := chore(ctx, &working, time.Second, 10, runtime.GC)
+	// Go returns free memory slowly unless it allocates. RocksDB may need that memory within a second.
+	release := chore(ctx, &working, often, 1, debug.FreeOSMemory)
+	var v verdict
 	for limit := before; ; {
 		use := measure()
-		v := use.judge(g.bound)
+		v = use.judge(g.bound, v.outside)
 		g.short.Store(v.short)
 		// To set the limit stops the world, so small changes are left out.
 		if ownLimit && max(v.heap-limit, limit-v.heap) > g.bound/64 {
 			limit = v.heap
 			debug.SetMemoryLimit(limit)
 		}
-		if v.short || v.trim {
-			select {
-			case reclaim <- v:
-			default: // one is waiting already
-			}
-		}
+		trim(v.trim)
+		collect(v.short)
+		release(v.release)
 		pause := seldom
 		if use.resident > g.bound/4 {
 			pause = often
@@ -73,18 +73,31 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-func (g *Guard) reclaim(ctx context.Context, verdicts <-chan verdict) {
-	for v := range verdicts {
-		began := time.Now()
-		if v.trim {
-			g.trim()
+// chore returns a function that asks for a call of do, and doesn't wait: a collection takes long, and the
+// guard must keep looking meanwhile. After each call comes a pause, of at least rest times its duration.
+func chore(ctx context.Context, working *sync.WaitGroup, pause, rest time.Duration, do func()) (ask func(bool)) {
+	asked := make(chan struct{}, 1)
+	working.Go(func() {
+		for {
+			select {
+			case <-asked:
+			case <-ctx.Done():
+				return
+			}
+			began := time.Now()
+			do()
+			select {
+			case <-time.After(max(pause, rest*time.Since(began))):
+			case <-ctx.Done():
+			}
 		}
-		if v.short {
-			runtime.GC() // otherwise an idle process never learns that its heap has become garbage
-		}
-		select {
-		case <-time.After(max(reclaimPause, 10*time.Since(began))):
-		case <-ctx.Done():
+	})
+	return func(due bool) {
+		if due {
+			select {
+			case asked <- struct{}{}:
+			default: // one is waiting already
+			}
 		}
 	}
 }
@@ -115,20 +128,26 @@ func Heap() (used, limit int64) {
 
 // verdict is what follows from a usage.
 type verdict struct {
-	heap  int64 // Go's memory limit
-	short bool
-	trim  bool // malloc should return its free memory
+	outside int64 // the memory to keep for what isn't Go's
+	heap    int64 // Go's memory limit
+	short   bool
+	trim    bool // malloc should return its free memory
+	release bool // Go should return its garbage and free memory at once
 }
 
 // judge leaves a margin free, for the kernel's buffers and for what is allocated before the next look.
-func (u usage) judge(bound int64) verdict {
+// outside is that of the last verdict. Compactions of large values take hundreds of MiB for a moment, again
+// and again, so their room stays free in between.
+func (u usage) judge(bound, outside int64) verdict {
 	margin := min(bound/16*3, gib)
 	// Memory that Go has mapped but not touched hides as much of the rest, so assume some.
-	outside := max(u.resident-u.runtime, min(bound/4, gib))
+	outside = max(u.resident-u.runtime, min(bound/4, gib), outside-bound/looksToForget)
 	heap := max(bound-margin-outside, bound/4)
 	return verdict{
-		heap:  heap,
-		short: u.live > heap/4*3 || u.resident > bound-margin/2,
-		trim:  u.resident > bound-2*margin,
+		outside: outside,
+		heap:    heap,
+		short:   u.live > heap/4*3 || u.resident > bound-margin/2,
+		trim:    u.resident > bound-2*margin,
+		release: u.runtime > heap && u.resident > bound-margin,
 	}
 }

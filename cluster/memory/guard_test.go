@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestJudge(t *testing.T) {
@@ -12,15 +13,31 @@ func TestJudge(t *testing.T) {
 		use  usage
 		want verdict
 	}{
-		"idle":               {usage{60 * mib, 20 * mib, 10 * mib}, verdict{heap: 576 * mib}},
-		"full caches":        {usage{600 * mib, 200 * mib, 100 * mib}, verdict{heap: 432 * mib}},
-		"garbage":            {usage{830 * mib, 430 * mib, 100 * mib}, verdict{heap: 432 * mib, trim: true}},
-		"a large heap":       {usage{830 * mib, 430 * mib, 400 * mib}, verdict{432 * mib, true, true}},
-		"much outside of Go": {usage{950 * mib, 50 * mib, 20 * mib}, verdict{256 * mib, true, true}},
+		"idle":        {usage{60 * mib, 20 * mib, 10 * mib}, verdict{outside: 256 * mib, heap: 576 * mib}},
+		"full caches": {usage{600 * mib, 200 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib}},
+		"garbage":     {usage{830 * mib, 430 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, trim: true}},
+		"garbage beside a compaction": {
+			usage{900 * mib, 500 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, trim: true, release: true},
+		},
+		"a large heap":       {usage{830 * mib, 430 * mib, 400 * mib}, verdict{400 * mib, 432 * mib, true, true, false}},
+		"much outside of Go": {usage{950 * mib, 50 * mib, 20 * mib}, verdict{900 * mib, 256 * mib, true, true, false}},
 	} {
-		if got := c.use.judge(gib); got != c.want {
+		if got := c.use.judge(gib, 0); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestPeakIsForgottenSlowly(t *testing.T) {
+	v := usage{resident: 800 * mib, runtime: 300 * mib}.judge(gib, 0)
+	heapAfter := func(d time.Duration) int64 {
+		for range d / often {
+			v = usage{resident: 400 * mib, runtime: 300 * mib}.judge(gib, v.outside)
+		}
+		return v.heap / mib
+	}
+	if soon, late := heapAfter(time.Minute), heapAfter(5*time.Minute); soon > 400 || late != 576 {
+		t.Errorf("Go's limit is %d MiB a minute after a peak, and then %d; want at most 400, and 576", soon, late)
 	}
 }
 
