@@ -176,32 +176,6 @@ func (d *delivery) copyBare(ctx context.Context, n int, s Samples) error {
 	return err
 }
 
-// microseconds returns the processor time that a process takes for each of n things that do does.
-func microseconds(pid, n int, do func() error) (float64, error) {
-	before, err := processorTime(pid)
-	if err != nil {
-		return 0, err
-	}
-	if err := do(); err != nil {
-		return 0, err
-	}
-	after, err := processorTime(pid)
-	return 1e6 * (after - before) / float64(n), err
-}
-
-// rested waits, for at most half a minute, until a process is idle. Compactions that earlier writes
-// left behind would slow a measurement, and not the one that it is compared with.
-func rested(ctx context.Context, pid int) error {
-	const look, idle = 250 * time.Millisecond, 0.2 // of a core
-	for range 120 {
-		us, err := microseconds(pid, 1, func() error { return wait.For(ctx, look) })
-		if err != nil || us < idle*float64(look.Microseconds()) {
-			return err
-		}
-	}
-	return nil
-}
-
 // cost measures writers without a changefeed, with one, and with one that sends records of state.
 // It takes short slices in turns, as feedCost does.
 func (f *changefeeds) cost(ctx context.Context) (Samples, error) {

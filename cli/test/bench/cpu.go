@@ -31,16 +31,31 @@ func processorTime(pids ...int) (seconds float64, err error) {
 	return seconds, nil
 }
 
-// awaitIdle returns when processes have together used less than a tenth of a core for a while. Until
-// then their compactions would disturb a measurement.
-func awaitIdle(ctx context.Context, while time.Duration, pids ...int) error {
-	for before := -1.0; ; {
-		used, err := processorTime(pids...)
-		if err != nil || before >= 0 && used-before < while.Seconds()/10 {
+// microseconds returns the processor time that a process takes for each of n things that do does.
+func microseconds(pid, n int, do func() error) (float64, error) {
+	before, err := processorTime(pid)
+	if err != nil {
+		return 0, err
+	}
+	if err := do(); err != nil {
+		return 0, err
+	}
+	after, err := processorTime(pid)
+	return 1e6 * (after - before) / float64(n), err
+}
+
+// rested waits, for at most three minutes, until each process is idle. Compactions that earlier writes
+// left behind would slow a measurement, and not the one that it is compared with.
+func rested(ctx context.Context, pids ...int) error {
+	const look, idle = 250 * time.Millisecond, 0.2 // of a core
+	for looks := 0; len(pids) > 0 && looks < 720; looks++ {
+		us, err := microseconds(pids[0], 1, func() error { return wait.For(ctx, look) })
+		if err != nil {
 			return err
 		}
-		if before = used; wait.For(ctx, while) != nil {
-			return fmt.Errorf("the nodes don't become idle: %w", ctx.Err())
+		if us < idle*float64(look.Microseconds()) {
+			pids = pids[1:]
 		}
 	}
+	return nil
 }

@@ -21,7 +21,7 @@ func indexSection(o *Options) Section {
 	small, middle, large := newIndexed(o, "small", o.Keys/10), newIndexed(o, "middle", o.Keys), newIndexed(o, "large", 10*o.Keys)
 	measure := func(name string, run func(context.Context) (Samples, error)) Measurement {
 		return Measurement{Name: "index." + name, Turn: turnIndex, Run: func(ctx context.Context) (Samples, error) {
-			if err := awaitIdle(ctx, o.Each, small.p.PID(), middle.p.PID(), large.p.PID()); err != nil {
+			if err := rested(ctx, small.p.PID(), middle.p.PID(), large.p.PID()); err != nil {
 				return nil, err
 			}
 			return run(ctx)
@@ -136,7 +136,7 @@ func (x *indexed) drop(ctx context.Context, field string) error {
 
 // settle waits for the compactions that the last step has caused. Some begin after a second.
 func (x *indexed) settle(ctx context.Context) error {
-	return errors.Join(wait.For(ctx, x.o.Each), awaitIdle(ctx, x.o.Each, x.p.PID()))
+	return errors.Join(wait.For(ctx, x.o.Each), rested(ctx, x.p.PID()))
 }
 
 // search returns the number of keys whose field lies in a range. It reads ten of them.

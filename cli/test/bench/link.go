@@ -97,7 +97,7 @@ func (l *link) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(rested(ctx, l.source.p.PID()), rested(ctx, l.target.p.PID()))
+	return rested(ctx, l.source.p.PID(), l.target.p.PID())
 }
 
 // awaitAll returns the number of the source's keys when the target has as many.
