@@ -140,8 +140,9 @@ type verdict struct {
 // and again, so their room stays free in between.
 func (u usage) judge(bound, outside int64) verdict {
 	margin := min(bound/16*3, gib)
-	// Memory that Go has mapped but not touched hides as much of the rest, so assume some.
-	outside = max(u.resident-u.runtime, min(bound/4, gib), outside-bound/looksToForget)
+	// The first such peak comes without warning, and memory that Go has mapped but not touched hides as much
+	// of the rest. So assume some.
+	outside = max(u.resident-u.runtime, min(bound/8*3, gib), outside-bound/looksToForget)
 	heap := max(bound-margin-outside, bound/4)
 	return verdict{
 		outside: outside,

@@ -13,7 +13,7 @@ func TestJudge(t *testing.T) {
 		use  usage
 		want verdict
 	}{
-		"idle":        {usage{60 * mib, 20 * mib, 10 * mib}, verdict{outside: 256 * mib, heap: 576 * mib}},
+		"idle":        {usage{60 * mib, 20 * mib, 10 * mib}, verdict{outside: 384 * mib, heap: 448 * mib}},
 		"full caches": {usage{600 * mib, 200 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib}},
 		"garbage":     {usage{830 * mib, 430 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, trim: true}},
 		"garbage beside a compaction": {
@@ -36,8 +36,8 @@ func TestPeakIsForgottenSlowly(t *testing.T) {
 		}
 		return v.heap / mib
 	}
-	if soon, late := heapAfter(time.Minute), heapAfter(5*time.Minute); soon > 400 || late != 576 {
-		t.Errorf("Go's limit is %d MiB a minute after a peak, and then %d; want at most 400, and 576", soon, late)
+	if soon, late := heapAfter(time.Minute), heapAfter(5*time.Minute); soon > 400 || late != 448 {
+		t.Errorf("Go's limit is %d MiB a minute after a peak, and then %d; want at most 400, and 448", soon, late)
 	}
 }
 
