@@ -66,7 +66,7 @@ conformance: deps ## compare with current Redis and Valkey, and record their new
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
 	@.ci/fuzz $(FUZZTIME)
 
-bench: deps deps-test ## measure against redis-server and etcd (BENCHFLAGS=--quick)
+bench: deps deps-test ## measure against redis-server, Valkey and etcd (BENCHFLAGS=--quick)
 	@.ci/bench $(BENCHFLAGS)
 
 # How long `make soak` runs.

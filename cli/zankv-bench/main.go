@@ -1,4 +1,4 @@
-// Command zankv-bench measures ZanKV against redis-server and etcd on this machine, in one run. It
+// Command zankv-bench measures ZanKV against redis-server, Valkey and etcd on this machine, in one run. It
 // prints a table of ratios, with the targets beside them.
 package main
 
@@ -30,12 +30,13 @@ func main() {
 func app() *cli.App {
 	return &cli.App{
 		Name:  "zankv-bench",
-		Usage: "measure ZanKV against redis-server and etcd on this machine",
+		Usage: "measure ZanKV against redis-server, Valkey and etcd on this machine",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "path of the zankv binary"},
 			&cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "path of the zankv-cdc binary"},
 			&cli.StringFlag{Name: "redis-server", Value: "redis-server", Usage: "path of the redis-server binary"},
 			&cli.StringFlag{Name: "redis-benchmark", Value: "redis-benchmark", Usage: "path of the redis-benchmark binary"},
+			&cli.StringFlag{Name: "valkey", Usage: "directory with valkey-server and valkey-benchmark, version 9 or later"},
 			&cli.StringFlag{Name: "dir", Value: ".", Usage: "folder for data during the run, on the disk to measure"},
 			&cli.StringFlag{Name: "only", Usage: "sections to run, separated by commas (the sections that they need run, too): " + strings.Join(bench.Sections(), ", ")},
 			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "how many times to measure everything"},
@@ -64,7 +65,7 @@ func run(c *cli.Context) error {
 	o := bench.Options{
 		Zankv: c.String("zankv"), ZankvCDC: c.String("zankv-cdc"), RedisServer: c.String("redis-server"), RedisBenchmark: c.String("redis-benchmark"),
 		Self: self, Dir: c.String("dir"), Rounds: c.Int("rounds"), Each: c.Duration("each"), Keys: c.Int("keys"),
-		Progress: os.Stderr,
+		Valkey: c.String("valkey"), Progress: os.Stderr,
 	}
 	if only := c.String("only"); only != "" {
 		o.Only = strings.Split(only, ",")

@@ -132,7 +132,7 @@ s
 func TestParseBenchmark(t *testing.T) {
 	const heading = `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"` + "\n"
 	r, err := parseBenchmark("WARNING: Could not fetch server CONFIG\n" + heading + `"SET key:__rand_int__ x","1000.50","1","2","0.125","3","4","5"` + "\n")
-	if err != nil || r.rps != 1000.5 || r.p50 != 125 {
+	if err != nil || r.rps != 1000.5 || r.p50 != 125 || r.p99 != 4000 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	for _, out := range []string{"", heading, heading + `"SET","0","0","0","0","0","0","0"`, "Error from server: no"} {

@@ -143,13 +143,13 @@ func (f *changefeeds) copy(ctx context.Context) (Samples, error) {
 		return nil, err
 	}
 	s := Samples{}
-	s["changefeed.copy.us"], err = microseconds(f.z.p.PID(), n, func() error {
+	s["changefeed.copy.us"], err = microseconds(n, func() error {
 		if err := d.command(ctx, "resume"); err != nil {
 			return err
 		}
 		s["changefeed.copy.rps"], err = d.rate(ctx, time.Now(), n)
 		return err
-	})
+	}, f.z.p.PID())
 	if err := errors.Join(err, d.end(ctx)); err != nil {
 		return nil, err
 	}
@@ -168,11 +168,11 @@ func (d *delivery) copyBare(ctx context.Context, n int, s Samples) error {
 	if err != nil {
 		return err
 	}
-	s["changefeed.copy.bare.us"], err = microseconds(os.Getpid(), n, func() error {
+	s["changefeed.copy.bare.us"], err = microseconds(n, func() error {
 		r, err := kafkabench.Bare(ctx, d.broker.k.Addr(), d.id+"-bare", localPartitions, kafka.DefaultCompression, records)
 		s["changefeed.copy.bare.rps"] = r.PerSecond()
 		return err
-	})
+	}, os.Getpid())
 	return err
 }
 
@@ -212,10 +212,10 @@ func (f *changefeeds) slice(ctx context.Context, how string) (w writing, us floa
 		}
 	}
 	var rps float64
-	us, err = microseconds(f.z.p.PID(), n, func() (err error) {
+	us, err = microseconds(n, func() (err error) {
 		rps, _, err = f.z.direct.run(ctx, l, n)
 		return err
-	})
+	}, f.z.p.PID())
 	if err != nil {
 		return w, 0, err
 	}

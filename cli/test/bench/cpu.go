@@ -31,30 +31,27 @@ func processorTime(pids ...int) (seconds float64, err error) {
 	return seconds, nil
 }
 
-// microseconds returns the processor time that a process takes for each of n things that do does.
-func microseconds(pid, n int, do func() error) (float64, error) {
-	before, err := processorTime(pid)
+// microseconds returns the processor time that processes take for each of n things that do does.
+func microseconds(n int, do func() error, pids ...int) (float64, error) {
+	before, err := processorTime(pids...)
 	if err != nil {
 		return 0, err
 	}
 	if err := do(); err != nil {
 		return 0, err
 	}
-	after, err := processorTime(pid)
+	after, err := processorTime(pids...)
 	return 1e6 * (after - before) / float64(n), err
 }
 
-// rested waits, for at most three minutes, until each process is idle. Compactions that earlier writes
+// rested waits, for at most three minutes, until processes are idle. Compactions that earlier writes
 // left behind would slow a measurement, and not the one that it is compared with.
 func rested(ctx context.Context, pids ...int) error {
 	const look, idle = 250 * time.Millisecond, 0.2 // of a core
-	for looks := 0; len(pids) > 0 && looks < 720; looks++ {
-		us, err := microseconds(pids[0], 1, func() error { return wait.For(ctx, look) })
-		if err != nil {
+	for range 720 {
+		us, err := microseconds(1, func() error { return wait.For(ctx, look) }, pids...)
+		if err != nil || us < idle*float64(look.Microseconds()) {
 			return err
-		}
-		if us < idle*float64(look.Microseconds()) {
-			pids = pids[1:]
 		}
 	}
 	return nil

@@ -18,6 +18,8 @@ type redisServer struct {
 	route *redisRoute
 }
 
+var syncEachWrite = []string{"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"}
+
 func newRedisServer(o *Options) *redisServer {
 	s := &redisServer{o: o}
 	s.route = &redisRoute{o: o, name: "redis", rate: map[load]float64{},
@@ -49,8 +51,7 @@ func (s *redisServer) Start(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	s.p, err = processes.StartRedis(ctx, s.o.RedisServer, dir,
-		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
+	s.p, err = processes.StartRedis(ctx, s.o.RedisServer, dir, syncEachWrite...)
 	return err
 }
 

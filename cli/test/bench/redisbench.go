@@ -34,16 +34,19 @@ var loads = []load{
 // turnOf returns a load's turn in a round.
 func turnOf(l load) int { return slices.Index(loads, l) }
 
-// value is the value for all writes: 128 bytes without a pattern.
-var value = func() string {
+// value is the usual value of a write.
+var value = noise(128)
+
+// noise returns letters without a pattern.
+func noise(length int) string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	random := rand.New(rand.NewPCG(1, 2))
-	b := make([]byte, 128)
+	b := make([]byte, length)
 	for i := range b {
 		b[i] = letters[random.IntN(len(letters))]
 	}
 	return string(b)
-}()
+}
 
 // target is a server and the keys for it.
 type target struct {
@@ -71,7 +74,7 @@ type redisRoute struct {
 type result struct {
 	requests int
 	rps      float64
-	p50      float64 // µs
+	p50, p99 float64 // µs
 }
 
 // run sends n requests in total. It returns the requests per second from the first start to the
@@ -193,6 +196,8 @@ func benchmarkLine(columns, fields []string) (r result, err error) {
 			r.rps = v
 		case "p50_latency_ms":
 			r.p50 = v * 1000
+		case "p99_latency_ms":
+			r.p99 = v * 1000
 		}
 	}
 	if r.rps <= 0 {

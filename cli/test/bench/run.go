@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -15,6 +16,9 @@ type Options struct {
 	// Zankv, ZankvCDC, RedisServer and RedisBenchmark are the paths of the binaries. Self is this
 	// program, which also runs as the etcd members.
 	Zankv, ZankvCDC, RedisServer, RedisBenchmark, Self string
+	// Valkey is the directory with valkey-server and valkey-benchmark. If it is empty, the sections that
+	// need them run only on request, and fail.
+	Valkey string
 	// Dir is the parent of the run's directory. It must be on the disk to measure.
 	Dir string
 	// Only names the sections to run. The disk section and the sections that they need are added.
@@ -35,6 +39,9 @@ func (o *Options) Quick() {
 	o.Rounds, o.Each, o.Keys = 1, 500*time.Millisecond, 50_000
 }
 
+// valkey returns the path of valkey-server or valkey-benchmark.
+func (o *Options) valkey(program string) string { return filepath.Join(o.Valkey, "valkey-"+program) }
+
 // Run measures and returns the report. It leaves no process and no file behind.
 func Run(ctx context.Context, o Options) (rep Report, err error) {
 	dir, err := os.MkdirTemp(o.Dir, "zankv-bench-")
@@ -54,6 +61,10 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	sections, err := choose(allSections(&o), o.Only)
 	if err != nil {
 		return Report{}, err
+	}
+	if len(o.Only) == 0 && o.Valkey == "" {
+		o.say("without Valkey, the sections %s and %s are left out", durableName, durableTypesName)
+		sections = slices.DeleteFunc(sections, func(s Section) bool { return s.Name == durableName || s.Name == durableTypesName })
 	}
 	systems := systemsOf(sections)
 	for _, s := range systems {

@@ -5,6 +5,7 @@ import "strconv"
 // The turns of a round before and after those of the loads; see turnOf.
 const (
 	turnDisk     = -1
+	turnDurable  = 95
 	turnIndex    = 96
 	turnPrefix   = 97
 	turnWork     = 98
@@ -42,7 +43,7 @@ func allSections(o *Options) []Section {
 	redis := newRedisServer(o)
 	three, one := newZankvLocal(o, "zankv3", 3, 3), newZankvLocal(o, "zankv1", 1, 1)
 	etcd, broker := &etcdCluster{o: o}, &kafkaBroker{o: o}
-	return []Section{
+	return append([]Section{
 		diskSection(o),
 		{
 			Name: "redis", About: "redis-server, every write synced: what is compared with", Prepare: redis.route.fill,
@@ -107,7 +108,7 @@ func allSections(o *Options) []Section {
 		statsSection(o, one),
 		followerSection(o),
 		securitySection(o),
-	}
+	}, durableSections(o)...)
 }
 
 func diskSection(o *Options) Section {
