@@ -1,8 +1,10 @@
 package direct
 
 import (
+	"errors"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -21,24 +23,27 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// Go reads the environment's proxy only once in a process, so this is one test.
-func TestNoProxyIsAsked(t *testing.T) {
-	proxy, asked := listen(t), make(chan struct{}, 1000)
-	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"} {
-		t.Setenv(name, "http://"+proxy.Addr().String())
+// proxy is the proxy in the environment. It outlives each test, because Go reads the variables only
+// once in a process.
+var proxy *net.TCPListener
+
+func TestMain(m *testing.M) {
+	var err error
+	if proxy, err = net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}); err != nil {
+		panic(err)
 	}
-	t.Setenv("NO_PROXY", "")
-	t.Setenv("no_proxy", "")
-	go func() {
-		for {
-			conn, err := proxy.Accept()
-			if err != nil {
-				return
-			}
-			asked <- struct{}{}
-			_ = conn.Close()
+	defer proxy.Close()
+	url := "http://" + proxy.Addr().String()
+	for name, value := range map[string]string{"https_proxy": url, "http_proxy": url, "no_proxy": ""} {
+		if err := errors.Join(os.Setenv(name, value), os.Setenv(strings.ToUpper(name), value)); err != nil {
+			panic(err)
 		}
-	}()
+	}
+	m.Run()
+}
+
+// The proxy answers nobody, so a client that gets an answer has not asked it.
+func TestNoProxyIsAsked(t *testing.T) {
 	// Go never uses a proxy for "localhost" and 127.0.0.1. It doesn't recognise "LOCALHOST".
 	byName := func(l net.Listener) string { return strings.Replace(l.Addr().String(), "127.0.0.1", "LOCALHOST", 1) }
 
@@ -66,9 +71,6 @@ func TestNoProxyIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = resp.Body.Close()
-	if len(asked) > 0 {
-		t.Errorf("the proxy was asked %d times", len(asked))
-	}
 
 	other, err := GRPC(byName(node), ByEnvironment().Option())
 	if err != nil {
@@ -76,9 +78,13 @@ func TestNoProxyIsAsked(t *testing.T) {
 	}
 	defer other.Close()
 	other.Connect()
-	select {
-	case <-asked:
-	case <-time.After(time.Minute):
-		t.Error("a connection to another cluster doesn't ask the proxy")
+	_ = proxy.SetDeadline(time.Now().Add(time.Minute)) // fails only after Close
+	asked, err := proxy.Accept()
+	if err != nil {
+		t.Fatalf("a connection to another cluster doesn't ask the proxy: %v", err)
+	}
+	// The client ends first. Otherwise it could connect again, and the next run would accept that.
+	if err := errors.Join(other.Close(), asked.Close()); err != nil {
+		t.Error(err)
 	}
 }
