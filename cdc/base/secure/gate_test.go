@@ -116,7 +116,8 @@ func (m *machine) serve(l net.Listener) {
 
 // call connects with the machine's keys, as a tool does.
 func (m *machine) call(to *machine) (net.Conn, error) {
-	return sure(Load(m.Files)).Client(m.t.Context(), sure(m.host.Dial(m.t.Context(), to.address)), to.address)
+	ring := Ring{sure(Load(m.Files))}
+	return ring.Client(m.t.Context(), sure(m.host.Dial(m.t.Context(), to.address)), to.address)
 }
 
 func echoes(conn net.Conn) error {

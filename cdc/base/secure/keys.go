@@ -199,16 +199,6 @@ func (k *Keys) Serves() bool {
 // handshakeWithin bounds a handshake.
 const handshakeWithin = 10 * time.Second
 
-// Client begins TLS on a connection to address, whose host the server's certificate must cover. After an
-// error the connection is closed.
-func (k *Keys) Client(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
-	secured, err := begin(ctx, conn, address, k.latest().client(address))
-	if err != nil {
-		return nil, err
-	}
-	return secured, nil
-}
-
 func (l *loaded) client(address string) *tls.Config {
 	host, _, _ := net.SplitHostPort(address) // without a host the handshake fails
 	return &tls.Config{

@@ -10,8 +10,9 @@ import (
 // Ring holds the keys of a program that talks to several clusters. It has at least one element.
 type Ring []*Keys
 
-// Client is Keys.Client with the keys that fit the server: their authorities accept its certificate, and
-// among several such keys, the first that belong to its cluster, or else the first.
+// Client begins TLS on a connection to address, whose host the server's certificate must cover. It
+// uses keys whose authorities accept that certificate. If several do, it prefers those of the
+// server's cluster, and then the first. After an error the connection is closed.
 func (r Ring) Client(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address) // without a host the handshake fails
 	var chosen *loaded

@@ -112,7 +112,7 @@ func (c *Cluster) UseTLS(keys *secure.Keys) {
 func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := c.Host.Dial(ctx, address)
 	if keys := c.keys.Load(); err == nil && keys != nil {
-		return keys.Client(ctx, conn, address)
+		return secure.Ring{keys}.Client(ctx, conn, address)
 	}
 	return conn, err
 }

@@ -65,7 +65,7 @@ func (w *world) as(r role) *caller {
 			if err != nil {
 				return nil, err
 			}
-			return keys.Client(ctx, conn, address)
+			return secure.Ring{keys}.Client(ctx, conn, address)
 		}
 	}
 	c.web = direct.HTTP(1, c.dial)
