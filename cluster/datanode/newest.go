@@ -22,7 +22,8 @@ type correction struct {
 	missing, purged bool
 }
 
-// recollection combines the store's views with what the node knew before. It is for one goroutine.
+// recollection holds the newest metadata that this node has seen, so that an older view from the
+// store can't replace it. It is not safe for concurrent use.
 type recollection struct {
 	self   meta.NodeID
 	stored *meta.View // the store's latest view; nil before the first

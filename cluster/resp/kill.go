@@ -73,8 +73,8 @@ func parseKill(who *session, args [][]byte) (f *clientFilter, problem string) {
 	return f, ""
 }
 
-// setUser selects a user of the client's namespace, or one that is named as in AUTH on the shared port. It
-// returns false if there is none.
+// setUser restricts the filter to one user's connections. name is a user of the caller's namespace,
+// NAMESPACE/USER, or NAMESPACE for its default user. It returns false if the user doesn't exist.
 func (f *clientFilter) setUser(who *session, name string) bool {
 	home, login, _ := strings.Cut(name, "/")
 	if who.home != nil && who.home.Users[name] != nil {

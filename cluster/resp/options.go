@@ -140,8 +140,8 @@ type Options struct {
 	Save func(stop <-chan struct{}) error
 	// ResetStats sets the counters in Backend.Info to 0, for CONFIG RESETSTAT. It may be nil.
 	ResetStats func()
-	// Guard says which clients need a password, and who is the operator. If it is nil, every client
-	// is the operator, and may use the namespaces without a password.
+	// Guard derives a client's role from its address, certificate or token. If it is nil, every
+	// client has the operator's role and may use any namespace that has no password.
 	Guard Guard
 	// Throttle slows and logs wrong passwords. Audit records changes of the cluster. Both may be nil.
 	Throttle *password.Throttle

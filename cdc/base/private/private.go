@@ -1,8 +1,8 @@
 // Package private creates files and directories that other local users can't read.
 //
-// New files get mode 0600 and new directories 0700. The one exception is a directory with the setgid bit,
-// which is how Unix shares a directory with a group: what is created in it gets the directory's rights for
-// that group, whatever the umask is.
+// New files get mode 0600 and new directories 0700. To share files with a group, set the setgid
+// bit on their directory. New files and directories in it then get its group permissions, whatever
+// the umask is.
 package private
 
 import (

@@ -16,8 +16,8 @@ const (
 	benchPassword = "bench-password"
 )
 
-// securitySection measures what required TLS costs, and what a user with key patterns costs. It has
-// clusters of its own, so that the compared ones have the same data.
+// securitySection compares throughput in clear text with throughput under required TLS, and as an
+// ACL user with key patterns. It starts two new clusters and fills them with the same data.
 func securitySection(o *Options) Section {
 	plain, secured := newZankvLocal(o, "cleartext", 3, 3), newZankvLocal(o, "tls", 3, 3)
 	ca := filepath.Join(o.Dir, secured.name, "tls", "ca.crt")

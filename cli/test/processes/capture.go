@@ -128,7 +128,8 @@ func (c *Capture) examine(packet []byte) {
 	}
 }
 
-// Take returns what was sent since the last call. It returns an error if a packet was missed.
+// Take returns the counts for the packets captured since the previous call, and resets them. It
+// fails if the kernel dropped a packet, because the counts would be too low.
 func (c *Capture) Take() (Seen, error) {
 	conn, err := net.ListenPacket("udp", local(0))
 	if err != nil {
