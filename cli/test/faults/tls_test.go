@@ -148,7 +148,7 @@ func TestFromClearTextToRequiredTLSAndAnotherAuthority(t *testing.T) {
 	Run(t, s.options(), func(c *Cluster) {
 		t := c.T
 		step := func(query string) error { return c.Driver.Call(http.MethodPost, "/cluster/tls?"+query, nil) }
-		w := c.Write()
+		w, h := c.Write(), record(c)
 		w.Progress()
 		wantError(t, step("nodes=prefer"), "(127.0.0.1:10011)", "driver", "no certificate")
 
@@ -167,33 +167,40 @@ func TestFromClearTextToRequiredTLSAndAnotherAuthority(t *testing.T) {
 			}
 		}
 		w.Resume()
+		h.progress("with certificates")
 		before := terms(c)
 		c.Driver.Command(http.MethodPost, "/cluster/tls?nodes=prefer&clients=prefer")
 		w.Progress()
+		h.progress("under prefer")
 		c.Nodes[1].Must("CLIENT", "SETNAME", "nightly")
 		c.Sleep(time.Second)
 		wantError(t, step("clients=require"),
 			"127.0.0.1 is connected to redis port 10014", `nightly\") used redis port 10024`)
 
 		w.Stop()
+		h.stop()
 		c.UseTLS(s.keys("operator"))
 		c.Sleep(secure.Remembered + 2*time.Second)
 		w.Resume()
+		h.resume()
 		checkMessages := publishing(c, c.Nodes[0], c.Nodes[1])
 		for _, query := range []string{
 			"nodes=require", "clients=require", "nodes=accept&clients=accept", "nodes=require&clients=require",
 		} {
 			c.Must(step(query))
 			c.Sleep(2 * time.Second)
+			h.progress("after " + query)
 		}
 		checkMessages()
 
 		// These clients have no certificate, so that their connections outlast the authority.
 		w.Stop()
+		h.stop()
 		anonymous, err := secure.Load(secure.Files{CA: s.files("").CA})
 		c.Must(err)
 		c.UseTLS(anonymous)
 		w.Resume()
+		h.resume()
 		checkMessages = publishing(c, c.Nodes[2], c.Nodes[0])
 		first := s.signer
 		s.signer = s.authority("second")
@@ -202,9 +209,12 @@ func TestFromClearTextToRequiredTLSAndAnotherAuthority(t *testing.T) {
 		for _, name := range []string{"n1", "n2", "n3", "driver"} {
 			s.issue(name, year)
 			c.Sleep(time.Second)
+			h.progress("with a new certificate for " + name)
 		}
 		s.trust(s.signer)
 		c.Sleep(15 * time.Second)
+		h.progress("without the first authority")
+		h.check()
 		checkMessages()
 		w.Stop()
 		c.Must(errors.Join(w.TakeFailures()...))
@@ -295,7 +305,7 @@ func TestNewClusterRequiresTLS(t *testing.T) {
 	s := &certificates{t: t, dir: t.TempDir(), on: true, mode: secure.Require}
 	Run(t, s.options(), func(c *Cluster) {
 		t := c.T
-		w := c.Write()
+		w, h := c.Write(), record(c)
 		w.Progress()
 		s.mode = ""
 		added := c.Add(nil)
@@ -307,6 +317,8 @@ func TestNewClusterRequiresTLS(t *testing.T) {
 			}
 			return c.Settled()
 		})
+		h.progress("with the new replica")
+		h.check()
 		w.Check()
 
 		var state placedriver.TLSState

@@ -21,17 +21,21 @@ const never = math.MaxInt64
 
 // Recorder records one client's part of a history. Only that client's goroutine may use it.
 type Recorder struct {
-	Client  int
-	began   time.Time // start of the run; all clients measure from here, on the monotonic clock
+	Client int
+	// Now never goes back. All clients of a history need the same clock.
+	Now     func() int64
 	history History
 }
+
+// History returns the commands recorded so far.
+func (r *Recorder) History() History { return r.history }
 
 // Do runs a command and records it. It leaves out reads with an unknown answer and commands that
 // certainly weren't run, because they say nothing about the key.
 func (r *Recorder) Do(in Input, run func(Input) (Output, error)) error {
-	called := time.Since(r.began).Nanoseconds()
+	called := r.Now()
 	out, err := run(in)
-	returned := time.Since(r.began).Nanoseconds()
+	returned := r.Now()
 	if err != nil {
 		return err
 	}

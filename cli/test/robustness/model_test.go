@@ -95,7 +95,7 @@ func TestCheckNamesKey(t *testing.T) {
 
 // TestRecorder checks that a write with an unknown answer is recorded, and a read with one isn't.
 func TestRecorder(t *testing.T) {
-	r := &Recorder{Client: 3, began: time.Now()}
+	r := &Recorder{Client: 3, Now: (&Workload{began: time.Now()}).now}
 	unknown := func(Input) (Output, error) { return Output{Unknown: true}, nil }
 	for _, in := range []Input{{Op: Get, Key: "k"}, {Op: Set, Key: "k", Value: "v"}} {
 		if err := r.Do(in, unknown); err != nil {

@@ -53,7 +53,7 @@ func (p *Probes) Close() {
 func (p *Probes) Ask() error {
 	for i, c := range p.conns {
 		key := p.workload.currentKey(i % keySlots)
-		called := time.Since(p.workload.began).Nanoseconds()
+		called := p.workload.now()
 		if err := send(c, key); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (p *Probes) Collect() (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		op.Output, op.Return = Output{Value: value, Absent: !there}, time.Since(p.workload.began).Nanoseconds()
+		op.Output, op.Return = Output{Value: value, Absent: !there}, p.workload.now()
 		answered = append(answered, op)
 	}
 	p.workload.mu.Lock()

@@ -71,6 +71,9 @@ func NewWorkload(seed uint64, clients int, connect func(node, kind int) *Client)
 	return w
 }
 
+// now returns the nanoseconds since the start of the run, on the monotonic clock.
+func (w *Workload) now() int64 { return time.Since(w.began).Nanoseconds() }
+
 // Run runs the clients until ctx is done.
 func (w *Workload) Run(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -83,7 +86,7 @@ func (w *Workload) Run(ctx context.Context) {
 // client runs one client until ctx ends. It finishes a command that it has started.
 func (w *Workload) client(ctx context.Context, id int) {
 	rng := rand.New(rand.NewPCG(w.Seed, uint64(id)))
-	rec := &Recorder{Client: id, began: w.began}
+	rec := &Recorder{Client: id, Now: w.now}
 	s := &session{Workload: w, rng: rng, rec: rec, id: id, node: id}
 	s.connect()
 	for n := 0; w.goesOn(ctx); n++ {
@@ -272,7 +275,7 @@ func (w *Workload) Keys() []string {
 // ReadAll reads every key that clients competed for into the history, with an additional client. So
 // the check covers the final values too. Call it after Run.
 func (w *Workload) ReadAll(ctx context.Context, c *Client) error {
-	rec := &Recorder{Client: w.Clients, began: w.began}
+	rec := &Recorder{Client: w.Clients, Now: w.now}
 	for _, key := range w.Keys() {
 		err := wait.Until(ctx, func(ctx context.Context) error { // a read without an answer says nothing
 			return rec.Do(Input{Op: Get, Key: key}, func(in Input) (Output, error) {
