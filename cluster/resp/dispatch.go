@@ -170,8 +170,10 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 		return own[spec](&c.round, spec, args)
 	case spec.Name == "script|flush":
 		c.srv.sent.forget()
-	case spec.Name == "flushdb" || spec.Name == "flushall":
-		if problem := c.round.dropIndexesForFlush(spec, args); problem != "" {
+	case isFlush(spec):
+		problem := c.round.dropIndexesForFlush(spec, args)
+		c.session.recordFlush(spec, args, problem)
+		if problem != "" {
 			return problem
 		}
 	}

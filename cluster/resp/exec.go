@@ -28,6 +28,13 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 		return execAbort
 	case at.refused(len(watched) > 0):
 		return crossSlot
+	}
+	for i := range items {
+		if it := &items[i]; it.partition != unplaced && isFlush(it.Spec) {
+			c.session.recordFlush(it.Spec, it.Args, "")
+		}
+	}
+	switch {
 	case at.ns == nil:
 		c.round.runApart(items)
 		answerItems(c, items)

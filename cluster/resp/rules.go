@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/zankv/zankv/cluster/access"
@@ -131,4 +132,19 @@ func audited(spec *command.Spec, handle func(*conn, [][]byte) string) func(*conn
 		c.srv.opt.Audit.Record(e)
 		return problem
 	}
+}
+
+func isFlush(spec *command.Spec) bool { return spec.Name == "flushdb" || spec.Name == "flushall" }
+
+// recordFlush writes FLUSHDB or FLUSHALL to the audit log before the partitions run it. Their replies
+// aren't recorded: after an error, some keys may be gone anyway. problem is the error reply of a flush
+// that ended before it reached them.
+func (s *session) recordFlush(spec *command.Spec, args [][]byte, problem string) {
+	if !command.FlushArguments(args) {
+		return
+	}
+	s.srv.opt.Audit.Record(audit.Entry{
+		Who: s.author(), From: s.from, What: strings.ToUpper(spec.Name), Error: problem,
+		Details: map[string]string{"namespace": s.mu.home, "database": strconv.Itoa(s.mu.database)},
+	})
 }

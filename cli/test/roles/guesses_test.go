@@ -82,3 +82,25 @@ func TestChangesOfIndexesAreAudited(t *testing.T) {
 		}
 	})
 }
+
+func TestFlushesAreAudited(t *testing.T) {
+	inWorld(t, byToken, func(w *world) {
+		n := w.cluster(home, firstNode).nodes[0]
+		r := w.as(shopper).redis(n.shared, shopLogin, "FLUSHALL")
+		r.want("FLUSHDB NOW", "-ERR syntax")
+		for _, end := range []string{"DISCARD", "EXEC"} {
+			r.want("MULTI", "+OK")
+			r.want("FLUSHDB ASYNC", "+QUEUED")
+			r.do(end)
+		}
+		r.want("SELECT 1", "+OK")
+		r.want("FLUSHDB", "+OK")
+		want := `user shop/default|FLUSHALL|map[database:0 namespace:shop]|
+user shop/default|FLUSHDB|map[database:0 namespace:shop]|
+user shop/default|FLUSHDB|map[database:1 namespace:shop]|
+`
+		if got := w.audited(filepath.Join(n.dir, "audit.log")); got != want {
+			t.Errorf("got\n%swant\n%s", got, want)
+		}
+	})
+}
