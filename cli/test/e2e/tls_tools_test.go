@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -210,11 +211,7 @@ func testDifferentSteps(t *testing.T, a, old *site) {
 func testDifferentAuthorities(t *testing.T, a, b *site) {
 	a.run(t, "--trust", b.file("authority.crt"))
 	b.run(t, "--trust", a.file("authority.crt"))
-	operator := []string{
-		"--tls-ca", a.file("ca.crt") + "," + b.file("ca.crt"),
-		"--tls-cert", a.file("operator.crt") + "," + b.file("operator.crt"),
-		"--tls-key", a.file("operator.key") + "," + b.file("operator.key"),
-	}
+	operator := operatorOfBoth(a, b)
 	testkit.Await(t, "b trusts a", func() error {
 		_, err := processes.Output(t.Context(), built.CDC,
 			append([]string{"tail", "--nodes", b.grpc}, a.options("syncer")...)...)
@@ -264,6 +261,41 @@ func testDifferentAuthorities(t *testing.T, a, b *site) {
 	succeeds(t, built.Repair, append([]string{"switchover", "--from", a.grpc, "--to", b.grpc, "--no-reverse",
 		"--state", filepath.Join(t.TempDir(), "state")}, operator...)...)
 	must(t, "syncer", syncer.Stop(bounded(t)))
+}
+
+// TestKafkaLinkAndRepairWithTLS links two clusters that require TLS through Kafka, where neither trusts
+// the other's authority. Then zankv-repair writes a key through a Redis port.
+func TestKafkaLinkAndRepairWithTLS(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, "a", dataDir(t), true), startSite(t, "b", dataDir(t), true)
+	topic := "kafka://" + sharedBroker(t).Addr() + "/tls-link-" + rand.Text()
+	link := func(near *site, source, target string) *processes.Process {
+		line := append([]string{"sync", "--source", source, "--target", target}, near.options("syncer")...)
+		return background(t, built.CDC, line...)
+	}
+	link(a, a.grpc, topic)
+	consumer := link(b, topic, b.grpc)
+	a.reaches(t, b, "first")
+	a.reaches(t, b, "second") // from the log, even if the first came with the full sync
+
+	must(t, "consumer", consumer.Stop(bounded(t)))
+	must(t, "SET", b.client.Set(t.Context(), "only-in-b", "v", 0).Err())
+	operator, plan := operatorOfBoth(a, b), filepath.Join(t.TempDir(), "plan")
+	diff := append([]string{"diff", "--a", a.grpc, "--b", b.grpc}, operator...)
+	out, errs, code := program(t, built.Repair, append(diff, "--plan", plan, "--prefer", "B")...)
+	if code != 1 || !strings.Contains(out, "only-in-b") {
+		t.Fatalf("diff: exit code %d, want 1 and the key\n%s%s", code, out, errs)
+	}
+	must(t, "consumer", consumer.Start())
+	succeeds(t, built.Repair, append([]string{"apply", plan, "--through", "A", "--no-confirm"}, operator...)...)
+	must(t, "the repaired key", holds(t, a.client, "only-in-b"))
+	succeeds(t, built.Repair, diff...)
+}
+
+// operatorOfBoth returns the options of a tool that is the operator of two clusters.
+func operatorOfBoth(a, b *site) []string {
+	both := func(name string) string { return a.file(name) + "," + b.file(name) }
+	return []string{"--tls-ca", both("ca.crt"), "--tls-cert", both("operator.crt"), "--tls-key", both("operator.key")}
 }
 
 func jsonFile(t *testing.T, content any) string {
