@@ -263,7 +263,7 @@ func Open(ctx context.Context, opts Options) (_ *Node, err error) {
 	if err := n.resumeRemovals(); err != nil {
 		return nil, fmt.Errorf("removed replicas: %w", err)
 	}
-	n.cache, n.large = store.NewCache(int(opts.Memory.RowCache)), partition.NewLargeWrites()
+	n.cache, n.large = store.NewCache(int(opts.Memory.RowCache)), partition.NewLargeWrites(opts.Guard)
 	n.cache.LimitRankings(opts.Memory.Rankings)
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: opts.ClusterID, Listener: n.access.Listener(opts.Listeners.Raft),

@@ -4,7 +4,7 @@
 // enforces its own part. The parts are ceilings that are rarely reached together, and some memory
 // belongs to none: copies of a large value on its way, garbage, malloc's free blocks. So a Guard
 // watches the resident size. It gives Go's heap the memory that the rest leaves, and reports a
-// shortage, during which the node takes less work.
+// shortage, during which the node takes less work. Large work asks it for room first.
 //
 // Invariants:
 //
@@ -13,5 +13,5 @@
 //     processes may share a machine or a control group.
 //  3. A part that the operator has set keeps its size. Without a set bound, Plan never fails.
 //
-// Concurrency: Plan is pure. One Guard runs in a process; any goroutine may call Short.
+// Concurrency: Plan is pure. One Guard runs in a process; any goroutine may ask it.
 package memory

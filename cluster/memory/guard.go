@@ -17,21 +17,81 @@ const (
 	// looksToForget is the number of looks in which the guard forgets a peak as large as the bound: a
 	// quarter of it in five minutes.
 	looksToForget = 1 << 16
+	// leastRoom is the size of work that never waits for room.
+	leastRoom = 8 * mib
 )
 
 // Guard keeps the resident size of the process below its bound. A nil Guard never reports a shortage.
 type Guard struct {
-	bound int64
-	trim  func()
-	short atomic.Bool
+	bound   int64
+	trim    func()
+	ration  func(short bool)
+	short   atomic.Bool
+	room    atomic.Int64
+	awaited atomic.Bool // somebody has waited for room since Run's last look
+	last    atomic.Pointer[sight]
+}
+
+// sight is the result of a look.
+type sight struct {
+	at  time.Time
+	use usage
+	verdict
 }
 
 // NewGuard returns a guard for a bound in bytes, or for none with 0. trim gives malloc's free memory
-// back to the system.
-func NewGuard(bound int64, trim func()) *Guard { return &Guard{bound: bound, trim: trim} }
+// back to the system. ration tells users of malloc, at each look, whether memory is short.
+func NewGuard(bound int64, trim func(), ration func(short bool)) *Guard {
+	g := &Guard{bound: bound, trim: trim, ration: ration}
+	g.room.Store(unbounded)
+	return g
+}
 
 // Short reports whether memory is short. The caller should then take little new work.
 func (g *Guard) Short() bool { return g != nil && g.short.Load() }
+
+// Refresh brings Short and HasRoom up to date if Run is late. Call it before taking much memory. A burst of
+// work can keep Run from the processor for a second, just when memory grows fastest.
+func (g *Guard) Refresh() {
+	if g == nil {
+		return
+	}
+	if last := g.last.Load(); last != nil && time.Since(last.at) > often {
+		g.look()
+	}
+}
+
+// look measures the process and publishes the verdict. Of two looks at once, either may prevail.
+func (g *Guard) look() *sight {
+	var outside int64
+	if last := g.last.Load(); last != nil {
+		outside = last.outside
+	}
+	s := &sight{at: time.Now(), use: measure()}
+	s.verdict = s.use.judge(g.bound, outside)
+	g.short.Store(s.short)
+	g.room.Store(s.room)
+	g.ration(s.short)
+	g.last.Store(s)
+	return s
+}
+
+// HasRoom reports whether work may begin that takes n more bytes for a moment. It reserves nothing, so
+// callers must take turns.
+func (g *Guard) HasRoom(n int64) bool { return g == nil || n <= g.room.Load() }
+
+// AwaitRoom waits until HasRoom(n) is true. It returns ctx's error if ctx ends first.
+func (g *Guard) AwaitRoom(ctx context.Context, n int64) error {
+	for !g.HasRoom(n) {
+		g.awaited.Store(true)
+		select {
+		case <-time.After(often):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
 
 // Run watches the process until ctx ends. It sets Go's memory limit, unless GOMEMLIMIT does.
 func (g *Guard) Run(ctx context.Context) {
@@ -47,22 +107,22 @@ func (g *Guard) Run(ctx context.Context) {
 	// Without this an idle process never learns that its heap has become garbage.
 	collect := chore(ctx, &working, time.Second, 10, runtime.GC)
 	// Go returns free memory slowly unless it allocates. RocksDB may need that memory within a second.
-	release := chore(ctx, &working, often, 1, debug.FreeOSMemory)
-	var v verdict
+	release := chore(ctx, &working, often, 1, func() {
+		g.trim()
+		debug.FreeOSMemory()
+	})
 	for limit := before; ; {
-		use := measure()
-		v = use.judge(g.bound, v.outside)
-		g.short.Store(v.short)
+		v := g.look()
 		// To set the limit stops the world, so small changes are left out.
 		if ownLimit && max(v.heap-limit, limit-v.heap) > g.bound/64 {
 			limit = v.heap
 			debug.SetMemoryLimit(limit)
 		}
 		trim(v.trim)
-		collect(v.short)
+		collect(g.awaited.Swap(false) || v.short)
 		release(v.release)
 		pause := seldom
-		if use.resident > g.bound/4 {
+		if v.use.resident > g.bound/4 {
 			pause = often
 		}
 		select {
@@ -130,9 +190,10 @@ func Heap() (used, limit int64) {
 type verdict struct {
 	outside int64 // the memory to keep for what isn't Go's
 	heap    int64 // Go's memory limit
+	room    int64 // see Guard.HasRoom
 	short   bool
 	trim    bool // malloc should return its free memory
-	release bool // Go should return its garbage and free memory at once
+	release bool // Go and malloc should return their garbage and free memory at once
 }
 
 // judge leaves a margin free, for the kernel's buffers and for what is allocated before the next look.
@@ -144,10 +205,19 @@ func (u usage) judge(bound, outside int64) verdict {
 	// of the rest. So assume some.
 	outside = max(u.resident-u.runtime, min(bound/8*3, gib), outside-bound/looksToForget)
 	heap := max(bound-margin-outside, bound/4)
+	// live is as old as the last collection. A heap well above its limit shows a burst sooner.
+	full, room := u.resident > bound-margin/2 || u.runtime > heap+margin/4, heap-u.live
+	switch {
+	case full:
+		room = 0
+	case u.live <= heap/8*5: // the largest work may never fit, so it gets its turn when little else runs
+		room = unbounded
+	}
 	return verdict{
 		outside: outside,
 		heap:    heap,
-		short:   u.live > heap/4*3 || u.resident > bound-margin/2,
+		room:    max(room, leastRoom),
+		short:   full || u.live > heap/4*3,
 		trim:    u.resident > bound-2*margin,
 		release: u.runtime > heap && u.resident > bound-margin,
 	}

@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"runtime/debug"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,14 +14,16 @@ func TestJudge(t *testing.T) {
 		use  usage
 		want verdict
 	}{
-		"idle":        {usage{60 * mib, 20 * mib, 10 * mib}, verdict{outside: 384 * mib, heap: 448 * mib}},
-		"full caches": {usage{600 * mib, 200 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib}},
-		"garbage":     {usage{830 * mib, 430 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, trim: true}},
+		"idle":        {usage{60 * mib, 20 * mib, 10 * mib}, verdict{outside: 384 * mib, heap: 448 * mib, room: unbounded}},
+		"full caches": {usage{600 * mib, 200 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, room: unbounded}},
+		"garbage":     {usage{830 * mib, 430 * mib, 100 * mib}, verdict{400 * mib, 432 * mib, unbounded, false, true, false}},
 		"garbage beside a compaction": {
-			usage{900 * mib, 500 * mib, 100 * mib}, verdict{outside: 400 * mib, heap: 432 * mib, trim: true, release: true},
+			usage{860 * mib, 460 * mib, 100 * mib}, verdict{400 * mib, 432 * mib, unbounded, false, true, true},
 		},
-		"a large heap":       {usage{830 * mib, 430 * mib, 400 * mib}, verdict{400 * mib, 432 * mib, true, true, false}},
-		"much outside of Go": {usage{950 * mib, 50 * mib, 20 * mib}, verdict{900 * mib, 256 * mib, true, true, false}},
+		"a burst":            {usage{700 * mib, 500 * mib, 100 * mib}, verdict{384 * mib, 448 * mib, leastRoom, true, true, false}},
+		"large replies":      {usage{830 * mib, 430 * mib, 300 * mib}, verdict{400 * mib, 432 * mib, 132 * mib, false, true, false}},
+		"a large heap":       {usage{830 * mib, 430 * mib, 400 * mib}, verdict{400 * mib, 432 * mib, 32 * mib, true, true, false}},
+		"much outside of Go": {usage{950 * mib, 50 * mib, 20 * mib}, verdict{900 * mib, 256 * mib, leastRoom, true, true, false}},
 	} {
 		if got := c.use.judge(gib, 0); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
@@ -46,13 +49,17 @@ func guarded(t *testing.T, bound int64) (limit int64, short, trimmed bool) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		trims := make(chan struct{}, 100)
-		g, done := NewGuard(bound, func() { trims <- struct{}{} }), make(chan struct{})
+		var rationed atomic.Bool
+		g, done := NewGuard(bound, func() { trims <- struct{}{} }, rationed.Store), make(chan struct{})
 		go func() {
 			defer close(done)
 			g.Run(ctx)
 		}()
 		synctest.Wait()
 		limit, short, trimmed = debug.SetMemoryLimit(-1), g.Short(), len(trims) > 0
+		if room := g.HasRoom(leastRoom + 1); rationed.Load() != short || room == short {
+			t.Errorf("short: %v, rationed: %v, room: %v", short, rationed.Load(), room)
+		}
 		stop()
 		<-done
 	})
@@ -69,4 +76,34 @@ func TestGuard(t *testing.T) {
 	if limit, short, trimmed := guarded(t, mib); limit != before || !short || !trimmed {
 		t.Errorf("without room, with GOMEMLIMIT: Go's limit is %d, short %v, trimmed %v", limit, short, trimmed)
 	}
+}
+
+func TestAwaitRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGuard(gib, nil, nil)
+		g.room.Store(mib)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := g.AwaitRoom(ctx, 2*mib); err == nil || !g.awaited.Load() {
+			t.Errorf("without room: %v; a collection was asked for: %v", err, g.awaited.Load())
+		}
+		time.AfterFunc(time.Minute, func() { g.room.Store(2 * mib) })
+		if began := time.Now(); g.AwaitRoom(t.Context(), 2*mib) != nil || time.Since(began) < time.Minute {
+			t.Errorf("the wait failed or ended early, after %v", time.Since(began))
+		}
+	})
+}
+
+func TestRefreshLooksWhenRunIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGuard(mib, nil, func(bool) {})
+		g.last.Store(&sight{at: time.Now()})
+		if g.Refresh(); g.Short() {
+			t.Error("looked again at once")
+		}
+		time.Sleep(2 * often)
+		if g.Refresh(); !g.Short() {
+			t.Error("kept the old verdict")
+		}
+	})
 }

@@ -355,6 +355,9 @@ func (b *budget) most() int64 {
 // reserve reserves n bytes, or frees them if n is negative. If fewer than n are left, it reserves
 // nothing and returns false.
 func (b *budget) reserve(n int64) bool {
+	if n >= bigReply {
+		b.guard.Refresh()
+	}
 	if b.used.Add(n) > b.most() && n > 0 {
 		b.used.Add(-n)
 		return false

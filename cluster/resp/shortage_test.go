@@ -15,7 +15,7 @@ import (
 func TestShortageLowersBudget(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "off") // keeps the guard from setting Go's limit
 	testkit.Bubble(t, func(t *testing.T) {
-		guard := memory.NewGuard(1, func() {})
+		guard := memory.NewGuard(1, func() {}, func(bool) {})
 		n := newCluster(t, 1, func(o *Options) { o.MemoryBudget, o.Memory = 16<<20, guard }, oneNamespace(1)).nodes[0]
 		if !n.srv.budget.reserve(5 << 20) {
 			t.Fatal("no room without a shortage")

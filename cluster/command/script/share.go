@@ -20,6 +20,15 @@ func LimitMemory(bytes int64) {
 	C.zk_limit_all(C.size_t(bytes))
 }
 
+// Ration lets the Lua states grow only to a quarter of LimitMemory while the process's memory is short.
+func Ration(short bool) {
+	bytes := limitOfAll.Load()
+	if short {
+		bytes /= 4
+	}
+	C.zk_limit_all(C.size_t(bytes))
+}
+
 // MemoryUsed returns the bytes that count towards LimitMemory.
 func MemoryUsed() int64 { return int64(C.zk_used_by_all()) }
 

@@ -46,3 +46,18 @@ func TestScriptsShareMemory(t *testing.T) {
 		t.Errorf("%d bytes are still counted, want %d", got, others)
 	}
 }
+
+func TestScriptsAreRationed(t *testing.T) {
+	LimitMemory(MemoryUsed() + 40<<20)
+	defer LimitMemory(0)
+	const large = "local s, t = string.rep('x', 1e5), {} for i = 1, 250 do t[i] = s .. i end return #t"
+	m := newMachine(t)
+	Ration(true)
+	if got, err := runOn(t, m, large, nil); !errors.Is(err, errCrowded) {
+		t.Errorf("while memory is short: %q, %v", got, err)
+	}
+	Ration(false)
+	if got, err := runOn(t, m, large, nil); got != ":250\r\n" {
+		t.Errorf("afterwards: %q, %v", got, err)
+	}
+}

@@ -33,7 +33,7 @@ func usualCompactionThreads() int { return max(1, min(runtime.NumCPU(), runtime.
 // KeepMallocSmall makes malloc free large blocks at once, at some cost in CPU time. Otherwise each of its
 // arenas keeps up to 64 MiB after a few large values, which TrimMalloc doesn't return.
 func KeepMallocSmall() {
-	C.mallopt(C.M_MMAP_THRESHOLD, 1<<20)
+	C.mallopt(C.M_MMAP_THRESHOLD, 128<<10)
 	C.mallopt(C.M_TRIM_THRESHOLD, 2<<20)
 }
 

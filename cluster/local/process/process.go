@@ -56,7 +56,7 @@ func Start(o Options) (*Memory, error) {
 			rocks.KeepMallocSmall()
 		}
 		script.LimitMemory(parts.Scripts)
-		m.Guard = memory.NewGuard(parts.Limit.Bytes, rocks.TrimMalloc)
+		m.Guard = memory.NewGuard(parts.Limit.Bytes, rocks.TrimMalloc, script.Ration)
 		m.running.Go(func() { m.Guard.Run(ctx) })
 	}
 	return m, nil
