@@ -37,6 +37,7 @@ type writer struct {
 	first  bool   // the next frame is the first of this life
 	seq    uint64 // number of the last frame
 	active *segment
+	direct *directFile // active's file; may be nil
 	off    int64
 	dirty  bool // frames were written since the last sync
 	closed bool
@@ -228,7 +229,7 @@ func (w *writer) add(o op) error {
 // flushIfFull writes the current frame out if n more bytes would exceed the limit.
 func (w *writer) flushIfFull(n int) error {
 	if len(w.buf) > frameHeaderSize && len(w.buf)+n > frameHeaderSize+w.limit {
-		return w.write()
+		return w.write(false)
 	}
 	return nil
 }
@@ -236,7 +237,7 @@ func (w *writer) flushIfFull(n int) error {
 // finish writes the last frame, syncs it if asked to, and publishes the ops to readers.
 func (w *writer) finish(sync bool) error {
 	if len(w.buf) > frameHeaderSize {
-		if err := w.write(); err != nil {
+		if err := w.write(sync); err != nil {
 			return err
 		}
 	}
@@ -259,8 +260,9 @@ func (w *writer) finish(sync bool) error {
 	return nil
 }
 
-// write completes the frame in buf and writes it to the active segment.
-func (w *writer) write() error {
+// write completes the frame in buf and writes it to the active segment. If a sync is to follow, the write
+// may include it.
+func (w *writer) write(beforeSync bool) error {
 	n := len(w.buf) - frameHeaderSize
 	size := frameSize(n)
 	for int64(len(w.buf)) < size {
@@ -276,7 +278,9 @@ func (w *writer) write() error {
 		h.flags = flagFirst
 	}
 	sealFrame(w.buf, h, w.active.id, w.off)
-	if _, err := w.active.f.WriteAt(w.buf, w.off); err != nil {
+	start := time.Now()
+	durable, err := w.writeOut(beforeSync)
+	if err != nil {
 		return w.l.poison(fmt.Errorf("write %d bytes at %d of %s: %w", size, w.off, w.active.name, err))
 	}
 	for i := w.located; i < len(w.ops); i++ {
@@ -290,7 +294,28 @@ func (w *writer) write() error {
 	w.first, w.dirty = false, true
 	w.l.stats.frame(size)
 	w.buf = w.buf[:frameHeaderSize]
+	if durable {
+		return w.noteSync(start)
+	}
 	return nil
+}
+
+// writeOut writes buf, and reports whether that has made all frames durable. A direct write syncs only its
+// own blocks, so it needs all earlier frames to be durable.
+func (w *writer) writeOut(beforeSync bool) (durable bool, err error) {
+	if beforeSync && !w.dirty {
+		if durable, err = w.direct.write(w.buf, w.off, w.active.size); durable || err != nil {
+			return durable, err
+		}
+	}
+	_, err = w.active.f.WriteAt(w.buf, w.off)
+	return false, err
+}
+
+// use makes s the active segment. Its content before off is durable.
+func (w *writer) use(s *segment, off int64) {
+	w.direct.close()
+	w.active, w.off, w.direct = s, off, openDirect(s.f, s.name)
 }
 
 // rotate switches to the next segment. It syncs the old one first, because recovery assumes that
@@ -304,7 +329,7 @@ func (w *writer) rotate(need int64) error {
 		return w.l.poison(fmt.Errorf("begin a new segment after %s: %w", w.active.name, err))
 	}
 	w.l.segs.push(next)
-	w.active, w.off = next, segmentHeaderSize
+	w.use(next, segmentHeaderSize)
 	if w.off+need > next.size {
 		if err := next.f.Allocate(w.off + need); err != nil {
 			return w.l.poison(fmt.Errorf("allocate %d bytes for %s: %w", w.off+need, next.name, err))
@@ -323,6 +348,11 @@ func (w *writer) sync() error {
 	if err := w.active.f.Sync(); err != nil {
 		return w.l.poison(fmt.Errorf("sync %s: %w", w.active.name, err))
 	}
+	return w.noteSync(start)
+}
+
+// noteSync records that all frames are durable.
+func (w *writer) noteSync(start time.Time) error {
 	w.l.stats.sync(time.Since(start))
 	w.l.synced.Store(w.seq)
 	w.dirty = false

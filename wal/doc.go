@@ -36,8 +36,9 @@
 //
 // # Crash safety
 //
-// The commit point of an Append is its fdatasync. The commit point of a new or a retired segment is
-// the sync of the directory after the rename, and the file isn't used in its new role before that.
+// The commit point of an Append is its synchronous write (direct.go), or else its fdatasync. The
+// commit point of a new or a retired segment is the sync of the directory after the rename, and the
+// file isn't used in its new role before that.
 // The type recovery explains how a torn tail is told from damage. format.go and bound.go draw the
 // formats, and DESIGN.md gives the reasons.
 package wal

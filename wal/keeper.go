@@ -300,7 +300,7 @@ func (k *keeper) acquireSpare() (*spare, error) {
 		return nil, k.discardSpare(s, fmt.Errorf("allocate %d bytes for %s: %w", k.size, name, err))
 	}
 	if k.prezero {
-		if err := k.zero(f); err != nil {
+		if err := k.zero(f, name); err != nil {
 			return nil, k.discardSpare(s, fmt.Errorf("zero %s: %w", name, err))
 		}
 	}
@@ -310,8 +310,9 @@ func (k *keeper) acquireSpare() (*spare, error) {
 // zero writes a new file's blocks once, because a sync over written blocks needs no journal commit
 // and takes half the time. It writes in pieces with pauses, so that the log's own syncs don't queue
 // behind it. It stops as soon as an Append waits, since it is only an optimisation.
-func (k *keeper) zero(f File) error {
-	piece := make([]byte, zeroPiece)
+func (k *keeper) zero(f File, name string) error {
+	piece, direct := make([]byte, zeroPiece), openDirect(f, name)
+	defer direct.close()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for off := int64(segmentHeaderSize); off < k.size; off += zeroPiece {
@@ -322,11 +323,14 @@ func (k *keeper) zero(f File) error {
 		if stop {
 			return nil
 		}
-		n := min(int64(len(piece)), k.size-off)
-		if _, err := f.WriteAt(piece[:n], off); err != nil {
-			return err
+		zeros := piece[:min(zeroPiece, k.size-off)]
+		done, err := direct.write(zeros, off, k.size)
+		if !done && err == nil {
+			if _, err = f.WriteAt(zeros, off); err == nil {
+				err = f.Sync()
+			}
 		}
-		if err := f.Sync(); err != nil {
+		if err != nil {
 			return err
 		}
 		timer.Reset(zeroPause)

@@ -179,6 +179,7 @@ func (l *Log) Close() error {
 
 func (l *Log) closeFiles() error {
 	var errs []error
+	l.writer.direct.close()
 	if l.started {
 		errs = append(errs, l.keeper.close())
 	} else {

@@ -405,7 +405,8 @@ func (r *recovery) finish(tail int, off int64) error {
 		}
 	}
 	w := &l.writer
-	w.active, w.off, w.seq = active, off, r.seq
+	w.use(active, off)
+	w.seq = r.seq
 	l.synced.Store(r.seq)
 	l.opened = r.seq
 	return nil
@@ -458,7 +459,7 @@ func (l *Log) create() error {
 		return err
 	}
 	l.segs.push(s)
-	l.writer.active, l.writer.off = s, segmentHeaderSize
+	l.writer.use(s, segmentHeaderSize)
 	if l.opts.Bound == "" {
 		return nil
 	}

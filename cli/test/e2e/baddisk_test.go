@@ -36,8 +36,8 @@ type badDisk struct {
 const badDiskArg = "behind-bad-disk"
 
 // asked are the system calls that the kernel asks about: those that extend files and those that
-// make them durable.
-var asked = []int{unix.SYS_WRITE, unix.SYS_FALLOCATE, unix.SYS_FDATASYNC, unix.SYS_FSYNC}
+// make them durable. A pwrite to a descriptor with O_DSYNC counts as an fdatasync.
+var asked = []int{unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_FALLOCATE, unix.SYS_FDATASYNC, unix.SYS_FSYNC}
 
 func newBadDisk(t *testing.T) *badDisk {
 	t.Helper()
@@ -184,11 +184,23 @@ func (d *badDisk) decide(q *seccompNotif) syscall.Errno {
 	if err != nil {
 		return 0 // the process is ending
 	}
-	errno := d.mu.fails(int(q.data.nr), path)
+	call := int(q.data.nr)
+	if call == unix.SYS_PWRITE64 && synchronous(q.pid, int32(q.data.args[0])) {
+		call = unix.SYS_FDATASYNC
+	}
+	errno := d.mu.fails(call, path)
 	if errno != 0 {
 		d.mu.met = append(d.mu.met, fmt.Sprintf("system call %d on %s: %v", q.data.nr, path, errno))
 	}
 	return errno
+}
+
+// synchronous reports whether a process has opened a descriptor with O_DSYNC.
+func synchronous(pid uint32, fd int32) bool {
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", pid, fd)) // empty if the process is ending
+	var pos, flags int64
+	_, _ = fmt.Sscanf(string(info), "pos: %d\nflags: %o", &pos, &flags)
+	return flags&unix.O_DSYNC != 0
 }
 
 func ioctl(fd int, request uint, arg unsafe.Pointer) syscall.Errno {
