@@ -138,9 +138,6 @@ func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, 
 const (
 	// bookmarkEvery is how often an idle replica reports its position, as the feed does.
 	bookmarkEvery = time.Second
-	// minWakeInterval is the minimum time between two wake-ups. A busy partition applies thousands of
-	// entries a second, and each would otherwise cause a wake-up of its own.
-	minWakeInterval = 2 * time.Millisecond
 	// patience is the value for feedSource.patience.
 	patience = 5 * time.Second
 )
@@ -157,7 +154,7 @@ type nearStream struct {
 	local *feed.Local // nil after the switch to gRPC
 	far   changefeed.Stream
 	item  changefeed.Item
-	woken time.Time
+	pace  wakePace
 	led   time.Time // when the replica last knew a leader
 
 	opened time.Time
@@ -260,12 +257,12 @@ func (s *nearStream) wait(ctx context.Context) (idle bool, err error) {
 }
 
 func (s *nearStream) linger(ctx context.Context) error {
-	if left := minWakeInterval - time.Since(s.woken); left > 0 {
+	if left := time.Until(s.pace.due()); left > 0 {
 		if err := wait.For(ctx, left); err != nil {
 			return err
 		}
 	}
-	s.woken = time.Now()
+	s.pace.wake(time.Now())
 	return nil
 }
 
@@ -274,6 +271,8 @@ func (s *nearStream) give(i *feed.Item) *changefeed.Item {
 	s.item = changefeed.Item{Event: i.Event, Stamp: i.Stamp, Names: i.Names, Position: i.Bookmark}
 	if i.Event == nil {
 		s.item.Time = i.ServerTime.UnixNano()
+	} else {
+		s.pace.changes += len(i.Event.Mutations)
 	}
 	s.at = changefeed.Place{After: i.Bookmark, Chain: i.Stamp.Chain, ChainKnown: true}
 	return &s.item
