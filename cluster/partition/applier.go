@@ -49,8 +49,9 @@ type applier struct {
 	history        atomic.Uint64 // the id of the state's history; 0 while the store is late
 	readable       atomic.Uint64 // index up to which reads may find entries; ahead of applied while they are written
 	appliedWaiters waiters
-	backlog        atomic.Int64  // bytes of committed entries that aren't applied
-	flushed        atomic.Uint64 // index up to which the store is durable
+	lastStore      atomic.Pointer[store.Store] // only for Prefetch: it may be closed
+	backlog        atomic.Int64                // bytes of committed entries that aren't applied
+	flushed        atomic.Uint64               // index up to which the store is durable
 	flushing       atomic.Bool
 	replacing      atomic.Bool // a replacement of the store waits for its readers
 	late           atomic.Bool // the store isn't open yet (late.go)
@@ -209,6 +210,7 @@ func (a *applier) use(e engine.Engine) error {
 		return err
 	}
 	a.state.engine, a.store, a.apply = e, s, s.NewApply()
+	a.lastStore.Store(s)
 	a.apply.LogOnly, a.apply.OnIndexDropped = a.logOnly, a.noteDropped
 	a.history.Store(uint64(s.State().History))
 	a.activity.top.Reset(s.State().Keys == 0)

@@ -3,6 +3,8 @@ package partition
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // A leader uses the node's cache of rows, because its writes read their keys. A follower uses it only
@@ -15,6 +17,13 @@ const cacheFor = 10 * time.Minute
 // ExpectReads tells the replica that its node has forwarded a client's command to the leader. Any
 // goroutine may call it.
 func (a *applier) ExpectReads() { a.demand.note() }
+
+// Prefetch adds the row of a key that is about to be read to p. Any goroutine may call it.
+func (a *applier) Prefetch(p *store.Prefetcher, key []byte) {
+	if s := a.lastStore.Load(); s != nil {
+		s.Prefetch(p, key)
+	}
+}
 
 // demand tells whether clients read from this replica, or may soon.
 type demand struct {

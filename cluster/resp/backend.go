@@ -6,6 +6,7 @@ import (
 	"github.com/zankv/zankv/cluster/acl"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // Executor is a partition replica of this node, as the front end uses it. All methods may be called
@@ -37,6 +38,8 @@ type Executor interface {
 	// ExpectReads says that a client of this node uses the partition, which another node leads. The
 	// replica may prepare for its reads.
 	ExpectReads()
+	// Prefetch adds the row of a key that is likely to be read next to p. It never waits.
+	Prefetch(p *store.Prefetcher, key []byte)
 	// Submit queues requests, which are evaluated in order; nothing later overtakes one that is
 	// queued again. done is called exactly once, from another goroutine, when every request has an
 	// Outcome. If one ends Elsewhere, every later one of the same Submit does too. The executor

@@ -16,6 +16,7 @@ type conn struct {
 	nc          net.Conn
 	session     session
 	in          input
+	ahead       lookahead
 	out         output
 	meter       meter
 	router      router
@@ -111,6 +112,7 @@ func (c *conn) read() bool {
 func (c *conn) parse() (more bool, err error) {
 	c.meter.restart()
 	c.in.argv = c.in.argv[:0]
+	c.ahead.restart()
 	c.refresh()
 	for n := 0; !c.closing; n++ {
 		if n == roundLimit || c.round.full() {

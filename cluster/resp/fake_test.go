@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // fakePartition is the state of one partition, shared by its replicas. It is a map that the real
@@ -132,6 +133,8 @@ func (p *fakePartition) run(req *command.Request, tx command.Tx) {
 
 // fakeReplica is one node's replica. One goroutine runs its submitted batches in order.
 type fakeReplica struct {
+	prefetched chan string // may be nil
+
 	expected atomic.Bool   // ExpectReads was called
 	applied  atomic.Uint64 // the index of Progress
 	p        *fakePartition
@@ -145,6 +148,12 @@ type fakeBatch struct {
 }
 
 func (r *fakeReplica) ExpectReads() { r.expected.Store(true) }
+
+func (r *fakeReplica) Prefetch(_ *store.Prefetcher, key []byte) {
+	if r.prefetched != nil {
+		r.prefetched <- string(key)
+	}
+}
 
 func (r *fakeReplica) Leading() bool { return r.p.leader.Load() == r.node }
 

@@ -104,7 +104,7 @@ func (ls *lanes) newLane(ns *Namespace, partition int) *lane {
 		if ls.index == nil {
 			ls.index = make(map[laneKey]*lane)
 		}
-		for _, l := range ls.all[:ls.open] {
+		for _, l := range ls.all[len(ls.index):ls.open] {
 			ls.index[laneKey{l.ns, l.partition}] = l
 		}
 	}

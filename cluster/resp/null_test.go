@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // nullBackend gives the same answer to every request. So a benchmark shows the cost of the front
@@ -27,8 +28,10 @@ type nullExecutor struct{}
 
 func (*nullExecutor) Unblock(*command.Request, command.UnblockHow) {}
 
-func (*nullExecutor) ExpectReads()  {}
-func (*nullExecutor) Leading() bool { return true }
+func (*nullExecutor) ExpectReads() {}
+
+func (*nullExecutor) Prefetch(*store.Prefetcher, []byte) {}
+func (*nullExecutor) Leading() bool                      { return true }
 
 func (*nullExecutor) ReadPoint() (p command.ReadPoint, ok bool) { return p, false }
 

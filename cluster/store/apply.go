@@ -3,9 +3,11 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/store/rowcache"
 )
 
 // Apply collects the rows of consecutive log entries and writes them in one engine write. The
@@ -197,9 +199,12 @@ func (a *Apply) refresh() {
 		s.caching = s.cache.newEpoch()
 	} else {
 		rep := a.batch.Rep()
-		for _, r := range a.rows {
-			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
-			s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
+		for rows := range slices.Chunk(a.rows, rowcache.PrefetchKeys) {
+			a.prefetch(rows)
+			for _, r := range rows {
+				a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
+				s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
+			}
 		}
 		for _, r := range a.touched {
 			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
@@ -211,4 +216,14 @@ func (a *Apply) refresh() {
 		}
 	}
 	s.epoch.Store(s.caching)
+}
+
+// prefetch fetches the cache's entries for rows of the batch.
+func (a *Apply) prefetch(rows []span) {
+	var p Prefetcher
+	for _, r := range rows {
+		a.key = appendCacheKey(a.key[:0], a.s.caching, a.batch.Rep()[r.key:r.keyEnd])
+		p.Add(a.s.cache.rows, a.key)
+	}
+	p.Fetch()
 }

@@ -67,6 +67,17 @@ func (s *Store) load(moment uint64, key, row []byte) {
 	}
 }
 
+// Prefetcher loads cached rows into the processor's cache, several at a time.
+type Prefetcher = rowcache.Prefetcher
+
+// Prefetch adds a key's meta row to p. Any goroutine may call it, even after the engine is closed.
+func (s *Store) Prefetch(p *Prefetcher, key []byte) {
+	if epoch := s.epoch.Load(); epoch != 0 && len(key) < cachedKey {
+		var buf [epochSize + cachedKey]byte
+		p.Add(s.cache.rows, appendMetaKey(appendCacheKey(buf[:0], epoch, nil), key))
+	}
+}
+
 // cached reads single rows from the cache if it has them, otherwise from the engine.
 type cached struct{ s *Store }
 

@@ -56,6 +56,9 @@ type Partitioning struct {
 
 // PartitionOf returns the partition of a key.
 func (c Partitioning) PartitionOf(key []byte) uint32 {
+	if c.Partitions == 1 {
+		return 0
+	}
 	if c.Hash == HashMurmur3 {
 		return PartitionByMurmur3(key, c.Partitions)
 	}
