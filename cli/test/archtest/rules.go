@@ -59,7 +59,7 @@ var importers = []struct {
 	allowed    []string
 	strict     bool // also for tests
 }{
-	{"C", []string{"cluster/engine/rocks", "cluster/command/script"}, true},
+	{"C", []string{"cluster/engine/rocks", "cluster/command/script", "cli/zankv"}, true},
 	{"github.com/linxGnu/grocksdb", []string{"cluster/engine/rocks"}, true},
 	{"go.etcd.io/etcd/client/v3", []string{"cluster/meta/etcdmeta", "cli/test/bench/etcdload"}, false},
 	{"go.etcd.io/etcd/server/v3", []string{"cluster/meta/etcdserver", "cli/test/bench/etcdload", "wal/walbench"}, false},

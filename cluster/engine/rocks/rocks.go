@@ -1,5 +1,4 @@
-// Package rocks is the engine over RocksDB. It is the only package that imports grocksdb or uses
-// cgo.
+// Package rocks is the engine over RocksDB. It is the only package that imports grocksdb.
 //
 // All writes bypass RocksDB's own log and go into one column family. So after a crash the database
 // holds exactly what its flushes wrote. RocksDB flushes memtables in the order in which they were
