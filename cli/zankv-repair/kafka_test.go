@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +15,9 @@ import (
 	"github.com/zankv/zankv/replay/viakafka"
 )
 
-// examine returns what doctor finds about the changefeeds and links of a cluster at a time.
-func examine(t *testing.T, s *pairtest.Side, now time.Time) doctor.Report {
+// examine returns what doctor finds about the changefeeds and links of a cluster now, and an hour later
+// if nothing more were confirmed. Both rest on one look at the changefeeds, whose states go on changing.
+func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 	t.Helper()
 	service, err := admin.Dial([]string{s.GRPC})
 	if err != nil {
@@ -26,9 +28,12 @@ func examine(t *testing.T, s *pairtest.Side, now time.Time) doctor.Report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report := doctor.Run(t.Context(), []string{s.GRPC}, all, time.Now)
-	report.Links(t.Context(), []string{s.GRPC}, all, now)
-	return report
+	now = doctor.Run(t.Context(), []string{s.GRPC}, all, time.Now)
+	late = now
+	late.Findings = slices.Clone(now.Findings)
+	now.Links(t.Context(), []string{s.GRPC}, all, time.Now())
+	late.Links(t.Context(), []string{s.GRPC}, all, time.Now().Add(time.Hour))
+	return now, late
 }
 
 // Clients move from dc-a to dc-b over links through a real broker. Then dc-b dies, while its topic has
@@ -53,10 +58,13 @@ func TestLinksThroughKafka(t *testing.T) {
 		runs := func(w *switchover.Way, topic string) bool { return w.State == switchover.WayRuns && w.Topic == topic }
 		return inStep(2)(s) && runs(way(t, s, "dc-a"), "of-a") && runs(way(t, s, "dc-b"), "of-b")
 	})
-	for _, s := range []*pairtest.Side{a, b} {
-		testkit.Eventually(t, "doctor finds nothing in "+s.ID, func() bool { return examine(t, s, time.Now()).Well })
+	var now, late doctor.Report
+	for _, s := range []*pairtest.Side{b, a} {
+		testkit.Eventually(t, "doctor finds nothing in "+s.ID, func() bool {
+			now, late = examine(t, s)
+			return now.Well
+		})
 	}
-	late := examine(t, a, time.Now().Add(time.Hour))
 	if late.Well || !strings.Contains(late.Findings[0].Reason, "confirmed") {
 		t.Errorf("an hour without a confirmation: %+v", late)
 	}

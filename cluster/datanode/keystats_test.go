@@ -128,7 +128,8 @@ func TestTableStats(t *testing.T) {
 		shows(t, c.web, driver+"/querytable/stats?from=_wA6", 200, `"name":"/wA="`, `!"name":"t"`, `!"next"`)
 		node := c.nodes[0].http
 		shows(t, c.web, node+"/stats?leader_only=false&table_detail=true", 200, `"table_stats":[{"name":"t","key_num":1,`)
-		shows(t, c.web, node+"/stats", 200, `"db_write_stats":{"value_size_stats":[`,
+		leader, _ := c.leads(0) // one node may lead all partitions
+		shows(t, c.web, leader.http+"/stats", 200, `"db_write_stats":{"value_size_stats":[`,
 			`"cluster_write_stats":{`, "!table_stats")
 		shows(t, c.web, node+"/tablestats?partitions=other-1", 200, `"missing":[{"partitions":["other-1"]`)
 

@@ -274,6 +274,14 @@ func TestNotificationsShowOnlyReadableKeys(t *testing.T) {
 	withUsers(t, Options{}, "+@all %R~a* %W~w* &*", func(c *Cluster) {
 		n := c.Nodes[0]
 		n.Must("CONFIG", "SET", "notify-keyspace-events", "KEA")
+		for _, other := range c.Nodes[1:] { // they follow a moment later
+			c.Await("the setting is everywhere", func() error {
+				if got := other.Must("CONFIG", "GET", "notify-keyspace-events"); !strings.Contains(got, "A") {
+					return errors.New(got)
+				}
+				return nil
+			})
+		}
 		all := newTalker(c.Nodes[1], namespacePort, loginApp, "OK", "PSUBSCRIBE *", "psubscribe * 1")
 		sets := newTalker(c.Nodes[2], namespacePort, loginApp, "OK",
 			"SUBSCRIBE __keyevent@0__:set", "subscribe __keyevent@0__:set 1")
