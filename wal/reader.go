@@ -25,6 +25,10 @@ func (g *Group) NewReader(from uint64) *Reader {
 	return &Reader{s: scanner{g: g, next: from}}
 }
 
+// AllocateWith makes the reader call allocate for the buffer of an entry of more than 1 MiB, so that the
+// caller can bound the memory of many readers. An error of allocate is returned by Next.
+func (r *Reader) AllocateWith(allocate func(n int) ([]byte, error)) { r.s.win.allocate = allocate }
+
 // Index returns the index of the next entry to be read.
 func (r *Reader) Index() uint64 { return r.s.next }
 

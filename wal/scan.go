@@ -40,7 +40,8 @@ func (s *scanner) release() {
 	if s.sp.seg != nil {
 		s.g.log.releaseSegment(s.sp.seg)
 	}
-	s.sp, s.end, s.win.buf = span{}, 0, s.win.buf[:0]
+	s.sp, s.end = span{}, 0
+	s.win.empty()
 }
 
 // locate finds the span of the next entry and moves to the best mark in it, unless the scanner is

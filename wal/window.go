@@ -11,6 +11,18 @@ type window struct {
 	buf   []byte
 	start int64 // offset of buf[0]
 	chunk int   // bytes to read at a time
+	// allocate provides the buffers above largeBuffer. If it is nil, they are made at once.
+	allocate func(n int) ([]byte, error)
+}
+
+// largeBuffer is the size above which a buffer is kept only for large records.
+const largeBuffer = 1 << 20
+
+// empty forgets the buffer's content, and gives up a large buffer.
+func (w *window) empty() {
+	if w.buf = w.buf[:0]; cap(w.buf) > largeBuffer {
+		w.buf = nil
+	}
 }
 
 // has reports whether the buffer holds the n bytes at off.
@@ -35,8 +47,11 @@ func (w *window) load(f File, name string, off int64, n int, end int64) error {
 		return corrupt(name, off, "%d bytes wanted, the segment ends at %d", n, end)
 	}
 	want := int(min(int64(max(n, w.chunk)), end-off))
-	if cap(w.buf) < want {
-		w.buf = make([]byte, want)
+	if want <= largeBuffer {
+		w.empty()
+	}
+	if err := w.grow(want); err != nil {
+		return err
 	}
 	w.buf, w.start = w.buf[:want], off
 	got, err := f.ReadAt(w.buf, off)
@@ -49,4 +64,17 @@ func (w *window) load(f File, name string, off int64, n int, end int64) error {
 		return fmt.Errorf("wal: read %d bytes at %d of %s: %w", n, off, name, err)
 	}
 	return nil
+}
+
+// grow makes room for n bytes. It may drop the buffer's content.
+func (w *window) grow(n int) (err error) {
+	switch {
+	case cap(w.buf) >= n:
+	case n > largeBuffer && w.allocate != nil:
+		w.buf = nil // allocate may wait for memory
+		w.buf, err = w.allocate(n)
+	default:
+		w.buf = make([]byte, n)
+	}
+	return err
 }

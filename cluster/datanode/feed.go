@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -122,8 +123,24 @@ func (s source) Mark(index uint64) (feed.Mark, bool, error) {
 	return feed.Mark(m), ok, err
 }
 
-// NewLogReader implements feed.Source.
-func (s source) NewLogReader(from uint64) feed.LogReader { return s.Replica.NewLogReader(from) }
+// roomPatience is how long a reader of the feed waits for the memory to read a large event.
+const roomPatience = 3 * time.Second
+
+// NewLogReader implements feed.Source. Each reader holds its own copy of an event, so it waits for
+// room before it reads a large one.
+func (s source) NewLogReader(from uint64) feed.LogReader {
+	r := s.Replica.NewLogReader(from)
+	r.AllocateWith(func(n int) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), roomPatience)
+		defer cancel()
+		buf, err := s.n.opts.Guard.Allocate(ctx, n)
+		if err != nil {
+			return nil, fmt.Errorf("the node has no memory for an event of %d bytes; try again later", n)
+		}
+		return buf, nil
+	})
+	return r
+}
 
 // WaitApplied implements feed.Source. It ends the readers of a deleted namespace.
 func (s source) WaitApplied(ctx context.Context, above uint64) (uint64, error) {

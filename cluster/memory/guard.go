@@ -30,6 +30,8 @@ type Guard struct {
 	room    atomic.Int64
 	awaited atomic.Bool // somebody has waited for room since Run's last look
 	last    atomic.Pointer[sight]
+	turn    chan struct{} // full while Allocate runs
+	recent  []allocation  // of the last second; guarded by turn
 }
 
 // sight is the result of a look.
@@ -42,7 +44,7 @@ type sight struct {
 // NewGuard returns a guard for a bound in bytes, or for none with 0. trim gives malloc's free memory
 // back to the system. ration tells users of malloc, at each look, whether memory is short.
 func NewGuard(bound int64, trim func(), ration func(short bool)) *Guard {
-	g := &Guard{bound: bound, trim: trim, ration: ration}
+	g := &Guard{bound: bound, trim: trim, ration: ration, turn: make(chan struct{}, 1)}
 	g.room.Store(unbounded)
 	return g
 }
@@ -83,14 +85,22 @@ func (g *Guard) HasRoom(n int64) bool { return g == nil || n <= g.room.Load() }
 // AwaitRoom waits until HasRoom(n) is true. It returns ctx's error if ctx ends first.
 func (g *Guard) AwaitRoom(ctx context.Context, n int64) error {
 	for !g.HasRoom(n) {
-		g.awaited.Store(true)
-		select {
-		case <-time.After(often):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := g.pause(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// pause asks for a collection, and waits for the next look.
+func (g *Guard) pause(ctx context.Context) error {
+	g.awaited.Store(true)
+	select {
+	case <-time.After(often):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Run watches the process until ctx ends. It sets Go's memory limit, unless GOMEMLIMIT does.

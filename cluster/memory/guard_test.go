@@ -94,6 +94,41 @@ func TestAwaitRoom(t *testing.T) {
 	})
 }
 
+func TestAllocate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		ample, full := NewGuard(1024*gib, nil, func(bool) {}), NewGuard(mib, nil, func(bool) {})
+		for _, g := range []*Guard{ample, full} {
+			g.last.Store(&sight{at: time.Now()}) // a fresh verdict that says nothing of the last buffer
+		}
+		for _, g := range []*Guard{nil, NewGuard(0, nil, nil), ample, ample} {
+			if buf, err := g.Allocate(ctx, 2*mib); err != nil || len(buf) != 2*mib {
+				t.Errorf("%d bytes, %v", len(buf), err)
+			}
+		}
+		if _, err := full.Allocate(ctx, 2*mib); err == nil {
+			t.Error("got a buffer without room")
+		}
+	})
+}
+
+// The copies of a buffer come later, so a look doesn't see them yet.
+func TestAllocateLeavesRoomForEarlierCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGuard(64*gib, nil, func(bool) {})
+		g.last.Store(&sight{})
+		g.recent = []allocation{{time.Now(), 63 * gib}}
+		began := time.Now()
+		if _, err := g.Allocate(t.Context(), 2*mib); err != nil || time.Since(began) < settling {
+			t.Errorf("%v, after %v", err, time.Since(began))
+		}
+		if len(g.recent) != 1 || g.recent[0].bytes != bufferCopies*2*mib {
+			t.Errorf("granted: %+v", g.recent)
+		}
+	})
+}
+
 func TestRefreshLooksWhenRunIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGuard(mib, nil, func(bool) {})

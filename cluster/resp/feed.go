@@ -145,55 +145,6 @@ func answerFeedKey(c *conn, spec *command.Spec, args [][]byte, key []byte) bool 
 	return true
 }
 
-// feedEntries holds a stream's entries, encoded for the reply.
-type feedEntries struct {
-	buf     []byte
-	n       int
-	charged int64 // bytes reserved from the node's budget
-	line    []byte
-}
-
-// appendEvent appends an event. It returns false if the node's budget is exhausted.
-func (e *feedEntries) appendEvent(s *Server, ev *FeedEvent) bool {
-	r := command.Reply{Buf: e.buf}
-	r.Array(2)
-	r.BulkString(ev.Stamp.Position.String())
-	r.Array(2 * len(ev.Event.Mutations))
-	for i := range ev.Event.Mutations {
-		var number [20]byte
-		r.Bulk(strconv.AppendInt(number[:0], int64(i), 10))
-		e.line = event.AppendJSON(e.line[:0], ev.Stamp, ev.Event, i, ev.Names)
-		r.Bulk(e.line[:len(e.line)-1])
-	}
-	e.buf = r.Buf
-	e.n++
-	if want := int64(len(e.buf)) - e.charged; want > 0 {
-		want += feedCharge
-		if !s.budget.reserve(want) {
-			return false
-		}
-		e.charged += want
-	}
-	return true
-}
-
-// fill reads events up to the position to, at most count of them, and stops after about size bytes.
-// problem is the error reply, or "".
-func (e *feedEntries) fill(s *Server, in FeedReader, to event.Position, count int64, size int) (problem string) {
-	for int64(e.n) < count && len(e.buf) < size {
-		ev, err := in.Next()
-		switch {
-		case err != nil:
-			return feedProblem(err)
-		case ev == nil || ev.Stamp.Position.Compare(to) > 0:
-			return ""
-		case !e.appendEvent(s, ev):
-			return "ERR " + errBuffersAreFull.Error()
-		}
-	}
-	return ""
-}
-
 func feedProblem(err error) string {
 	if e, ok := err.(FeedError); ok {
 		return string(e)

@@ -157,6 +157,7 @@ func (f *feedReading) run() (problem string) {
 		problem = f.await()
 	}
 	if problem == "" {
+		f.closeReaders() // they hold their last events, and the client may be slow
 		f.reply()
 	}
 	return problem
@@ -198,11 +199,18 @@ func lastEvent(who *session, partition int) (from command.FeedFrom, problem stri
 	return command.FeedFrom{Position: ends.Last, Inclusive: true}, ""
 }
 
-func (f *feedReading) close() {
+func (f *feedReading) closeReaders() {
 	for i := range f.streams {
-		if f.streams[i].in != nil {
-			f.streams[i].in.Close()
+		if s := &f.streams[i]; s.in != nil {
+			s.in.Close()
+			s.in = nil
 		}
+	}
+}
+
+func (f *feedReading) close() {
+	f.closeReaders()
+	for i := range f.streams {
 		f.c.srv.budget.reserve(-f.streams[i].charged)
 	}
 }

@@ -29,6 +29,9 @@ const (
 	// roundBytes is about the data of one round.
 	roundBytes = 256 * mib
 	mediumKeys = 200
+	partitions = 16
+	// firstKey makes the first event of its partition a large one.
+	firstKey = "first"
 )
 
 // scene is a node with its clients.
@@ -52,7 +55,9 @@ func start(t *testing.T) (s *scene, source string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := processes.Options{Binaries: built, Dir: t.TempDir(), Namespace: "default", Nodes: 1, Partitions: 16, Replicas: 1}
+	o := processes.Options{
+		Binaries: built, Dir: t.TempDir(), Namespace: "default", Nodes: 1, Partitions: partitions, Replicas: 1,
+	}
 	o.Env = func(int) []string { return []string{"GOMEMLIMIT="} }
 	if group, err := processes.NewMemoryGroup(t.Context(), bound); err == nil {
 		source, o.Wrap = "cgroup", func(int) []string { return group.Wrapper }
@@ -121,6 +126,7 @@ func (s *scene) write(commands ...[]any) {
 
 // prepare writes the keys that the greedy clients read.
 func (s *scene) prepare() {
+	s.write([]any{"SET", firstKey, s.noise[:32*mib]})
 	s.write([]any{"SET", "big", s.noise[:8*mib]}, []any{"HSET", "hash", "f", s.noise[:8*mib]})
 	plain := bytes.Repeat([]byte("v"), mib)
 	for i := range mediumKeys {

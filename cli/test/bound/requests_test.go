@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // connection is a client that keeps no reply, so that the test itself needs little memory.
@@ -109,6 +111,7 @@ func stalled(name string, clients, times int, args ...string) request {
 // requests would each take gigabytes, or hundreds of megabytes, if nothing bounded them.
 func requests() []request {
 	value := strings.Repeat("v", mib)
+	first := store.Partitioning{Hash: store.HashCRC16, Partitions: partitions}.PartitionOf([]byte(firstKey))
 	return []request{
 		one("MGET of one key", 1, repeated(400, "big", "MGET")...),
 		one("MGET of many keys", 1, numbered(mediumKeys, "medium", "MGET")...),
@@ -120,6 +123,7 @@ func requests() []request {
 		stalled("slow readers of a value", 24, 50, "GET", "big"),
 		stalled("slow readers of a list", 2, 1, "LRANGE", "list", "0", "-1"),
 		stalled("slow readers of the feed", 4, 20, "XREAD", "STREAMS", "__cdc__:default:0", "0"),
+		stalled("slow readers of a large event", 24, 1, "XREAD", "STREAMS", fmt.Sprint("__cdc__:default:", first), "0"),
 		{"MULTI of GETs", 1, func(c *connection, _ int) error {
 			return c.each(402, func(i int) []string {
 				if edge, ok := map[int]string{0: "MULTI", 401: "EXEC"}[i]; ok {
