@@ -35,7 +35,10 @@ func newIterator(e *Engine, snapshot *C.rocksdb_snapshot_t, lower, upper []byte,
 }
 
 func (it *iterator) move(move C.int, key []byte) bool {
+	reads := &it.engine.shared.reads
+	reads.enter()
 	it.valid = it.c != nil && C.zankv_iterator_move(it.c, move, chars(key), C.size_t(len(key))) != 0
+	reads.leave()
 	return it.valid
 }
 
@@ -54,6 +57,8 @@ func (it *iterator) Skip(n int64, to []byte) int64 {
 	if !it.valid {
 		return 0
 	}
+	it.engine.shared.reads.enter()
+	defer it.engine.shared.reads.leave()
 	passed := int64(C.zankv_iterator_skip(it.c, C.int64_t(n), chars(to), C.size_t(len(to))))
 	it.valid = it.c.valid != 0
 	return passed

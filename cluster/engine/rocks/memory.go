@@ -23,6 +23,8 @@ func Within(p memory.Parts) SharedOptions {
 	if p.Limit.Bytes != 0 {
 		const perThread = 512 << 20 // a compaction holds a block of each input, and a block may be a large value
 		o.CompactionThreads = min(usualCompactionThreads(), int(max(1, p.Limit.Bytes/perThread)))
+		const perRead = 256 << 20 // a read holds a block, its compressed form and a copy of its value
+		o.ReadsAtOnce = int(max(2, p.Limit.Bytes/perRead))
 	}
 	return o
 }

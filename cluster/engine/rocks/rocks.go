@@ -165,6 +165,8 @@ func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
 }
 
 func get(e *Engine, options *C.rocksdb_readoptions_t, dst, key []byte) ([]byte, bool, error) {
+	e.shared.reads.enter()
+	defer e.shared.reads.leave()
 	free := dst[len(dst):cap(dst)]
 	v := C.zankv_get(e.c, options, chars(key), C.size_t(len(key)), chars(free), C.size_t(len(free)))
 	switch {

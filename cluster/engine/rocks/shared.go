@@ -30,6 +30,8 @@ type SharedOptions struct {
 	// and compaction threads for half the processors. RocksDB has one pool per process, sized by
 	// the largest numbers of all Shared.
 	FlushThreads, CompactionThreads int
+	// ReadsAtOnce bounds the reads that are inside RocksDB at the same time (gate.go); unlimited if zero.
+	ReadsAtOnce int
 	// WriteBytesPerSecond limits the writes of flushes and compactions; unlimited if zero.
 	WriteBytesPerSecond uint64
 }
@@ -64,6 +66,7 @@ type Shared struct {
 	limiter *grocksdb.RateLimiter
 	budget  *grocksdb.WriteBufferManager
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
+	reads   gate
 
 	tables       atomic.Int64 // bytes of indexes and filters outside the cache, at the last look
 	tablesCached bool         // further ones go into the cache; Run owns it
@@ -88,6 +91,7 @@ func NewShared(options SharedOptions) *Shared {
 		env:     grocksdb.NewDefaultEnv(),
 		budget:  grocksdb.NewWriteBufferManager(int(options.MemtableBytes), false),
 	}
+	s.reads.limit(options.ReadsAtOnce)
 	s.mu.native, s.mu.engines = make(map[Options]*grocksdb.Options), make(map[*Engine]bool)
 	if n := options.FlushThreads; n > s.env.GetHighPriorityBackgroundThreads() {
 		s.env.SetHighPriorityBackgroundThreads(n)
