@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -78,7 +79,7 @@ func showStatistics(c *cli.Context, before, after *feeds.Status) error {
 	now := time.Now()
 	rates := feeds.RatesOf(before, after, now)
 	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, map[string]any{"id": after.Spec.ID, "state": feeds.State(after, feeds.Standings(after, now)), "time": now.UnixNano(), "partitions": rates})
+		return feeds.JSONLine(c.App.Writer, map[string]any{"id": after.Spec.ID, "state": standing.State(after, standing.Of(after, now)), "time": now.UnixNano(), "partitions": rates})
 	}
 	if c.Bool("watch") && term.Is(c.App.Writer) {
 		fmt.Fprint(c.App.Writer, term.Clear)

@@ -17,7 +17,7 @@ var rows = [][]string{
 	{"replay"},
 	{"cluster/datanode", "cluster/placedriver"},
 	{"cdc/sink"},
-	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
+	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cdc/changefeed/standing", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
 	{"cluster/resp/psync"},
 	{"cdc/sink/sinktest"},
 	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},

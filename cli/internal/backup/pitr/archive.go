@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -271,7 +272,7 @@ func (a *Archive) begun(s *admin.Status, partition uint32, written bool) bool {
 
 // stopped reports whether the changefeed rests until somebody acts.
 func stopped(s *admin.Status) bool {
-	switch feeds.State(s, feeds.Standings(s, time.Now())) {
+	switch standing.State(s, standing.Of(s, time.Now())) {
 	case changefeed.Paused, changefeed.Failed, changefeed.Finished:
 		return true
 	}

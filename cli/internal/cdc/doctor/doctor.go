@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -53,8 +54,8 @@ type Seen struct {
 // couldn't be asked. The positions of an inbound changefeed belong to another cluster's log.
 func Examine(s *feeds.Status, seen map[uint32]Seen, now time.Time) []Finding {
 	var all []Finding
-	for _, st := range feeds.Standings(s, now) {
-		findings := standing(s, st)
+	for _, st := range standing.Of(s, now) {
+		findings := ofStanding(s, st)
 		if look, ok := seen[st.Partition]; ok && st.State != changefeed.Finished && !s.Spec.Inbound() {
 			findings = append(findings, log(s, st, look)...)
 		}
@@ -63,8 +64,8 @@ func Examine(s *feeds.Status, seen map[uint32]Seen, now time.Time) []Finding {
 	return all
 }
 
-// standing returns the trouble that the registry has for a partition.
-func standing(s *feeds.Status, st feeds.Standing) []Finding {
+// ofStanding returns the trouble that the registry has for a partition.
+func ofStanding(s *feeds.Status, st standing.Partition) []Finding {
 	if st.Trouble == nil {
 		return nil
 	}
@@ -74,13 +75,13 @@ func standing(s *feeds.Status, st feeds.Standing) []Finding {
 	return []Finding{f}
 }
 
-func of(s *feeds.Status, st feeds.Standing, stage changefeed.Stage, code changefeed.Code, reason, action string) Finding {
+func of(s *feeds.Status, st standing.Partition, stage changefeed.Stage, code changefeed.Code, reason, action string) Finding {
 	n := st.Partition
 	return Finding{Changefeed: s.Spec.ID, Partition: &n, State: st.State, Stage: stage, Code: code, Reason: reason, Action: action}
 }
 
 // log compares a checkpoint with the logs of the partition's replicas.
-func log(s *feeds.Status, st feeds.Standing, look Seen) []Finding {
+func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 	var answered []client.Log
 	var silent []string
 	for _, l := range look.Logs {
@@ -125,7 +126,7 @@ const riskTime = 6 * time.Hour
 // resting reports a paused changefeed that is about to lose its position in the log, because no
 // worker watches it. It does so if the room left is less than a quarter of the lag, or the time
 // left less than riskTime. Only the leader's figures count.
-func resting(s *feeds.Status, st feeds.Standing, name string, logs []client.Log) []Finding {
+func resting(s *feeds.Status, st standing.Partition, name string, logs []client.Log) []Finding {
 	for _, l := range logs {
 		c, held := l.Consumers[s.Spec.Consumer()]
 		if !l.Leader || !held || c.LagBytes == 0 {
@@ -149,7 +150,7 @@ func resting(s *feeds.Status, st feeds.Standing, name string, logs []client.Log)
 
 // place checks whether the log still has the entries after the checkpoint, and whether the
 // checkpoint can belong to this history.
-func place(s *feeds.Status, st feeds.Standing, name string, logs []client.Log, complete bool) []Finding {
+func place(s *feeds.Status, st standing.Partition, name string, logs []client.Log, complete bool) []Finding {
 	at := st.Progress.Position
 	oldest := slices.MinFunc(logs, func(a, b client.Log) int { return a.Oldest.Compare(b.Oldest) }).Oldest
 	applied := slices.MaxFunc(logs, func(a, b client.Log) int { return cmp.Compare(a.Applied, b.Applied) }).Applied

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -43,7 +44,7 @@ func Run(ctx context.Context, addresses []string, all []feeds.Status, now func()
 			}
 			seen[s.Spec.Namespace] = look
 		}
-		r.Partitions += len(feeds.Standings(s, now()))
+		r.Partitions += len(standing.Of(s, now()))
 		r.Findings = append(r.Findings, Examine(s, look, now())...)
 	}
 	r.add(nil)

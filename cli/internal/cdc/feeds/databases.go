@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -34,8 +35,8 @@ func DatabaseOf(s *Status, namespace string, others []Status, now time.Time) Dat
 	if i < 0 {
 		return Database{Namespace: namespace}
 	}
-	all := Standings(&others[i], now)
-	return Database{namespace, others[i].Spec.ID, s.Spec.AllDatabases, State(&others[i], all), Total(all).Time}
+	all := standing.Of(&others[i], now)
+	return Database{namespace, others[i].Spec.ID, s.Spec.AllDatabases, standing.State(&others[i], all), standing.Total(all).Time}
 }
 
 // replaces reports whether other writes to the same servers as s, and protects the data if s does.

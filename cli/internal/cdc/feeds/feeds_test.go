@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -121,20 +122,20 @@ func TestRates(t *testing.T) {
 	if all = RatesOf(orders(), orders(), later); all[0].Events != 0 || all[0].Bytes != 0 {
 		t.Errorf("%+v", all[0])
 	}
-	if standings := Standings(orders(), later); standings[0].Progress.Figures.EventsPerSecond != 0 {
+	if standings := standing.Of(orders(), later); standings[0].Progress.Figures.EventsPerSecond != 0 {
 		t.Errorf("%+v", standings[0])
 	}
 }
 
 func TestTotals(t *testing.T) {
-	total := Total(Standings(orders(), now))
+	total := standing.Total(standing.Of(orders(), now))
 	if total.Time != 0 || total.LagEntries != 1204 || total.LagSeconds != 240.2 || total.ETASeconds != -1 || total.Retries != 17 || total.Owned != 3 {
 		t.Errorf("%+v", total)
 	}
 	s := orders()
 	s.Partitions = 2
 	delete(s.Owners, 2)
-	if total = Total(Standings(s, now)); total.Time != ago(240) || total.Owned != 2 {
+	if total = standing.Total(standing.Of(s, now)); total.Time != ago(240) || total.Owned != 2 {
 		t.Errorf("%+v", total)
 	}
 }
@@ -145,7 +146,7 @@ func TestTotalOfUnbegun(t *testing.T) {
 	s.Partitions = 2
 	delete(s.Progress, 0)
 	delete(s.Owners, 2)
-	if total := Total(Standings(s, now)); total.Time != 0 {
+	if total := standing.Total(standing.Of(s, now)); total.Time != 0 {
 		t.Errorf("%+v", total)
 	}
 }
@@ -157,21 +158,21 @@ func TestState(t *testing.T) {
 		changefeed.Normal:   {changefeed.Normal, changefeed.Finished},
 		changefeed.Finished: {changefeed.Finished, changefeed.Finished},
 	} {
-		var all []Standing
+		var all []standing.Partition
 		for _, state := range states {
-			all = append(all, Standing{State: state})
+			all = append(all, standing.Partition{State: state})
 		}
 		s := orders()
-		if got := State(s, all); got != want {
+		if got := standing.State(s, all); got != want {
 			t.Errorf("%v: %s", states, got)
 		}
 		s.Spec.Paused = true
-		if got := State(s, all); got != want && got != changefeed.Paused || want == changefeed.Normal && got != changefeed.Paused {
+		if got := standing.State(s, all); got != want && got != changefeed.Paused || want == changefeed.Normal && got != changefeed.Paused {
 			t.Errorf("%v, paused: %s", states, got)
 		}
 	}
 	gone := orders()
-	if gone.Partitions = 0; State(gone, nil) != gone.State {
+	if gone.Partitions = 0; standing.State(gone, nil) != gone.State {
 		t.Error("of a namespace that is gone")
 	}
 }
@@ -181,14 +182,14 @@ func TestWorst(t *testing.T) {
 	trouble := func(code changefeed.Code, since int64) *changefeed.Trouble {
 		return &changefeed.Trouble{Code: code, Since: since}
 	}
-	all := []Standing{{}, {State: changefeed.Warning, Trouble: trouble("a", 3)}, {State: changefeed.Warning, Trouble: trouble("b", 2)}}
-	if got := worst(all); got.Code != "b" {
+	all := []standing.Partition{{}, {State: changefeed.Warning, Trouble: trouble("a", 3)}, {State: changefeed.Warning, Trouble: trouble("b", 2)}}
+	if got := standing.Worst(all); got.Code != "b" {
 		t.Errorf("%+v", got)
 	}
-	if got := worst(append(all, Standing{State: changefeed.Failed, Trouble: trouble("c", 9)})); got.Code != "c" {
+	if got := standing.Worst(append(all, standing.Partition{State: changefeed.Failed, Trouble: trouble("c", 9)})); got.Code != "c" {
 		t.Errorf("%+v", got)
 	}
-	if worst(all[:1]) != nil {
+	if standing.Worst(all[:1]) != nil {
 		t.Error("trouble out of nothing")
 	}
 }

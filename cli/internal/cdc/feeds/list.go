@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -15,14 +16,14 @@ func List(w io.Writer, all []Status, now time.Time) error {
 	t := term.NewTable("ID", "NAMESPACE", "STATE", "CAUSE", ">ENTRIES", ">LAG", "CHECKPOINT", "OWNED", "RUN BY", "SINK", ">EVENTS/S", ">BYTES/S")
 	for i := range all {
 		s := &all[i]
-		standings := Standings(s, now)
-		total := Total(standings)
+		standings := standing.Of(s, now)
+		total := standing.Total(standings)
 		cause := term.None
-		if trouble := worst(standings); trouble != nil {
+		if trouble := standing.Worst(standings); trouble != nil {
 			cause = fmt.Sprintf("%s: %s", trouble.Stage, trouble.Code)
 		}
-		t.Row(s.Spec.ID, s.Spec.Namespace, string(State(s, standings)), cause, fmt.Sprint(total.LagEntries), term.Seconds(total.LagSeconds), term.Time(total.Time),
-			fmt.Sprintf("%d of %d", total.Owned, count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), term.Bytes(total.BytesPerSecond))
+		t.Row(s.Spec.ID, s.Spec.Namespace, string(standing.State(s, standings)), cause, fmt.Sprint(total.LagEntries), term.Seconds(total.LagSeconds), term.Time(total.Time),
+			fmt.Sprintf("%d of %d", total.Owned, standing.Count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), term.Bytes(total.BytesPerSecond))
 	}
 	_, err := t.WriteTo(w)
 	return err
@@ -39,7 +40,7 @@ func position(p event.Position) string {
 // Checkpoints writes a table of the partitions' checkpoints.
 func Checkpoints(w io.Writer, s *Status, now time.Time) error {
 	t := term.NewTable(">PARTITION", "STATE", ">POSITION", "TIME", "SAVED", "SET", "CHAIN", "HISTORY")
-	for _, p := range Standings(s, now) {
+	for _, p := range standing.Of(s, now) {
 		if !p.Begun {
 			t.Row(fmt.Sprint(p.Partition), string(p.State), term.None, term.None, term.None, term.None, term.None, term.None)
 			continue

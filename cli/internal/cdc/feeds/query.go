@@ -7,16 +7,17 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // Query writes all details of a changefeed: its definition, its state and its partitions, and what
 // carries the further databases of its namespace.
 func Query(w io.Writer, s *Status, now time.Time, databases ...Database) error {
-	all := Standings(s, now)
+	all := standing.Of(s, now)
 	var b strings.Builder
-	definition(&b, s, withChildren(State(s, all), databases))
-	summary(&b, Total(all), now)
+	definition(&b, s, withChildren(standing.State(s, all), databases))
+	summary(&b, standing.Total(all), now)
 	Databases(&b, &s.Spec, databases)
 	b.WriteByte('\n')
 	partitions(&b, all)
@@ -154,7 +155,7 @@ func filter(f *changefeed.Filter, digests bool) string {
 	return strings.Join(parts, "; ") + "; " + left
 }
 
-func summary(b *strings.Builder, t Totals, now time.Time) {
+func summary(b *strings.Builder, t standing.Totals, now time.Time) {
 	if t.Time == 0 {
 		line(b, "checkpoint", "none yet in some partition")
 	} else {
@@ -165,7 +166,7 @@ func summary(b *strings.Builder, t Totals, now time.Time) {
 }
 
 // eta says when the lag will be gone. It is "" for a lag under 1 s, because each batch causes one.
-func eta(t Totals) string {
+func eta(t standing.Totals) string {
 	switch {
 	case t.LagSeconds < 1:
 		return ""
@@ -177,7 +178,7 @@ func eta(t Totals) string {
 	return "; caught up in " + term.Seconds(t.ETASeconds)
 }
 
-func partitions(w io.Writer, all []Standing) {
+func partitions(w io.Writer, all []standing.Partition) {
 	t := term.NewTable(">PARTITION", "STATE", ">POSITION", ">ENTRIES", ">BYTES", ">LAG", ">ETA", ">EVENTS/S", ">BYTES/S", ">RETRIES", ">BUFFERED", "OWNER")
 	for i := range all {
 		s := &all[i]
@@ -197,7 +198,7 @@ func partitions(w io.Writer, all []Standing) {
 }
 
 // trouble writes what holds a partition back, the stage, and what to do.
-func trouble(b *strings.Builder, s Standing, now time.Time) {
+func trouble(b *strings.Builder, s standing.Partition, now time.Time) {
 	t := s.Trouble
 	since := ""
 	if t.Since != 0 {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -35,7 +36,7 @@ type Rates struct {
 // RatesOf computes the rates from two reads of a changefeed. now is the time of the later one.
 func RatesOf(before, after *Status, now time.Time) []Rates {
 	var all []Rates
-	for n := range count(after) {
+	for n := range standing.Count(after) {
 		was, known := before.Progress[n]
 		is, begun := after.Progress[n]
 		if !begun {
@@ -46,7 +47,7 @@ func RatesOf(before, after *Status, now time.Time) []Rates {
 			Partition: n, Position: is.Position, Events: f.EventsPerSecond, Bytes: f.BytesPerSecond, LagEntries: f.LagEntries, LagBytes: f.LagBytes,
 			LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds, Buffered: f.Buffered,
 		}
-		if rests(&is, now) {
+		if standing.Rests(&is, now) {
 			r.Events, r.Bytes = 0, 0
 		}
 		if span := time.Duration(is.Updated - was.Updated).Seconds(); known && is.Epoch == was.Epoch && span > 0 {
@@ -62,7 +63,7 @@ func RatesOf(before, after *Status, now time.Time) []Rates {
 
 // Statistics writes a table of a changefeed's rates, and their sum.
 func Statistics(w io.Writer, s *Status, all []Rates, now time.Time) error {
-	fmt.Fprintf(w, "%s  changefeed %s, %s\n", term.Time(now.UnixNano()), term.Plain(s.Spec.ID), State(s, Standings(s, now)))
+	fmt.Fprintf(w, "%s  changefeed %s, %s\n", term.Time(now.UnixNano()), term.Plain(s.Spec.ID), standing.State(s, standing.Of(s, now)))
 	t := term.NewTable(">PARTITION", ">POSITION", ">EVENTS/S", ">MUTATIONS/S", ">FILTERED/S", ">MESSAGES/S", ">BYTES/S", ">ENTRIES", ">LAG", ">ETA", ">BUFFERED", ">RETRIES")
 	var sum Rates
 	for i := range all {

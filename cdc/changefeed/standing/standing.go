@@ -1,6 +1,6 @@
-// Package feeds prints changefeeds for people and scripts. `zankv-cdc changefeed` and `checkpoint
-// show` use it.
-package feeds
+// Package standing sums up the state and the lag of a changefeed's partitions, for the tools and the
+// console.
+package standing
 
 import (
 	"cmp"
@@ -12,11 +12,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 )
 
-// Status is a changefeed's status as a node returns it.
-type Status = admin.Status
-
-// Standing is the state of one partition of a changefeed.
-type Standing struct {
+// Partition is the state of one partition of a changefeed.
+type Partition struct {
 	Partition uint32
 	State     changefeed.State
 	Trouble   *changefeed.Trouble
@@ -28,16 +25,16 @@ type Standing struct {
 	Progress changefeed.Progress
 }
 
-// Standings returns the state of all partitions, by number.
-func Standings(s *Status, now time.Time) []Standing {
-	all := make([]Standing, 0, s.Partitions)
-	for n := range count(s) {
-		st := Standing{Partition: n, Owner: s.Owners[n].Process}
+// Of returns the state of all partitions, by number.
+func Of(s *admin.Status, now time.Time) []Partition {
+	all := make([]Partition, 0, s.Partitions)
+	for n := range Count(s) {
+		st := Partition{Partition: n, Owner: s.Owners[n].Process}
 		st.Progress, st.Begun = s.Progress[n]
 		st.State, st.Trouble = worker.Standing(&s.Feed, n, now)
 		if f := &st.Progress.Figures; st.Owner == "" {
 			f.EventsPerSecond, f.BytesPerSecond, f.Buffered = 0, 0, 0
-		} else if rests(&st.Progress, now) {
+		} else if Rests(&st.Progress, now) {
 			f.EventsPerSecond, f.BytesPerSecond = 0, 0
 		}
 		if p := &st.Progress; st.State == changefeed.Failed && p.Time != 0 { // nobody measures it any more
@@ -52,24 +49,24 @@ func Standings(s *Status, now time.Time) []Standing {
 // whose events it carries.
 const restsAfter = time.Minute
 
-// rests reports whether the last save is so old that no events can have been carried lately. The
+// Rests reports whether the last save is so old that no events can have been carried lately. The
 // saved rates are out of date then.
-func rests(p *changefeed.Progress, now time.Time) bool {
+func Rests(p *changefeed.Progress, now time.Time) bool {
 	return now.Sub(time.Unix(0, p.Updated)) > restsAfter
 }
 
 // State returns the state of a changefeed: the worst of its partitions' states. Paused ranks above
 // warning, but below failed and finished.
-func State(s *Status, all []Standing) changefeed.State {
+func State(s *admin.Status, all []Partition) changefeed.State {
 	has := func(state changefeed.State) bool {
-		return slices.ContainsFunc(all, func(st Standing) bool { return st.State == state })
+		return slices.ContainsFunc(all, func(st Partition) bool { return st.State == state })
 	}
 	switch {
 	case s.Partitions == 0:
 		return s.State // the namespace is gone
 	case has(changefeed.Failed):
 		return changefeed.Failed
-	case !slices.ContainsFunc(all, func(st Standing) bool { return st.State != changefeed.Finished }):
+	case !slices.ContainsFunc(all, func(st Partition) bool { return st.State != changefeed.Finished }):
 		return changefeed.Finished
 	case s.Spec.Paused:
 		return changefeed.Paused
@@ -79,9 +76,9 @@ func State(s *Status, all []Standing) changefeed.State {
 	return changefeed.Normal
 }
 
-// count returns the number of partitions to show: those of the namespace and, in case their number
+// Count returns the number of partitions to show: those of the namespace and, in case their number
 // is unknown, all that ever had a checkpoint or an owner.
-func count(s *Status) uint32 {
+func Count(s *admin.Status) uint32 {
 	n := s.Partitions
 	for p := range s.Progress {
 		n = max(n, p+1)
@@ -113,7 +110,7 @@ type Totals struct {
 }
 
 // Total sums up the partitions.
-func Total(all []Standing) Totals {
+func Total(all []Partition) Totals {
 	var t Totals
 	first, complete, stuck := int64(0), true, false
 	for i := range all {
@@ -145,10 +142,10 @@ func Total(all []Standing) Totals {
 	return t
 }
 
-// worst returns the most serious trouble, or nil if there is none. A failure comes before a
+// Worst returns the most serious trouble, or nil if there is none. A failure comes before a
 // warning, and an older trouble before a newer one.
-func worst(all []Standing) *changefeed.Trouble {
-	var troubled []Standing
+func Worst(all []Partition) *changefeed.Trouble {
+	var troubled []Partition
 	for _, s := range all {
 		if s.Trouble != nil {
 			troubled = append(troubled, s)
@@ -157,13 +154,13 @@ func worst(all []Standing) *changefeed.Trouble {
 	if len(troubled) == 0 {
 		return nil
 	}
-	rank := func(s Standing) int {
+	rank := func(s Partition) int {
 		if s.State == changefeed.Failed {
 			return 0
 		}
 		return 1
 	}
-	return slices.MinFunc(troubled, func(a, b Standing) int {
+	return slices.MinFunc(troubled, func(a, b Partition) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Trouble.Since, b.Trouble.Since))
 	}).Trouble
 }
