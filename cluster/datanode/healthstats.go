@@ -27,6 +27,14 @@ var (
 	etcdQuota       = desc("etcd_quota_bytes", "Size at which etcd takes no more writes")
 )
 
+// disk exports the size of the disk as the latest picture has it, so that a hung disk blocks nothing.
+func (c collector) disk(gauge func(*prometheus.Desc, float64, ...string)) {
+	if disk := c.n.monitor.last.Load().picture.Disk; disk.Size > 0 {
+		gauge(diskFree, float64(disk.Free))
+		gauge(diskSize, float64(disk.Size))
+	}
+}
+
 // health exports the node's latest picture and report.
 func (c collector) health(gauge func(*prometheus.Desc, float64, ...string)) {
 	report := c.n.health()
@@ -42,10 +50,7 @@ func (c collector) health(gauge func(*prometheus.Desc, float64, ...string)) {
 		gauge(clusterNodeUp, number(n.Up), nodeLabel(n.ID), n.Address)
 	}
 	gauge(clusterUnserved, float64(len(p.Unserved)))
-	if p.Disk.Size > 0 {
-		gauge(diskFree, float64(p.Disk.Free))
-		gauge(diskSize, float64(p.Disk.Size))
-	}
+	c.disk(gauge)
 	clockHealth(&p.Clock, gauge)
 	certificateHealth(p.Certificate, gauge)
 	gauge(etcdUp, number(p.Etcd.Away == ""))

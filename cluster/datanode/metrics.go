@@ -13,11 +13,37 @@ import (
 )
 
 // metrics serves /metrics. Figures are collected on request, so that they cost the hot path
-// nothing.
+// nothing. With ?brief=true the answer's size doesn't depend on the number of partitions.
 func (n *Node) metrics() http.Handler {
-	r := prometheus.NewRegistry()
-	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n})
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{})
+	serve := func(own ...prometheus.Collector) http.Handler {
+		r := prometheus.NewRegistry()
+		r.MustRegister(append(own, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))...)
+		return promhttp.HandlerFor(r, promhttp.HandlerOpts{})
+	}
+	all, brief := serve(collectors.NewGoCollector(), collector{n}), serve(briefCollector{collector{n}})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("brief") == "true" {
+			brief.ServeHTTP(w, r)
+		} else {
+			all.ServeHTTP(w, r)
+		}
+	})
+}
+
+// briefCollector collects the figures that the console plots.
+type briefCollector struct{ collector }
+
+// Collect implements prometheus.Collector.
+func (c briefCollector) Collect(out chan<- prometheus.Metric) {
+	gauge := gauges(out)
+	c.disk(gauge)
+	c.frontEnd(out, gauge)
+}
+
+func gauges(out chan<- prometheus.Metric) func(d *prometheus.Desc, v float64, labels ...string) {
+	return func(d *prometheus.Desc, v float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
 }
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -84,9 +110,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	gauge := gauges(out)
 	gauge(up, time.Since(c.n.started).Seconds())
 	c.health(gauge)
 	c.memory(gauge)
