@@ -57,7 +57,7 @@ stress: deps deps-test ## repeat tests while all cores are busy (PKG=./cluster/r
 	@$(if $(PKG),,echo 'which package? make stress PKG=./cluster/partition' >&2; exit 2)
 	@.ci/stress $(ROUNDS) $(RACE) -run '$(value RUN)' $(PKG)
 
-check: deps deps-test ## formatting, linters for Go, C, shell and Python, import rules, public API, generated code
+check: deps deps-test ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
 	@.ci/check
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
@@ -99,6 +99,7 @@ deps-test: ## install what testing needs, if it is missing
 	@deployments/deps.sh test
 	@deployments/clients/install.sh
 	@deployments/linters/install.sh
+	@deployments/web/install.sh
 	@deployments/kafka/install.sh
 	@deployments/s3/install.sh
 

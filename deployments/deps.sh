@@ -24,6 +24,10 @@ for purpose in "$@"; do
       command -v mvn > /dev/null || packages+=(maven)
       python3 -m pip --version > /dev/null 2>&1 || packages+=(python3 python3-pip)
       command -v ip > /dev/null || packages+=(iproute2)
+      # The browser for the console's tests. Ubuntu has it only as a snap, which its package installs.
+      if ! command -v chromium chromium-browser google-chrome > /dev/null; then
+        if grep -qs '^ID=ubuntu' /etc/os-release; then packages+=(chromium-browser); else packages+=(chromium); fi
+      fi
       # Readers of a changefeed's topics.
       command -v kcat > /dev/null || packages+=(kcat)
       compgen -G '/usr/lib/postgresql/*/bin/postgres' > /dev/null || packages+=(postgresql)
