@@ -99,10 +99,15 @@ func NewContext(ctx context.Context, c Caller) context.Context {
 
 // OfRequest returns the sender of an HTTP request. The password comes by basic authentication.
 func (r *Rules) OfRequest(req *http.Request) Caller {
-	ctx := req.Context()
-	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+	if c, ok := req.Context().Value(callerKey{}).(Caller); ok {
 		return c
 	}
+	return r.SenderOf(req)
+}
+
+// SenderOf is OfRequest without regard to a caller in the request's context.
+func (r *Rules) SenderOf(req *http.Request) Caller {
+	ctx := req.Context()
 	to, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
 	from, _ := netip.ParseAddrPort(req.RemoteAddr) // an invalid address has no rights
 	c := r.OfConn(net.TCPAddrFromAddrPort(from), to)

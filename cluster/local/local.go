@@ -191,7 +191,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: "127.0.0.1", HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
 		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
-		TLS: keys, TLSMode: c.tlsMode(),
+		TLS: keys, TLSMode: c.tlsMode(), SampleEvery: placedriver.UsualSampling,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil

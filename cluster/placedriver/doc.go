@@ -13,6 +13,8 @@
 //
 // The elected driver also completes interrupted changes of secondary indexes (indexes.go).
 //
+// Every driver serves the web pages of package console (console.go).
+//
 // # Invariants
 //
 //  1. A driver writes metadata only while it is the elected one (meta.Office). A request to change a

@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/access"
 	"github.com/zankv/zankv/cluster/audit"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/placedriver/console"
 	"github.com/zankv/zankv/cluster/placement"
 )
 
@@ -47,6 +48,8 @@ type Options struct {
 	Grace time.Duration
 	// Interval is the time between two looks at the cluster: 5 seconds if it is 0.
 	Interval time.Duration
+	// SampleEvery is the time between two points of the console's plots. With 0 there are no plots.
+	SampleEvery time.Duration
 	// LearnerRole makes the driver place the learners of this role, and nothing else. Drivers must
 	// be those of the role.
 	LearnerRole string
@@ -64,6 +67,7 @@ type Options struct {
 type Driver struct {
 	opts    Options
 	client  *client
+	console *console.Console
 	rules   *access.Rules
 	gate    *secure.Gate
 	unfit   error                        // why the certificate, or the lack of one, keeps the driver from running
@@ -72,6 +76,9 @@ type Driver struct {
 	judging judging
 	leading atomic.Pointer[leader] // nil while another driver is the elected one
 }
+
+// UsualSampling is Options.SampleEvery of the programs.
+const UsualSampling = 10 * time.Second
 
 // farewell bounds the time for telling the metadata store that the driver ends.
 const farewell = 3 * time.Second
@@ -98,6 +105,7 @@ func New(opts Options) *Driver {
 		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
 		Token: opts.OperatorToken, Audit: opts.Audit, Passwords: func() []string { return opts.Meta.View().Passwords() },
 	})
+	d.console = d.newConsole()
 	d.survey.init(d.client, opts.Meta, opts.Interval)
 	return d
 }
@@ -116,6 +124,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.rules.Watch(ctx) })
 	group.Go(func() error { return d.gate.Run(ctx) })
+	group.Go(func() error { return d.console.Run(ctx) })
 	group.Go(func() error {
 		if err := server.Serve(d.opts.Listener); !errors.Is(err, http.ErrServerClosed) {
 			return fmt.Errorf("placement driver: HTTP: %w", err)

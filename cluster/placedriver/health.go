@@ -332,6 +332,11 @@ func show(s *stepRecord) ShownStep {
 
 // steps answers GET /cluster/steps.
 func (d *Driver) steps(*http.Request) (any, error) {
+	all, err := d.shownSteps()
+	return map[string]any{"steps": all}, err
+}
+
+func (d *Driver) shownSteps() ([]ShownStep, error) {
 	all := []ShownStep{}
 	if l := d.leading.Load(); l != nil {
 		for _, r := range l.steps() {
@@ -344,7 +349,7 @@ func (d *Driver) steps(*http.Request) (any, error) {
 			one.Doing, one.Error, one.Left, one.Remaining = state.doing, state.err, &left, &seconds
 			all = append(all, one)
 		}
-		return map[string]any{"steps": all}, nil
+		return all, nil
 	}
 	recorded, err := readSteps(d.opts.Drivers.View().Records)
 	if err != nil {
@@ -354,5 +359,5 @@ func (d *Driver) steps(*http.Request) (any, error) {
 	for i := range recorded {
 		all = append(all, show(&recorded[i]))
 	}
-	return map[string]any{"steps": all}, nil
+	return all, nil
 }

@@ -41,6 +41,7 @@ func (d *Driver) routes() http.Handler {
 	mux.Handle("GET /loglevel", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	mux.Handle("POST /loglevel/set", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	mux.Handle("GET /metrics", d.metrics())
+	d.console.Routes(mux)
 	d.tableRoutes(mux)
 	d.learnerRoutes(mux)
 	replacedRoutes(mux)

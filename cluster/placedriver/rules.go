@@ -46,6 +46,16 @@ var httpRules = access.Table{
 	"GET /querytable/stats/{table}": access.Keys,
 	"GET /cluster/indexes":          access.Keys,
 
+	"GET /{$}":                   access.Public,
+	"GET /console/partitions":    access.Public,
+	"GET /console/static/{file}": access.Public,
+	"GET /console/keys":          access.Keys,
+	"GET /console/changefeeds":   access.Keys,
+	"GET /console/conflicts":     access.Keys,
+	"GET /console/history":       access.Keys,
+	"GET /console/changes":       access.Keys,
+	"GET /console/stream":        access.Keys,
+
 	"POST /cluster/schema/index/add":   ownData,
 	"DELETE /cluster/schema/index/del": ownData,
 

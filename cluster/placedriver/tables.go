@@ -38,28 +38,33 @@ type tablesAnswer struct {
 	*tablestats.Report
 }
 
-// tables adds up what the nodes count. It tells each node which partitions to count, so that a
-// partition whose leader changes meanwhile is missing, and never counted twice.
+// tables answers GET /querytable/stats.
 func (d *Driver) tables(r *http.Request) (any, error) {
 	if d.opts.LearnerRole != "" {
 		return d.otherDrivers(r)
 	}
+	return d.countTables(r)
+}
+
+// countTables adds up what the nodes count. It tells each node which partitions to count, so that a
+// partition whose leader changes meanwhile is missing, and never counted twice.
+func (d *Driver) countTables(r *http.Request) (tablesAnswer, error) {
 	params := r.URL.Query()
 	if table := r.PathValue("table"); table != "" {
 		params.Set("table", table)
 	}
 	q, err := tablestats.ParseQuery(params)
 	if err != nil {
-		return nil, err
+		return tablesAnswer{}, err
 	}
 	v, err := d.known()
 	if err != nil {
-		return nil, err
+		return tablesAnswer{}, err
 	}
 	all := tablesAnswer{Report: tablestats.NewReport()}
 	namespaces, err := d.readable(r, v, &all.Missing)
 	if err != nil {
-		return nil, err
+		return tablesAnswer{}, err
 	}
 	leadersOnly := params.Get("leader_only") != "false"
 	work := assign(d.survey.recent(r.Context()), v, namespaces, leadersOnly, &all.Missing)

@@ -107,6 +107,15 @@ const nodeRoutes = `
 
 // driverRoutes is nodeRoutes for a placement driver.
 const driverRoutes = `
+200 GET / Nodes answering
+200 GET /console/partitions default-0
+200 GET /console/keys Largest tables
+200 GET /console/changefeeds Links to other clusters
+200 GET /console/conflicts No open conflicts
+200 GET /console/history?key=k Changes found
+200 GET /console/changes zankv-cdc tail
+400 GET /console/stream?op=none no op
+404 GET /console/static/FILE
 200 GET /ping OK
 200 GET /info cluster_id
 200 GET /loglevel "info"
@@ -232,7 +241,7 @@ var (
 
 // routeOf returns a method and a path without parameters, with a star for each name.
 func routeOf(request string) string {
-	request, _, _ = strings.Cut(request, "?")
+	request, _, _ = strings.Cut(strings.TrimSuffix(request, "{$}"), "?")
 	return nameInPath.ReplaceAllString(request, "/*")
 }
 

@@ -69,13 +69,16 @@ func routesOf(t *testing.T, dir string) []string {
 }
 
 var wildcards = strings.NewReplacer(
-	"{namespace}", "shop", "{namespace...}", "shop", "{partition}", "shop-0", "{table}", "t", "{cluster}", "b")
+	"{namespace}", "shop", "{namespace...}", "shop", "{partition}", "shop-0", "{table}", "t", "{cluster}", "b",
+	"{$}", "", "{file}", "logo.svg")
 
 // tryRoutes sends each request without the parameters that would let it change much.
 func tryRoutes(address string, routes map[string]string, callers []*caller) {
 	for _, pattern := range slices.Sorted(maps.Keys(routes)) {
 		method, path, _ := strings.Cut(wildcards.Replace(pattern), " ")
 		switch {
+		case path == "/console/stream":
+			path += "?namespace=shop&op=none" // else it never ends
 		case method == http.MethodGet:
 			path += "?namespace=shop"
 		case strings.Contains(path, "/schema/index/"):

@@ -1,0 +1,106 @@
+package console
+
+import (
+	"fmt"
+	"html/template"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// formats are the functions of the templates.
+var formats = template.FuncMap{
+	"bytes":   func(n int64) string { return byteSize(float64(n)) },
+	"count":   func(n any) string { return grouped(fmt.Sprint(n)) },
+	"rate":    rate,
+	"seconds": seconds,
+	"moment":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
+	"clock":   func(t time.Time) string { return t.UTC().Format("15:04:05") },
+	"age":     func(t time.Time) string { return seconds(math.Round(max(time.Since(t).Seconds(), 1))) },
+	"text":    text,
+	"typed":   typed,
+}
+
+func byteSize(n float64) string { return scaled(n, 1024, " B", " KiB", " MiB", " GiB", " TiB", " PiB") }
+
+func rate(n float64) string { return scaled(n, 1000, "", "k", "M", "G") }
+
+// scaled returns n in the largest unit that leaves it at least 1, with about three digits.
+func scaled(n, step float64, units ...string) string {
+	for len(units) > 1 && n >= step {
+		n, units = n/step, units[1:]
+	}
+	if n >= 100 {
+		return strconv.FormatFloat(n, 'f', 0, 64) + units[0]
+	}
+	return strconv.FormatFloat(math.Round(n*10)/10, 'f', -1, 64) + units[0]
+}
+
+// seconds returns a duration for people. A negative one isn't known.
+func seconds(s float64) string {
+	switch whole := int64(s); {
+	case s < 0:
+		return "unknown"
+	case s == 0:
+		return "0 s"
+	case s < 60:
+		return scaled(s*1e6, 1000, " µs", " ms", " s")
+	case s < 3600:
+		return fmt.Sprintf("%d min", whole/60)
+	case s < 48*3600:
+		return fmt.Sprintf("%d h %d min", whole/3600, whole%3600/60)
+	default:
+		return fmt.Sprintf("%d days", whole/(24*3600))
+	}
+}
+
+// grouped puts a comma between each three digits.
+func grouped(digits string) string {
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
+// mostText is the number of bytes of a key or value that a page shows.
+const mostText = 256
+
+// text returns a user's bytes for a page. They are quoted, with escapes, unless they are printable text
+// that can't be taken for a quotation. So no byte is invisible, or reorders the text around it.
+func text(s string) string {
+	more := ""
+	if len(s) > mostText {
+		cut := mostText
+		for cut > mostText-utf8.UTFMax && !utf8.RuneStart(s[cut]) {
+			cut--
+		}
+		s, more = s[:cut], fmt.Sprintf("… and %d bytes", len(s)-cut)
+	}
+	hidden := func(r rune) bool { return !strconv.IsPrint(r) }
+	if s == "" || s[0] == '"' || s != strings.TrimSpace(s) || !utf8.ValidString(s) || strings.ContainsFunc(s, hidden) {
+		s = strconv.Quote(s)
+	}
+	return s + more
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord returns s as one word of a shell's command.
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// command joins words to a command that a shell splits into the same words.
+func command(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = shellWord(word)
+	}
+	return strings.Join(quoted, " ")
+}

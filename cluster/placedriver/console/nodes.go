@@ -1,0 +1,136 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+const (
+	askedAtOnce = 32
+	askWithin   = 5 * time.Second
+	maxAnswer   = 64 << 20
+)
+
+func address(n *meta.NodeView, port int) string {
+	return net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(port))
+}
+
+// dataNodes returns the live nodes that aren't learners.
+func dataNodes(view *meta.View) []*meta.NodeView {
+	return slices.DeleteFunc(slices.Clone(view.LiveNodes()), func(n *meta.NodeView) bool { return n.Role != "" })
+}
+
+// grpcAddresses returns those of the live nodes, or an error if there are none.
+func grpcAddresses(view *meta.View) (all []string, err error) {
+	for _, n := range dataNodes(view) {
+		all = append(all, address(n, n.GRPCPort))
+	}
+	if all == nil {
+		return nil, errors.New("no data node is running")
+	}
+	return all, nil
+}
+
+// askAll sends a GET to all live nodes, with the login of a visit if v isn't nil. It calls take with one
+// answer at a time, and returns a sentence for each node that gave none.
+func askAll[T any](ctx context.Context, c *Console, v *visit, target string,
+	parse func(io.Reader) (T, error), take func(meta.NodeID, T),
+) (missing []string) {
+	var mu sync.Mutex
+	var asking errgroup.Group
+	asking.SetLimit(askedAtOnce)
+	for _, n := range dataNodes(c.opts.Meta.View()) {
+		asking.Go(func() error {
+			answer, err := ask(ctx, c.opts.HTTP, v, "http://"+address(n, n.HTTPPort)+target, parse)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				missing = append(missing, fmt.Sprintf("node %d: %v", n.ID, err))
+			} else {
+				take(n.ID, answer)
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // no question returns an error
+	view := c.opts.Meta.View()
+	for id, n := range view.Nodes {
+		if !n.Live && view.HasReplicas(id) {
+			missing = append(missing, fmt.Sprintf("node %d is away", id))
+		}
+	}
+	slices.Sort(missing)
+	return missing
+}
+
+func ask[T any](ctx context.Context, web *http.Client, v *visit, target string, parse func(io.Reader) (T, error),
+) (answer T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return answer, err
+	}
+	if user, password, ok := v.login(); ok {
+		req.SetBasicAuth(user, password)
+	}
+	resp, err := web.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the long URL
+		err = failed.Err
+	}
+	if err != nil {
+		return answer, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		why, _ := fromJSON[struct{ Message string }](io.LimitReader(resp.Body, 4096)) // else the status has to do
+		return answer, errors.New(strings.TrimSpace(resp.Status + " " + why.Message))
+	}
+	return parse(io.LimitReader(resp.Body, maxAnswer))
+}
+
+func fromJSON[T any](r io.Reader) (value T, err error) {
+	err = json.NewDecoder(r).Decode(&value)
+	return value, err
+}
+
+// OperatorUser is the name under which a browser's user gives the operator's token as a password.
+const OperatorUser = "@operator"
+
+// login returns the visitor's login for a namespace. The nodes need it from a driver that is only in
+// their "allow". v may be nil.
+func (v *visit) login() (user, password string, ok bool) {
+	if v == nil {
+		return "", "", false
+	}
+	user, password, ok = v.BasicAuth()
+	return user, password, ok && user != OperatorUser
+}
+
+// callContext returns the context of gRPC calls for a visit.
+func (c *Console) callContext(ctx context.Context, v *visit) context.Context {
+	if user, password, ok := v.login(); ok {
+		ctx = metadata.AppendToOutgoingContext(ctx, direct.UserKey, user, direct.PasswordKey, password)
+	}
+	if c.opts.Token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+c.opts.Token)
+	}
+	return ctx
+}

@@ -1,0 +1,106 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cluster/health"
+)
+
+// overviewPage is the data of the template "overview".
+type overviewPage struct {
+	*Cluster
+	Level, Headline string
+	NodesUp, Led    int
+	Bytes           int64
+	Findings        []findingGroup
+	DCs             []dataCentre
+	Namespaces      []namespace
+	Plots           []plot
+	// PlotsLack names the nodes that the latest sample lacks.
+	PlotsLack []string
+}
+
+type dataCentre struct {
+	Name  string
+	Nodes []Node
+}
+
+type namespace struct {
+	Name       string
+	Bytes      int64
+	Healthy    int
+	Partitions []Partition
+}
+
+func (c *Console) overview(v *visit) (any, error) {
+	cluster, err := c.opts.Driver.Cluster(v.Context())
+	if err != nil {
+		return nil, err
+	}
+	p := &overviewPage{Cluster: cluster, Findings: c.findings(cluster), Namespaces: byNamespace(cluster.Partitions)}
+	p.Level, p.Headline = headline(cluster.Verdict)
+	byDC := map[string][]Node{}
+	for _, n := range cluster.Nodes {
+		byDC[n.DC] = append(byDC[n.DC], n)
+		if n.State != "away" && n.State != "silent" {
+			p.NodesUp++
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byDC)) {
+		slices.SortFunc(byDC[name], func(a, b Node) int { return cmp.Compare(a.Address, b.Address) })
+		p.DCs = append(p.DCs, dataCentre{name, byDC[name]})
+	}
+	for _, one := range cluster.Partitions {
+		if p.Bytes += one.Bytes; one.Leader != 0 {
+			p.Led++
+		}
+	}
+	points := c.samples.all()
+	if p.Plots = plots(points, time.Now(), c.opts.SampleEvery); len(points) > 0 {
+		p.PlotsLack = points[len(points)-1].missing
+	}
+	return p, nil
+}
+
+func headline(verdict *health.Report) (level, text string) {
+	switch {
+	case !verdict.Healthy():
+		return string(health.Critical), "Needs attention"
+	case len(verdict.Findings) > 0:
+		return string(health.Warning), "Serving, with warnings"
+	}
+	return "ok", "Healthy"
+}
+
+func byNamespace(partitions []Partition) (all []namespace) {
+	for _, p := range partitions {
+		if len(all) == 0 || all[len(all)-1].Name != p.ID.Namespace {
+			all = append(all, namespace{Name: p.ID.Namespace})
+		}
+		ns := &all[len(all)-1]
+		if ns.Partitions, ns.Bytes = append(ns.Partitions, p), ns.Bytes+p.Bytes; p.Level() == "ok" {
+			ns.Healthy++
+		}
+	}
+	return all
+}
+
+// partitions returns the data of the template "partitions".
+func (c *Console) partitions(v *visit) (any, error) {
+	if v.ns == nil {
+		return nil, errNoNamespace
+	}
+	cluster, err := c.opts.Driver.Cluster(v.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, ns := range byNamespace(cluster.Partitions) {
+		if ns.Name == v.ns.Name {
+			return ns, nil
+		}
+	}
+	return namespace{Name: v.ns.Name}, nil
+}

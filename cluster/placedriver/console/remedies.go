@@ -1,0 +1,101 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+// findingGroup holds the findings of one code and severity. A lost node has one for each partition.
+type findingGroup struct {
+	health.Finding          // the first
+	Others         []string // the reasons of some more
+	More           int      // the number of the rest
+	// Command is the first step of the remedy. Host is the machine to run it on, or "" for any.
+	Command, Host string
+}
+
+const shownOthers = 2
+
+func (c *Console) findings(cluster *Cluster) (groups []findingGroup) {
+	for _, f := range cluster.Verdict.Findings {
+		i := slices.IndexFunc(groups, func(g findingGroup) bool { return g.Code == f.Code && g.Severity == f.Severity })
+		switch {
+		case i < 0:
+			g := findingGroup{Finding: f}
+			g.Command, g.Host = c.remedy(&f, cluster.Nodes)
+			groups = append(groups, g)
+		case len(groups[i].Others) < shownOthers:
+			groups[i].Others = append(groups[i].Others, f.Reason)
+		default:
+			groups[i].More++
+		}
+	}
+	return groups
+}
+
+// remedy is the first command to run about a finding. Words in capitals are filled in from the finding.
+type remedy struct {
+	command string
+	onNode  bool // it is for the machine of the finding's node
+}
+
+var (
+	startNode  = remedy{"systemctl start zankv", true}
+	nodeLog    = remedy{"journalctl -u zankv -n 100", true}
+	diskLoad   = remedy{"iostat -x 1 5", true}
+	diskErrors = remedy{"dmesg --level=err,warn", true}
+	diskSpace  = remedy{"df -h /var/lib/zankv", true}
+	clock      = remedy{"timedatectl", true}
+	listNodes  = remedy{command: "placedriver ctl node list DRIVER"}
+	listSteps  = remedy{command: "placedriver ctl steps list DRIVER"}
+	compare    = remedy{command: "placedriver ctl partition compare PARTITION DRIVER"}
+	showTLS    = remedy{command: "placedriver ctl tls DRIVER"}
+	etcdStatus = remedy{command: "etcdctl endpoint status --cluster -w table"}
+	showHealth = remedy{command: "placedriver ctl health DRIVER"}
+)
+
+// remedies has a row for each health.Code.
+var remedies = map[health.Code]remedy{
+	"node-down": startNode, "replica-silent": startNode,
+	"no-leader": listNodes, "no-quorum": listNodes, "no-replica": listNodes, "lost-history": listNodes,
+	"stale-metadata": listNodes, "not-checked": listNodes, "clocks-differ": listNodes,
+	"under-replicated": listSteps, "misplaced": listSteps, "step-stuck": listSteps,
+	"poor-spread": showHealth, "moves-suspended": showHealth, "commit-stuck": showHealth,
+	"starting": nodeLog, "replica-missing": nodeLog, "rebuild-stuck": nodeLog, "health-unreachable": nodeLog,
+	"apply-stuck": nodeLog, "engine-error": nodeLog,
+	"stalled": diskLoad, "write-stopped": diskLoad, "disk-slow": diskLoad, "replica-behind": diskLoad,
+	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors,
+	"disk-low": diskSpace, "disk-full": diskSpace, "retention-cut": diskSpace,
+	"replicas-disagree": compare, "comparison-overdue": compare,
+	"tls-expiring": showTLS, "tls-expired": showTLS, "tls-files": showTLS,
+	"etcd-away": etcdStatus, "etcd-low": etcdStatus, "etcd-full": etcdStatus,
+	"clock-outlier":  clock,
+	"time-ahead":     {command: "placedriver ctl namespace repair-time NAMESPACE DRIVER"},
+	"lost-namespace": {command: "zankv namespace restore --help"},
+	"no-driver":      {command: "systemctl status placedriver"},
+}
+
+// remedy returns the command for a finding, and the machine to run it on.
+func (c *Console) remedy(f *health.Finding, nodes []Node) (command, host string) {
+	r := cmp.Or(remedies[f.Code], showHealth) // a node of a later release may have further codes
+	namespace := f.Partition
+	if id, err := meta.ParsePartitionID(f.Partition); err == nil {
+		namespace = id.Namespace
+	}
+	if r.onNode {
+		host = "the machine of the node"
+		if i := slices.IndexFunc(nodes, func(n Node) bool { return uint64(n.ID) == f.Node }); i >= 0 {
+			name, _, _ := net.SplitHostPort(nodes[i].Address) // the driver has joined them
+			host = fmt.Sprintf("%s (node %d)", name, f.Node)
+		}
+	}
+	return strings.NewReplacer(
+		"DRIVER", "--driver "+shellWord(c.opts.Address), "PARTITION", shellWord(f.Partition), "NAMESPACE", shellWord(namespace),
+	).Replace(r.command), host
+}
