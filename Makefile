@@ -3,8 +3,9 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-LDFLAGS := -X main.version=$(VERSION)
+VERSION := $(shell cat cli/internal/program/VERSION)
+COMMIT ?= $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
+LDFLAGS := -X github.com/zankv/zankv/cli/internal/program.commit=$(COMMIT)
 FUZZTIME ?= 10s
 
 export PATH := $(shell deployments/go/install.sh --path)

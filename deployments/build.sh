@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds commands into a folder, and shows how far it is:
 #
-#   deployments/build.sh bin -ldflags '-X main.version=1.0'   what follows the folder is for go build
+#   deployments/build.sh bin -ldflags '-s -w'                 what follows the folder is for go build
 #   COMMANDS=./cli/zankv deployments/build.sh bin             only this one; without COMMANDS, all
 #   PROGRESS=end deployments/build.sh bin                     a line at the end, if there was something to build
 #

@@ -21,9 +21,6 @@ import (
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
-// version is set by the build.
-var version string
-
 func main() { program.Main(newApp) }
 
 const description = `Each partition is read at one position, while clients write. Its keys go to files named type:yyyy-mm-dd:namespace:table.db in -data_dir. A manifest (.json) beside them marks a complete
@@ -39,7 +36,6 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Name:        "backup",
 		Usage:       "write the keys of a namespace to files, from which restore brings them back",
 		UsageText:   "backup -lookup HOST:PORT[,…] -ns NAMESPACE [-table TABLE] [-data_dir data] [-type all|kv[,hash,set,zset,list,stream]] [-qps 1000]",
-		Version:     program.Version(version),
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
@@ -131,7 +127,7 @@ func run(c *cli.Context) error {
 	manifest, _, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
-		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(version), Now: time.Now, Say: display.Say,
+		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
 	}, top, &state)
 	display.End()
 	if err != nil {

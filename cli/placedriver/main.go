@@ -13,18 +13,12 @@ import (
 	"github.com/zankv/zankv/cluster/placedriver/config"
 )
 
-// version is set by the build.
-var version string
-
-func init() { version = program.Version(version) }
-
 func main() { program.Main(newApp) }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
-		Name:    "placedriver",
-		Usage:   "place, move and rebuild the replicas of a ZanKV cluster",
-		Version: version,
+		Name:  "placedriver",
+		Usage: "place, move and rebuild the replicas of a ZanKV cluster",
 		Description: `Without a command it runs one placement driver. Any number may run; one of them is elected to lead:
 
    placedriver --config placedriver.json

@@ -98,7 +98,7 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	self.Version = version
+	self.Version = program.Version()
 	self.Hostname, _ = os.Hostname() // only shown to people
 	window, err := conf.Window()
 	if err != nil {
@@ -134,7 +134,7 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", version)
+	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", program.Version())
 	return placedriver.New(placedriver.Options{
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
 		Audit:         changes,

@@ -28,9 +28,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// version is set by the build.
-var version string
-
 func main() { program.Main(newApp) }
 
 const description = `The whole backup is checked first. If a file is damaged or a key is above a limit of the cluster, nothing is restored. Each key in the backup then replaces the one in the cluster; --if-absent leaves existing keys alone. Keys
@@ -48,7 +45,6 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Name:        "restore",
 		Usage:       "write the keys of a backup into a cluster",
 		UsageText:   "restore -lookup HOST:PORT[,…] -data PATH [-ns NAMESPACE] [-table TABLE] [-qps 1000]",
-		Version:     program.Version(version),
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,

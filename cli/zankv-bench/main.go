@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/bench"
 	"github.com/zankv/zankv/cli/test/bench/etcdload"
 )
@@ -20,7 +21,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := app().RunContext(ctx, os.Args); err != nil {
+	if err := program.Dispatch(ctx, app(), os.Args); err != nil {
 		fmt.Fprintln(os.Stderr, "zankv-bench:", err)
 		stop()
 		os.Exit(1)
@@ -28,7 +29,7 @@ func main() {
 }
 
 func app() *cli.App {
-	return &cli.App{
+	return program.Frame(&cli.App{
 		Name:  "zankv-bench",
 		Usage: "measure ZanKV against redis-server, Valkey and etcd on this machine",
 		Flags: []cli.Flag{
@@ -54,7 +55,7 @@ func app() *cli.App {
 			},
 			{Name: bench.EtcdMemberCommand, Hidden: true, Action: etcdMember},
 		},
-	}
+	})
 }
 
 func run(c *cli.Context) error {

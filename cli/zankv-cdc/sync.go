@@ -25,11 +25,6 @@ import (
 	"github.com/zankv/zankv/replay/viakafka"
 )
 
-// version is set by the build.
-var version string
-
-func init() { version = program.Version(version) }
-
 const syncDescription = `Carries every change of the source cluster's namespaces to the target cluster, each exactly once, until it is stopped. The first time, and whenever
 the source's log no longer has the next change, it carries the whole state. Changes that the target itself made aren't carried back to it. So two
 processes, one for each direction, keep two clusters alike while clients write to both.
@@ -131,7 +126,7 @@ func runSync(c *cli.Context) error {
 		return err
 	}
 	screen := &screen{w: c.App.ErrWriter, live: term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")}
-	options.Logger, options.Version = syncLogger(c, screen), version
+	options.Logger, options.Version = syncLogger(c, screen), program.Version()
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(heapLimit(cmp.Or(options.MemoryBytes, worker.DefaultBudget)))
 	}

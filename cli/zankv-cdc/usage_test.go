@@ -93,6 +93,9 @@ func TestHelp(t *testing.T) {
 	var walk func(path string, commands []*cli.Command)
 	walk = func(path string, commands []*cli.Command) {
 		for _, c := range commands {
+			if c.Name == "completion" { // package program tests it
+				continue
+			}
 			name := strings.TrimSpace(path + " " + c.Name)
 			out := must(t, name+" --help")
 			for _, want := range []string{c.Usage, "USAGE:\n   zankv-cdc " + name + " ", "DESCRIPTION:"} {

@@ -1,52 +1,81 @@
 package main
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
-	"io"
-	"net"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-func localCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "local",
-		Usage: "run a whole cluster (etcd, data nodes, placement driver, namespace default) in this process",
-		Description: `Prints "ready" and the addresses when the cluster serves. Ctrl-C or SIGTERM stops it. After a restart on the
-same folder every acknowledged write is there again. Node i, from 0, adds 10·i to each port.
+// privateNetworks are those of RFC 1918 and RFC 4193, from which container engines take their addresses.
+const privateNetworks = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7"
+
+const localDescription = `Prints "ready" and the addresses when the cluster serves. The first address is for ordinary Redis
+clients. Ctrl-C or SIGTERM stops the cluster. After a restart on the same directory, every acknowledged write is
+still there. Node i, counted from 0, adds 10·i to each port.
+
+With more than one partition (the default is 4), zankv-cdc tail --partition 0 prints nothing for most keys, and most
+job queues fail with CROSSSLOT. With --partitions 1, applications see a single Redis.
+
+With --host, other machines reach all ports but etcd's. Anybody can read health and metrics. The networks in --allow
+can read and write all data without a password. Without --tls they are operators, too: they can change the cluster,
+and write files as this process. Ordinary Redis clients work through any address or forwarded port. Redis Cluster
+clients and the tools connect to the host in --advertise, at the nodes' own port numbers.
 
 Examples:
+   Like a single Redis:
+      zankv local --partitions 1
+      redis-cli -p 16379 set greeting hello
+   With TLS:
+      zankv local --tls --data-dir data/secure
+   With one node:
+      zankv local --nodes 1 --replicas 1 --data-dir /tmp/zankv
+   In a container that other containers know as zankv:
+      zankv local --partitions 1 --host 0.0.0.0 --advertise zankv
+   A second cluster, beside the first:
+      zankv local --cluster-id dc-b --data-dir data/dc-b --etcd-port 3379 --redis-port 13381 --http-port 13380 ` +
+	`--grpc-port 13382 --raft-port 13379 --namespace-port 26379 --cluster-port 27379 --driver-port 19001`
 
-   zankv local
-   zankv local --tls --data-dir data/secure
-   zankv local --nodes 1 --replicas 1 --data-dir /tmp/zankv
-   zankv local --cluster-id dc-b --data-dir data/dc-b --etcd-port 3379 --redis-port 13381 --http-port 13380 --grpc-port 13382 \
-     --raft-port 13379 --namespace-port 26379 --cluster-port 27379 --driver-port 19001     (a second cluster, beside the first)
-   redis-cli -p 16379 set greeting hello`,
+func localCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "local",
+		Usage:       "run a whole cluster (etcd, data nodes, placement driver, namespace default) in this process",
+		Description: localDescription,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "cluster-id", Value: "local", Usage: "`ID` of this cluster in versions and events"},
-			&cli.StringFlag{Name: "data-dir", Value: "data/local", Usage: "`FOLDER` for all data of the cluster"},
-			&cli.IntFlag{Name: "nodes", Value: 3, Usage: "number of data nodes"},
-			&cli.IntFlag{Name: "partitions", Value: 4, Usage: "number of partitions of the namespace (fixed when it is created)"},
-			&cli.IntFlag{Name: "replicas", Value: 3, Usage: "number of replicas of each partition (fixed when the namespace is created)"},
-			&cli.StringFlag{Name: "partition-hash", Usage: "hash function for keys: crc16 or murmur3 (fixed when the namespace is created; default crc16)"},
+			&cli.StringFlag{Name: "data-dir", Value: "data/local", Usage: "`DIRECTORY` for all data of the cluster"},
+			&cli.IntFlag{Name: "nodes", Value: 3, Usage: "`NUMBER` of data nodes"},
+			&cli.IntFlag{Name: "partitions", Value: 4,
+				Usage: "`NUMBER` of partitions, fixed at the first start; most job queues need 1"},
+			&cli.IntFlag{Name: "replicas", Value: 3, Usage: "`NUMBER` of replicas of each partition, fixed at the first start"},
+			&cli.StringFlag{Name: "partition-hash", DefaultText: "crc16, or murmur3 with --sdk-routing",
+				Usage: "hash `FUNCTION` for keys, fixed at the first start: crc16 or murmur3"},
 			&cli.BoolFlag{Name: "sdk-routing", Usage: "create the namespace with sdk_routing, for the original SDK"},
-			&cli.StringFlag{Name: "conflict-policy", Usage: "`POLICY` for concurrent writes in two clusters: default or element; if left out, the namespace keeps its own"},
-			&cli.StringFlag{Name: "expiration-policy", Usage: "`POLICY` for expired keys: consistency_deletion (default) or local_deletion (fixed when the namespace is created)"},
-			&cli.DurationFlag{Name: "max-clock-offset", Usage: "limit for how far a change from another cluster may be ahead of the clock here (default 1m)"},
-			&cli.DurationFlag{Name: "tombstone-ttl", Usage: "how long to remember a deletion for other clusters (default 240h)"},
+			&cli.StringFlag{Name: "conflict-policy", DefaultText: "the namespace keeps its policy",
+				Usage: "`POLICY` for concurrent writes in two clusters: default or element"},
+			&cli.StringFlag{Name: "expiration-policy", DefaultText: "consistency_deletion",
+				Usage: "`POLICY` for expired keys, fixed at the first start: consistency_deletion or local_deletion"},
+			&cli.DurationFlag{Name: "max-clock-offset", DefaultText: "1m",
+				Usage: "longest `TIME` by which a change from another cluster may be ahead of the local clock"},
+			&cli.DurationFlag{Name: "tombstone-ttl", DefaultText: "240h",
+				Usage: "remember a deletion for other clusters for this `TIME`"},
 			&cli.BoolFlag{Name: "syncer-write-only", Usage: "let only syncers write, until POST /synceronly?enable=false"},
 			&cli.BoolFlag{Name: "start-closed", Usage: "let only syncers write after the cluster was down, until POST /synceronly?enable=false"},
 			&cli.Int64Flag{Name: "memory-bytes", DefaultText: "the container's limit, else the machine's memory",
-				Usage: "the most memory that the whole process takes, in `BYTES`"},
-			&cli.BoolFlag{Name: "tls", Usage: "make an authority and certificates in the data directory, and require TLS"},
+				Usage: "memory limit of the whole process, in `BYTES`"},
+			&cli.BoolFlag{Name: "tls", Usage: "create a CA and certificates in the data directory, and require TLS"},
+			&cli.StringFlag{Name: "host", Value: "127.0.0.1",
+				Usage: "`ADDRESS` to listen on; 0.0.0.0 for all, as in a container. etcd stays on loopback"},
+			&cli.StringFlag{Name: "advertise", DefaultText: "--host, or 127.0.0.1 for 0.0.0.0",
+				Usage: "`HOST` to which Redis Cluster clients and the tools are sent: an address or name of this machine"},
+			&cli.StringFlag{Name: "allow", Value: privateNetworks,
+				Usage: "with --host, the addresses and `NETWORKS` that need no password, separated by commas; or all, or none"},
 			&cli.IntFlag{Name: "etcd-port", Value: 2379, Usage: "etcd's client `PORT`"},
 			&cli.IntFlag{Name: "redis-port", Value: 12381, Usage: "Redis `PORT` for all namespaces: keys are namespace:table:key"},
 			&cli.IntFlag{Name: "http-port", Value: 12380, Usage: "HTTP `PORT`"},
@@ -54,7 +83,7 @@ Examples:
 			&cli.IntFlag{Name: "raft-port", Value: 12379, Usage: "raft `PORT`, between nodes"},
 			&cli.IntFlag{Name: "namespace-port", Value: 16379, Usage: "Redis `PORT` for namespace default only; 0: none"},
 			&cli.IntFlag{Name: "cluster-port", Value: 17379, Usage: "Redis Cluster `PORT` of namespace default; 0: none"},
-			&cli.IntFlag{Name: "driver-port", Value: 18001, Usage: "HTTP `PORT` of the placement driver; 0: none. If it is taken, another one is used"},
+			&cli.IntFlag{Name: "driver-port", Value: 18001, Usage: "HTTP `PORT` of the placement driver; 0: none. If it is in use, a free one is chosen"},
 			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 			&cli.StringFlag{Name: "pprof", Usage: "serve Go's pprof profiles on this `ADDRESS`"},
 		},
@@ -80,6 +109,13 @@ func runLocal(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	allow, err := (&config.AccessConfig{Allow: program.List([]string{c.String("allow")}, false)}).Allowed()
+	if err != nil {
+		return fmt.Errorf("--%w", err)
+	}
+	if allow == nil {
+		return errors.New("--allow is empty: name networks, or all, or none")
+	}
 	cluster, err := local.Start(c.Context, local.Options{
 		ClusterID: c.String("cluster-id"), DataDir: c.String("data-dir"),
 		Nodes: c.Int("nodes"), Partitions: c.Int("partitions"), Replicas: c.Int("replicas"),
@@ -88,53 +124,17 @@ func runLocal(c *cli.Context) error {
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
 		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
+		Host: c.String("host"), Advertise: c.String("advertise"), Allow: allow,
 		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true,
-		ClockOffset: offset, Version: version, Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
+		ClockOffset: offset, Version: program.Version(), Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
 	})
 	if err != nil {
 		return err
 	}
-	printReady(c.App.Writer, cluster)
+	printReady(c, cluster)
 	err = cluster.Wait(c.Context)
 	if cerr := cluster.Close(); err == nil {
 		err = cerr
 	}
 	return err
-}
-
-// printReady prints the cluster's addresses and the first commands to try. It does so in one write,
-// so that a program that waits for the first line can read the other lines, too.
-func printReady(out io.Writer, c *local.Cluster) {
-	w := new(bytes.Buffer)
-	fmt.Fprintf(w, "ready: etcd %s\n", c.EtcdEndpoint())
-	for i, a := range c.Addresses() {
-		fmt.Fprintf(w, "  node %d: redis %s  http %s  grpc %s", i, a.Redis, a.HTTP, a.GRPC)
-		if a.Namespace != "" {
-			fmt.Fprintf(w, "  namespace %s on %s", local.Namespace, a.Namespace)
-		}
-		if a.Cluster != "" {
-			fmt.Fprintf(w, "  cluster port %s", a.Cluster)
-		}
-		fmt.Fprintln(w)
-	}
-	if c.DriverAddress() != "" {
-		fmt.Fprintf(w, "  placement driver: http %s\n", c.DriverAddress())
-	}
-	first := c.Addresses()[0]
-	redis, tool := "redis-cli", ""
-	if cert, key, ca := c.Operator(); ca != "" {
-		redis, tool = "redis-cli --tls --cacert "+shellWord(ca), " "+tlsOptions(secure.Files{Cert: cert, Key: key, CA: ca})
-	}
-	fmt.Fprintln(w, "try:")
-	if _, port, err := net.SplitHostPort(first.Namespace); err == nil {
-		fmt.Fprintf(w, "  %s -p %s set greeting hello\n", redis, port)
-	} else if _, port, err := net.SplitHostPort(first.Redis); err == nil {
-		fmt.Fprintf(w, "  %s -p %s set %s:demo:greeting hello\n", redis, port, local.Namespace)
-	}
-	fmt.Fprintf(w, "  bin/zankv-cdc tail%s --nodes %s --namespace %s --partition 0 --from earliest\n",
-		tool, first.GRPC, local.Namespace)
-	if c.DriverAddress() != "" {
-		fmt.Fprintf(w, "  bin/placedriver ctl partition list%s --driver %s\n", tool, c.DriverAddress())
-	}
-	_, _ = out.Write(w.Bytes())
 }

@@ -18,11 +18,6 @@ import (
 	"github.com/zankv/zankv/cluster/loglevel"
 )
 
-// version is set by the build.
-var version string
-
-func init() { version = program.Version(version) }
-
 func main() {
 	// RocksDB, rsync and etcd's logger create files with modes of their own.
 	syscall.Umask(0o077)
@@ -34,7 +29,7 @@ func main() {
 	}
 	ctx, stop := untilSignal()
 	defer stop()
-	if err := app().RunContext(ctx, os.Args); err != nil && !errors.Is(err, context.Canceled) {
+	if err := program.Dispatch(ctx, app(), os.Args); err != nil && !errors.Is(err, context.Canceled) {
 		fmt.Fprintln(os.Stderr, "zankv:", err)
 		stop()
 		os.Exit(1)
@@ -60,10 +55,10 @@ func untilSignal() (context.Context, context.CancelFunc) {
 func app() *cli.App {
 	namespace, inspect := namespaceCommand(), inspectCommand()
 	program.Connects(namespace, inspect)
-	return &cli.App{
+	return program.Frame(&cli.App{
 		Name:    "zankv",
 		Usage:   "a distributed, durable store behind the Redis protocol",
-		Version: fmt.Sprintf("%s (RocksDB %s)", version, rocks.Library()),
+		Version: fmt.Sprintf("%s (RocksDB %s)", program.Version(), rocks.Library()),
 		Description: `Without a command it runs one data node:
 
    zankv --config node.json
@@ -79,5 +74,5 @@ To try ZanKV out, start a whole cluster in one process:
 		Action:          runNode,
 		HideHelpCommand: true,
 		Commands:        []*cli.Command{localCommand(), certsCommand(), namespace, etcdCommand(), inspect},
-	}
+	})
 }

@@ -143,7 +143,7 @@ func runNode(c *cli.Context) (err error) {
 		TLS: tls,
 	})
 	node, err = datanode.Open(c.Context, datanode.Options{
-		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: version,
+		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: program.Version(),
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
 		SyncRole: syncRole(conf, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, EngineMemory: shared.Rocks.Use,
@@ -169,7 +169,7 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log.Info("node started", "id", node.ID(), "cluster", conf.ClusterID, "version", version,
+	log.Info("node started", "id", node.ID(), "cluster", conf.ClusterID, "version", program.Version(),
 		"memory_bytes", shared.Parts.Limit.Bytes, "memory_from", shared.Parts.Limit.Source)
 	err = node.Run(c.Context)
 	return errors.Join(err, node.Close())

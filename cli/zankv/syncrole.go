@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/replay/syncer"
@@ -25,7 +26,7 @@ func syncRole(conf *config.Config, tls direct.NodeTLS, log *slog.Logger) *datano
 		}
 		s, err := syncer.Open(ctx, syncer.Options{
 			Source: from.Nodes, Target: target, AnyTarget: true, Redefine: true, Feed: from.Feed, NormalInit: from.NormalInit,
-			Name: from.Process, MemoryBytes: max(conf.ChangefeedMemoryBytes, syncer.MinMemory), Version: version, Logger: log,
+			Name: from.Process, MemoryBytes: max(conf.ChangefeedMemoryBytes, syncer.MinMemory), Version: program.Version(), Logger: log,
 			SourceDial: tls.Own(), TargetDial: link,
 		})
 		if err != nil {

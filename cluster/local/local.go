@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -83,6 +84,16 @@ type Options struct {
 	SyncerOnly, StartClosed             bool                  // see datanode.Options
 	LogLevel                            *slog.LevelVar        // see datanode.Options
 
+	// Host is the address on which the nodes and the placement driver listen; "" means 127.0.0.1. etcd
+	// always stays on loopback.
+	Host string
+	// Advertise is the address or name under which clients and the nodes themselves reach these ports. It
+	// must belong to this machine. "" means Host, or 127.0.0.1 if Host stands for all addresses.
+	Advertise string
+	// Allow lists the networks whose clients need no password, besides this machine. Without TLS they
+	// also have the operator's rights.
+	Allow []netip.Prefix
+
 	// MemoryBytes is the memory from which the nodes derive their caches and buffers together. 0 means
 	// the container's limit, or else the machine's memory.
 	MemoryBytes int64
@@ -103,6 +114,10 @@ type Cluster struct {
 	stop   context.CancelFunc
 	group  *errgroup.Group
 
+	host       net.IP // to listen on
+	advertised string
+	partitions int
+
 	server, operator secure.Files // empty without TLS
 }
 
@@ -117,6 +132,9 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("%d replicas need as many nodes; there are %d", opts.Replicas, opts.Nodes)
 	}
 	c := &Cluster{opts: opts}
+	if err := c.resolveHosts(); err != nil {
+		return nil, err
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.Close())
@@ -178,20 +196,19 @@ func (c *Cluster) startDriver(running context.Context) error {
 	if err != nil {
 		return err
 	}
-	address := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-	listener, err := net.Listen("tcp", address(c.port(c.opts.DriverPort, 0)))
+	listener, address, err := c.open(c.port(c.opts.DriverPort, 0))
 	if errors.Is(err, syscall.EADDRINUSE) { // another local cluster's driver has it
-		listener, err = net.Listen("tcp", address(0))
+		listener, address, err = c.open(0)
 	}
 	if err != nil {
 		return err
 	}
-	c.driver = listener.Addr().String()
+	c.driver = address
 	driver := placedriver.New(placedriver.Options{
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
-		Self:   meta.Driver{ID: c.driver, BroadcastAddr: "127.0.0.1", HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
+		Self:   meta.Driver{ID: c.driver, BroadcastAddr: c.advertised, HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
 		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
-		TLS: keys, TLSMode: c.tlsMode(),
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.opts.Allow,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil
@@ -226,18 +243,18 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	c.metas = append(c.metas, store)
 	var node *datanode.Node
 	known := sink.All(sink.Options{
-		Cluster: c.opts.ClusterID, Nodes: []string{listeners.GRPC.Addr().String()}, Logger: c.opts.Logger,
+		Cluster: c.opts.ClusterID, Nodes: []string{addrs.GRPC}, Logger: c.opts.Logger,
 		TLS: datanode.TLSOf(&node),
 	})
 	node, err = datanode.Open(ctx, datanode.Options{
-		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: "127.0.0.1",
+		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: c.advertised,
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
 		Memory: c.shared.Parts, Guard: c.shared.Guard, EngineMemory: c.shared.Rocks.Use,
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
-		TLS: keys, TLSMode: c.tlsMode(),
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.opts.Allow,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},
@@ -263,12 +280,12 @@ func (c *Cluster) listen(i int) (l datanode.Listeners, a Addresses, err error) {
 			return nil, ""
 		}
 		var ln net.Listener
-		ln, err = net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port(base, i))))
-		if err != nil {
+		var address string
+		if ln, address, err = c.open(c.port(base, i)); err != nil {
 			return nil, ""
 		}
 		open = append(open, ln)
-		return ln, ln.Addr().String()
+		return ln, address
 	}
 	l.Redis, a.Redis = listen(c.opts.RedisPort)
 	l.HTTP, a.HTTP = listen(c.opts.HTTPPort)
@@ -322,6 +339,9 @@ func (c *Cluster) namespace(ctx context.Context) error {
 	if err := admin.WaitReady(ctx, c.metas[0], Namespace); err != nil {
 		return fmt.Errorf("namespace %s: %w", Namespace, err)
 	}
+	if ns := c.metas[0].View().Namespaces[Namespace]; ns != nil {
+		c.partitions = len(ns.Partitions)
+	}
 	for i, node := range c.nodes {
 		if err := node.Serves(ctx, Namespace); err != nil {
 			return fmt.Errorf("namespace %s: node %d doesn't serve it: %w", Namespace, i, err)
@@ -332,6 +352,10 @@ func (c *Cluster) namespace(ctx context.Context) error {
 
 // Addresses returns the nodes' addresses, in the nodes' order.
 func (c *Cluster) Addresses() []Addresses { return c.addrs }
+
+// Partitions returns the number of the namespace's partitions. If the namespace comes from an earlier
+// start, that may differ from Options.Partitions.
+func (c *Cluster) Partitions() int { return c.partitions }
 
 // EtcdEndpoint returns etcd's client address.
 func (c *Cluster) EtcdEndpoint() string { return c.etcd.Endpoint() }

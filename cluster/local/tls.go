@@ -18,7 +18,8 @@ func (c *Cluster) makeCertificates() error {
 		return err
 	}
 	files := map[secure.Role]secure.Files{}
-	holders := []certdir.Holder{{Role: secure.Node, Name: "127.0.0.1"}, {Role: secure.Operator}, {Role: secure.Syncer}}
+	node := certdir.Holder{Role: secure.Node, Name: c.advertised, Hosts: []string{c.advertised}}
+	holders := []certdir.Holder{node, {Role: secure.Operator}, {Role: secure.Syncer}}
 	for _, h := range holders {
 		cert, err := dir.Ensure(h, certdir.DefaultValidity)
 		if err == nil && time.Until(cert.Expires) < renewBefore {

@@ -1,8 +1,9 @@
 // Package program is the frame of the commands: results on standard output, errors with a stable
-// code and an exit code, options before or after the arguments, and the version.
+// code and an exit code, options before or after the arguments, help, shell completion and the version.
 package program
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -53,7 +54,22 @@ func Prepare(app *cli.App) *cli.App {
 		}
 	})
 	Connects(app.Commands...)
+	return Frame(app)
+}
+
+// Frame gives an app --version and the command completion. Prepare includes it.
+func Frame(app *cli.App) *cli.App {
+	app.Version = cmp.Or(app.Version, Version())
+	app.Commands = append(app.Commands, completionCommand(app.Name))
 	return app
+}
+
+// Dispatch runs a command line as it is, or answers a shell's request for completions. Run includes it.
+func Dispatch(ctx context.Context, app *cli.App, args []string) error {
+	if last := len(args) - 1; last > 0 && args[last] == completionRequest {
+		return complete(app, args[1:last])
+	}
+	return app.RunContext(ctx, args)
 }
 
 // Each calls f for all commands and their subcommands.
@@ -68,7 +84,10 @@ func Each(commands []*cli.Command, f func(*cli.Command)) {
 // warnings, questions and progress go to its ErrWriter. With --json an error is one line of JSON.
 func Run(ctx context.Context, app *cli.App, args []string) int {
 	app.Action = explained(app.Action)
-	err := app.RunContext(ctx, optionsFirst(app, args))
+	if args[len(args)-1] != completionRequest {
+		args = optionsFirst(app, args)
+	}
+	err := Dispatch(ctx, app, args)
 	if err == nil {
 		return 0
 	}
@@ -134,8 +153,7 @@ func optionsFirst(app *cli.App, args []string) []string {
 func takesValue(c *cli.Command, name string) bool {
 	for _, option := range c.Flags {
 		if slices.Contains(option.Names(), name) {
-			_, is := option.(*cli.BoolFlag)
-			return !is
+			return option.(cli.DocGenerationFlag).TakesValue()
 		}
 	}
 	return false

@@ -60,7 +60,6 @@ func TestRunSideBySide(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			a, stdout, stderr := app()
-			a.Version = "1" // so that it has --version, too
 			if code := Run(t.Context(), a, []string{"x", "feed", "show", "--help"}); code != 0 {
 				t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 			}

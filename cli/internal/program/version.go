@@ -1,15 +1,23 @@
 package program
 
-import "runtime/debug"
+import (
+	_ "embed" // for VERSION
+	"strings"
+)
 
-// Version returns the version that the build has set, or the module's if `go install` built the
-// program, or "dev".
-func Version(set string) string {
-	if info, ok := debug.ReadBuildInfo(); set == "" && ok && info.Main.Version != "(devel)" {
-		set = info.Main.Version
+// release is embedded, and not set by the linker, so that `go install` has it too.
+//
+//go:embed VERSION
+var release string
+
+// commit is set by make.
+var commit string
+
+// Version returns the release number, as in 1.0.0. If the build knows its commit, that follows as
+// the build metadata of a semantic version: 1.0.0+3c7a5062.
+func Version() string {
+	if commit == "" {
+		return strings.TrimSpace(release)
 	}
-	if set == "" {
-		return "dev"
-	}
-	return set
+	return strings.TrimSpace(release) + "+" + commit
 }

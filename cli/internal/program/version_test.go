@@ -1,12 +1,18 @@
 package program
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+)
 
 func TestVersion(t *testing.T) {
-	if got := Version("1.2"); got != "1.2" {
-		t.Errorf("%q, want the build's 1.2", got)
+	number := Version()
+	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(number) {
+		t.Errorf("VERSION has %q, want three numbers", number)
 	}
-	if got := Version(""); got != "dev" { // a test has no module version
-		t.Errorf("%q, want dev", got)
+	commit = "3c7a5062"
+	defer func() { commit = "" }()
+	if got, want := Version(), number+"+3c7a5062"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

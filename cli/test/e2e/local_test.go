@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -57,15 +56,24 @@ func failsToStart(t *testing.T, l *processes.Local) (stdout, stderr string) {
 }
 
 // TestLocalSaysWhatToTry checks that the output names all addresses, that each of them answers, and
-// that the suggested command works as printed.
+// that the suggested commands work as printed.
 func TestLocalSaysWhatToTry(t *testing.T) {
 	t.Parallel()
 	const nodes = 3
-	l := startLocal(t, dataDir(t), nodes, 4)
+	driver := freePort(t)
+	l := newLocal(t, dataDir(t), nodes, 4, "--driver-port", driver)
+	must(t, "start", l.Start(bounded(t)))
 	out, err := l.Output()
 	must(t, "log", err)
 	first := l.Port(processes.NamespacePort, 0)
-	want := []string{"ready: etcd " + l.Addr(processes.EtcdPort, 0)}
+	_, ready, _ := strings.Cut(out, "ready: ")
+	if want := "Redis clients " + l.Addr(processes.NamespacePort, 0); !strings.HasPrefix(ready, want) {
+		t.Errorf("the output doesn't begin with %q:\n%s", want, out)
+	}
+	want := []string{
+		"ready: etcd " + l.Addr(processes.EtcdPort, 0), "web console http://127.0.0.1:" + driver + "/\n",
+		"CROSSSLOT", "--partitions 1",
+	}
 	for i := range nodes {
 		want = append(want, fmt.Sprintf("node %d: redis %s  http %s  grpc %s  namespace default on %s  cluster port %s",
 			i, l.Addr(processes.RedisPort, i), l.Addr(processes.HTTPPort, i), l.Addr(processes.GRPCPort, i),
@@ -76,9 +84,7 @@ func TestLocalSaysWhatToTry(t *testing.T) {
 			t.Errorf("the output lacks %q:\n%s", w, out)
 		}
 	}
-	if got := succeeds(t, "redis-cli", "-p", strconv.Itoa(first), "set", "greeting", "hello"); got != "OK\n" {
-		t.Errorf("set greeting: %q", got)
-	}
+	tryHints(t, out)
 	for i := range nodes {
 		bound, shared := l.Addr(processes.NamespacePort, i), l.Addr(processes.RedisPort, i)
 		if got := succeeds(t, "redis-cli", "-p", port(bound), "get", "greeting"); got != "hello\n" {

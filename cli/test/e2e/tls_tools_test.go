@@ -56,7 +56,7 @@ func TestAllCommandsTakeTLS(t *testing.T) {
 		_, commands, group := strings.Cut(help, "\nCOMMANDS:\n")
 		commands, _, _ = strings.Cut(commands, "OPTIONS:\n")
 		for _, match := range listed.FindAllStringSubmatch(commands, -1) {
-			if match[1] != "help" {
+			if match[1] != "help" && match[1] != "completion" {
 				walk(slices.Concat(line, match[1:2]))
 			}
 		}
@@ -152,13 +152,7 @@ func TestToolsWithTLS(t *testing.T) {
 func (s *site) testHints(t *testing.T) {
 	out, err := s.Output()
 	must(t, "output", err)
-	_, hints, _ := strings.Cut(out, "try:\n")
-	for i, want := range []string{"OK", "greeting", "default-0"} {
-		line := strings.Replace(strings.Split(hints, "\n")[i], " bin/", filepath.Dir(built.CDC)+"/", 1)
-		if got := succeeds(t, "sh", "-c", line); !strings.Contains(got, want) {
-			t.Errorf("%s: got %q, want %q", line, got, want)
-		}
-	}
+	tryHints(t, out)
 }
 
 func testTLSMistakes(t *testing.T, a, b, old *site) {

@@ -50,6 +50,12 @@ func BuildNode() (Binaries, error) {
 	return Binaries{Zankv: BinariesIn(dir).Zankv}, err
 }
 
+// BuildBench is Build for zankv-bench. It returns the program's path.
+func BuildBench() (string, error) {
+	dir, err := build(false, "./cli/zankv-bench")
+	return filepath.Join(dir, "zankv-bench"), err
+}
+
 // BuildExample is Build for a program in deployments/examples. It returns the program's path.
 func BuildExample(name string) (string, error) {
 	dir, err := build(false, "./deployments/examples/"+name)

@@ -120,6 +120,9 @@ func (h *host) ip(line string) error {
 // Cut pulls a host's cable. Heal plugs it in again.
 func (n *Network) Cut(host int) error { return ip("link set " + n.hosts[host].cable + " down") }
 
+// Inside returns the words to put before the command line of a program that is to run on a host.
+func (n *Network) Inside(host int) []string { return n.hosts[host].wrapper() }
+
 // Mute lets a host receive and not send.
 func (n *Network) Mute(host int) error { return n.hosts[host].ip("route replace blackhole " + Subnet) }
 

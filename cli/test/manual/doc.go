@@ -1,0 +1,3 @@
+// Package manual tests what users read: the help, the version and the shell completion of all commands, and
+// the links, options and configuration keys in the manual. It has only tests.
+package manual
