@@ -21,10 +21,11 @@ import (
 func verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "verify",
-		Usage:     "check backups and their archives, and say to which moments one can restore",
+		Usage:     "check backups and their archives, and show which points in time can be restored",
 		UsageText: "backup verify PATH",
-		Description: `PATH is a folder or a manifest. Reads all files and compares them with their checksums. For each backup it prints the moments at which the partitions were read, and then the moments
-that restore --to can bring back with the archives. The exit code is 1 if something is damaged or an archive has a gap.`,
+		Description: `PATH is a directory or a manifest. The command reads all files and verifies their checksums.
+For each backup, it prints when the partitions were read, and then the points in time that restore --to can recover
+with the archives. The exit code is 1 if something is damaged or an archive has a gap.`,
 		Action: verify,
 	}
 }
@@ -162,12 +163,14 @@ func intact(c *cli.Context, dir string, l *backupdir.Listed) (pitr.Set, error) {
 func pruneCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "prune",
-		Usage:     "remove old backups from a folder",
-		UsageText: "backup prune FOLDER --keep 7d [--dry-run]",
-		Description: `Every moment since the given time stays restorable: the latest backup before it stays, and so does what archives have since then. Older backups and the older part of their
-archives are removed. Backups of other namespaces, tables and types count by themselves. Don't use an archive for backups in several folders.`,
+		Usage:     "remove old backups from a directory",
+		UsageText: "backup prune DIRECTORY --keep 7d [--dry-run]",
+		Description: `Point-in-time recovery stays possible for the period in --keep: the last backup before that
+period stays, and so do the archived changes since that backup. Older backups and the older parts of their archives
+are removed. Backups of different namespaces, tables and types are pruned separately. Don't share an archive between
+backups in several directories.`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "keep", Usage: "keep what is needed to restore any moment of this last `TIME`: 7d, 36h"},
+			&cli.StringFlag{Name: "keep", Usage: "keep what point-in-time recovery needs for this `PERIOD`: 7d, 36h"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only print what would be removed"},
 		},
 		Action: prune,

@@ -23,8 +23,9 @@ import (
 
 func main() { program.Main(newApp) }
 
-const description = `Each partition is read at one position, while clients write. Its keys go to files named type:yyyy-mm-dd:namespace:table.db in -data_dir. A manifest (.json) beside them marks a complete
-backup. An interrupted backup continues when the same command is repeated.
+const description = `Each partition is read at one position, while clients keep writing. Its keys go to files named
+type:yyyy-mm-dd:namespace:table.db in -data_dir. A manifest (.json) beside them marks a complete backup. To resume
+an interrupted backup, run the same command again.
 
 Examples:
    backup -lookup 10.1.0.1:18001 -ns default -table users
@@ -34,8 +35,8 @@ Examples:
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "backup",
-		Usage:       "write the keys of a namespace to files, from which restore brings them back",
-		UsageText:   "backup -lookup HOST:PORT[,…] -ns NAMESPACE [-table TABLE] [-data_dir data] [-type all|kv[,hash,set,zset,list,stream]] [-qps 1000]",
+		Usage:       "back up the keys of a namespace to files that restore reads",
+		UsageText:   "backup [-lookup HOST:PORT[,…]] [-ns NAMESPACE] [-table TABLE] [-data_dir data] [-type all|kv[,hash,set,zset,list,stream]] [-qps 1000]",
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
@@ -45,18 +46,23 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "lookup", Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
 			&cli.StringFlag{Name: "ns", Usage: "`NAMESPACE` to back up, with all its databases"},
 			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
-			&cli.StringFlag{Name: "data_dir", Value: "data", Usage: "`FOLDER` for the files, or s3://BUCKET/PREFIX"},
+			&cli.StringFlag{Name: "data_dir", Value: "data", Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},
-			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "read at most this `NUMBER` of keys a second; 0: no limit"},
-			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this `NUMBER` of bytes a second; 0: no limit"},
-			&cli.Int64Flag{Name: "parallel", Usage: "read this `NUMBER` of partitions at the same time; 0: up to 4, fewer if -qps is low"},
-			&cli.BoolFlag{Name: "stale", DisableDefaultText: true, Usage: "don't ask the leaders how far they are. It is for partitions that lost their majority; the latest writes may be missing"},
-			&cli.StringFlag{Name: "archive", Usage: "also archive all changes to this `URL`, so that restore --to can bring back any moment since the backup: file:///folder or s3://BUCKET/PREFIX, which the nodes and this machine must see"},
-			&cli.StringFlag{Name: "format", Value: "zankv", Usage: "`FORMAT` of the backup: zankv, or rdb for a dump.rdb of redis-server, too"},
+			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "read at most this `NUMBER` of keys per second; 0: no limit"},
+			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this `NUMBER` of bytes per second; 0: no limit"},
+			&cli.Int64Flag{Name: "parallel", Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if -qps is low"},
+			&cli.BoolFlag{Name: "stale", DisableDefaultText: true,
+				Usage: "don't ask the leaders for their positions. Use it for partitions that lost their quorum; the " +
+					"latest writes may be missing"},
+			&cli.StringFlag{Name: "archive",
+				Usage: "also archive all changes to this `URL`, for point-in-time recovery with restore --to: " +
+					"file:///directory or s3://BUCKET/PREFIX. The nodes and this machine must have access to it"},
+			&cli.StringFlag{Name: "format", Value: "zankv",
+				Usage: "`FORMAT` of the backup: zankv, or rdb to also write a dump.rdb for redis-server"},
 			&cli.StringFlag{Name: "rdb-server", Value: "redis7.0",
-				Usage: "`SERVER` that is to load the RDB file: " + rdb.ServerNames},
+				Usage: "`SERVER` that will load the RDB file: " + rdb.ServerNames},
 			&cli.BoolFlag{Name: "rdb-skip", DisableDefaultText: true,
-				Usage: "leave out and list the keys that this server can't load"},
+				Usage: "skip and list the keys that --rdb-server can't load"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
 		},
 	})

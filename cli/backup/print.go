@@ -17,9 +17,9 @@ import (
 func printCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "print",
-		Usage:       "print the keys in a file of a backup",
+		Usage:       "print the keys in a backup file",
 		UsageText:   "backup print FILE",
-		Description: `Prints a line for each string, field, member and item. Odd characters are quoted.`,
+		Description: `Prints a line for each string, field, member and item. Special characters are quoted.`,
 		Action:      printFile,
 	}
 }

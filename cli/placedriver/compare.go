@@ -29,8 +29,8 @@ const (
 )
 
 func compareCommand() *cli.Command {
-	return command("compare", "PARTITION", "compare the replicas now, and wait for the repair of an odd one", runCompare,
-		&cli.StringFlag{Name: "keep", Usage: "the replica on node `ID` is right: rebuild all that differ from it"})
+	return command("compare", "PARTITION", "compare the replicas now, and wait until one that differs is repaired", runCompare,
+		&cli.StringFlag{Name: "keep", Usage: "the replica on node `ID` is correct: rebuild all that differ from it"})
 }
 
 func comparedCommand() *cli.Command {

@@ -21,7 +21,7 @@ import (
 func ctlCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "ctl",
-		Usage: "show a cluster and change it, through a running placement driver",
+		Usage: "inspect and change a cluster through a running placement driver",
 		Subcommands: []*cli.Command{
 			healthCommand(), namespaceCommand(), nodeCommand(), partitionCommand(), stepsCommand(), balanceCommand(), upgradeCommand(),
 			optimizeCommand(),

@@ -3,7 +3,7 @@ package main
 import "github.com/urfave/cli/v2"
 
 func formatsCommand() *cli.Command {
-	return command("formats", "", "write new formats, if all nodes know them; earlier releases can't read them", func(c *cli.Context, d *drivers) error {
+	return command("formats", "", "enable new formats if all nodes support them; earlier releases can't read them", func(c *cli.Context, d *drivers) error {
 		var answer struct {
 			Event int `json:"event_format"`
 		}

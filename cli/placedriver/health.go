@@ -14,7 +14,7 @@ import (
 )
 
 func healthCommand() *cli.Command {
-	const usage = "say what isn't well, and what to do about it; exit 1 if somebody has to act, or a node isn't checked"
+	const usage = "show problems and their remedies; exit 1 if action is needed or a node wasn't checked"
 	return command("health", "", usage, func(c *cli.Context, d *drivers) error {
 		h, err := health(c.Context, d)
 		if err != nil {
@@ -118,8 +118,8 @@ func partitionCommand() *cli.Command {
 		Name:  "partition",
 		Usage: "list partitions and their replicas, rebuild a replica, recover from a lost quorum",
 		Subcommands: []*cli.Command{
-			command("list", "", "list the partitions", listPartitions, &cli.StringFlag{Name: "namespace", Usage: "only those of this `NAMESPACE`"}),
-			command("rebuild", "PARTITION", "remove a replica, and build a new one on the node that suits best", rebuildReplica,
+			command("list", "", "list the partitions", listPartitions, &cli.StringFlag{Name: "namespace", Usage: "only the partitions of this `NAMESPACE`"}),
+			command("rebuild", "PARTITION", "remove a replica, and build a new one on the most suitable node", rebuildReplica,
 				&cli.StringFlag{Name: "node", Usage: "`ID` of the replica's node"}),
 			recoverCommand(),
 			compareCommand(), comparedCommand(),

@@ -21,7 +21,7 @@ func indexCommand() *cli.Command {
 		Name: "index", Usage: "show secondary indexes",
 		Subcommands: []*cli.Command{
 			command("list", "", "list the indexes with their state, progress and size", listIndexes,
-				&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "only those of namespace `NAME`"}),
+				&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "only the indexes of namespace `NAME`"}),
 		},
 	}
 }

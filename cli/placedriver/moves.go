@@ -13,9 +13,9 @@ import (
 func stepsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "steps",
-		Usage: "list the moves under way, cancel one",
+		Usage: "list the running replica moves, or cancel one",
 		Subcommands: []*cli.Command{
-			command("list", "", "list what is being moved, why, and how much is left", listSteps),
+			command("list", "", "list what is being moved, why, and how much is left to copy", listSteps),
 			command("cancel", "PARTITION", "cancel a partition's step; no new one begins for an hour", cancelStep),
 		},
 	}
@@ -58,10 +58,10 @@ func balanceCommand() *cli.Command {
 	window := &cli.StringFlag{Name: "window", Usage: "first and last `HOUR,HOUR` of the day in which replicas move, or always"}
 	return &cli.Command{
 		Name:  "balance",
-		Usage: "switch the moves of healthy replicas on or off",
+		Usage: "turn rebalancing of healthy replicas on or off",
 		Subcommands: []*cli.Command{
-			command("on", "", "move replicas so that all nodes have their share", func(c *cli.Context, d *drivers) error { return setBalance(c, d, true) }, window),
-			command("off", "", "move only what is lost or poorly spread, or what operators ask for",
+			command("on", "", "rebalance replicas, so that each node has its share", func(c *cli.Context, d *drivers) error { return setBalance(c, d, true) }, window),
+			command("off", "", "move replicas only if they are lost or poorly spread, or on request",
 				func(c *cli.Context, d *drivers) error { return setBalance(c, d, false) }),
 			command("status", "", "show the settings", func(c *cli.Context, d *drivers) error {
 				h, err := health(c.Context, d)
@@ -109,10 +109,10 @@ func upgradeCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:  "upgrade",
-		Usage: "suspend all moves while nodes restart one after the other",
+		Usage: "suspend automatic moves during a rolling upgrade",
 		Subcommands: []*cli.Command{
-			command("begin", "", "move only what operators ask for", set("/cluster/upgrade/begin", "upgrade mode is on: nothing moves by itself")),
-			command("done", "", "go back to normal", set("/cluster/upgrade/done", "upgrade mode is off")),
+			command("begin", "", "move replicas only at an operator's request", set("/cluster/upgrade/begin", "upgrade mode is on: nothing moves by itself")),
+			command("done", "", "resume automatic moves", set("/cluster/upgrade/done", "upgrade mode is off")),
 			formatsCommand(),
 		},
 	}

@@ -17,18 +17,20 @@ import (
 
 func namespaceCommand() *cli.Command {
 	ns := meta.DefaultNamespace()
-	waits := waitFlag("wait until all partitions are well, and show progress")
+	waits := waitFlag("wait until all partitions are healthy, and show progress")
 	return &cli.Command{
 		Name:  "namespace",
-		Usage: "list namespaces, create them, change their settings, delete them",
+		Usage: "list, create, configure and delete namespaces",
 		Subcommands: []*cli.Command{
 			command("list", "", "list the namespaces; with --json also their settings", listNamespaces),
 			command("create", "NAME", "create a namespace on the live data nodes", func(c *cli.Context, d *drivers) error { return createNamespace(c, d, &ns) },
 				append(nsflags.Flags(&ns), waits)...),
 			command("set", "NAME", "change a namespace's settings; nodes apply them at once", setNamespace, append(nsflags.Changes(), waits)...),
 			command("delete", "NAME", "delete a namespace; its data is kept for a while", deleteNamespace,
-				&cli.StringFlag{Name: "yes", Usage: "`NAME` of the namespace again: don't ask for it"},
-				&cli.StringFlag{Name: "grace", Value: "24h", Usage: "`TIME` for which the data is kept, so that undelete can bring it back; at most 720h. On a deleted namespace it counts anew"},
+				&cli.StringFlag{Name: "yes", Usage: "repeat the namespace's `NAME` to skip the confirmation"},
+				&cli.StringFlag{Name: "grace", Value: "24h",
+					Usage: "keep the data for this `TIME`, so that undelete can bring it back; at most 720h. For a " +
+						"namespace that is already deleted, the time starts again"},
 				waitFlag("wait until the data is gone from all running nodes, and show progress")),
 			command("undelete", "NAME", "bring a deleted namespace back, with all its data", undeleteNamespace, waits),
 			repairTimeCommand(),

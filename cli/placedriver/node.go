@@ -12,18 +12,18 @@ import (
 )
 
 func nodeCommand() *cli.Command {
-	waits := waitFlag("wait until the node is empty, and show progress")
+	waits := waitFlag("wait until the node is drained, and show progress")
 	return &cli.Command{
 		Name:  "node",
-		Usage: "list data nodes, empty them, replace them, check that one may stop",
+		Usage: "list, drain and replace data nodes, and check whether one is safe to stop",
 		Subcommands: []*cli.Command{
 			command("list", "", "list the data nodes", listNodes),
-			command("remove", "ID", "move all replicas away from a data node, so that it can be stopped for good", removeNode, waits),
+			command("remove", "ID", "drain a data node of all replicas, so that it can be decommissioned", removeNode, waits),
 			command("replace", "ID", "move all replicas of a data node to another one; the node may be dead", replaceNode,
 				&cli.StringFlag{Name: "by", Usage: "`ID` of the node that takes its place"}, waits),
 			command("keep", "ID", "undo remove or replace: the node keeps the replicas that it still has", keepNode),
 			safeToStopCommand(),
-			command("stable", "NUMBER", "tell how many data nodes the cluster has, after some are gone for good", setStableNodes),
+			command("stable", "NUMBER", "set the cluster's number of data nodes, after some are permanently gone", setStableNodes),
 		},
 	}
 }

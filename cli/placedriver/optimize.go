@@ -31,7 +31,7 @@ const (
 type dataNode = placedriver.NodeHealth
 
 func optimizeCommand() *cli.Command {
-	return command("optimize", "", "compact the stores of the data nodes, one node after the other", runOptimize,
+	return command("optimize", "", "compact the stores of the data nodes, one node at a time", runOptimize,
 		&cli.StringFlag{Name: "namespace", Usage: "only the namespace `NAME`, with its databases"},
 		&cli.StringFlag{Name: "table", Usage: "only this `TABLE` of the namespace"},
 		&cli.StringFlag{Name: "node", Usage: "only the nodes `ID[,…]`"},

@@ -19,9 +19,9 @@ import (
 const recoveredWithin = 2 * time.Minute
 
 func recoverCommand() *cli.Command {
-	return command("recover", "PARTITION", "go on with the best replica alone, when a quorum is lost for good", recoverPartition,
-		&cli.StringFlag{Name: "yes", Usage: "`PARTITION` once more, for scripts: don't ask"},
-		&cli.BoolFlag{Name: "force", Usage: "even if a quorum may come back soon"})
+	return command("recover", "PARTITION", "continue with only the best replica, after a quorum is permanently lost", recoverPartition,
+		&cli.StringFlag{Name: "yes", Usage: "repeat the `PARTITION` to skip the confirmation"},
+		&cli.BoolFlag{Name: "force", Usage: "recover even if a quorum may come back soon"})
 }
 
 func recoverPartition(c *cli.Context, d *drivers) error {

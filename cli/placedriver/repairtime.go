@@ -16,9 +16,9 @@ import (
 )
 
 func repairTimeCommand() *cli.Command {
-	return command("repair-time", "NAME", "set back the time of partitions that a wrong clock has put ahead", repairTime,
+	return command("repair-time", "NAME", "reset the time of partitions that a wrong clock has moved ahead", repairTime,
 		&cli.UintFlag{Name: "partition", Usage: "only the partition `NUMBER`, without the databases", DefaultText: "all"},
-		&cli.BoolFlag{Name: "keep-deadlines", Usage: "don't move the deadlines that were set under the wrong time"},
+		&cli.BoolFlag{Name: "keep-deadlines", Usage: "don't adjust the expiry times that were set under the wrong time"},
 	)
 }
 

@@ -33,7 +33,7 @@ func tableCommand() *cli.Command {
 				&cli.BoolFlag{Name: "all", Usage: "the whole table"},
 				&cli.IntFlag{Name: "database", DefaultText: "all", Usage: "only in database `N`"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "only count the keys"},
-				&cli.StringFlag{Name: "yes", Usage: "`NAMESPACE/TABLE` once more, for scripts: don't ask"}),
+				&cli.StringFlag{Name: "yes", Usage: "repeat the `NAMESPACE/TABLE` to skip the confirmation"}),
 		},
 	}
 }

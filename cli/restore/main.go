@@ -30,8 +30,10 @@ import (
 
 func main() { program.Main(newApp) }
 
-const description = `The whole backup is checked first. If a file is damaged or a key is above a limit of the cluster, nothing is restored. Each key in the backup then replaces the one in the cluster; --if-absent leaves existing keys alone. Keys
-that expired in the meantime are left out. An interrupted run continues when the same command is repeated.
+const description = `The whole backup is checked first. If a file is damaged or a key exceeds a limit of the
+cluster, nothing is restored. Each key in the backup then replaces the one in the cluster; --if-absent keeps
+existing keys. Keys that have expired since the backup are skipped. To resume an interrupted run, run the same
+command again.
 
 Files of the original backup tool can be restored, too.
 
@@ -44,28 +46,32 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "restore",
 		Usage:       "write the keys of a backup into a cluster",
-		UsageText:   "restore -lookup HOST:PORT[,…] -data PATH [-ns NAMESPACE] [-table TABLE] [-qps 1000]",
+		UsageText:   "restore [-lookup HOST:PORT[,…]] -data PATH [-ns NAMESPACE] [-table TABLE] [-qps 1000]",
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "lookup", Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
-			&cli.StringFlag{Name: "data", Usage: "`PATH` of a folder with one backup, of a manifest, of a single file, or of redis-server's dump.rdb; the first three may be in a bucket: s3://BUCKET/PREFIX"},
-			&cli.StringFlag{Name: "ns", Usage: "`NAMESPACE` to restore into; without it, the one in the backup"},
-			&cli.StringFlag{Name: "table", Usage: "`TABLE` to restore into; without it, the one in the backup"},
-			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "write at most this `NUMBER` of keys a second; 0: no limit"},
-			&cli.StringFlag{Name: "to", Usage: "restore the state at this `TIME`, as 2026-12-18T10:00:00Z, or latest: adds the changes since the backup, from its archive. It can also be a position for each partition, as 0=2-1041,1=2-99"},
-			&cli.StringFlag{Name: "archive", DefaultText: "the one of backup --archive", Usage: "take the changes from this `URI` of a file:// or s3:// changefeed, or its folder"},
+			&cli.StringFlag{Name: "data",
+				Usage: "`PATH` of a directory with one backup, of a manifest, of a single file, or of redis-server's " +
+					"dump.rdb; the first three may be in a bucket: s3://BUCKET/PREFIX"},
+			&cli.StringFlag{Name: "ns", DefaultText: "the backup's", Usage: "`NAMESPACE` to restore into"},
+			&cli.StringFlag{Name: "table", DefaultText: "the backup's", Usage: "`TABLE` to restore into"},
+			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "write at most this `NUMBER` of keys per second; 0: no limit"},
+			&cli.StringFlag{Name: "to",
+				Usage: "point-in-time recovery: add the archived changes since the backup, up to this `TIME`. It is " +
+					"a time (2026-12-18T10:00:00Z), latest, or a position for each partition (0=2-1041,1=2-99)"},
+			&cli.StringFlag{Name: "archive", DefaultText: "the one of backup --archive", Usage: "take the changes from this `URI` of a file:// or s3:// changefeed, or from its directory"},
 			&cli.StringFlag{Name: "only", Usage: "restore only this `TABLE`; or TABLE:PATTERN, or :PATTERN for keys without a table, in the syntax of KEYS"},
 			&cli.StringFlag{Name: "database", Usage: "restore only the databases with these `NUMBERS`, as 0,2"},
-			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "leave existing keys alone"},
+			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "keep existing keys"},
 			&cli.BoolFlag{Name: "skip-too-large", DisableDefaultText: true,
-				Usage: "skip and list the keys above a limit of the cluster; the exit code is then 1"},
+				Usage: "skip and list the keys that exceed a limit of the cluster; the exit code is then 1"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check the backup and the target"},
 			&cli.BoolFlag{Name: "rdb-skip", DisableDefaultText: true,
-				Usage: "leave out and list the data of an RDB file that ZanKV can't store"},
-			&cli.BoolFlag{Name: "anew", DisableDefaultText: true, Usage: "begin at the first key, even if an earlier run was interrupted"},
+				Usage: "skip and list the data of an RDB file that ZanKV can't store"},
+			&cli.BoolFlag{Name: "anew", DisableDefaultText: true, Usage: "start from the first key, even if an earlier run was interrupted"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
 		},

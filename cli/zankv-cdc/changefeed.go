@@ -27,15 +27,17 @@ func noConfirmFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"}
 }
 
-const changefeedDescription = `A changefeed carries the changes of a namespace to a sink. The data nodes run it by themselves: one node owns each partition, and when
-it dies another one takes over. A changefeed holds back the truncation of the log as far as the nodes' limits allow.
+const changefeedDescription = `A changefeed delivers the changes of a namespace to a sink. The data nodes run it:
+one node owns each partition, and another takes over if it dies. A changefeed holds back the truncation of the
+write-ahead log (WAL), within the nodes' limits.
 
-States: normal; warning (something holds it back, and it tries again); paused; failed (it stopped until somebody acts); finished
-(it reached --to). query shows the reason and what to do; zankv-cdc doctor does so for all changefeeds.
+Its state is normal, warning (it is held back, and retries), paused, failed (it has stopped until you act), or
+finished (it has reached --to). query shows the reason and the remedy; zankv-cdc doctor does so for all changefeeds.
 
 Examples:
-   Carry every change of the namespace default to Kafka, to a topic for the namespace:
-      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c orders --sink-uri 'kafka://10.0.0.9:9092/{cluster}.{namespace}'
+   Send every change of the namespace default to its own Kafka topic:
+      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c orders --sink-uri \
+        'kafka://10.0.0.9:9092/{cluster}.{namespace}'
    Show its state:
       zankv-cdc changefeed query --nodes 10.0.0.1:12382 -c orders`
 
@@ -114,13 +116,15 @@ func say(c *cli.Context, format string, args ...any) error {
 func listCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "list",
-		Usage:     "list changefeeds, with their states, lags, rates and sinks",
+		Usage:     "list changefeeds, with their states, lag, throughput and sinks",
 		UsageText: "zankv-cdc changefeed list --nodes HOST:GRPC[,…] [--namespace NAME] [--json]",
-		Description: `Without --namespace it lists the changefeeds of all namespaces. CAUSE is the most serious problem of a partition. ENTRIES is the sum of the
-partitions' lags, LAG the longest of them. EVENTS/S and BYTES/S are what it carried in the last ten seconds. CHECKPOINT is the time up to which the sink has everything.
+		Description: `Without --namespace, it lists the changefeeds of all namespaces. CAUSE is the most serious
+problem of any partition. ENTRIES is the sum of the partitions' lags, and LAG is the longest of them. EVENTS/S and
+BYTES/S are the throughput of the last ten seconds. CHECKPOINT is the time up to which the sink has everything.
 
 Example:
-   zankv-cdc changefeed list --nodes 10.0.0.1:12382 --json | jq -r '.changefeeds[] | select(.state != "normal") | .id'`,
+   zankv-cdc changefeed list --nodes 10.0.0.1:12382 --json | jq -r '.changefeeds[] | select(.state != "normal") | \
+     .id'`,
 		Flags: []cli.Flag{nodesFlag(), &cli.StringFlag{Name: "namespace", Usage: "list only changefeeds of the namespace `NAME`"}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			return call(c, func(ctx context.Context, client *admin.Client) error {
@@ -148,11 +152,13 @@ func queryCommand() *cli.Command {
 		Name:      "query",
 		Usage:     "show a changefeed's definition, state, and each partition's position, lag and owner",
 		UsageText: "zankv-cdc changefeed query --nodes HOST:GRPC[,…] -c ID [--json]",
-		Description: `A partition's POSITION is its checkpoint: the sink has everything up to there. ENTRIES, BYTES and LAG show how far the sink is behind. ETA is the
-time until it has caught up at the present rate ("-": the lag doesn't shrink). Text below the table explains what holds a partition back, and what to do.
+		Description: `A partition's POSITION is its checkpoint: the sink has everything up to there. ENTRIES, BYTES
+and LAG show how far the sink is behind. ETA is the time to catch up at the current throughput ("-" if the lag isn't
+shrinking). The text below the table explains what holds a partition back, and what to do.
 
 Example:
-   zankv-cdc changefeed query --nodes 10.0.0.1:12382 -c orders --json | jq '.partitions[] | {partition, position, state}'`,
+   zankv-cdc changefeed query --nodes 10.0.0.1:12382 -c orders --json | jq '.partitions[] | {partition, position, \
+     state}'`,
 		Flags:  []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed"), jsonFlag()},
 		Action: query,
 	}
@@ -184,8 +190,9 @@ func pauseCommand() *cli.Command {
 		Name:      "pause",
 		Usage:     "pause a changefeed at its checkpoint",
 		UsageText: "zankv-cdc changefeed pause --nodes HOST:GRPC[,…] -c ID [--json]",
-		Description: `Returns when no process works on the changefeed any more. The nodes keep the log for it up to their limits (wal_consumer_bytes,
-wal_consumer_seconds). After a longer pause it continues from its --archive, or from a snapshot of the state.
+		Description: `Returns when all workers of the changefeed have stopped. The nodes keep the log for it within
+their limits (wal_consumer_bytes, wal_consumer_seconds). After a longer pause, it continues from its --archive, or
+from a snapshot of the state.
 
 Example:
    zankv-cdc changefeed pause --nodes 10.0.0.1:12382 -c orders`,
@@ -227,8 +234,8 @@ func removeCommand() *cli.Command {
 		Name:      "remove",
 		Usage:     "remove a changefeed and its checkpoints; the sink's content stays",
 		UsageText: "zankv-cdc changefeed remove --nodes HOST:GRPC[,…] -c ID [--no-confirm] [--json]",
-		Description: `Asks for confirmation on a terminal; elsewhere it needs --no-confirm. The nodes no longer keep the log for the changefeed. A new changefeed with the
-same id and the same sink continues where the sink ends.
+		Description: `Asks for confirmation on a terminal; elsewhere it needs --no-confirm. The nodes stop keeping
+the log for the changefeed. A new changefeed with the same id and sink continues where the sink ends.
 
 Example:
    zankv-cdc changefeed remove --nodes 10.0.0.1:12382 -c orders --no-confirm`,

@@ -19,8 +19,9 @@ func checkpointCommand() *cli.Command {
 		Name:      "checkpoint",
 		Usage:     "show and set a changefeed's checkpoints",
 		UsageText: "zankv-cdc checkpoint show|set [options]",
-		Description: `A checkpoint is a position up to which the sink has everything durably. A worker that starts continues where the sink itself says that it
-ends, even if the checkpoint differs. Only a checkpoint that was set by hand takes precedence over the sink.`,
+		Description: `A checkpoint is a position up to which the sink has stored everything durably. A starting
+worker continues from the end that the sink itself reports, even if the checkpoint differs. Only a checkpoint that
+was set manually takes precedence over the sink.`,
 		Subcommands: []*cli.Command{checkpointShowCommand(), checkpointSetCommand()},
 	}
 }
@@ -30,9 +31,9 @@ func checkpointShowCommand() *cli.Command {
 		Name:      "show",
 		Usage:     "show each partition's checkpoint",
 		UsageText: "zankv-cdc checkpoint show --nodes HOST:GRPC[,…] -c ID [--json]",
-		Description: `TIME is on the events' clock: the sink has everything before it. SAVED is when the checkpoint was written. CHAIN is the hash chain at
-the position: a copy with another chain there belongs to another stream. HISTORY is the id of the partition's history: in another history
-the same position means another event.
+		Description: `TIME is an event time: the sink has everything before it. SAVED is when the checkpoint was
+written. CHAIN is the hash chain at the position; a copy with a different chain there belongs to a different stream.
+HISTORY is the id of the partition's history; in another history, the same position means a different event.
 
 Example:
    zankv-cdc checkpoint show --nodes 10.0.0.1:12382 -c orders`,
@@ -51,12 +52,14 @@ func checkpointSetCommand() *cli.Command {
 		Name:      "set",
 		Usage:     "set the checkpoints of a paused changefeed",
 		UsageText: "zankv-cdc checkpoint set --nodes HOST:GRPC[,…] -c ID --partition NUMBERS --position PLACE|--snapshot [--json]",
-		Description: `The changefeed must be paused. When it is resumed, it continues from PLACE, whatever the sink has: an earlier PLACE repeats events, a later one
-skips them. A replica must still have the position. --unchecked leaves out this check; if the log no longer has the position, the changefeed
-continues from the archive or from a snapshot.
+		Description: `The changefeed must be paused. When it is resumed, it continues from PLACE, whatever the sink
+holds: an earlier PLACE repeats events, and a later one skips them. A replica must still have the position.
+--unchecked skips this check; if the log no longer has the position, the changefeed continues from the archive or
+from a snapshot.
 
-With --snapshot the changefeed first writes the whole state. Readers replace their data with it, so they are right again whatever the sink lacks or
-holds: after a cluster was rebuilt, or a topic lost messages. If the sink holds another history, only --snapshot works: a position is refused.
+With --snapshot, the changefeed first writes the whole state. Readers replace their data with it, so they are
+correct again whatever the sink lacks or holds. Use it after a cluster was rebuilt or a topic lost messages. If the
+sink holds another history, only --snapshot works, and a position is refused.
 
 Examples:
    Write the whole state, then the changes after it:

@@ -24,8 +24,8 @@ func consumersCommand() *cli.Command {
 		Name:      "consumers",
 		Usage:     "list and remove registered consumers, for which the log is kept",
 		UsageText: "zankv-cdc consumers list|remove [options]",
-		Description: `A registered consumer holds back the truncation of a partition's log, up to the nodes' limits. Changefeeds register themselves, as
-changefeed/ID; other readers may do so, too.`,
+		Description: `A registered consumer holds back the truncation of a partition's write-ahead log (WAL), within
+the nodes' limits. Changefeeds register themselves as changefeed/ID; other readers may register, too.`,
 		Subcommands: []*cli.Command{consumersListCommand(), consumersRemoveCommand()},
 	}
 }
@@ -39,7 +39,8 @@ func consumersListCommand() *cli.Command {
 		Name:      "list",
 		Usage:     "list registered consumers, with their lag and the headroom left",
 		UsageText: "zankv-cdc consumers list --nodes HOST:GRPC[,…] [--namespace NAME] [--partition NUMBERS] [--json]",
-		Description: `HEADROOM is how much more can be written to the partition, and how much time can pass, before the nodes stop keeping the log for the consumer.
+		Description: `HEADROOM is how much more can be written to the partition, and how much time can pass, before
+the nodes stop keeping the log for the consumer.
 
 Example:
    zankv-cdc consumers list --nodes 10.0.0.1:12382 --namespace default`,
@@ -84,7 +85,8 @@ func consumersRemoveCommand() *cli.Command {
 		Name:      "remove",
 		Usage:     "stop keeping the log for a consumer",
 		UsageText: "zankv-cdc consumers remove --nodes HOST:GRPC[,…] --id ID [--namespace NAME] [--partition NUMBERS] [--no-confirm]",
-		Description: `For readers that are gone for good. A running changefeed registers itself again: remove the changefeed instead.
+		Description: `Use it for readers that are permanently gone. A running changefeed registers itself again, so
+remove the changefeed instead.
 
 Example:
    zankv-cdc consumers remove --nodes 10.0.0.1:12382 --id old-reader --no-confirm`,

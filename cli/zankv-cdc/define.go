@@ -23,18 +23,26 @@ import (
 // definitionFlags returns the flags that create and update share.
 func definitionFlags() []cli.Flag {
 	return append([]cli.Flag{
-		&cli.StringFlag{Name: "sink-uri", Usage: "destination of the changes: `URI` is kafka://broker:9092/TOPIC, file:///folder, s3://BUCKET/PREFIX, redis://HOST/STREAM, nats://HOST/SUBJECT, https://HOST/PATH, or zankv://HOST:GRPC[,…] of another cluster"},
-		&cli.StringFlag{Name: "from", DefaultText: "earliest, or snapshot if the log doesn't reach back to the first change", Usage: "where to begin a partition of which the sink has nothing: `PLACE` is earliest, snapshot (the state first, then the changes), latest, a time (as in tail), or a list for partitions, as 0=2-1041,1=latest"},
-		&cli.StringFlag{Name: "to", DefaultText: "never", Usage: "where to end: `PLACE` is a time, or positions as 0=2-1041,1=2-99; the event at a position is still carried, events from the time on aren't"},
+		&cli.StringFlag{Name: "sink-uri",
+			Usage: "`URI` of the sink: kafka://broker:9092/TOPIC, file:///directory, s3://BUCKET/PREFIX, " +
+				"redis://HOST/STREAM, nats://HOST/SUBJECT, https://HOST/PATH, or zankv://HOST:GRPC[,…] for " +
+				"another cluster"},
+		&cli.StringFlag{Name: "from", DefaultText: "earliest, or snapshot if the log doesn't reach back to the first change",
+			Usage: "`PLACE` to start from in partitions of which the sink has nothing: earliest, snapshot (the " +
+				"state first, then the changes), latest, a time (as in tail), or a list for partitions, such " +
+				"as 0=2-1041,1=latest"},
+		&cli.StringFlag{Name: "to", DefaultText: "never",
+			Usage: "`PLACE` to stop at: a time (exclusive), or positions (inclusive) such as 0=2-1041,1=2-99"},
 	}, append(filterFlags(),
 		&cli.StringFlag{Name: "format", DefaultText: "json", Usage: "`FORMAT` of the changes in the sink: json or debezium"},
 		&cli.DurationFlag{Name: "heartbeat", DefaultText: "5s", Usage: "`INTERVAL` at which a partition without changes reports its position; 0: never"},
-		&cli.StringFlag{Name: "bandwidth", Usage: "limit of what each partition sends, in `BYTES` a second, as 10MiB; 0: no limit", DefaultText: "0"},
+		&cli.StringFlag{Name: "bandwidth",
+			Usage: "bandwidth limit of each partition, in `BYTES` per second, such as 10MiB; 0: no limit", DefaultText: "0"},
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
-		&cli.BoolFlag{Name: "all-databases", Usage: "also carry databases 1 to 15 of the namespace, including those " +
+		&cli.BoolFlag{Name: "all-databases", Usage: "also deliver databases 1 to 15 of the namespace, including those " +
 			"first used later; the name of a topic, stream or subject must contain {namespace}"},
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't keep digests of filtered changes; the sink can't be verified then. A new changefeed without heartbeats keeps none"},
-		&cli.BoolFlag{Name: "digests", Usage: "keep digests of filtered changes after all"})...)
+		&cli.BoolFlag{Name: "digests", Usage: "keep digests of filtered changes where the default is to drop them"})...)
 }
 
 // digests reports whether filtered changes leave their digests.
@@ -49,48 +57,60 @@ func plainKeysFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "plain-keys", Usage: `show a key that is UTF-8 as text even if its content is base64; such a line has "enc":"base64-content"`}
 }
 
-const createDescription = `The cluster checks the definition before it accepts it. The changefeed then runs at once; query shows whether it can reach the sink.
+const createDescription = `The cluster validates the definition before it accepts it. The changefeed then starts at
+once; query shows whether it can reach the sink.
 
-kafka://  The topic is created if it is missing, with one partition for each partition of the namespace. {cluster} and {namespace} in its name are
-          filled in; with {table}, each table has a topic. In a compacted topic, and for readers of Debezium's envelope, each message tells all
-          that its key holds.
-file://   An archive, from which other changefeeds can continue.
-s3://     The same in a bucket. endpoint= names a server other than Amazon's, and the data nodes need the credentials.
-          With ?format=parquet, the bucket gets Parquet files for query engines instead.
-zankv://  The namespace of the same name in another cluster; ?namespace= names another one. bandwidth= limits and compression=zstd|none compresses
-          the data that is sent. zankv-cdc sync does the same in separate processes.
+   kafka://  The topic is created if it is missing, with one partition for each partition of the namespace. \
+             {cluster} and {namespace} in its name are filled in; with {table}, each table has its own topic. In a \
+             compacted topic, and in Debezium's envelope, each message holds the whole value of its key.
+   file://   An archive, from which other changefeeds can continue.
+   s3://     An archive in a bucket. endpoint= names a server other than Amazon's, and the data nodes need the \
+             credentials. With ?format=parquet, the bucket gets Parquet files for query engines instead.
+   zankv://  The namespace of the same name in another cluster; ?namespace= names a different one. bandwidth= \
+             limits the data that is sent, and compression=zstd|none compresses it. zankv-cdc sync does the same in \
+             separate processes.
 
 Don't put passwords into the URI.
 
-A changefeed carries database 0 of its namespace. With --all-databases the cluster keeps a changefeed ID_dbN for each
-further database N, which is paused, resumed, updated and removed with ID. A database that is first used later is
-carried from its first write on.
+A changefeed delivers database 0 of its namespace. With --all-databases, the cluster keeps a changefeed ID_dbN for
+each further database N, which is paused, resumed, updated and removed together with ID. A database that is first
+used later is delivered from its first write.
 
 Examples:
    Every change from now on:
-      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c orders --sink-uri kafka://10.0.0.9:9092/orders --from latest
+      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c orders --sink-uri kafka://10.0.0.9:9092/orders --from \
+        latest
    Two tables in Debezium's envelope, for Flink or Kafka Connect:
-      zankv-cdc changefeed create --nodes 10.0.0.1:12382 --sink-uri kafka://10.0.0.9:9092/orders --table orders,users --format debezium
+      zankv-cdc changefeed create --nodes 10.0.0.1:12382 --sink-uri kafka://10.0.0.9:9092/orders --table \
+        orders,users --format debezium
    The state of users where Java clients expect it, without their addresses:
-      zankv-cdc changefeed create --nodes 10.0.0.1:12382 --sink-uri kafka://10.0.0.9:9092/users --table users --partitioner murmur2 --mask 'users:*:email'
+      zankv-cdc changefeed create --nodes 10.0.0.1:12382 --sink-uri kafka://10.0.0.9:9092/users --table users \
+        --partitioner murmur2 --mask 'users:*:email'
    An archive of all changes, in files:
       zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c archive --sink-uri file:///backup/zankv
    To another cluster, run by the data nodes of this one:
-      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c to-b --sink-uri 'zankv://10.1.0.1:12382,10.1.0.2:12382?bandwidth=50MiB'`
+      zankv-cdc changefeed create --nodes 10.0.0.1:12382 -c to-b --sink-uri \
+        'zankv://10.1.0.1:12382,10.1.0.2:12382?bandwidth=50MiB'`
 
 func createCommand() *cli.Command {
-	flags := []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed; if left out, one is generated"), namespaceFlag(),
-		&cli.StringFlag{Name: "records", DefaultText: "state for masks, old values, and in Kafka for debezium and compacted topics; else changes", Usage: "what a message tells: `KIND` is changes (what a change wrote) or state (all that the key holds after it)"},
-		&cli.BoolFlag{Name: "schemas", Usage: "give each record of state its schema, for Kafka Connect's JsonConverter with schemas.enable"},
-		&cli.BoolFlag{Name: "old-value", Usage: "add what the key held before the change to each record of state; the log then has that for every write of the namespace"},
+	flags := []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed; if omitted, one is generated"), namespaceFlag(),
+		&cli.StringFlag{Name: "records", DefaultText: "state for masks, old values, and in Kafka for debezium and compacted topics; else changes",
+			Usage: "`KIND` of records: changes (what a change wrote) or state (the key's whole value after it)"},
+		&cli.BoolFlag{Name: "schemas",
+			Usage: "add a schema to each state record, for Kafka Connect's JsonConverter with schemas.enable"},
+		&cli.BoolFlag{Name: "old-value",
+			Usage: "add the key's previous value to each state record; the log then stores it for every write to " +
+				"the namespace"},
 		plainKeysFlag(),
-		&cli.StringFlag{Name: "large", DefaultText: "split for changes, skip-value for state", Usage: "what becomes of values that are too large for a message: `HOW` is split (several messages), skip-value (a message that says so), reference (also names the command that reads it), or fail"},
-		&cli.StringFlag{Name: "partitioner", DefaultText: "the key's partition in the namespace", Usage: "`murmur2` puts each record of state into the partition of a Kafka topic where Java clients put its key"},
-		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in records of state by a hash, or by a text: `PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, and also whole keys; separated by commas; may be repeated"},
-		&cli.StringSliceFlag{Name: "drop-field", Usage: "leave fields out of records of state: `PATTERN:FIELD` as in --mask"}}
+		&cli.StringFlag{Name: "large", DefaultText: "split for changes, skip-value for state",
+			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
+				"(a message that says so), reference (also names the command that reads the value), or fail"},
+		&cli.StringFlag{Name: "partitioner", DefaultText: "the key's partition in the namespace", Usage: "`murmur2` puts each state record into the partition of a Kafka topic where Java clients put its key"},
+		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in state records with a hash or a text: `PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, and also whole keys; separated by commas; may be repeated"},
+		&cli.StringSliceFlag{Name: "drop-field", Usage: "drop fields from state records: `PATTERN:FIELD` as in --mask"}}
 	return &cli.Command{
 		Name:        "create",
-		Usage:       "define a changefeed, which runs at once",
+		Usage:       "create and start a changefeed",
 		UsageText:   "zankv-cdc changefeed create --nodes HOST:GRPC[,…] --sink-uri URI [options]",
 		Description: createDescription,
 		Flags:       append(append(flags, definitionFlags()...), jsonFlag()),
@@ -222,7 +242,7 @@ func updateCommand() *cli.Command {
 		Usage:       "change a changefeed's definition",
 		UsageText:   "zankv-cdc changefeed update --nodes HOST:GRPC[,…] -c ID [options]",
 		Description: updateDescription,
-		Flags: append(append(flags, definitionFlags()...), &cli.BoolFlag{Name: "no-filter", Usage: "remove the filter and carry every change"},
+		Flags: append(append(flags, definitionFlags()...), &cli.BoolFlag{Name: "no-filter", Usage: "remove the filter and deliver every change"},
 			noConfirmFlag(), jsonFlag()),
 		Action: update,
 	}

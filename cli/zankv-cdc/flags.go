@@ -17,7 +17,8 @@ import (
 
 func nodesFlag() cli.Flag {
 	return &cli.StringFlag{Name: "nodes", EnvVars: []string{"ZANKV_NODES"},
-		Usage: "`HOST:GRPC[,…]` of one or more nodes of the cluster; they name the others (a node's default gRPC port is 12382)"}
+		Usage: "`HOST:GRPC[,…]` of one or more nodes; the others are discovered. A node's gRPC port is 12382 " +
+			"by default"}
 }
 
 // localNodesFlag is nodesFlag for commands that only read changes. They use the node of zankv local
@@ -61,7 +62,7 @@ func addresses(c *cli.Context) ([]string, error) {
 // noArguments returns an error if there are arguments besides the options.
 func noArguments(c *cli.Context) error {
 	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%s: what is %q? Everything is given by options", c.Command.Name, c.Args().First()))
+		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
 	}
 	return nil
 }

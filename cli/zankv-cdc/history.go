@@ -20,13 +20,15 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-const historyDescription = `Prints one change a line, the oldest first: time, position, what changed, the command that did it, and the cluster if it was another one. It
-reads only the key's partition, and says where the log begins. --archive names the archive of a file:// or s3:// changefeed, for what is older.
+const historyDescription = `Prints one change per line, oldest first: time, position, what changed, the command, and
+the cluster if it was another one. It reads only the key's partition, and says where the log begins. For older
+changes, --archive names the archive of a file:// or s3:// changefeed.
 
-If the namespace has further databases, it prints the key's history in each of them in turn, and --limit counts in each.
+If the namespace has further databases, it prints the key's history in each of them in turn, and --limit applies to
+each.
 
-KEY is the key without its namespace. Write a key that isn't text in quotes, as tail and history print it: '"\x00\xff"'. Long values are cut,
-and of a collection's change the first elements are shown; --full shows everything.
+KEY is the key without its namespace. Quote a binary key the way tail and history print it: '"\x00\xff"'. Long
+values are truncated, and only the first elements of a change to a collection are shown; --full shows everything.
 
 Examples:
    What happened to a key:
@@ -36,9 +38,15 @@ Examples:
    From the archive, too:
       zankv-cdc history users:42 --nodes 10.0.0.1:12382 --archive file:///backup/zankv
    Who removed it:
-      zankv-cdc history users:42 --nodes 10.0.0.1:12382 --output json | jq -r 'select(.op == "del") | "\(.ts) \(.command)"'
+      zankv-cdc history users:42 --nodes 10.0.0.1:12382 --output json | jq -r 'select(.op == "del") | "\(.ts) \
+        \(.command)"'
 
-Exit codes: 0 done, even if there is no change, 1 an error or a damaged archive, 2 a mistake in the command line, 4 there is no such namespace, 5 no node answered.`
+Exit codes:
+   0  done, even if there is no change
+   1  an error, or a damaged archive
+   2  invalid command line
+   4  no such namespace
+   5  no node answered`
 
 // newestChanges is the number of changes that text shows without --limit.
 const newestChanges = 100
@@ -52,13 +60,13 @@ func historyCommand() *cli.Command {
 		Flags: []cli.Flag{
 			localNodesFlag(), namespaceFlag(), databaseFlag(),
 			&cli.StringFlag{Name: "since", Aliases: []string{"from"},
-				Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970"},
+				Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or Unix seconds"},
 			&cli.StringFlag{Name: "until", Usage: "only changes before this `TIME`"},
-			&cli.StringFlag{Name: "archive", Usage: "`URI` of an archive (file:///folder or s3://bucket/prefix), for changes that the log no longer has"},
-			&cli.IntFlag{Name: "limit", Aliases: []string{"n"}, DefaultText: "100, all with JSON", Usage: "only the `N` newest changes, up to 64 MiB; 0: all"},
-			&cli.BoolFlag{Name: "full", Usage: "don't cut long values"},
+			&cli.StringFlag{Name: "archive", Usage: "`URI` of an archive (file:///directory or s3://bucket/prefix), for changes that the log no longer has"},
+			&cli.IntFlag{Name: "limit", Aliases: []string{"n"}, DefaultText: "100, or all with JSON", Usage: "only the `N` newest changes, up to 64 MiB; 0: all"},
+			&cli.BoolFlag{Name: "full", Usage: "don't truncate long values"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o", "format"}, Value: "text",
-				Usage: "`FORMAT` is text for people, or json or debezium: the lines of tail"},
+				Usage: "output `FORMAT`: readable text, or json or debezium as in tail"},
 			plainKeysFlag(),
 			&cli.BoolFlag{Name: "json", Usage: "--output json, and errors as JSON on standard error"},
 		},
@@ -101,7 +109,7 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 	case c.NArg() == 0:
 		return cfg, failure.Misuse(errors.New("history: KEY is missing: name one key, as users:42"))
 	case c.NArg() > 1:
-		return cfg, failure.Misuse(fmt.Errorf("history: what is %q? There is one KEY, and it is %s", c.Args().Get(1), c.Args().First()))
+		return cfg, failure.Misuse(fmt.Errorf("history: unexpected argument %q: want one KEY", c.Args().Get(1)))
 	}
 	if cfg.Key, err = keyArgument(c.Args().First()); err != nil {
 		return cfg, failure.Misuse(err)

@@ -14,19 +14,20 @@ import (
 
 func main() { program.Main(newApp) }
 
-var appDescription = `--nodes takes the gRPC addresses of one or more nodes of the cluster. Without it the environment variable ZANKV_NODES applies.
+var appDescription = `--nodes takes the gRPC addresses of one or more nodes of the cluster. The default is the
+environment variable ZANKV_NODES, or else a cluster on this machine.
 
 With --json, results are JSON on standard output, and an error is one line of JSON on standard error:
    {"error":{"code":"not-found","message":"…","action":"…"}}
 
-Exit codes, and the codes of errors:
+Exit codes and error codes:
    0                 done; also after Ctrl-C or a closed pipe in tail and statistics
 ` + strings.TrimRight(failure.Codes("   "), "\n")
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	return program.Prepare(&cli.App{
 		Name:        "zankv-cdc",
-		Usage:       "read the feed of change events, run changefeeds, and carry changes to another cluster",
+		Usage:       "read the change stream, run changefeeds, and replicate to another cluster",
 		Description: appDescription,
 		Reader:      stdin,
 		Writer:      stdout,

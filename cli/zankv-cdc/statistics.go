@@ -15,11 +15,12 @@ import (
 func statisticsCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "statistics",
-		Usage:     "measure a changefeed's rates over an interval",
+		Usage:     "measure a changefeed's throughput over an interval",
 		UsageText: "zankv-cdc changefeed statistics --nodes HOST:GRPC[,…] -c ID [--interval 10s] [--watch] [--json]",
-		Description: `Reads the changefeed's counters twice, an interval apart, and shows each partition's rates in between. Workers report every 5 seconds. If
-a partition's worker didn't report within the interval, its rates are those of its last report. With --watch it continues until Ctrl-C: on a terminal
-each table replaces the previous one, and with --json each is a line.
+		Description: `Reads the changefeed's counters twice, an interval apart, and shows each partition's
+throughput in between. Workers report every 5 seconds. If a partition's worker didn't report within the interval,
+the figures are those of its last report. With --watch, it continues until Ctrl-C: on a terminal each table replaces
+the previous one, and with --json each is a line.
 
 Example:
    zankv-cdc changefeed statistics --nodes 10.0.0.1:12382 -c orders --watch`,

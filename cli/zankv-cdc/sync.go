@@ -25,33 +25,39 @@ import (
 	"github.com/zankv/zankv/replay/viakafka"
 )
 
-const syncDescription = `Carries every change of the source cluster's namespaces to the target cluster, each exactly once, until it is stopped. The first time, and whenever
-the source's log no longer has the next change, it carries the whole state. Changes that the target itself made aren't carried back to it. So two
-processes, one for each direction, keep two clusters alike while clients write to both.
+const syncDescription = `Replicates every change of the source cluster's namespaces to the target cluster, exactly
+once, until it is stopped. The first time, and whenever the source's log no longer has the next change, it copies
+the whole state (a full sync). Changes that the target itself made aren't sent back to it. So two processes, one for
+each direction, keep two clusters in sync while clients write to both.
 
-For each namespace the source gets a changefeed, sync-NAMESPACE-to-CLUSTER. It stays when the process ends, and holds back the truncation of the source's
-log as far as the nodes' limits allow. Watch, pause and resume it with zankv-cdc changefeed, and check it with doctor. Processes with the same source and
-target share the work. If one ends, the others take over its part within seconds: run two.
+For each namespace, the source gets a changefeed, sync-NAMESPACE-to-CLUSTER. It stays when the process ends, and
+holds back the truncation of the source's write-ahead log (WAL), within the nodes' limits. Watch, pause and resume
+it with zankv-cdc changefeed, and check it with doctor. Processes with the same source and target share the work.
+Run two: if one ends, the others take over its part within seconds.
 
-A namespace includes its databases, also those first used later. Each gets a changefeed, such as
+A namespace includes its databases, even those first used later. Each gets a changefeed, such as
 sync-default_db1-to-dc-b, and is created in the target.
 
-If the clusters have no route to each other, the changes go through Kafka. Give kafka://BROKER/TOPIC as
---target of a process near the source (the producer), and as --source of a process near each target (the
-consumers). The URI takes the options of a Kafka changefeed, such as tls and sasl. The producer creates
-the topics TOPIC, TOPIC.acks, TOPIC.log.NAMESPACE and TOPIC.state.NAMESPACE. Its changefeeds are
-sync-NAMESPACE-via-TOPIC in the source; a consumer's are sync-NAMESPACE-from-CLUSTER in its target.
+If the clusters have no route to each other, the changes can go through Kafka. Give kafka://BROKER/TOPIC as --target
+of a process near the source (the producer), and as --source of a process near each target (the consumers). The URI
+takes the options of a Kafka changefeed, such as tls and sasl. The producer creates the topics TOPIC, TOPIC.acks,
+TOPIC.log.NAMESPACE and TOPIC.state.NAMESPACE. Its changefeeds are sync-NAMESPACE-via-TOPIC in the source; a
+consumer's are sync-NAMESPACE-from-CLUSTER in its target.
 
-Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source", "target" and "namespace" may be lists:
-   {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"], "bandwidth": "50MiB", "http": ":12390"}
+Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source",
+"target" and "namespace" may be lists:
+   {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"],
+   "bandwidth": "50MiB", "http": ":12390"}
 
---http serves /logsync/stats (each partition's lag, ETA and full sync), /syncer/runnings, /stats, /metrics (Prometheus) and /ping.
+--http serves /logsync/stats (each partition's lag, ETA and full sync), /syncer/runnings, /stats, /metrics
+(Prometheus) and /ping.
 
 Examples:
    All namespaces that both clusters have:
       zankv-cdc sync --source 10.0.0.1:12382,10.0.0.2:12382 --target 10.1.0.1:12382,10.1.0.2:12382
-   One namespace, over a slow line:
-      zankv-cdc sync --source 10.0.0.1:12382 --target 10.1.0.1:12382 --namespace default --bandwidth 20MiB --http :12390
+   One namespace, over a slow link:
+      zankv-cdc sync --source 10.0.0.1:12382 --target 10.1.0.1:12382 --namespace default --bandwidth 20MiB --http \
+        :12390
    Through Kafka:
       zankv-cdc sync --source 10.0.0.1:12382 --target kafka://10.2.0.1:9092/dc-a
       zankv-cdc sync --source kafka://10.2.0.1:9092/dc-a --target 10.1.0.1:12382
@@ -72,18 +78,26 @@ const reachWithin = 30 * time.Second
 func syncCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "sync",
-		Usage:       "carry every change of a cluster to another one, exactly once",
+		Usage:       "replicate every change of a cluster to another one, exactly once",
 		UsageText:   "zankv-cdc sync --source HOST:GRPC[,…] --target HOST:GRPC[,…] [--namespace NAME[,…] | all] [options]",
 		Description: syncDescription,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "source", Usage: "`HOST:GRPC[,…]` of one or more nodes of the source; they name the others (a node's default gRPC port is 12382); or kafka://BROKER/TOPIC"},
+			&cli.StringFlag{Name: "source",
+				Usage: "`HOST:GRPC[,…]` of one or more nodes of the source, or kafka://BROKER/TOPIC. The other nodes " +
+					"are discovered. A node's gRPC port is 12382 by default"},
 			&cli.StringFlag{Name: "target", Usage: "`HOST:GRPC[,…]` of one or more nodes of the target; or kafka://BROKER/TOPIC"},
-			&cli.StringFlag{Name: "namespace", DefaultText: "all", Usage: "`NAMES` of the namespaces to carry with their databases, separated by commas; all: every namespace that both clusters have, later ones, too"},
+			&cli.StringFlag{Name: "namespace", DefaultText: "all",
+				Usage: "`NAMES` of the namespaces to replicate with their databases, separated by commas; all: every " +
+					"namespace that both clusters have, including later ones"},
 			&cli.StringFlag{Name: "name", DefaultText: "syncer@HOST:PID", Usage: "`NAME` of this process, shown as its partitions' owner; give each process its own"},
-			&cli.StringFlag{Name: "bandwidth", DefaultText: "0", Usage: "limit of what this process sends for each namespace, in `BYTES` a second, as 20MiB; 0: no limit"},
-			&cli.StringFlag{Name: "compression", DefaultText: "zstd", Usage: "compression between the clusters: `KIND` is zstd or none (a producer's default is snappy, a consumer's none)"},
-			&cli.StringFlag{Name: "memory", DefaultText: "256MiB", Usage: "limit of the memory for changes in transit, in `BYTES`"},
-			&cli.StringFlag{Name: "proxy", Usage: "reach both clusters through the HTTP proxy at `http://HOST:PORT`; HTTPS_PROXY and NO_PROXY don't count then"},
+			&cli.StringFlag{Name: "bandwidth", DefaultText: "0",
+				Usage: "bandwidth limit of this process for each namespace, in `BYTES` per second, such as 20MiB; 0: " +
+					"no limit"},
+			&cli.StringFlag{Name: "compression", DefaultText: "zstd; snappy for a producer, none for a consumer",
+				Usage: "`KIND` of compression between the clusters: zstd or none"},
+			&cli.StringFlag{Name: "memory", DefaultText: "256MiB",
+				Usage: "memory limit for changes in transit, in `BYTES`"},
+			&cli.StringFlag{Name: "proxy", Usage: "reach both clusters through the HTTP proxy at `http://HOST:PORT`; HTTPS_PROXY and NO_PROXY are then ignored"},
 			&cli.StringFlag{Name: "http", Usage: "serve statistics and metrics at `HOST:PORT`"},
 			&cli.StringFlag{Name: "http-tls", DefaultText: "require with --tls-cert",
 				Usage: "`MODE` of the port in --http: require TLS, or accept clear text, too"},

@@ -24,7 +24,7 @@ func TestSyncMisuse(t *testing.T) {
 		{" --source kafka://a:1/t --target kafka://b:1/t", "", "one of them must be a cluster"},
 		{" --source a:1 --target kafka://b:1,c:1/t?colour=red", "", "colour"},
 		{" --source kafka://b:1 --target a:1", "", "--source"},
-		{ends + " more", "", "Everything is given by options"},
+		{ends + " more", "", "want only options"},
 		{ends + " --bandwidth fast", "", "want a number of bytes"},
 		{ends + " --compression rar", "", "want zstd or none"},
 		{ends + " --memory 1KiB", "", "want at least 8388608 bytes"},

@@ -16,38 +16,47 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 )
 
-const tailDescription = `Prints the committed changes of a namespace's partitions, one line for each mutation, each partition in order. Nothing is skipped
-or repeated, even when a node dies and another one takes over. Every event is checked (order, gaps, chain) before it is printed.
+const tailDescription = `Prints the committed changes of a namespace, one line per mutation, in order within each
+partition. Nothing is skipped or repeated, even if a node dies and another one takes over. Every event is checked
+(order, gaps, hash chain) before it is printed.
 
-Without --follow it ends at the end of the log of each partition's leader, and prints several partitions in the order of their events' times.
-With --follow it prints events as they come. If --until is a time, an idle partition ends ten seconds after it, by its server's clock. Ctrl-C
-or a closed pipe ends tail without an error.
+Without --follow, tail stops at the end of each partition leader's log, and merges several partitions by event time.
+With --follow, it prints events as they arrive. If --until is a time, an idle partition ends ten seconds after it,
+by the server's clock. Ctrl-C or a closed pipe ends tail without an error.
 
-It prints all databases of the namespace, also those first used while it follows. Text and lists of places call
-partition 0 of database 1 db1/0. Numbers in --partition mean one database: 0, or that of --database.
+It prints all databases of the namespace, including those first used while it follows. In text output and in lists
+of positions, partition 0 of database 1 is db1/0. Numbers in --partition refer to one database: 0, or the one in
+--database.
 
---snapshot prints the present state of each partition first, and then its changes. Partitions are then printed as they
-come. A position as text shows it, 2-1041.0, stands for its whole event.
+--snapshot prints the current state of each partition first, and then its changes. Partitions are then printed as
+they arrive. A position in the form of the text output, such as 2-1041.0, stands for its whole event.
 
-Filters leave out mutations. JSON output keeps their digests, so that zankv-cdc verify can still prove the rest complete; --no-digests leaves
-them out, too. So does --key, unless you add --digests.
+Filters drop mutations. JSON output keeps their digests, so that zankv-cdc verify can still prove that the rest is
+complete. --no-digests drops the digests, too. So does --key, unless you add --digests.
 
 Examples:
    All changes that are still in the log of partition 0 of the namespace default:
       zankv-cdc tail --nodes 10.0.0.1:12382,10.0.0.2:12382 --namespace default --partition 0
-   All changes from a position on, and new ones as they come:
+   All changes from a position on, and new ones as they arrive:
       zankv-cdc tail --nodes 10.0.0.1:12382 --partition 0 --from 2-1041 --follow
-   The present content of all databases, and then their changes:
+   The current content of all databases, and then their changes:
       zankv-cdc tail --snapshot --follow
    One hour of all partitions, verified again:
-      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from 2026-11-21T10:00:00Z --until 2026-11-21T11:00:00Z | zankv-cdc verify -
-   Ten events from a time on, as text for people:
+      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from 2026-11-21T10:00:00Z --until \
+        2026-11-21T11:00:00Z | zankv-cdc verify -
+   Ten events from a time on, as readable text:
       zankv-cdc tail --nodes 10.0.0.1:12382 --from 2026-11-21T10:00:00Z --count 10 --format text
    The keys that are deleted from the table users from now on:
-      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from latest --follow --table users --op del,expire --no-digests | jq -r .key
+      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from latest --follow --table users --op del,expire \
+        --no-digests | jq -r .key
 
-Exit codes: 0 done, 1 an error, 2 a mistake in the command line, 3 the position was compacted away on every replica (the
-message names the oldest position left), 4 there is no such namespace or partition, 5 no node answered.`
+Exit codes:
+   0  done
+   1  an error
+   2  invalid command line
+   3  the position was compacted away on every replica; the message names the oldest one left
+   4  no such namespace or partition
+   5  no node answered`
 
 func tailCommand() *cli.Command {
 	flags := []cli.Flag{
@@ -56,26 +65,31 @@ func tailCommand() *cli.Command {
 		databaseFlag(),
 		&cli.StringFlag{Name: "partition", DefaultText: "all, or 0 if --from or --until is a position", Usage: "`NUMBERS` of the partitions, from 0, separated by commas; or all"},
 		&cli.StringFlag{Name: "from", Aliases: []string{"since"}, Value: "earliest",
-			Usage: "where to begin: `PLACE` is a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or seconds since 1970; for several partitions 0=2-1041,1=2-99,db1/0=2-7"},
-		&cli.BoolFlag{Name: "snapshot", Usage: "begin with the present state instead of a place in the log"},
-		&cli.StringFlag{Name: "until", Usage: "where to end: `PLACE` is a position or a time; the event at a position is still printed, events from the time on aren't; for several partitions a list"},
+			Usage: "`PLACE` to start from: a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), " +
+				"earliest, latest, or a time (2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m for ten minutes " +
+				"ago, or Unix seconds); for several partitions, 0=2-1041,1=2-99,db1/0=2-7"},
+		&cli.BoolFlag{Name: "snapshot", Usage: "start with the current state instead of a position in the log"},
+		&cli.StringFlag{Name: "until",
+			Usage: "`PLACE` to stop at: a position (inclusive) or a time (exclusive); for several partitions, a " +
+				"list"},
 		&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait for new changes at the end of the log"},
-		&cli.Uint64Flag{Name: "count", Aliases: []string{"n"}, Usage: "end after `N` events that pass the filter; 0: no limit"},
+		&cli.Uint64Flag{Name: "count", Aliases: []string{"n"},
+			Usage: "stop after `N` events that pass the filter; 0: no limit"},
 	}
 	flags = append(flags, filterFlags()...)
 	flags = append(flags,
 		plainKeysFlag(),
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't print digests of filtered changes"},
-		&cli.BoolFlag{Name: "digests", Usage: "print them although --key is given"},
+		&cli.BoolFlag{Name: "digests", Usage: "print digests even with --key"},
 		&cli.StringFlag{Name: "format", Aliases: []string{"output", "o"}, Value: "json",
-			Usage: "`FORMAT` is json, debezium, or text for people"},
+			Usage: "output `FORMAT`: json, debezium, or readable text"},
 		&cli.BoolFlag{Name: "heartbeats", Usage: "with --follow, print the position of an idle partition, so that verify can prove the end (not in text)"},
-		&cli.DurationFlag{Name: "timeout", DefaultText: "30s, with --follow 0", Usage: "give up after no replica has served for this `TIME`; 0: never"},
+		&cli.DurationFlag{Name: "timeout", DefaultText: "30s, or 0 with --follow", Usage: "give up after no replica has answered for this `TIME`; 0: never"},
 		&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't warn on standard error about lost and changed replicas"},
 		&cli.BoolFlag{Name: "json", Usage: "print errors and warnings as JSON on standard error"})
 	return &cli.Command{
 		Name:        "tail",
-		Usage:       "print partitions' change events",
+		Usage:       "print the change events of a namespace",
 		UsageText:   "zankv-cdc tail [--nodes HOST:GRPC[,…]] [options]",
 		Description: tailDescription,
 		Flags:       flags,

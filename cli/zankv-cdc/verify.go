@@ -18,23 +18,30 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-const verifyDescription = `Checks that no event is missing, repeated, out of order or altered: each event names the one before it, and a hash chain covers all content. SOURCE is
+const verifyDescription = `Checks that no event is missing, repeated, out of order or altered. Each event names the
+one before it, and a hash chain covers all content. SOURCE is one of:
    FILE, file:///FILE      output of zankv-cdc tail, in json or debezium; - is standard input
-   file:///FOLDER          the archive of a file:// changefeed
+   file:///DIRECTORY       the archive of a file:// changefeed
    s3://BUCKET/PREFIX      the archive of an s3:// changefeed
    kafka://BROKER/TOPIC    the topic of a kafka:// changefeed
-   zankv://NODE/NAMESPACE  the log of all live partitions, or of one: add /PARTITION. Without SOURCE use --nodes, --namespace and --partition
+   zankv://NODE/NAMESPACE  the log of all live partitions; add /PARTITION for one. Instead of this SOURCE, you can \
+                           give --nodes, --namespace or --partition
 
-A stream may mix partitions. It can't show by itself that events are missing at its beginning or its end: --from and --until name the positions expected
-there. The report has each partition's last position and chain. Give them to --from to check the events that come after.
+A stream may mix partitions. A stream alone can't show that events are missing at its beginning or end, so --from
+and --until name the positions expected there. The report has each partition's last position and chain. Give them to
+--from to check the events that follow.
 
 Examples:
    zankv-cdc tail --nodes 10.0.0.1:12382 --partition all | zankv-cdc verify -
    zankv-cdc verify 'kafka://10.0.0.9:9092/dc-a.default' --allow-replays
-   zankv-cdc verify --nodes 10.0.0.1:12382 --namespace default --json | jq -r '.partitions[] | "\(.partition) \(.last) \(.chain)"'
+   zankv-cdc verify --nodes 10.0.0.1:12382 --namespace default --json | jq -r '.partitions[] | "\(.partition) \
+     \(.last) \(.chain)"'
 
-Exit codes: 0 all is right, 1 something is wrong or missing (the report names the position), or an error, 2 a mistake in the command line,
-5 SOURCE couldn't be reached.`
+Exit codes:
+   0  the stream is intact
+   1  something is wrong or missing (the report names the position), or an error
+   2  invalid command line
+   5  SOURCE couldn't be reached`
 
 func verifyCommand() *cli.Command {
 	return &cli.Command{
@@ -47,8 +54,8 @@ func verifyCommand() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "`PLACE` is the position of the event before the first one, with its chain after a colon if known (2-1041:9f2c…); 0-0: the log's beginning; for several partitions 0=2-1041,1=2-99"},
 			&cli.StringFlag{Name: "until", Usage: "`POSITION` that the stream must reach, with an event or a heartbeat; for several partitions a list"},
 			nodesFlag(), namespaceFlag(), partitionsFlag(),
-			&cli.StringFlag{Name: "cluster", Usage: "cluster `ID` to put in place of {cluster} in SOURCE"},
-			&cli.StringFlag{Name: "changefeed-id", Aliases: []string{"c"}, Usage: "changefeed `ID` to put in place of {changefeed} in SOURCE"},
+			&cli.StringFlag{Name: "cluster", Usage: "cluster `ID` to substitute for {cluster} in SOURCE"},
+			&cli.StringFlag{Name: "changefeed-id", Aliases: []string{"c"}, Usage: "changefeed `ID` to substitute for {changefeed} in SOURCE"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't show progress on the terminal"}, jsonFlag(),
 		},
 		Action: runVerify,
@@ -101,7 +108,7 @@ func stopped(ctx context.Context, err error) error {
 func verifySource(c *cli.Context) (string, error) {
 	switch live := c.IsSet("partition") || c.IsSet("nodes"); {
 	case c.NArg() > 1:
-		return "", failure.Misuse(fmt.Errorf("verify: what is %q? There is one SOURCE, and it is %s", c.Args().Get(1), c.Args().First()))
+		return "", failure.Misuse(fmt.Errorf("verify: unexpected argument %q: want one SOURCE", c.Args().Get(1)))
 	case c.NArg() == 1 && live && !fromEnvironment(c):
 		return "", failure.Misuse(fmt.Errorf("verify: --nodes and --partition stand for a SOURCE, but there is one: %s", c.Args().First()))
 	case c.NArg() == 1:

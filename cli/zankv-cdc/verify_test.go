@@ -73,7 +73,7 @@ func TestVerifyStandardInput(t *testing.T) {
 func TestVerifyMisuse(t *testing.T) {
 	t.Setenv("ZANKV_NODES", "")
 	for words, stderr := range map[string]string{
-		"verify": "SOURCE is missing", "verify a b": `what is "b"`, "verify a --partition 1": "stand for a SOURCE", "verify a --nodes x": "stand for a SOURCE",
+		"verify": "SOURCE is missing", "verify a b": `unexpected argument "b"`, "verify a --partition 1": "stand for a SOURCE", "verify a --nodes x": "stand for a SOURCE",
 		"verify --nodes x --partition 0,1": "want one partition, or all", "verify a --from x": "from", "verify a --until x": "until", "verify --nonsense": "not defined",
 	} {
 		if err := command(t, words).check(2, "", stderr); err != nil {

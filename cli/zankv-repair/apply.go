@@ -25,22 +25,26 @@ import (
 func applyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
-		Usage:     "carry out a plan of diff: give keys the same content in both clusters",
+		Usage:     "apply a repair plan from diff, so that its keys are equal in both clusters",
 		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
-		Description: `Writes each key as a client would, in one cluster, and waits until the syncer has carried it to the other one. A key that was changed since the plan was made is left alone, and reported.
+		Description: `Writes each key in one cluster, as a client would, and waits until the syncer has replicated
+it to the other one. A key that has changed since the plan was made is skipped and reported.
 
-What is overwritten is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings it back. If apply ends early, repeat it to continue.
+The overwritten content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
+If apply ends early, run it again to resume.
 
 Examples:
    zankv-repair apply plan.txt --dry-run
    zankv-repair apply plan.txt`,
 		Flags: []cli.Flag{
-			nodesFlag("a", "`HOST:GRPC[,…]` of cluster A (default: as in the plan)"),
-			nodesFlag("b", "`HOST:GRPC[,…]` of cluster B (default: as in the plan)"),
-			&cli.StringFlag{Name: "through", Usage: "cluster that gets the writes, `A|B` (default: the one that clients can write to)"},
-			&cli.StringFlag{Name: "undo", Usage: "save what is overwritten in `FILE` (default: the plan's name and .undo)"},
+			&cli.StringFlag{Name: "a", DefaultText: "as in the plan", Usage: "`HOST:GRPC[,…]` of cluster A"},
+			&cli.StringFlag{Name: "b", DefaultText: "as in the plan", Usage: "`HOST:GRPC[,…]` of cluster B"},
+			&cli.StringFlag{Name: "through", DefaultText: "the one that clients can write to",
+				Usage: "cluster that gets the writes: `A|B`"},
+			&cli.StringFlag{Name: "undo", DefaultText: "the plan's name plus .undo",
+				Usage: "save the overwritten content in `FILE`"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would be done"},
-			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask"},
+			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
 			jsonFlag(), timeoutFlag(0),
 		},

@@ -194,7 +194,7 @@ func TestMisuse(t *testing.T) {
 	for words, want := range map[string]string{
 		"nonsense":                                                      `no command "nonsense"`,
 		"conflicts list":                                                "--cluster is missing",
-		"conflicts list x --cluster h:1":                                "Everything is given by options",
+		"conflicts list x --cluster h:1":                                "want only options",
 		"conflicts list --cluster h:1 --since soon":                     "is no time",
 		"conflicts list --cluster h:1 --reason bad":                     "is none of",
 		"conflicts list --cluster h:1 --table ,":                        "names nothing",
@@ -213,7 +213,7 @@ func TestMisuse(t *testing.T) {
 		"conflicts purge abcdef --cluster h:1 --key x*":                 "not by both",
 		"switchover --from h:1":                                         "--to is missing",
 		"switchover --to h:1":                                           "--from is missing",
-		"switchover --from h:1 --to h:2 now":                            "Everything is given by options",
+		"switchover --from h:1 --to h:2 now":                            "want only options",
 		"switchover --from h:1 --to h:2 --namespace ,":                  "names nothing",
 		"failover":                         "--to is missing",
 		"failover --to h:1 --from-nodes ,": "--from-nodes is missing",

@@ -18,14 +18,16 @@ import (
 	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
-const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other cluster didn't know. The receiving cluster logs it: "here" is the content
-that it had stored, "there" the incoming one. Each row shows the decision. A key that the two clusters can't make equal by themselves has diverged (--diverged), until it
-is settled or written as a whole. The commands cover all databases of the namespace.`
+const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other
+cluster hadn't seen. The receiving cluster logs it: "here" is the content that it had stored, and "there" is the
+incoming content. Each row shows the decision. A key that the two clusters can't make equal by themselves has
+diverged (--diverged), until it is resolved or overwritten as a whole. The commands cover all databases of the
+namespace.`
 
 func conflictsCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "conflicts",
-		Usage:       "list, show, settle and remove conflicts with other clusters",
+		Usage:       "list, show, resolve and remove conflicts with other clusters",
 		Description: conflictsDescription,
 		Subcommands: []*cli.Command{listCommand(), showCommand(), settleCommand(), purgeCommand()},
 	}
@@ -91,12 +93,14 @@ func listCommand() *cli.Command {
 		Name:      "list",
 		Usage:     "list conflicts, or diverged keys",
 		UsageText: "zankv-repair conflicts list --cluster HOST:GRPC[,…] [--namespace NAME] [filters] [--diverged] [--json]",
-		Description: `Prints the rows of one partition after the other, in the order in which the changes came in. With --json each row is a line.
+		Description: `Prints the rows partition by partition, in the order in which the changes arrived. With
+--json, each row is a line.
 
 Examples:
    zankv-repair conflicts list --cluster 10.1.0.1:12382 --since 24h --table users
    zankv-repair conflicts list --cluster 10.1.0.1:12382 --diverged
-   zankv-repair conflicts list --cluster 10.1.0.1:12382 --limit 0 --json | jq -r 'select(.action=="overwrite") | [.key,.here.value] | @tsv'`,
+   zankv-repair conflicts list --cluster 10.1.0.1:12382 --limit 0 --json | jq -r 'select(.action=="overwrite") | \
+     [.key,.here.value] | @tsv'`,
 		Flags:  append(logFlags(time.Minute, filterFlags()...), &cli.IntFlag{Name: "limit", Value: 1000, Usage: "show at most this `NUMBER` of rows; 0: all"}),
 		Action: listConflicts,
 	}
@@ -163,8 +167,9 @@ func showCommand() *cli.Command {
 		Name:      "show",
 		Usage:     "show all details of a conflict",
 		UsageText: "zankv-repair conflicts show ID… --cluster HOST:GRPC[,…] [--namespace NAME] [--json]",
-		Description: `Shows the values, versions, positions and clusters of both sides, the decision, and its rule. A value that isn't text is shown in base64. Of a value larger than
-conflict_content_bytes only the size and SHA-256 are kept. ID is an id in the output of list, or its first 6 or more digits.
+		Description: `Shows the values, versions, positions and clusters of both sides, the decision, and its rule.
+A binary value is shown in base64. For a value larger than conflict_content_bytes, only the size and SHA-256 are
+kept. ID is an id from the output of list, or its first 6 or more digits.
 
 Example:
    zankv-repair conflicts show 3f2a9c01d4e8 --cluster 10.1.0.1:12382`,
@@ -211,8 +216,9 @@ func purgeCommand() *cli.Command {
 		Name:      "purge",
 		Usage:     "remove rows from the conflict log",
 		UsageText: "zankv-repair conflicts purge [ID… | filters | --all] --cluster HOST:GRPC[,…] [--namespace NAME] [--dry-run] [--no-confirm] [--json]",
-		Description: `Removes the rows with the given ids, or the rows that pass the filters. It changes no key. With --diverged it removes the records of diverged keys, but the keys stay
-different: conflicts apply makes them equal. It counts the rows first, and asks for confirmation.
+		Description: `Removes the rows with the given ids, or the rows that pass the filters. It changes no key.
+With --diverged, it removes the records of diverged keys, but the keys stay different; conflicts apply makes them
+equal. It counts the rows first, and asks for confirmation.
 
 Examples:
    zankv-repair conflicts purge --cluster 10.1.0.1:12382 --until 168h --dry-run

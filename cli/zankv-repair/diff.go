@@ -18,32 +18,43 @@ func diffCommand() *cli.Command {
 		Name:      "diff",
 		Usage:     "list the keys that differ between two clusters",
 		UsageText: "zankv-repair diff --a HOST:GRPC[,…]|BACKUP --b HOST:GRPC[,…]|BACKUP [--namespace NAME] [--since TIME|TERM-INDEX|last-switch] [--plan FILE [--prefer newest|A|B]] [--json]",
-		Description: `Prints a line for each key whose content, expiry or version differs: both values, when and by whom they were written, and whether a conflict is recorded. Clients may write meanwhile: keys whose
-changes are still on their way are read again. A key counts as different if a syncer has carried all its changes, or has stood still for a while.
+		Description: `Prints a line for each key whose content, expiry or version differs: both values, when and by
+whom they were written, and whether a conflict is recorded. Clients may keep writing: keys whose changes are still
+in transit are read again. A key counts as different if a syncer has replicated all its changes, or has been stalled
+for a while.
 
 A namespace is compared with all its databases. A database that only one side has counts as empty on the other.
+Function libraries and index definitions are compared too, unless --table is given.
 
-With --plan the differences are also written to a file that apply carries out. Look at it, and edit it if you like. If diff is interrupted, repeat it to continue. --prefer says whose content the plan
-chooses; the more exact of several rules counts:
+With --plan, the differences are also written to a file for apply. Review it, and edit it if you like. If diff is
+interrupted, run it again to resume. --prefer says whose content the plan chooses; of several rules, the most
+specific one applies:
    --prefer newest         the latest write wins (default)
    --prefer A              all keys get the content of --a
    --prefer users=B        except those of table users
    --prefer users/list=A   except its lists
-   --prefer /set=leave     sets are left alone
+   --prefer /set=leave     sets stay as they are
 
 Examples:
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --since last-switch
    zankv-repair diff --a 10.1.0.1:12382 --b 10.2.0.1:12382 --plan plan.txt --prefer newest
 
-Libraries of functions and definitions of indexes are compared too, unless --table is given.
-
-Exit codes: 0 nothing differs, 1 keys, libraries or indexes differ, 2 a mistake in the command line, 4 no such namespace, 5 the comparison ended early, or left out keys that are written all the time.`,
+Exit codes:
+   0  nothing differs
+   1  keys, libraries or indexes differ
+   2  invalid command line
+   4  no such namespace
+   5  the comparison ended early, or skipped keys that are written constantly`,
 		Flags: []cli.Flag{
 			nodesFlag("a", "`HOST:GRPC[,…]` of the first cluster, or the path of a backup"),
 			nodesFlag("b", "`HOST:GRPC[,…]` of the second cluster, or the path of a backup"),
-			&cli.StringFlag{Name: "a-archive", Usage: "`FOLDER` of a file:// changefeed: its changes are added to the backup in --a; without one, it must have all changes"},
-			&cli.StringFlag{Name: "b-archive", Usage: "`FOLDER` of a file:// changefeed, for --b"},
-			&cli.BoolFlag{Name: "content", Usage: "compare only contents and expiries, no versions and deletions; so it is for backups"},
+			&cli.StringFlag{Name: "a-archive",
+				Usage: "`DIRECTORY` of a file:// changefeed whose changes are added to the backup in --a; without a " +
+					"backup, it must have all changes"},
+			&cli.StringFlag{Name: "b-archive", Usage: "`DIRECTORY` of a file:// changefeed, for --b"},
+			&cli.BoolFlag{Name: "content",
+				Usage: "compare only contents and expiries, not versions and deletions, as is always done for " +
+					"backups"},
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
 			&cli.StringFlag{Name: "since", Usage: "only keys that were changed on either side since this `TIME`, position or last-switch"},
 			&cli.StringFlag{Name: "table", Usage: "only keys of the table `NAME`"},

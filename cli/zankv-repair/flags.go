@@ -29,8 +29,9 @@ func timeoutFlag(d time.Duration) cli.Flag {
 func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
 
 func kafkaFlag() cli.Flag {
-	return &cli.StringFlag{Name: "kafka", Usage: "`URI` with which this machine reads the topic of a link through " +
-		"Kafka; separate several by spaces (default: that of the link's consumer)"}
+	return &cli.StringFlag{Name: "kafka", DefaultText: "that of the link's consumer",
+		Usage: "`URI` with which this machine reads the topic of a link through Kafka; separate several with " +
+			"spaces"}
 }
 
 // kafkaURIs returns the URIs in --kafka.
@@ -62,7 +63,7 @@ func misused(c *cli.Context, flag string, err error) error {
 // noArguments returns an error if there are arguments besides the options.
 func noArguments(c *cli.Context) error {
 	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%s: what is %q? Everything is given by options", c.Command.Name, c.Args().First()))
+		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
 	}
 	return nil
 }
@@ -73,7 +74,7 @@ func filterFlags() []cli.Flag {
 		&cli.StringSliceFlag{Name: "key", Usage: "only keys that match one of these `PATTERNS`, in the syntax of KEYS, separated by commas (a comma within one: \\,); may be repeated"},
 		&cli.StringSliceFlag{Name: "reason", Usage: "only these `REASONS`: " + strings.Join(reasons(), ", ") + "; may be repeated"},
 		&cli.StringSliceFlag{Name: "source", Usage: "only changes from these clusters: `IDS`, separated by commas; may be repeated"},
-		&cli.StringFlag{Name: "since", Usage: "only conflicts decided from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 (UTC), or an age as 90m"},
+		&cli.StringFlag{Name: "since", Usage: "only conflicts decided from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 (UTC), or an age such as 90m"},
 		&cli.StringFlag{Name: "until", Usage: "only conflicts decided up to this `TIME`"},
 		&cli.StringFlag{Name: "partition", Usage: "only these partitions: `NUMBERS`, separated by commas"},
 		&cli.BoolFlag{Name: "diverged", Usage: "diverged keys instead of single conflicts"},

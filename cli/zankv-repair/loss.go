@@ -23,26 +23,34 @@ import (
 func lossCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "loss",
-		Usage:     "list the writes that a cluster acknowledged and the surviving one never received",
+		Usage:     "list unreplicated writes: those that a cluster acknowledged and the survivor never received",
 		UsageText: "zankv-repair loss --cluster HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--replay] [--json]",
-		Description: `Prints a line for each write. If the survivor has a later write of the same string, field, member or expiry, that covers it, and the line says so. A syncer that runs from the cluster to the
-survivor delivers the missing writes meanwhile; pause it to see all of them.
+		Description: `Prints a line for each write. If the survivor has a later write of the same string, field,
+member or expiry, that write supersedes it, and the line says so. A running syncer from the cluster to the survivor
+delivers the missing writes in the meantime; pause it to see all of them.
 
-With three clusters or more, it also lists the writes that the cluster has from a third one whose changes the survivor
-takes too. So if a dead cluster fed two others, one of them shows what the other lacks.
+With three or more clusters, it also lists the writes that the cluster has received from a third one, if the
+survivor takes that cluster's changes too. So if a dead cluster fed two others, one of them shows what the other
+lacks.
 
---replay sends the missing writes of the keys that nobody has written in the survivor since, as new writes. The other keys are for diff and apply.
+--replay sends the missing writes as new writes, for the keys that nobody has written in the survivor since. Repair
+the other keys with diff and apply.
 
 Examples:
    zankv-repair loss --cluster 10.1.0.1:12382 --survivor 10.2.0.1:12382
    zankv-repair loss --file unsent.jsonl --survivor 10.2.0.1:12382 --replay
 
-Exit codes: 0 nothing is missing, 1 writes are missing (with --replay: they are not all sent), 2 a mistake in the command line, 3 the log has them no longer, 4 the survivor never received anything from
-that cluster or its sources, 5 a cluster didn't answer, or the file lacks a database.`,
+Exit codes:
+   0  nothing is missing
+   1  writes are missing; with --replay, not all of them were sent
+   2  invalid command line
+   3  the log no longer has them
+   4  the survivor never received anything from that cluster or its sources
+   5  a cluster didn't answer, or the file lacks a database`,
 		Flags: []cli.Flag{
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that was lost and is back, or of one that it fed"),
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --cluster"},
-			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served meanwhile"),
+			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served in the meantime"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			&cli.BoolFlag{Name: "replay", Usage: "send the writes that are safe"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask before --replay"},
@@ -196,13 +204,15 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 func exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
-		Usage:     "save the writes of a cluster that another one lacks, while the cluster can be reached",
+		Usage:     "save a cluster's unreplicated writes to a file, while the cluster is reachable",
 		UsageText: "zankv-repair export FILE --cluster HOST:GRPC[,…] --survivor HOST:GRPC[,…]|--since PLACE [--namespace NAME]",
-		Description: `Writes the changes to a file, as zankv-cdc tail prints them. zankv-cdc verify FILE checks it, and loss --file FILE reads it.
-Database N of the namespace goes to FILE.dbN. Keep these files together: loss --file FILE reads them all.
+		Description: `Writes the changes to a file, as zankv-cdc tail prints them. zankv-cdc verify FILE checks it,
+and loss --file FILE reads it. Database N of the namespace goes to FILE.dbN. Keep these files together: loss --file
+FILE reads them all.
 
-Without a way to the survivor, --since says where they begin: a time, or the positions in the report of failover, as 0=2-1041,1=2-99.
-Positions count for database 0. Of the other databases, the whole log is saved then.
+If the survivor is unreachable, --since says where the writes begin: a time, or the positions in the report of
+failover, such as 0=2-1041,1=2-99. Positions apply to database 0; for the other databases, the whole log is then
+saved.
 
 Examples:
    zankv-repair export unsent.jsonl --cluster 10.1.0.1:12382 --survivor 10.2.0.1:12382
@@ -210,7 +220,7 @@ Examples:
 		Flags: []cli.Flag{
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that lacks the writes"),
-			&cli.StringFlag{Name: "since", Usage: "`PLACE` where they begin, if the survivor can't be reached"},
+			&cli.StringFlag{Name: "since", Usage: "`PLACE` where the writes begin, if the survivor can't be reached"},
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			jsonFlag(), timeoutFlag(0),
 		},

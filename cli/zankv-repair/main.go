@@ -15,31 +15,33 @@ import (
 
 func main() { program.Main(newApp) }
 
-const appDescription = `Name a cluster by the gRPC addresses HOST:GRPC[,…] of one or more of its nodes (a node's default gRPC port is 12382). The nodes know the leaders, and the HTTP and Redis addresses.
+const appDescription = `Name a cluster by the gRPC addresses HOST:GRPC[,…] of one or more of its nodes (the port is
+12382 by default). The leaders and the HTTP and Redis addresses are discovered from them.
 
 With --json, results are JSON on standard output, and an error is one line of JSON on standard error:
    {"error":{"code":"refused","message":"…","action":"…"}}
 
-Exit codes, and the codes of errors:
-   0               done
-   1  error        something failed; the message says what
-   1  differ       diff or loss found something; everything is printed, and there is no message
-   1  unhealthy    status found a namespace or database that isn't replicated, or missing writes
-   1  not-supported  the node runs an older version, which doesn't know the request
-   2  usage        a mistake in the command line
-   2  invalid      the arguments contradict each other, or don't fit the clusters
-   2  unconfirmed  the command needs a confirmation; scripts give --no-confirm
-   3  refused      it isn't safe in the present state. If the message offers --force, that overrides the refusal
-   4  not-found    there is no such row, namespace or partition
-   5  unavailable  no node answered in time; try again
-   5  incomplete   diff or loss ended early, diff left out keys, or status a cluster or topic; the message says why
-   6  conflict     somebody else changed it meanwhile, or another run is under way
-   7  missing      failover opened the survivor, which is known to lack data`
+Exit codes and error codes:
+   0                 done
+   1  error          something failed; see the message
+   1  differ         diff or loss found something; everything is printed, and there is no message
+   1  unhealthy      status found a namespace or database that isn't replicated, or missing writes
+   1  not-supported  the node's release is too old for the request
+   2  usage          invalid command line
+   2  invalid        the arguments contradict each other, or don't fit the clusters
+   2  unconfirmed    the command needs confirmation; in scripts, pass --no-confirm
+   3  refused        it isn't safe in the current state. If the message offers --force, that overrides the refusal
+   4  not-found      no such row, namespace or partition
+   5  unavailable    no node answered in time; try again
+   5  incomplete     diff or loss ended early, diff skipped keys, or status skipped a cluster or topic; the message \
+                     says why
+   6  conflict       it was changed concurrently, or another run is in progress
+   7  missing        failover opened the survivor, which is known to lack data`
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "zankv-repair",
-		Usage:       "compare clusters and mend what differs, settle conflicts, and switch clients over from one to the other",
+		Usage:       "compare and repair clusters, resolve conflicts, and switch clients from one cluster to another",
 		Description: appDescription,
 		Reader:      stdin,
 		Writer:      stdout,

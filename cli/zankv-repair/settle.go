@@ -21,34 +21,40 @@ import (
 func settleCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
-		Usage:     "settle conflicts: write one side's content as a new change, which goes to the other cluster like any other",
+		Usage:     "resolve conflicts: write one side's content as a new change, which replicates like any other",
 		UsageText: "zankv-repair conflicts apply ID --side here|there --cluster HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --cluster HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
-		Description: `"here" is the content that the cluster with the conflict log had stored, "there" the incoming one. A string, field, member or expiry is written by its own command, with the
-content in the row. A diverged key, or a change of one that was held back, is settled by writing the whole key as it is now in the chosen cluster (DUMP and RESTORE). Side "there"
-then needs --other, the cluster that the change came from. So does a side of which the row has only a digest.
+		Description: `"here" is the content that the cluster with the conflict log had stored, and "there" is the
+incoming content. A string, field, member or expiry is written by its own command, with the content in the row. A
+diverged key, or a held-back change to one, is resolved by writing the whole key as it currently is in the chosen
+cluster (DUMP and RESTORE). Side "there" then needs --other, the cluster that the change came from. So does a side
+of which the row has only a digest.
 
-apply refuses if the key was changed since the conflict; --force writes the chosen side all the same. It also refuses, even with --force, if the key is changed at the same moment.
-Without --force, content that the key already has isn't written again. In the end the row is removed, and with a whole key all rows about it.
+apply refuses if the key has changed since the conflict; --force writes the chosen side anyway. Even with --force,
+it refuses if the key is changed concurrently. Without --force, content that the key already has isn't written
+again. Finally the row is removed; for a whole key, all rows about it are.
 
-With --prefer it settles many diverged keys at once: all, or those that pass the filters. "newest" takes the side that was written last, for each key. It first shows what it will do, and
-asks. A key that clients write to meanwhile is left as it is. Then it removes all rows about the settled keys from both clusters' logs. If clients may not write to the cluster
-with the log, a whole key is written in the other one.
+With --prefer, it resolves many diverged keys at once: all of them, or those that pass the filters. "newest" takes
+the side that was written last, for each key. It first shows what it will do, and asks for confirmation. A key that
+clients write to in the meantime stays as it is. Then it removes all rows about the resolved keys from both
+clusters' logs. If clients may not write to the cluster with the log, a whole key is written in the other cluster.
 
-With --undo FILE, the content that is lost is saved first, as a plan: zankv-repair apply FILE brings it back. A diverged key then needs --other for both sides.
+With --undo FILE, the overwritten content is saved first, as a plan: zankv-repair apply FILE brings it back. A
+diverged key then needs --other for both sides.
 
 Examples:
    zankv-repair conflicts apply 3f2a9c01d4e8 --side here --cluster 10.1.0.1:12382 --dry-run
    zankv-repair conflicts apply 91bd00c7a1f2 --side there --cluster 10.1.0.1:12382 --other 10.2.0.1:12382
    zankv-repair conflicts apply --all --prefer newest --cluster 10.1.0.1:12382 --other 10.2.0.1:12382
-   zankv-repair conflicts apply --table tags --prefer here --cluster 10.1.0.1:12382 --other 10.2.0.1:12382 --no-confirm`,
+   zankv-repair conflicts apply --table tags --prefer here --cluster 10.1.0.1:12382 --other 10.2.0.1:12382 \
+     --no-confirm`,
 		Flags: append(logFlags(10*time.Minute,
-			&cli.BoolFlag{Name: "all", Usage: "settle all diverged keys"},
-			&cli.StringFlag{Name: "prefer", Usage: "`SIDE` to write of many keys: newest, here or there"},
+			&cli.BoolFlag{Name: "all", Usage: "resolve all diverged keys"},
+			&cli.StringFlag{Name: "prefer", Usage: "`SIDE` to write for many keys: newest, here or there"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"},
 			&cli.StringFlag{Name: "side", Usage: "`SIDE` whose content to write: here or there"},
 			nodesFlag("other", "`HOST:GRPC[,…]` of the cluster that the change came from"),
 			&cli.BoolFlag{Name: "force", Usage: "write even if the key was changed since the conflict"},
-			&cli.StringFlag{Name: "undo", Usage: "save what is overwritten in the new `FILE`, for zankv-repair apply"},
+			&cli.StringFlag{Name: "undo", Usage: "save the overwritten content in the new `FILE`, for zankv-repair apply"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the commands that would be run"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"}), filterFlags()...),
 		Action: settle,

@@ -24,24 +24,28 @@ const watchEvery = 2 * time.Second
 func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "status",
-		Usage:     "show who sends changes to whom, and what would be lost if a cluster died now",
+		Usage:     "show which clusters replicate to which, and what would be lost if one died now",
 		UsageText: "zankv-repair status --clusters HOST:GRPC,HOST:GRPC[,…] [--watch] [--json]",
-		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own log, so it grows, too, if no syncer runs.
-Each database of a namespace has its own row.
+		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
+log, so it also grows if no syncer runs. Each database of a namespace has its own row.
 
-With more than two clusters, it also asks those that changefeeds lead to, shows the ways through relays, and names the
-writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or doesn't
-answer, it reads the topic.
+With more than two clusters, it also asks the targets of their changefeeds, shows the paths through relays, and
+names the writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or
+doesn't answer, it reads the topic.
 
 Examples:
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382
    zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382 --watch
 
-Exit codes: 0 all clusters answered, 1 a namespace or database isn't replicated, or a cluster lacks writes that only a relay has, 2 a mistake in the command line,
-5 a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are shown.`,
+Exit codes:
+   0  all clusters answered
+   1  a namespace or database isn't replicated, or a cluster lacks writes that only a relay has
+   2  invalid command line
+   5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
+      shown`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "clusters", Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
-			&cli.BoolFlag{Name: "watch", Usage: "repeat it every 2 seconds"},
+			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
 			kafkaFlag(), jsonFlag(), timeoutFlag(0),
 		},
 		Action: runStatus,
@@ -178,15 +182,17 @@ func lossOf(way *switchover.Way) string {
 func closeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "close",
-		Usage:     "keep clients from writing to a cluster; syncers still can",
+		Usage:     "block clients' writes to a cluster; syncers can still write",
 		UsageText: "zankv-repair close --cluster HOST:GRPC[,…] [--namespace a,b]",
-		Description: `Does the same as POST /synceronly?enable=true. Reads go on. switchover and failover open a cluster again, and so does POST /synceronly?enable=false.
+		Description: `Does the same as POST /synceronly?enable=true. Reads continue. switchover and failover open a
+cluster again, and so does POST /synceronly?enable=false.
 
 Example:
    zankv-repair close --cluster 10.1.0.1:12382`,
 		Flags: []cli.Flag{
 			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
-			&cli.StringSliceFlag{Name: "namespace", Usage: "close only these namespaces, with their databases: `NAMES`, separated by commas (default: all)"},
+			&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
+				Usage: "close only these namespaces, with their databases: `NAMES`, separated by commas"},
 			jsonFlag(), timeoutFlag(time.Minute),
 		},
 		Action: runClose,

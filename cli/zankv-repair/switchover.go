@@ -18,10 +18,12 @@ import (
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{
 		nodesFlag("to", "`HOST:GRPC[,…]` of the cluster that clients will write to"),
-		&cli.StringSliceFlag{Name: "namespace", Usage: "switch only these namespaces, with their databases: `NAMES`, separated by commas (default: all)"},
-		&cli.StringFlag{Name: "state", Usage: "`FILE` that records the state of the switch (default: in the working directory, named after the clusters)"},
+		&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
+			Usage: "switch only these namespaces, with their databases: `NAMES`, separated by commas"},
+		&cli.StringFlag{Name: "state", DefaultText: "in the working directory, named after the clusters",
+			Usage: "`FILE` that records the state of the switch"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "only check, and show what would be done"},
-		&cli.BoolFlag{Name: "force", Usage: "continue despite a refusal that allows it; a warning then shows the reason"},
+		&cli.BoolFlag{Name: "force", Usage: "override a refusal that allows it; a warning then shows the reason"},
 		jsonFlag(), timeoutFlag(timeout),
 	}, more...)
 }
@@ -29,24 +31,28 @@ func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 func switchoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "switchover",
-		Usage:     "move clients to another cluster while both work: nothing is lost",
+		Usage:     "move clients to another cluster while both are up, without losing data",
 		UsageText: "zankv-repair switchover --from HOST:GRPC[,…] --to HOST:GRPC[,…] [--namespace a,b] [--verify before|full|none] [--state FILE] [--dry-run] [--abort] [--json]",
-		Description: `Steps, each of which is checked before the next:
-   check        check that both clusters work, that their clocks agree, that syncers carry changes in both directions, and that the contents are equal. Clients write meanwhile
-   stop-writes  stop clients' writes to --from, and record its positions. Reads go on
+		Description: `Each step is checked before the next one starts:
+   check        check that both clusters are healthy, that their clocks agree, that syncers replicate in both \
+                directions, and that the contents are equal. Clients keep writing
+   stop-writes  stop clients' writes to --from, and record its positions. Reads continue
    catch-up     wait until --to has all changes up to these positions
    verify       compare the keys that changed since the comparison in the step check
    stop-feed    pause the changefeeds from --from to --to
-   adopt        make the present positions of --to the beginning for changes back to --from, so that no full sync is needed
-   reverse      check that changes go from --to to --from. The step check has resumed the changefeeds for that. If no process ran them, it printed the zankv-cdc sync
-                command to start, and waited for it
+   adopt        make the current positions of --to the starting point for changes back to --from, so that no full \
+                sync is needed
+   reverse      check that changes flow from --to to --from. The step check has resumed the changefeeds for that. \
+                If no process ran them, it printed the zankv-cdc sync command to start, and waited for it
    open         let clients write to --to
 
-Clients can write to neither cluster from the second step to the last. If a step fails, or you press Ctrl-C, the command lets them write to --from again. If its machine
-dies meanwhile, the same command does that, and switches then; with --abort it only goes back.
+From the second step to the last, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
+command lets them write to --from again. If its machine dies in between, run the same command again: it reopens
+--from, and then switches. With --abort, it only reopens --from.
 
 --verify says when the contents are compared:
-   before  everything before the second step, the latest changes after it. The time without writes doesn't depend on the amount of data
+   before  everything before the second step, and the latest changes after it. The write downtime doesn't depend on \
+           the amount of data
    full    everything after the second step, in one state: clients wait while both clusters read all their data
    none    never: the switch relies on the syncer's positions, and doesn't notice older differences
 
@@ -55,14 +61,24 @@ Examples:
    zankv-repair switchover --from 10.1.0.1:12382,10.1.0.2:12382 --to 10.2.0.1:12382,10.2.0.2:12382
    zankv-repair switchover --from 10.1.0.1:12382 --to 10.2.0.1:12382 --abort
 
-Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: it isn't safe in the present state, 4 no such namespace, 5 a node didn't answer, or not in time,
-6 another run is under way. The error describes the state, how to continue, and how to go back.`,
+Exit codes:
+   0  done
+   1  a step failed
+   2  invalid command line
+   3  refused: it isn't safe in the current state
+   4  no such namespace
+   5  a node didn't answer, or not in time
+   6  another run is in progress
+
+The error describes the state, how to continue, and how to roll back.`,
 		Flags: switchFlags(10*time.Minute,
 			nodesFlag("from", "`HOST:GRPC[,…]` of the cluster that clients write to now"),
-			&cli.DurationFlag{Name: "max-lag", Value: time.Minute, Usage: "longest lag of --to at the beginning; clients can write to neither cluster for about as long"},
+			&cli.DurationFlag{Name: "max-lag", Value: time.Minute,
+				Usage: "maximum lag of --to at the start, as a `TIME`; clients can write to neither cluster for " +
+					"about as long"},
 			&cli.StringFlag{Name: "verify", Value: string(switchover.VerifyBefore), Usage: "compare the contents `WHEN`: before, full or none"},
 			&cli.BoolFlag{Name: "abort", Usage: "undo the steps; possible until --to is opened"},
-			&cli.BoolFlag{Name: "no-reverse", Usage: "leave out the step reverse: changes don't go back to --from until you start a syncer"}),
+			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the step reverse: changes don't go back to --from until you start a syncer"}),
 		Action: runSwitchover,
 	}
 }
@@ -99,29 +115,42 @@ func runSwitchover(c *cli.Context) error {
 
 func failoverCommand() *cli.Command {
 	return &cli.Command{
-		Name:      "failover",
-		Usage:     "move clients to another cluster when theirs is dead; its last writes may be missing, and a report says from which positions on",
+		Name: "failover",
+		Usage: "move clients to another cluster when theirs is dead; its last writes may be missing, and a " +
+			"report says from which positions",
 		UsageText: "zankv-repair failover --to HOST:GRPC[,…] [--from ID] [--from-nodes HOST:GRPC[,…]] [--namespace a,b] [--state FILE] [--report FILE] [--dry-run] [--force] [--json]",
-		Description: `Steps, each of which is checked before the next:
-   check   check that --to works, and that the other cluster is dead: no changes come from it, and the nodes in --from-nodes, if given, don't answer.
-           If the changes came through Kafka, wait until --to has applied the topic
-   record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and with its own positions. Later changes of the dead
-           cluster are missing
+		Description: `Each step is checked before the next one starts:
+   check   check that --to is healthy, and that the other cluster is dead: no changes come from it, and the nodes \
+           in --from-nodes, if given, don't answer. If the changes came through Kafka, wait until --to has applied \
+           the topic
+   record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and \
+           with its own positions. Later changes of the dead cluster are missing
    open    let clients write to --to
 
-The report explains what to do when the dead cluster is back. A file records each step. If the command ends early, run it again to continue.
+The report explains what to do when the dead cluster is back. A file records each step. If the command ends early,
+run it again to resume.
 
 Examples:
    zankv-repair failover --to 10.2.0.1:12382,10.2.0.2:12382 --from-nodes 10.1.0.1:12382 --dry-run
    zankv-repair failover --to 10.2.0.1:12382 --from dc-a
 
-Exit codes: 0 done, 1 a step failed, 2 a mistake in the command line, 3 refused: the cluster isn't dead, --to doesn't work, or changes wait in Kafka, 4 --to has no changes from such a cluster, 5 --to didn't answer, or not in time, 6 another
-run is under way, 7 --to is open but known to lack a database, a library, an index, the rest of a full sync, or changes that Kafka or a third cluster has.`,
+Exit codes:
+   0  done
+   1  a step failed
+   2  invalid command line
+   3  refused: the cluster isn't dead, --to doesn't work, or changes are waiting in Kafka
+   4  --to has no changes from such a cluster
+   5  --to didn't answer, or not in time
+   6  another run is in progress
+   7  --to is open, but known to lack a database, a library, an index, the rest of a full sync, or changes that \
+      Kafka or a third cluster has`,
 		Flags: switchFlags(2*time.Minute,
-			&cli.StringFlag{Name: "from", Usage: "`ID` of the dead cluster (default: the only one from which --to has changes)"},
+			&cli.StringFlag{Name: "from", DefaultText: "the only one from which --to has changes",
+				Usage: "`ID` of the dead cluster"},
 			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),
 			kafkaFlag(),
-			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.json and FILE.txt (default: beside the state file)"}),
+			&cli.StringFlag{Name: "report", DefaultText: "beside the state file",
+				Usage: "write the report to `FILE`.json and FILE.txt"}),
 		Action: runFailover,
 	}
 }

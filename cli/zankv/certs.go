@@ -20,29 +20,30 @@ import (
 func certsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "certs",
-		Usage: "make a certificate authority and TLS certificates for a cluster, and renew them",
-		Description: `The first run makes the authority, and certificates for the hosts, an operator and a syncer.
-Later runs add certificates under the same authority. Only --renew and --change-authority switch replace keys.
+		Usage: "create a certificate authority (CA) and TLS certificates for a cluster, and renew them",
+		Description: `The first run creates the CA, and certificates for the hosts, an operator and a syncer. Later
+runs add certificates under the same CA. Only --renew and --change-authority switch replace keys.
 
 Examples:
-
    zankv certs --dir tls/dc-a --cluster-id dc-a --hosts 10.1.0.1,10.1.0.2,db3.example.com+10.1.0.3
    zankv certs --dir tls/dc-a --hosts 10.1.0.4 --operators alice
    zankv certs --dir tls/dc-a --renew
    zankv certs --dir tls/dc-a --trust tls/dc-b/authority.crt
    zankv certs --dir tls/dc-a --change-authority add`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "dir", Value: "tls", Usage: "`DIRECTORY` for the authority and the certificates"},
+			&cli.StringFlag{Name: "dir", Value: "tls", Usage: "`DIRECTORY` for the CA and the certificates"},
 			&cli.StringFlag{Name: "cluster-id", Usage: "`ID` of the cluster; the first run needs it"},
 			&cli.StringSliceFlag{Name: "hosts",
 				Usage: "`HOSTS` of data nodes and placement drivers, as in broadcast_addr; + joins the names of one host"},
 			&cli.StringSliceFlag{Name: "operators", Usage: "`NAMES` of people who get an operator's certificate of their own"},
 			&cli.StringSliceFlag{Name: "syncers", Usage: "`HOSTS` of syncers whose HTTP port is read from other machines"},
 			&cli.BoolFlag{Name: "renew", DisableDefaultText: true,
-				Usage: "replace the named certificates and their keys; all, if none is named"},
-			&cli.DurationFlag{Name: "valid-for", Value: certdir.DefaultValidity, Usage: "how long new certificates are valid"},
+				Usage: "replace the named certificates and their keys, or all if none is named"},
+			&cli.DurationFlag{Name: "valid-for", Value: certdir.DefaultValidity,
+				Usage: "`TIME` for which new certificates are valid"},
 			&cli.StringSliceFlag{Name: "trust", Usage: "trust another cluster, given its authority.crt as `FILE`"},
-			&cli.StringFlag{Name: "change-authority", Usage: "do a `STEP` to a new authority: add, then switch, then drop"},
+			&cli.StringFlag{Name: "change-authority",
+				Usage: "run one `STEP` of a CA rotation: add, then switch, then drop"},
 		},
 		Action: runCerts,
 	}

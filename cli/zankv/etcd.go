@@ -19,8 +19,10 @@ func metadataFlags() []cli.Flag {
 		&cli.StringFlag{Name: "etcd", Required: true, Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
 		&cli.StringFlag{Name: "cluster-id", Required: true, Usage: "`ID` of the cluster"},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
-		&cli.StringFlag{Name: "etcd-password-file", Usage: "`FILE` with the user's password on its first line (default: the environment variable " + meta.PasswordEnv + ")"},
-		&cli.StringFlag{Name: "etcd-ca-file", Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate (default: the system's)"},
+		&cli.StringFlag{Name: "etcd-password-file", DefaultText: "the password in $" + meta.PasswordEnv,
+			Usage: "`FILE` with the user's password on its first line"},
+		&cli.StringFlag{Name: "etcd-ca-file", DefaultText: "the system's",
+			Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate"},
 		&cli.StringFlag{Name: "etcd-cert-file", Usage: "`FILE` (PEM) with the client certificate for etcd"},
 		&cli.StringFlag{Name: "etcd-key-file", Usage: "`FILE` (PEM) with the client certificate's key"},
 	}
@@ -51,12 +53,12 @@ func etcdCommand() *cli.Command {
 		Name:  "etcd",
 		Usage: "run a single etcd member, for machines without etcd; not for production",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`FOLDER` for etcd's data"},
+			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`DIRECTORY` for etcd's data"},
 			&cli.StringFlag{Name: "host", Value: "127.0.0.1", Usage: "`ADDRESS` to listen on"},
 			&cli.IntFlag{Name: "client-port", Value: 2379, Usage: "`PORT` for clients"},
-			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must use TLS then"},
+			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must then use TLS"},
 			&cli.StringFlag{Name: "key-file", Usage: "`FILE` (PEM) with its key"},
-			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need one that they signed"},
+			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need a certificate signed by one of them"},
 		},
 		Action: func(c *cli.Context) error {
 			cert, key, ca := c.String("cert-file"), c.String("key-file"), c.String("trusted-ca-file")

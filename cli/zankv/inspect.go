@@ -28,14 +28,13 @@ func inspectCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:  "inspect",
-		Usage: "read the data folder of a node that doesn't run, without changing it",
+		Usage: "read the data directory of a stopped node, without changing it",
 		Subcommands: []*cli.Command{
-			command("partition", "say for each partition how far its log and its state are, and what it needs to serve", "", inspectPartitions),
-			command("log", "show what the log has of each partition, or a partition's events", `With --partition it prints the events, as zankv-cdc tail does. That includes entries that may never have been
+			command("partition", "show the positions of each partition's log and state, and what it needs to serve", "", inspectPartitions),
+			command("log", "summarize each partition's write-ahead log (WAL), or print one partition's events", `With --partition it prints the events, as zankv-cdc tail does. That includes entries that may never have been
 committed.
 
 Examples:
-
    zankv inspect log /data/zankv
    zankv inspect log --partition default-0 --from 2-1041 /data/zankv`, inspectLog,
 				&cli.StringFlag{Name: "from", Usage: "first `POSITION` or index to print"},

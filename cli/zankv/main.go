@@ -56,14 +56,15 @@ func app() *cli.App {
 	namespace, inspect := namespaceCommand(), inspectCommand()
 	program.Connects(namespace, inspect)
 	return program.Frame(&cli.App{
-		Name:    "zankv",
-		Usage:   "a distributed, durable store behind the Redis protocol",
-		Version: fmt.Sprintf("%s (RocksDB %s)", program.Version(), rocks.Library()),
-		Description: `Without a command it runs one data node:
+		Name:      "zankv",
+		Usage:     "a distributed, durable key-value store that speaks the Redis protocol",
+		UsageText: "zankv --config FILE [options]\nzankv COMMAND [options]",
+		Version:   fmt.Sprintf("%s (RocksDB %s)", program.Version(), rocks.Library()),
+		Description: `Without a command, zankv runs one data node:
 
    zankv --config node.json
 
-To try ZanKV out, start a whole cluster in one process:
+To try ZanKV, start a whole cluster in one process:
 
    zankv local`,
 		Flags: append([]cli.Flag{

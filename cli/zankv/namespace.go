@@ -28,13 +28,14 @@ func namespaceCommand() *cli.Command {
 and returns when each partition has a leader.
 
 Example:
-
    zankv namespace create --etcd 127.0.0.1:2379 --cluster-id dc-a --name orders --partitions 16 --replicas 3`,
 			Flags: slices.Concat(metadataFlags(), []cli.Flag{
 				&cli.StringFlag{Name: "name", Destination: &ns.Name, Required: true, Usage: "`NAME` of letters, digits and underscores"},
 			}, nsflags.Flags(&ns), []cli.Flag{
-				&cli.IntFlag{Name: "min-nodes", Usage: "number of live nodes to wait for; at least the number of replicas"},
-				&cli.DurationFlag{Name: "wait", Value: time.Minute, Usage: "how long to wait for the nodes, and then again for the leaders"},
+				&cli.IntFlag{Name: "min-nodes", DefaultText: "the number of replicas",
+					Usage: "`NUMBER` of live nodes to wait for; at least the number of replicas"},
+				&cli.DurationFlag{Name: "wait", Value: time.Minute,
+					Usage: "`TIME` to wait for the nodes, and then again for the leaders"},
 			}),
 			Action: func(c *cli.Context) error {
 				return withMetadata(c, func(_ context.Context, store *etcdmeta.Store) error { return createNamespace(c, store, ns) })
@@ -43,7 +44,6 @@ Example:
 			Name:  "set",
 			Usage: "change a namespace's settings; nodes apply them at once",
 			Description: `Example:
-
    zankv namespace set --etcd 127.0.0.1:2379 --cluster-id dc-a --name orders --conflict-policy element`,
 			Flags: slices.Concat(metadataFlags(), []cli.Flag{&cli.StringFlag{Name: "name", Required: true, Usage: "`NAME` of the namespace"}}, nsflags.Changes()),
 			Action: func(c *cli.Context) error {

@@ -27,20 +27,20 @@ func restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "restore",
 		Usage: "restore namespaces that etcd lost, from nodes that still have their data",
-		Description: `After etcd was restored from an older backup, it lacks the namespaces that were created since. The nodes still have
-their data and remember their settings. Without --name the command lists these namespaces.
+		Description: `An etcd that was restored from an older backup lacks the namespaces that were created since.
+The nodes still have their data and settings. Without --name, the command lists these namespaces.
 
-With --name it asks all live nodes and takes the newest placement of each partition. It refuses if no majority of a
-partition's nodes answers, because the others may know a newer one.
+With --name, it asks all live nodes and takes the newest placement of each partition. It refuses unless a majority
+of each partition's nodes answers, because the others may know a newer placement.
 
 Examples:
-
    zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a
    zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a --name orders`,
 		Flags: append(metadataFlags(),
 			&cli.StringFlag{Name: "name", Usage: "`NAME` of the namespace to restore"},
-			&cli.BoolFlag{Name: "force", Usage: "restore although most nodes of a partition are missing"},
-			&cli.DurationFlag{Name: "wait", Value: time.Minute, Usage: "how long to wait for the nodes and the leaders together"},
+			&cli.BoolFlag{Name: "force", Usage: "restore even if most of a partition's nodes are missing"},
+			&cli.DurationFlag{Name: "wait", Value: time.Minute,
+				Usage: "total `TIME` to wait for the nodes and the leaders"},
 		),
 		Action: func(c *cli.Context) error { return withMetadata(c, restorer{c}.run) },
 	}

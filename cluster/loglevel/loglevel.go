@@ -14,7 +14,7 @@ import (
 type Level slog.Level
 
 // Usage describes a command-line option that takes a Level.
-const Usage = "log only messages of this `LEVEL` and above: error, warn, info or debug (default info)"
+const Usage = "log only messages of this `LEVEL` and above: error, warn, info or debug (default: info)"
 
 // levels has the names, and the numbers of the original ZanKV.
 var levels = map[string]slog.Level{

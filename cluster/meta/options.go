@@ -34,16 +34,24 @@ type seconds int64
 
 // Options has the settings of a namespace. All commands and APIs take them from here.
 var Options = []Option{
-	{Name: "partition_num", Flag: "partitions", Usage: "number of partitions; it can't be changed later",
+	{Name: "partition_num", Flag: "partitions", Usage: "`NUMBER` of partitions; it can't be changed later",
 		Fixed: "it decides which partition has a key, and partitions can't be split or merged", field: func(ns *Namespace) any { return &ns.Partitions }},
-	{Name: "replicator", Flag: "replicas", Usage: "number of replicas of each partition", field: func(ns *Namespace) any { return &ns.Replicas }},
-	{Name: "partition_hash", Flag: "partition-hash", Usage: "hash function for keys: crc16 or murmur3; it can't be changed later",
+	{Name: "replicator", Flag: "replicas",
+		Usage: "`NUMBER` of replicas of each partition", field: func(ns *Namespace) any { return &ns.Replicas }},
+	{Name: "partition_hash", Flag: "partition-hash",
+		Usage: "hash `FUNCTION` for keys: crc16 or murmur3; it can't be changed later",
 		Fixed: "it decides which partition has a key", field: func(ns *Namespace) any { return &ns.PartitionHash }},
-	{Name: "read_mode", Flag: "read-mode", Usage: "quorum: a quorum confirms every read; empty: leaders read under a lease",
+	{Name: "read_mode", Flag: "read-mode",
+		Usage: "`MODE` of reads: with quorum, a quorum confirms every read; if empty, leaders read under a " +
+			"lease",
 		field: func(ns *Namespace) any { return &ns.ReadMode }},
-	{Name: "conflict_policy", Flag: "conflict-policy", Usage: "policy for concurrent writes in two clusters: default, or element, which decides members of sets and sorted sets by time, too",
+	{Name: "conflict_policy", Flag: "conflict-policy",
+		Usage: "`POLICY` for concurrent writes in two clusters: default, or element, which also resolves " +
+			"members of sets and sorted sets by time",
 		field: func(ns *Namespace) any { return &ns.ConflictPolicy }},
-	{Name: "notify_keyspace_events", Flag: "notify-keyspace-events", Usage: "classes of keyspace notifications, as in Redis: Ex for expired keys, KEA for all; empty: none",
+	{Name: "notify_keyspace_events", Flag: "notify-keyspace-events",
+		Usage: "`CLASSES` of keyspace notifications, as in Redis: Ex for expired keys, KEA for all, empty " +
+			"for none",
 		field: func(ns *Namespace) any { return &ns.NotifyEvents }},
 	{Name: "password", Flag: "password", Usage: "`PASSWORD` for AUTH <namespace> <password>",
 		field: func(ns *Namespace) any { return &ns.Password }},
@@ -51,20 +59,30 @@ var Options = []Option{
 		Usage: "acknowledge writes before they are synced to disk: if a quorum loses power, some may be lost", field: func(ns *Namespace) any { return &ns.OptimizedFsync }},
 	{Name: "forward", Flag: "forward", Usage: "forward commands to the partition's leader; without it clients get ERR_CLUSTER_CHANGED",
 		field: func(ns *Namespace) any { return &ns.Forward }},
-	{Name: "refuse_cross_slot", Flag: "refuse-cross-slot", Usage: "answer CROSSSLOT to transactions and blocking commands with keys in several partitions; without it each partition's share takes effect by itself",
+	{Name: "refuse_cross_slot", Flag: "refuse-cross-slot",
+		Usage: "reply CROSSSLOT to transactions and blocking commands with keys in several partitions; " +
+			"without it, each partition's part takes effect independently",
 		field: func(ns *Namespace) any { return &ns.RefuseCrossSlot }},
 	{Name: "sdk_routing", Flag: "sdk-routing", field: func(ns *Namespace) any { return &ns.SDKRouting },
 		Usage: "let the original SDK send commands to the leaders; needs murmur3, and selects it for a new namespace"},
-	{Name: "tags", Flag: "tags", Usage: "`NAME[=VALUE],…` that a data node must have to hold replicas", field: func(ns *Namespace) any { return &ns.Tags }},
-	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds", Usage: "how long the log is kept for readers without a registered position, as in 3600 or 72h; 0 leaves it to the nodes",
+	{Name: "tags", Flag: "tags",
+		Usage: "tags that a data node must have to hold replicas: `NAME[=VALUE],…`", field: func(ns *Namespace) any { return &ns.Tags }},
+	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds",
+		Usage: "keep the write-ahead log (WAL) for this `TIME` for readers without a registered position, as " +
+			"in 3600 or 72h; 0 uses the nodes' setting",
 		field: func(ns *Namespace) any { return (*seconds)(&ns.RetainSeconds) }},
-	{Name: "retain_bytes", Flag: "retain-bytes", Usage: "how many bytes of each partition's log are kept whatever their age; 0 leaves it to the nodes",
+	{Name: "retain_bytes", Flag: "retain-bytes",
+		Usage: "keep this many `BYTES` of each partition's WAL, whatever their age; 0 uses the nodes' " +
+			"setting",
 		field: func(ns *Namespace) any { return &ns.RetainBytes }},
-	{Name: "tombstone_ttl", Flag: "tombstone-ttl", Usage: "how long deletions are remembered for other clusters, as in 864000 or 240h; 0 leaves it to the nodes",
+	{Name: "tombstone_ttl", Flag: "tombstone-ttl",
+		Usage: "remember deletions for other clusters for this `TIME`, as in 864000 or 240h; 0 uses the " +
+			"nodes' setting",
 		field: func(ns *Namespace) any { return (*seconds)(&ns.TombstoneSeconds) }},
 	{Name: "expiration_policy", Flag: "expiration-policy", unset: ExpireWaitCompact,
-		Usage: "how expired keys are removed: consistency_deletion, also called wait_compact, logs each one; " +
-			"local_deletion doesn't, so the change stream lacks them; it can't be changed later",
+		Usage: "`POLICY` for removing expired keys: consistency_deletion, also called wait_compact, logs " +
+			"each removal; local_deletion doesn't, so the change stream lacks them; it can't be changed " +
+			"later",
 		field: func(ns *Namespace) any { return &ns.Expiration }},
 	{Name: "data_version", only: "value_header_v1"},
 	{Name: "engtype", only: "rockredis"},

@@ -53,23 +53,23 @@ type Row struct {
 
 // Table has all codes, ordered by exit code.
 var Table = []Row{
-	{Error, ExitError, "something failed; the message says what"},
+	{Error, ExitError, "something failed; see the message"},
 	{Violation, ExitError, "the stream has missing, repeated, reordered or altered events"},
 	{Unhealthy, ExitError, "doctor found a problem"},
 	{Mismatch, ExitError, "the position belongs to another history of the partition"},
 	{Ahead, ExitError, "the position is beyond the applied log"},
 	{Differ, ExitError, "zankv-repair found keys that differ"},
-	{NotSupported, ExitError, "the node runs an older version, which doesn't know the request"},
-	{Usage, ExitUsage, "a mistake in the command line"},
-	{Invalid, ExitUsage, "the definition can't work: wrong sink address, filter or position"},
-	{Unconfirmed, ExitUsage, "the command needs a confirmation; scripts give --no-confirm"},
+	{NotSupported, ExitError, "the node's release is too old for the request"},
+	{Usage, ExitUsage, "invalid command line"},
+	{Invalid, ExitUsage, "the definition is invalid: wrong sink address, filter or position"},
+	{Unconfirmed, ExitUsage, "the command needs confirmation; in scripts, pass --no-confirm"},
 	{Compacted, ExitCompacted, "the position was compacted away on every replica"},
-	{Refused, ExitRefused, "zankv-repair refuses: the command isn't safe in the present state"},
+	{Refused, ExitRefused, "zankv-repair refuses: the command isn't safe in the current state"},
 	{NotFound, ExitNotFound, "there is no such changefeed, namespace, partition or consumer"},
 	{Unavailable, ExitUnavailable, "no node, replica, registry or broker answered; try again"},
 	{Incomplete, ExitUnavailable, "zankv-repair diff ended early; the message says why"},
 	{Exists, ExitConflict, "the id is already in use"},
-	{Conflict, ExitConflict, "the present state forbids it: not paused, owned, or changed meanwhile"},
+	{Conflict, ExitConflict, "the current state forbids it: not paused, owned, or changed concurrently"},
 	{Missing, ExitMissing, "zankv-repair failover opened the survivor, which is known to lack data"},
 }
 

@@ -20,12 +20,13 @@ func CredentialFlags() []cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, EnvVars: variables, Category: credentialsCategory}
 	}
 	return []cli.Flag{
-		flag("tls-ca", "use TLS, and trust the authorities in this PEM `FILE`", direct.CAEnv),
+		flag("tls-ca", "use TLS, and trust the CA certificates in this PEM `FILE`", direct.CAEnv),
 		flag("tls-cert", "`FILE` with the certificate; for two clusters, FILE,FILE", direct.CertEnv),
 		flag("tls-key", "`FILE` with the key of each certificate", direct.KeyEnv),
-		flag("tls-except", "reach these `HOSTS` in clear text: HOST, HOST:PORT or 10.1.0.0/16, separated by commas",
+		flag("tls-except", "connect to these `HOSTS` without TLS: HOST, HOST:PORT or 10.1.0.0/16, separated by commas",
 			direct.ExceptEnv),
-		flag("operator-token-file", "`FILE` with the operator's token (default: the token in $"+direct.TokenEnv+")"),
+		&cli.StringFlag{Name: "operator-token-file", Category: credentialsCategory,
+			DefaultText: "the token in $" + direct.TokenEnv, Usage: "`FILE` with the operator's token"},
 	}
 }
 
@@ -96,10 +97,10 @@ const giveCredentials = "give --tls-ca, --tls-cert and --tls-key, or set " +
 // They have no variables: those hold the certificate of the person who starts the server.
 func ServerFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "tls-ca", Usage: "`FILE` in the place of tls_ca_file"},
-		&cli.StringFlag{Name: "tls-cert", Usage: "`FILE` in the place of tls_cert_file"},
-		&cli.StringFlag{Name: "tls-key", Usage: "`FILE` in the place of tls_key_file"},
-		&cli.StringFlag{Name: "operator-token-file", Usage: "`FILE` in the place of operator_token_file"},
+		&cli.StringFlag{Name: "tls-ca", Usage: "`FILE` with the CA certificates; overrides tls_ca_file"},
+		&cli.StringFlag{Name: "tls-cert", Usage: "`FILE` with the certificate; overrides tls_cert_file"},
+		&cli.StringFlag{Name: "tls-key", Usage: "`FILE` with the certificate's key; overrides tls_key_file"},
+		&cli.StringFlag{Name: "operator-token-file", Usage: "`FILE` with the token; overrides operator_token_file"},
 	}
 }
 

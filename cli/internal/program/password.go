@@ -20,8 +20,8 @@ import (
 func PasswordFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "password-file", Usage: "`FILE` with the namespace's password on its first line"},
-		&cli.StringFlag{Name: "password-env", Usage: "`NAME` of an environment variable with that password"},
-		&cli.BoolFlag{Name: "password-prompt", DisableDefaultText: true, Usage: "ask for that password"},
+		&cli.StringFlag{Name: "password-env", Usage: "`NAME` of an environment variable with the namespace's password"},
+		&cli.BoolFlag{Name: "password-prompt", DisableDefaultText: true, Usage: "prompt for the namespace's password"},
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 func Flags(ns *meta.Namespace) []cli.Flag {
 	ns.Partitions, ns.Replicas, ns.ConflictPolicy = 4, 3, meta.ConflictDefault
 	flags := []cli.Flag{
-		&cli.BoolFlag{Name: "no-forward", Action: func(_ *cli.Context, no bool) error { ns.Forward = !no; return nil }, Usage: "answer ERR_CLUSTER_CHANGED instead of forwarding commands to the leader"},
+		&cli.BoolFlag{Name: "no-forward", Action: func(_ *cli.Context, no bool) error { ns.Forward = !no; return nil }, Usage: "reply ERR_CLUSTER_CHANGED instead of forwarding commands to the leader"},
 	}
 	for i := range meta.Options {
 		o := &meta.Options[i]
@@ -68,7 +68,7 @@ func Changes() (flags []cli.Flag) {
 		if o := &meta.Options[i]; o.Flag != "" && o.Fixed == "" {
 			usage := o.Usage
 			if o.Switch() {
-				usage += " (true or false)"
+				usage += "; `BOOL` is true or false"
 			}
 			flags = append(flags, &cli.StringFlag{Name: o.Flag, Usage: usage})
 			if o.Flag == "password" {
