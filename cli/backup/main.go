@@ -43,8 +43,9 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		ErrWriter:   stderr,
 		Commands:    []*cli.Command{printCommand(), verifyCommand(), pruneCommand()},
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "lookup", Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
-			&cli.StringFlag{Name: "ns", Usage: "`NAMESPACE` to back up, with all its databases"},
+			&cli.StringFlag{Name: "lookup", Value: program.LocalNode,
+				Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
+			&cli.StringFlag{Name: "ns", Value: "default", Usage: "`NAMESPACE` to back up, with all its databases"},
 			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
 			&cli.StringFlag{Name: "data_dir", Value: "data", Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},

@@ -39,7 +39,7 @@ func command(name, takes, usage string, run func(*cli.Context, *drivers) error, 
 	return &cli.Command{
 		Name: name, Usage: usage, ArgsUsage: takes,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "driver", Value: "127.0.0.1:18001", EnvVars: []string{"ZANKV_DRIVERS"}, Usage: "HTTP `ADDRESS[,…]` of placement drivers"},
+			&cli.StringFlag{Name: "driver", Value: program.LocalDriver, EnvVars: []string{"ZANKV_DRIVERS"}, Usage: "HTTP `ADDRESS[,…]` of placement drivers"},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 		}, flags),
 		Action: func(c *cli.Context) error {

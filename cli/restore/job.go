@@ -69,6 +69,11 @@ func (j *job) wants(number int) bool { return j.numbers == nil || slices.Contain
 // lookUp finds the target namespace.
 func (j *job) lookUp() (err error) {
 	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("lookup"), j.namespace)
+	// A restore overwrites keys. A forgotten option must not choose a cluster in production.
+	if err == nil && !j.c.IsSet("lookup") && j.top.Cluster != program.LocalCluster {
+		return failure.Misuse(fmt.Errorf("-lookup is missing: to restore into cluster %s on this machine, add -lookup %s",
+			j.top.Cluster, program.LocalNode))
+	}
 	return err
 }
 

@@ -52,7 +52,9 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "lookup", Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
+			&cli.StringFlag{Name: "lookup", Value: program.LocalNode,
+				Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes; required unless " +
+					"the cluster's id is local"},
 			&cli.StringFlag{Name: "data",
 				Usage: "`PATH` of a directory with one backup, of a manifest, of a single file, or of redis-server's " +
 					"dump.rdb; the first three may be in a bucket: s3://BUCKET/PREFIX"},

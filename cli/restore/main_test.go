@@ -49,7 +49,7 @@ func TestMisuse(t *testing.T) {
 		want string
 	}{
 		{nil, 2, "-data is missing"},
-		{[]string{"-data", path}, 2, "-lookup is missing"},
+		{[]string{"-data", path, "-lookup="}, 2, "-lookup is missing"},
 		{[]string{"-data", path, "-qps", "-1"}, 2, "-qps: want a number from 0 on"},
 		{[]string{path}, 2, "isn't an option"},
 		{[]string{"-data", path + "x"}, 4, "no such file or directory"},

@@ -117,7 +117,7 @@ func listCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "list",
 		Usage:     "list changefeeds, with their states, lag, throughput and sinks",
-		UsageText: "zankv-cdc changefeed list --nodes HOST:GRPC[,…] [--namespace NAME] [--json]",
+		UsageText: "zankv-cdc changefeed list [--nodes HOST:GRPC[,…]] [--namespace NAME] [--json]",
 		Description: `Without --namespace, it lists the changefeeds of all namespaces. CAUSE is the most serious
 problem of any partition. ENTRIES is the sum of the partitions' lags, and LAG is the longest of them. EVENTS/S and
 BYTES/S are the throughput of the last ten seconds. CHECKPOINT is the time up to which the sink has everything.
@@ -151,7 +151,7 @@ func queryCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "query",
 		Usage:     "show a changefeed's definition, state, and each partition's position, lag and owner",
-		UsageText: "zankv-cdc changefeed query --nodes HOST:GRPC[,…] -c ID [--json]",
+		UsageText: "zankv-cdc changefeed query [--nodes HOST:GRPC[,…]] -c ID [--json]",
 		Description: `A partition's POSITION is its checkpoint: the sink has everything up to there. ENTRIES, BYTES
 and LAG show how far the sink is behind. ETA is the time to catch up at the current throughput ("-" if the lag isn't
 shrinking). The text below the table explains what holds a partition back, and what to do.
@@ -189,7 +189,7 @@ func pauseCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "pause",
 		Usage:     "pause a changefeed at its checkpoint",
-		UsageText: "zankv-cdc changefeed pause --nodes HOST:GRPC[,…] -c ID [--json]",
+		UsageText: "zankv-cdc changefeed pause [--nodes HOST:GRPC[,…]] -c ID [--json]",
 		Description: `Returns when all workers of the changefeed have stopped. The nodes keep the log for it within
 their limits (wal_consumer_bytes, wal_consumer_seconds). After a longer pause, it continues from its --archive, or
 from a snapshot of the state.
@@ -212,7 +212,7 @@ func resumeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "resume",
 		Usage:     "resume a paused or failed changefeed",
-		UsageText: "zankv-cdc changefeed resume --nodes HOST:GRPC[,…] -c ID [--json]",
+		UsageText: "zankv-cdc changefeed resume [--nodes HOST:GRPC[,…]] -c ID [--json]",
 		Description: `The changefeed continues where the sink ends. If it had failed, it fails again unless the cause was removed.
 
 Example:
@@ -233,7 +233,7 @@ func removeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "remove",
 		Usage:     "remove a changefeed and its checkpoints; the sink's content stays",
-		UsageText: "zankv-cdc changefeed remove --nodes HOST:GRPC[,…] -c ID [--no-confirm] [--json]",
+		UsageText: "zankv-cdc changefeed remove [--nodes HOST:GRPC[,…]] -c ID [--no-confirm] [--json]",
 		Description: `Asks for confirmation on a terminal; elsewhere it needs --no-confirm. The nodes stop keeping
 the log for the changefeed. A new changefeed with the same id and sink continues where the sink ends.
 

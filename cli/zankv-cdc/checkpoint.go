@@ -30,7 +30,7 @@ func checkpointShowCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "show",
 		Usage:     "show each partition's checkpoint",
-		UsageText: "zankv-cdc checkpoint show --nodes HOST:GRPC[,…] -c ID [--json]",
+		UsageText: "zankv-cdc checkpoint show [--nodes HOST:GRPC[,…]] -c ID [--json]",
 		Description: `TIME is an event time: the sink has everything before it. SAVED is when the checkpoint was
 written. CHAIN is the hash chain at the position; a copy with a different chain there belongs to a different stream.
 HISTORY is the id of the partition's history; in another history, the same position means a different event.
@@ -51,7 +51,7 @@ func checkpointSetCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "set",
 		Usage:     "set the checkpoints of a paused changefeed",
-		UsageText: "zankv-cdc checkpoint set --nodes HOST:GRPC[,…] -c ID --partition NUMBERS --position PLACE|--snapshot [--json]",
+		UsageText: "zankv-cdc checkpoint set [--nodes HOST:GRPC[,…]] -c ID --partition NUMBERS --position PLACE|--snapshot [--json]",
 		Description: `The changefeed must be paused. When it is resumed, it continues from PLACE, whatever the sink
 holds: an earlier PLACE repeats events, and a later one skips them. A replica must still have the position.
 --unchecked skips this check; if the log no longer has the position, the changefeed continues from the archive or

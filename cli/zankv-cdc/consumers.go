@@ -38,7 +38,7 @@ func consumersListCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "list",
 		Usage:     "list registered consumers, with their lag and the headroom left",
-		UsageText: "zankv-cdc consumers list --nodes HOST:GRPC[,…] [--namespace NAME] [--partition NUMBERS] [--json]",
+		UsageText: "zankv-cdc consumers list [--nodes HOST:GRPC[,…]] [--namespace NAME] [--partition NUMBERS] [--json]",
 		Description: `HEADROOM is how much more can be written to the partition, and how much time can pass, before
 the nodes stop keeping the log for the consumer.
 
@@ -84,7 +84,7 @@ func consumersRemoveCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "remove",
 		Usage:     "stop keeping the log for a consumer",
-		UsageText: "zankv-cdc consumers remove --nodes HOST:GRPC[,…] --id ID [--namespace NAME] [--partition NUMBERS] [--no-confirm]",
+		UsageText: "zankv-cdc consumers remove [--nodes HOST:GRPC[,…]] --id ID [--namespace NAME] [--partition NUMBERS] [--no-confirm]",
 		Description: `Use it for readers that are permanently gone. A running changefeed registers itself again, so
 remove the changefeed instead.
 

@@ -111,7 +111,7 @@ func createCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "create",
 		Usage:       "create and start a changefeed",
-		UsageText:   "zankv-cdc changefeed create --nodes HOST:GRPC[,…] --sink-uri URI [options]",
+		UsageText:   "zankv-cdc changefeed create [--nodes HOST:GRPC[,…]] --sink-uri URI [options]",
 		Description: createDescription,
 		Flags:       append(append(flags, definitionFlags()...), jsonFlag()),
 		Action:      create,
@@ -240,7 +240,7 @@ func updateCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "update",
 		Usage:       "change a changefeed's definition",
-		UsageText:   "zankv-cdc changefeed update --nodes HOST:GRPC[,…] -c ID [options]",
+		UsageText:   "zankv-cdc changefeed update [--nodes HOST:GRPC[,…]] -c ID [options]",
 		Description: updateDescription,
 		Flags: append(append(flags, definitionFlags()...), &cli.BoolFlag{Name: "no-filter", Usage: "remove the filter and deliver every change"},
 			noConfirmFlag(), jsonFlag()),

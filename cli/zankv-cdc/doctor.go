@@ -56,7 +56,7 @@ func doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "doctor",
 		Usage:       "show the problems of the cluster and its changefeeds, with remedies",
-		UsageText:   "zankv-cdc doctor --nodes HOST:GRPC[,…] [-c ID] [--json]",
+		UsageText:   "zankv-cdc doctor [--nodes HOST:GRPC[,…]] [-c ID] [--json]",
 		Description: doctorDescription,
 		Flags: []cli.Flag{
 			nodesFlag(), idFlag("check only the changefeed `ID` and its children"), jsonFlag(),

@@ -16,17 +16,8 @@ import (
 )
 
 func nodesFlag() cli.Flag {
-	return &cli.StringFlag{Name: "nodes", EnvVars: []string{"ZANKV_NODES"},
-		Usage: "`HOST:GRPC[,…]` of one or more nodes; the others are discovered. A node's gRPC port is 12382 " +
-			"by default"}
-}
-
-// localNodesFlag is nodesFlag for commands that only read changes. They use the node of zankv local
-// by default.
-func localNodesFlag() cli.Flag {
-	flag := nodesFlag().(*cli.StringFlag)
-	flag.Value = "127.0.0.1:12382"
-	return flag
+	return &cli.StringFlag{Name: "nodes", Value: program.LocalNode, EnvVars: []string{"ZANKV_NODES"},
+		Usage: "`HOST:GRPC[,…]` of one or more nodes; the others are discovered"}
 }
 
 func databaseFlag() cli.Flag {

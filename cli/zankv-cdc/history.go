@@ -58,7 +58,7 @@ func historyCommand() *cli.Command {
 		UsageText:   "zankv-cdc history KEY [--nodes HOST:GRPC[,…]] [--since TIME] [--archive URI] [options]",
 		Description: historyDescription,
 		Flags: []cli.Flag{
-			localNodesFlag(), namespaceFlag(), databaseFlag(),
+			nodesFlag(), namespaceFlag(), databaseFlag(),
 			&cli.StringFlag{Name: "since", Aliases: []string{"from"},
 				Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or Unix seconds"},
 			&cli.StringFlag{Name: "until", Usage: "only changes before this `TIME`"},

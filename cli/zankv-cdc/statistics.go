@@ -16,7 +16,7 @@ func statisticsCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "statistics",
 		Usage:     "measure a changefeed's throughput over an interval",
-		UsageText: "zankv-cdc changefeed statistics --nodes HOST:GRPC[,…] -c ID [--interval 10s] [--watch] [--json]",
+		UsageText: "zankv-cdc changefeed statistics [--nodes HOST:GRPC[,…]] -c ID [--interval 10s] [--watch] [--json]",
 		Description: `Reads the changefeed's counters twice, an interval apart, and shows each partition's
 throughput in between. Workers report every 5 seconds. If a partition's worker didn't report within the interval,
 the figures are those of its last report. With --watch, it continues until Ctrl-C: on a terminal each table replaces

@@ -60,7 +60,7 @@ Exit codes:
 
 func tailCommand() *cli.Command {
 	flags := []cli.Flag{
-		localNodesFlag(),
+		nodesFlag(),
 		namespaceFlag(),
 		databaseFlag(),
 		&cli.StringFlag{Name: "partition", DefaultText: "all, or 0 if --from or --until is a position", Usage: "`NUMBERS` of the partitions, from 0, separated by commas; or all"},

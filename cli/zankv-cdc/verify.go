@@ -113,7 +113,8 @@ func verifySource(c *cli.Context) (string, error) {
 		return "", failure.Misuse(fmt.Errorf("verify: --nodes and --partition stand for a SOURCE, but there is one: %s", c.Args().First()))
 	case c.NArg() == 1:
 		return c.Args().First(), nil
-	case c.String("nodes") == "":
+	case !live && !c.IsSet("namespace") || c.String("nodes") == "":
+		// If somebody forgets the - after a pipe, the local cluster's log must not pass for the stream.
 		return "", failure.Misuse(errors.New("verify: SOURCE is missing: a file, an address, or - for standard input; zankv-cdc verify --help has examples"))
 	}
 	return liveSource(c)

@@ -193,7 +193,8 @@ func TestPurgeMany(t *testing.T) {
 func TestMisuse(t *testing.T) {
 	for words, want := range map[string]string{
 		"nonsense":                                                      `no command "nonsense"`,
-		"conflicts list":                                                "--cluster is missing",
+		"conflicts purge --all":                                         "--cluster is missing",
+		"conflicts list --cluster=":                                     "--cluster is missing",
 		"conflicts list x --cluster h:1":                                "want only options",
 		"conflicts list --cluster h:1 --since soon":                     "is no time",
 		"conflicts list --cluster h:1 --reason bad":                     "is none of",

@@ -47,7 +47,7 @@ Examples:
    zankv-repair conflicts apply --all --prefer newest --cluster 10.1.0.1:12382 --other 10.2.0.1:12382
    zankv-repair conflicts apply --table tags --prefer here --cluster 10.1.0.1:12382 --other 10.2.0.1:12382 \
      --no-confirm`,
-		Flags: append(logFlags(10*time.Minute,
+		Flags: append(logFlags("", 10*time.Minute,
 			&cli.BoolFlag{Name: "all", Usage: "resolve all diverged keys"},
 			&cli.StringFlag{Name: "prefer", Usage: "`SIDE` to write for many keys: newest, here or there"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"},

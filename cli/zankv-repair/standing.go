@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/client"
@@ -25,7 +26,7 @@ func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "status",
 		Usage:     "show which clusters replicate to which, and what would be lost if one died now",
-		UsageText: "zankv-repair status --clusters HOST:GRPC,HOST:GRPC[,…] [--watch] [--json]",
+		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
 log, so it also grows if no syncer runs. Each database of a namespace has its own row.
 
@@ -44,7 +45,8 @@ Exit codes:
    5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
       shown`,
 		Flags: []cli.Flag{
-			&cli.StringSliceFlag{Name: "clusters", Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
+			&cli.StringSliceFlag{Name: "clusters", Value: cli.NewStringSlice(program.LocalNode),
+				Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
 			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
 			kafkaFlag(), jsonFlag(), timeoutFlag(0),
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
@@ -16,8 +17,9 @@ import (
 // metadataFlags returns the flags for etcd's addresses, the cluster's id, and the login to etcd.
 func metadataFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "etcd", Required: true, Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
-		&cli.StringFlag{Name: "cluster-id", Required: true, Usage: "`ID` of the cluster"},
+		&cli.StringFlag{Name: "etcd", Value: program.LocalEtcd,
+			Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
+		&cli.StringFlag{Name: "cluster-id", Value: program.LocalCluster, Usage: "`ID` of the cluster; required with --etcd"},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
 		&cli.StringFlag{Name: "etcd-password-file", DefaultText: "the password in $" + meta.PasswordEnv,
 			Usage: "`FILE` with the user's password on its first line"},
@@ -31,6 +33,9 @@ func metadataFlags() []cli.Flag {
 // withMetadata opens a cluster's metadata and runs f on it. If etcd refuses the login, withMetadata
 // returns that error at once. If etcd can't be reached, f has to wait for it.
 func withMetadata(c *cli.Context, f func(context.Context, *etcdmeta.Store) error) (err error) {
+	if c.IsSet("etcd") && !c.IsSet("cluster-id") {
+		return errors.New("--etcd needs --cluster-id: one etcd may hold several clusters")
+	}
 	store, err := etcdmeta.Open(etcdmeta.Options{
 		Endpoints: strings.Split(c.String("etcd"), ","), ClusterID: c.String("cluster-id"), Logger: logger(nil),
 		Access: meta.Access{

@@ -48,7 +48,7 @@ func localCommand() *cli.Command {
 		Usage:       "run a whole cluster (etcd, data nodes, placement driver, namespace default) in this process",
 		Description: localDescription,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "cluster-id", Value: "local", Usage: "`ID` of this cluster in versions and events"},
+			&cli.StringFlag{Name: "cluster-id", Value: program.LocalCluster, Usage: "`ID` of this cluster in versions and events"},
 			&cli.StringFlag{Name: "data-dir", Value: "data/local", Usage: "`DIRECTORY` for all data of the cluster"},
 			&cli.IntFlag{Name: "nodes", Value: 3, Usage: "`NUMBER` of data nodes"},
 			&cli.IntFlag{Name: "partitions", Value: 4,

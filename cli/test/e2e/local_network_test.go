@@ -103,3 +103,40 @@ func TestLocalForOtherHosts(t *testing.T) {
 		}
 	}
 }
+
+// TestToolsFindALocalCluster runs the tools without addresses.
+func TestToolsFindALocalCluster(t *testing.T) {
+	t.Parallel()
+	if apart(t) == nil {
+		return
+	}
+	p, _ := startOnDefaultPorts(t, dataDir(t), "--nodes", "1", "--replicas", "1")
+	client, backup := plain(t, "127.0.0.1:16379"), t.TempDir()
+	must(t, "SET", client.Set(t.Context(), "greeting", "hello", 0).Err())
+	check := func(wantCode int, want, path, line string) {
+		t.Helper()
+		out, errs, code := program(t, path, strings.Fields(line)...)
+		if code != wantCode || !strings.Contains(out+errs, want) {
+			t.Errorf("%s %s: exit code %d, want %d and %q:\n%s%s", path, line, code, wantCode, want, out, errs)
+		}
+	}
+	check(0, "greeting", built.CDC, "tail")
+	check(0, "hello", built.CDC, "history greeting")
+	check(0, "default", built.CDC, "verify --partition all")
+	check(0, "changefeeds", built.CDC, "changefeed list --json")
+	check(0, "", built.CDC, "consumers list")
+	check(0, "local", built.Repair, "status")
+	check(0, "", built.Repair, "conflicts list")
+	check(0, "default", built.Driver, "ctl namespace list")
+	check(0, "element", built.Zankv, "namespace set --name default --conflict-policy element")
+	check(0, "1 key", built.Backup, "-data_dir "+backup)
+	must(t, "DEL", client.Del(t.Context(), "greeting").Err())
+	check(0, "1 key", built.Restore, "-data "+backup)
+
+	check(2, "SOURCE is missing", built.CDC, "verify")
+	check(2, "--cluster is missing", built.Repair, "close")
+	check(1, "--etcd needs --cluster-id", built.Zankv, "namespace set --etcd 127.0.0.1:2379 --name default --replicas 1")
+	p.Kill()
+	startOnDefaultPorts(t, dataDir(t), "--nodes", "1", "--replicas", "1", "--cluster-id", "dc-a")
+	check(2, "to restore into cluster dc-a", built.Restore, "-data "+backup)
+}
