@@ -50,7 +50,7 @@ func TestClusterScript(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	base := freeBase(t)
 	start := []string{"start", "--dir", dir}
-	for i, port := range []string{"etcd", "redis", "http", "grpc", "raft", "namespace", "cluster"} {
+	for i, port := range []string{"etcd", "redis", "http", "grpc", "raft", "namespace", "cluster", "driver"} {
 		start = append(start, "--"+port+"-port", strconv.Itoa(base+30*i))
 	}
 	t.Cleanup(func() { _, _ = script(env, "stop", "--dir", dir) })
@@ -66,6 +66,17 @@ func TestClusterScript(t *testing.T) {
 		t.Fatalf("start says %s", out)
 	}
 	run(true, "status", "--dir", dir)
+	listsNodes := func(port int) {
+		t.Helper()
+		testkit.Await(t, "the driver's list of nodes", func() error {
+			out, err := Output(t.Context(), bin.Driver, "ctl", "node", "list", "--driver", local(port))
+			if err == nil && strings.Count(out, "127.0.0.1") != 3 {
+				err = fmt.Errorf("want three nodes:\n%s", out)
+			}
+			return err
+		})
+	}
+	listsNodes(base + 210)
 	node := pidOf(t, dir, "node1")
 	if err := syscall.Kill(node, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -87,10 +98,23 @@ func TestClusterScript(t *testing.T) {
 	if out := run(false, "status", "--dir", dir); strings.Contains(out, "pid") {
 		t.Fatalf("after stop, status says %s", out)
 	}
-	run(true, "start", "--dir", dir)
+	withoutDriver(t, dir)
+	run(true, "start", "--dir", dir, "--driver-port", strconv.Itoa(base+211))
+	listsNodes(base + 211)
 	run(true, "stop", "--dir", dir)
 	run(false, "start", "--dir", dir, "--no-such-option", "1")
 	run(false, "restart")
+}
+
+// withoutDriver makes a directory look like one of the script before it started a placement driver.
+func withoutDriver(t *testing.T, dir string) {
+	t.Helper()
+	file := filepath.Join(dir, "settings")
+	settings, err := os.ReadFile(file)
+	mustDo(t, "settings", err)
+	old, _, _ := strings.Cut(string(settings), "driver_port=")
+	mustDo(t, "settings", os.WriteFile(file, []byte(old), 0o600))
+	mustDo(t, "remove", os.RemoveAll(filepath.Join(dir, "placedriver")))
 }
 
 // slowPath returns a PATH with which the script's processes take a while until they show their
@@ -109,11 +133,11 @@ func slowPath(t *testing.T) string {
 	return dir + string(os.PathListSeparator) + os.Getenv("PATH")
 }
 
-// freeBase returns the first port for the script such that all ports it uses are free: seven kinds,
+// freeBase returns the first port for the script such that all ports it uses are free: eight kinds,
 // thirty apart, and nodes ten apart.
 func freeBase(t *testing.T) int {
 	t.Helper()
-	base, err := freeport.Range(7 * 30)
+	base, err := freeport.Range(8 * 30)
 	if err != nil {
 		t.Fatal(err)
 	}
