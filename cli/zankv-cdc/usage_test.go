@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -142,6 +143,16 @@ func TestCodesAreInTheManual(t *testing.T) {
 			return strings.HasPrefix(row, fmt.Sprintf("| %d | ", r.Exit)) && strings.Contains(row, fmt.Sprintf("`%s`", r.Code))
 		}) {
 			t.Errorf("the manual lacks %s behind exit code %d", r.Code, r.Exit)
+		}
+	}
+}
+
+// The manual describes the keys of a syncer's file as options, and package manual checks those.
+func TestKeysOfTheSyncerAreOptions(t *testing.T) {
+	help := must(t, "sync --help")
+	for field := range reflect.TypeFor[settings]().Fields() {
+		if key := field.Tag.Get("json"); field.IsExported() && !strings.Contains(help, "\n   --"+key+" ") {
+			t.Errorf("there is no option for the key %q", key)
 		}
 	}
 }

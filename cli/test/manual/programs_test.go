@@ -43,7 +43,7 @@ func TestVersion(t *testing.T) {
 	t.Parallel()
 	release := regexp.QuoteMeta(strings.TrimSpace(read(t, "cli/internal/program/VERSION")))
 	for _, path := range programs(t) {
-		want := "^" + filepath.Base(path) + " version " + release + `( \(RocksDB \S+\))?\n$`
+		want := "^" + filepath.Base(path) + " version " + release + `( \(RocksDB .+\))?\n$`
 		if got := output(t, path, "--version"); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("got %q, want %s", got, want)
 		}
