@@ -7,7 +7,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
@@ -109,11 +108,7 @@ func runLocal(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	allow, err := (&config.AccessConfig{Allow: program.List([]string{c.String("allow")}, false)}).Allowed()
-	if err != nil {
-		return fmt.Errorf("--%w", err)
-	}
-	if allow == nil {
+	if len(program.List([]string{c.String("allow")}, false)) == 0 {
 		return errors.New("--allow is empty: name networks, or all, or none")
 	}
 	cluster, err := local.Start(c.Context, local.Options{
@@ -124,7 +119,7 @@ func runLocal(c *cli.Context) error {
 		PartitionHash: c.String("partition-hash"), ConflictPolicy: c.String("conflict-policy"), SyncerOnly: c.Bool("syncer-write-only"), StartClosed: c.Bool("start-closed"),
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
 		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
-		Host: c.String("host"), Advertise: c.String("advertise"), Allow: allow,
+		Host: c.String("host"), Advertise: c.String("advertise"), Allow: c.String("allow"),
 		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true,
 		ClockOffset: offset, Version: program.Version(), Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
 	})

@@ -5,13 +5,20 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
+
+	"github.com/zankv/zankv/cluster/datanode/config"
 )
 
 const loopback = "127.0.0.1"
 
-// resolveHosts sets the address to listen on and the advertised host. The nodes reach each other under
-// the advertised host, so it must lead to their ports.
-func (c *Cluster) resolveHosts() error {
+// resolveHosts sets the allowed networks, the address to listen on and the advertised host. The nodes reach
+// each other under the advertised host, so it must lead to their ports.
+func (c *Cluster) resolveHosts() (err error) {
+	access := config.AccessConfig{Allow: strings.Fields(strings.ReplaceAll(c.opts.Allow, ",", " "))}
+	if c.allow, err = access.Allowed(); err != nil {
+		return err
+	}
 	host, err := net.ResolveIPAddr("ip", cmp.Or(c.opts.Host, loopback))
 	if err != nil {
 		return fmt.Errorf("the host to listen on: %w", err)

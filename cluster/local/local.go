@@ -90,9 +90,9 @@ type Options struct {
 	// Advertise is the address or name under which clients and the nodes themselves reach these ports. It
 	// must belong to this machine. "" means Host, or 127.0.0.1 if Host stands for all addresses.
 	Advertise string
-	// Allow lists the networks whose clients need no password, besides this machine. Without TLS they
-	// also have the operator's rights.
-	Allow []netip.Prefix
+	// Allow lists the addresses and networks whose clients need no password, besides this machine. They are
+	// separated by commas; "all" and "none" stand alone. Without TLS they also have the operator's rights.
+	Allow string
 
 	// MemoryBytes is the memory from which the nodes derive their caches and buffers together. 0 means
 	// the container's limit, or else the machine's memory.
@@ -116,6 +116,7 @@ type Cluster struct {
 
 	host       net.IP // to listen on
 	advertised string
+	allow      []netip.Prefix
 	partitions int
 
 	server, operator secure.Files // empty without TLS
@@ -208,7 +209,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: c.advertised, HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
 		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
-		TLS: keys, TLSMode: c.tlsMode(), Allow: c.opts.Allow,
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil
@@ -254,7 +255,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
-		TLS: keys, TLSMode: c.tlsMode(), Allow: c.opts.Allow,
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},

@@ -94,7 +94,7 @@ func TestLocalForOtherHosts(t *testing.T) {
 		"--host 0.0.0.0 --advertise 10.99.0.77": "want an address or a name of this machine",
 		"--host 0.0.0.0 --advertise 0.0.0.0":    "want one address at which the cluster listens",
 		"--advertise " + processes.Home:         "it listens on 127.0.0.1",
-		"--allow everybody":                     `--allow: "everybody"`,
+		"--allow everybody":                     `allow: "everybody"`,
 		"--allow=":                              "--allow is empty",
 	} {
 		args := append([]string{"local", "--data-dir", dataDir(t)}, strings.Fields(flags)...)
