@@ -231,18 +231,28 @@ checkpoints; a new sink first gets a snapshot of the state. --sink-uri, --from a
 Asks for confirmation on a terminal; elsewhere it needs --no-confirm.
 
 Examples:
-   zankv-cdc changefeed update --nodes 10.0.0.1:12382 -c orders --bandwidth 20MiB
+   Limit the bandwidth:
+      zankv-cdc changefeed update --nodes 10.0.0.1:12382 -c orders --bandwidth 20MiB
    Remove the filter:
-   zankv-cdc changefeed update --nodes 10.0.0.1:12382 -c orders --no-filter --no-confirm`
+      zankv-cdc changefeed update --nodes 10.0.0.1:12382 -c orders --no-filter --no-confirm`
 
 func updateCommand() *cli.Command {
 	flags := []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed")}
+	for _, flag := range definitionFlags() {
+		switch f := flag.(type) { // the defaults of create don't apply
+		case *cli.StringFlag:
+			f.DefaultText = "unchanged"
+		case *cli.DurationFlag:
+			f.DefaultText = "unchanged"
+		}
+		flags = append(flags, flag)
+	}
 	return &cli.Command{
 		Name:        "update",
 		Usage:       "change a changefeed's definition",
 		UsageText:   "zankv-cdc changefeed update [--nodes HOST:GRPC[,…]] -c ID [options]",
 		Description: updateDescription,
-		Flags: append(append(flags, definitionFlags()...), &cli.BoolFlag{Name: "no-filter", Usage: "remove the filter and deliver every change"},
+		Flags: append(flags, &cli.BoolFlag{Name: "no-filter", Usage: "remove the filter and deliver every change"},
 			noConfirmFlag(), jsonFlag()),
 		Action: update,
 	}

@@ -43,7 +43,7 @@ func TestExitCodes(t *testing.T) {
 		{tail("extra"), 2, "", "want only options"},
 		{tail("--partition", "4294967296"), 2, "", "not so many"},
 		{[]string{"nonsense"}, 2, "", "no command"},
-		{nil, 0, "print partitions' change events", ""},
+		{nil, 0, "print the change events of a namespace", ""},
 	} {
 		var stdout, stderr bytes.Buffer
 		code := program.Run(t.Context(), newApp(strings.NewReader(""), &stdout, &stderr), append([]string{"zankv-cdc"}, c.args...))
