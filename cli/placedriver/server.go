@@ -32,18 +32,22 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: "config", Usage: "JSON or TOML `FILE` with the settings; options override it"},
 		&cli.StringFlag{Name: "cluster-id", Usage: "`ID` of the cluster"},
 		&cli.StringFlag{Name: "cluster-leadership-addresses", Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
-		&cli.StringFlag{Name: "http-address", Usage: "`ADDRESS` of the HTTP API (default 0.0.0.0:18001)"},
+		&cli.StringFlag{Name: "http-address", DefaultText: "0.0.0.0:18001", Usage: "`ADDRESS` of the HTTP API"},
 		&cli.StringFlag{Name: "broadcast-address", Usage: "`ADDRESS` by which clients reach this placement driver"},
-		&cli.StringFlag{Name: "broadcast-interface", Usage: "network `INTERFACE` that has this address"},
+		&cli.StringFlag{Name: "broadcast-interface", Usage: "network `INTERFACE` that has the broadcast address"},
 		&cli.StringFlag{Name: "allow", Usage: "`ADDRESSES` and networks that may change the cluster, besides its own processes; all for everybody"},
-		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true, Usage: "move healthy replicas for balance, in a cluster that starts for the first time"},
-		&cli.StringFlag{Name: "balance-interval", Usage: "first and last `HOUR,HOUR` of the day for that (default 2,4)"},
+		&cli.BoolFlag{Name: "auto-balance-and-migrate", DisableDefaultText: true,
+			Usage: "turn on rebalancing, in a cluster that starts for the first time"},
+		&cli.StringFlag{Name: "balance-interval", DefaultText: "2,4",
+			Usage: "first and last `HOUR,HOUR` of the day for rebalancing"},
 		&cli.StringFlag{Name: "learner-role", Usage: "place only the learners of this `ROLE`: role_log_syncer for nodes that send changes to another cluster"},
-		&cli.StringFlag{Name: "audit-log-file", Usage: "`FILE` for the audit log (default: standard error)"},
+		&cli.StringFlag{Name: "audit-log-file", DefaultText: "standard error", Usage: "`FILE` for the audit log"},
 		&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
-		&cli.StringFlag{Name: "etcd-password-file", Usage: "`FILE` with the user's password on its first line (default: the environment variable " + meta.PasswordEnv + ")"},
-		&cli.StringFlag{Name: "etcd-ca-file", Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate (default: the system's)"},
+		&cli.StringFlag{Name: "etcd-password-file", DefaultText: "the password in $" + meta.PasswordEnv,
+			Usage: "`FILE` with the user's password on its first line"},
+		&cli.StringFlag{Name: "etcd-ca-file", DefaultText: "the system's",
+			Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate"},
 		&cli.StringFlag{Name: "etcd-cert-file", Usage: "`FILE` (PEM) with the client certificate for etcd"},
 		&cli.StringFlag{Name: "etcd-key-file", Usage: "`FILE` (PEM) with the client certificate's key"},
 	}
@@ -98,7 +102,7 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	self.Version = version
+	self.Version = program.Version()
 	self.Hostname, _ = os.Hostname() // only shown to people
 	window, err := conf.Window()
 	if err != nil {
@@ -134,7 +138,7 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", version)
+	log.Info("placement driver started", "address", self.ID, "cluster", conf.ClusterID, "version", program.Version())
 	return placedriver.New(placedriver.Options{
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
 		Audit:         changes,

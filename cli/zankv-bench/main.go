@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/bench"
 	"github.com/zankv/zankv/cli/test/bench/etcdload"
 )
@@ -20,7 +21,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := app().RunContext(ctx, os.Args); err != nil {
+	if err := program.Dispatch(ctx, app(), os.Args); err != nil {
 		fmt.Fprintln(os.Stderr, "zankv-bench:", err)
 		stop()
 		os.Exit(1)
@@ -28,20 +29,23 @@ func main() {
 }
 
 func app() *cli.App {
-	return &cli.App{
+	return program.Frame(&cli.App{
 		Name:  "zankv-bench",
-		Usage: "measure ZanKV against redis-server, Valkey and etcd on this machine",
+		Usage: "benchmark ZanKV against redis-server, Valkey and etcd on this machine",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "path of the zankv binary"},
-			&cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "path of the zankv-cdc binary"},
-			&cli.StringFlag{Name: "redis-server", Value: "redis-server", Usage: "path of the redis-server binary"},
-			&cli.StringFlag{Name: "redis-benchmark", Value: "redis-benchmark", Usage: "path of the redis-benchmark binary"},
-			&cli.StringFlag{Name: "valkey", Usage: "directory with valkey-server and valkey-benchmark, version 9 or later"},
-			&cli.StringFlag{Name: "dir", Value: ".", Usage: "folder for data during the run, on the disk to measure"},
-			&cli.StringFlag{Name: "only", Usage: "sections to run, separated by commas (the sections that they need run, too): " + strings.Join(bench.Sections(), ", ")},
-			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "how many times to measure everything"},
-			&cli.DurationFlag{Name: "each", Value: 2 * time.Second, Usage: "duration of each load"},
-			&cli.IntFlag{Name: "keys", Value: 1_000_000, Usage: "number of keys to fill the stores with"},
+			&cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "`PATH` of the zankv binary"},
+			&cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "`PATH` of the zankv-cdc binary"},
+			&cli.StringFlag{Name: "redis-server", Value: "redis-server", Usage: "`PATH` of the redis-server binary"},
+			&cli.StringFlag{Name: "redis-benchmark", Value: "redis-benchmark", Usage: "`PATH` of the redis-benchmark binary"},
+			&cli.StringFlag{Name: "valkey",
+				Usage: "`DIRECTORY` with valkey-server and valkey-benchmark, version 9 or later"},
+			&cli.StringFlag{Name: "dir", Value: ".",
+				Usage: "`DIRECTORY` for data during the run, on the disk to measure"},
+			&cli.StringFlag{Name: "only",
+				Usage: "`SECTIONS` to run, with those that they depend on, separated by commas: " + strings.Join(bench.Sections(), ", ")},
+			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "`NUMBER` of times to measure everything"},
+			&cli.DurationFlag{Name: "each", Value: 2 * time.Second, Usage: "run each load for this `TIME`"},
+			&cli.IntFlag{Name: "keys", Value: 1_000_000, Usage: "`NUMBER` of keys to fill the stores with"},
 			&cli.BoolFlag{Name: "quick", Usage: "run one short round with few keys, to see that everything works"},
 			&cli.BoolFlag{Name: "json", Usage: "print the figures and all samples as JSON"},
 			&cli.BoolFlag{Name: "strict", Usage: "exit with an error if a target is missed"},
@@ -49,12 +53,14 @@ func app() *cli.App {
 		Action: run,
 		Commands: []*cli.Command{
 			{
-				Name: "soak", Usage: "run a cluster under load, and fail if it takes more and more time, memory or disk space", Action: soak,
-				Flags: []cli.Flag{&cli.DurationFlag{Name: "lasting", Value: 30 * time.Minute, Usage: "how long"}},
+				Name:  "soak",
+				Usage: "run a cluster under load, and fail if latency, memory or disk usage keeps growing", Action: soak,
+				Flags: []cli.Flag{&cli.DurationFlag{Name: "lasting", Value: 30 * time.Minute,
+					Usage: "run for this `TIME`"}},
 			},
 			{Name: bench.EtcdMemberCommand, Hidden: true, Action: etcdMember},
 		},
-	}
+	})
 }
 
 func run(c *cli.Context) error {

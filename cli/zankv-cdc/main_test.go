@@ -30,7 +30,7 @@ func TestExitCodes(t *testing.T) {
 		{tail("--count", "2", "--follow", "--format", "text"), 0, "string  key:", ""},
 		{tail("--from", "2-50", "--count", "1"), 0, `"position":"2-50"`, ""},
 		{tail("--from", "latest"), 0, "", ""},
-		{[]string{"tail", "--help"}, 0, "Exit codes: 0 done, 1 an error, 2 a mistake in the command line, 3 the position", ""},
+		{[]string{"tail", "--help"}, 0, "3  the position was compacted away", ""},
 		{tail("--from", "2-1"), 3, "", "was compacted away on every replica; what follows 2-"},
 		{tail("--from", "2-9999"), 1, "", "beyond what is applied"},
 		{tail("--from", "7-50"), 1, "", "isn't of this partition's history"},
@@ -40,10 +40,10 @@ func TestExitCodes(t *testing.T) {
 		{tail("--from", "x"), 2, "", "is no place to begin"},
 		{tail("--format", "xml"), 2, "", "want json, text or debezium"},
 		{tail("--nonsense"), 2, "", "not defined"},
-		{tail("extra"), 2, "", "Everything is given by options"},
+		{tail("extra"), 2, "", "want only options"},
 		{tail("--partition", "4294967296"), 2, "", "not so many"},
 		{[]string{"nonsense"}, 2, "", "no command"},
-		{nil, 0, "print partitions' change events", ""},
+		{nil, 0, "print the change events of a namespace", ""},
 	} {
 		var stdout, stderr bytes.Buffer
 		code := program.Run(t.Context(), newApp(strings.NewReader(""), &stdout, &stderr), append([]string{"zankv-cdc"}, c.args...))

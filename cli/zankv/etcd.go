@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
@@ -16,11 +17,14 @@ import (
 // metadataFlags returns the flags for etcd's addresses, the cluster's id, and the login to etcd.
 func metadataFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "etcd", Required: true, Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
-		&cli.StringFlag{Name: "cluster-id", Required: true, Usage: "`ID` of the cluster"},
+		&cli.StringFlag{Name: "etcd", Value: program.LocalEtcd,
+			Usage: "etcd's client `ADDRESSES`, separated by commas; https://host:port for TLS"},
+		&cli.StringFlag{Name: "cluster-id", Value: program.LocalCluster, Usage: "`ID` of the cluster; required with --etcd"},
 		&cli.StringFlag{Name: "etcd-user", Usage: "`NAME` of the etcd user"},
-		&cli.StringFlag{Name: "etcd-password-file", Usage: "`FILE` with the user's password on its first line (default: the environment variable " + meta.PasswordEnv + ")"},
-		&cli.StringFlag{Name: "etcd-ca-file", Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate (default: the system's)"},
+		&cli.StringFlag{Name: "etcd-password-file", DefaultText: "the password in $" + meta.PasswordEnv,
+			Usage: "`FILE` with the user's password on its first line"},
+		&cli.StringFlag{Name: "etcd-ca-file", DefaultText: "the system's",
+			Usage: "`FILE` (PEM) with the CA certificates that may sign etcd's certificate"},
 		&cli.StringFlag{Name: "etcd-cert-file", Usage: "`FILE` (PEM) with the client certificate for etcd"},
 		&cli.StringFlag{Name: "etcd-key-file", Usage: "`FILE` (PEM) with the client certificate's key"},
 	}
@@ -29,6 +33,9 @@ func metadataFlags() []cli.Flag {
 // withMetadata opens a cluster's metadata and runs f on it. If etcd refuses the login, withMetadata
 // returns that error at once. If etcd can't be reached, f has to wait for it.
 func withMetadata(c *cli.Context, f func(context.Context, *etcdmeta.Store) error) (err error) {
+	if c.IsSet("etcd") && !c.IsSet("cluster-id") {
+		return errors.New("--etcd needs --cluster-id: one etcd may hold several clusters")
+	}
 	store, err := etcdmeta.Open(etcdmeta.Options{
 		Endpoints: strings.Split(c.String("etcd"), ","), ClusterID: c.String("cluster-id"), Logger: logger(nil),
 		Access: meta.Access{
@@ -51,12 +58,12 @@ func etcdCommand() *cli.Command {
 		Name:  "etcd",
 		Usage: "run a single etcd member, for machines without etcd; not for production",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`FOLDER` for etcd's data"},
+			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`DIRECTORY` for etcd's data"},
 			&cli.StringFlag{Name: "host", Value: "127.0.0.1", Usage: "`ADDRESS` to listen on"},
 			&cli.IntFlag{Name: "client-port", Value: 2379, Usage: "`PORT` for clients"},
-			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must use TLS then"},
+			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must then use TLS"},
 			&cli.StringFlag{Name: "key-file", Usage: "`FILE` (PEM) with its key"},
-			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need one that they signed"},
+			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need a certificate signed by one of them"},
 		},
 		Action: func(c *cli.Context) error {
 			cert, key, ca := c.String("cert-file"), c.String("key-file"), c.String("trusted-ca-file")
