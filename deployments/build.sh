@@ -4,6 +4,7 @@
 #   deployments/build.sh bin -ldflags '-s -w'                 what follows the folder is for go build
 #   COMMANDS=./cli/zankv deployments/build.sh bin             only this one; without COMMANDS, all
 #   PROGRESS=end deployments/build.sh bin                     a line at the end, if there was something to build
+#   deployments/build.sh --list                               print the commands' packages, and build nothing
 #
 # `make build` runs it, with the variables by which the compiler finds RocksDB.
 set -euo pipefail
@@ -13,6 +14,7 @@ folder=$1
 shift
 commands=${COMMANDS:-$(go list -f '{{if eq .Name "main"}}{{.ImportPath}}{{end}}' ./cli/... | sed -E '/\/(internal|test)\//d')}
 [ -n "$commands" ] || { echo "no commands under cli/" >&2; exit 1; }
+[ "$folder" != --list ] || { echo "$commands"; exit; }
 
 # progress counts the names of packages, which go build -v prints as it comes to them, and lets everything else through.
 progress() {

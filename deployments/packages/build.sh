@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Builds what other machines install, for the kind of processor that this one has, into dist/:
+# Builds what other machines install, for this machine's CPU architecture, into dist/ or $DIST:
 #
-#   zankv-VERSION-linux-ARCH.tar.gz  bin/, lib/ and share/, to be unpacked anywhere
-#   zankv_VERSION_ARCH.deb           the same under /usr, with systemd units that start nothing by themselves
+#   zankv-VERSION-linux-ARCH.tar.gz  bin/, lib/ and share/, to be unpacked anywhere; systemd finds its units in /usr/local
+#   zankv_VERSION_ARCH.deb           the same under /usr; it creates the user zankv, and starts nothing
 #
 # `make dist` runs it with VERSION and LDFLAGS. Both hold the same programs, which look for RocksDB in ../lib/zankv beside their own folder.
 # They run on every system with at least the glibc below; if the C compiler here made them need a newer one, this ends with an error.
@@ -11,27 +11,44 @@ cd "$(dirname "$0")/../.."
 
 glibc=2.35 # Ubuntu 22.04's, the oldest that we promise
 arch=$(go env GOARCH)
+dist=${DIST:-dist}
+umask 022
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || date +%s)}
-
-# Lua is linked into the programs, and its license demands that its notice goes with them.
-notice=${LUA_NOTICE:-/usr/share/doc/liblua5.1-0-dev/copyright}
-if ! grep -qs 'Copyright.*PUC-Rio' "$notice"; then
-  echo "dist: $notice doesn't hold Lua's copyright notice: install liblua5.1-0-dev, or set LUA_NOTICE to a file that does" >&2
-  exit 1
-fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # shellcheck disable=SC2153 # make sets VERSION
 name=zankv-$VERSION-linux-$arch
 root=$work/$name
-mkdir -p "$root/bin" "$root/lib/zankv" dist
-install -D -m 644 "$notice" "$root/share/doc/zankv/copyright.lua5.1"
+mkdir -p "$root/bin" "$root/lib/zankv" "$dist"
+doc=$root/share/doc/zankv
+
+# etcd is its project's own server, at the version of go.mod. The other name keeps it apart from a distribution's.
+etcd=go.etcd.io/etcd/server/v3
+COMMANDS="$(deployments/build.sh --list) $etcd"
+export COMMANDS
+# shellcheck disable=SC2086 # a word for each command
+deployments/packages/licenses.sh "$doc/licenses" $COMMANDS
+install -m 644 "$doc/licenses/lua/copyright" "$doc/copyright.lua5.1"
 
 rocksdb=$(deployments/rocksdb/install.sh --home)
 # shellcheck disable=SC2016 # $ORIGIN is the loader's
 LD_RUN_PATH='$ORIGIN/../lib/zankv' deployments/build.sh "$root/bin" -ldflags "$LDFLAGS -s -w"
+mv "$root/bin/server" "$root/bin/zankv-etcd"
 cp "$rocksdb"/lib/librocksdb.so.* "$root/lib/zankv/"
+install -D -m 644 -t "$root/lib/systemd/system" deployments/packages/systemd/*
+
+mkdir -p "$root/share/bash-completion/completions" "$root/share/zsh/site-functions"
+for command in zankv placedriver zankv-cdc zankv-repair backup restore; do
+  "$root/bin/$command" completion bash > "$root/share/bash-completion/completions/$command"
+  "$root/bin/$command" completion zsh > "$root/share/zsh/site-functions/_$command"
+done
+
+# The documents keep their places in the source tree, so that the links between them work.
+find README.md deployments/{manual,examples,alerts,dashboards,schemas,rsync,docker,helm} -type f \
+  -exec cp --parents --no-preserve=mode -t "$doc" {} +
+find backupfmt cdc cluster conflict replay wal deployments/{local,kafka,rocksdb} -name '*.md' \
+  -exec cp --parents --no-preserve=mode -t "$doc" {} +
 
 needs=$(objdump -T "$root"/bin/* "$root"/lib/zankv/* | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
 if [ "$(printf '%s\n' "GLIBC_$glibc" "$needs" | sort -V | tail -n 1)" != "GLIBC_$glibc" ]; then
@@ -39,8 +56,8 @@ if [ "$(printf '%s\n' "GLIBC_$glibc" "$needs" | sort -V | tail -n 1)" != "GLIBC_
   exit 1
 fi
 
-tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -cf - "$name" | gzip -n > "dist/$name.tar.gz"
-echo "dist/$name.tar.gz"
+tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -cf - "$name" | gzip -n "-${GZIP_LEVEL:-6}" > "$dist/$name.tar.gz"
+echo "$dist/$name.tar.gz"
 
 if ! command -v dpkg-deb > /dev/null; then
   echo "dist: no .deb, because dpkg-deb isn't here" >&2
@@ -51,9 +68,9 @@ version=${VERSION#v}
 [[ $version == [0-9]*.* ]] || version=0~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d.%H%M%S)+$version
 version=${version//-/+}
 package=$work/deb
-mkdir -p "$package/DEBIAN" "$package/usr/lib/systemd/system"
-cp -r "$root/bin" "$root/lib" "$root/share" "$package/usr/"
-cp deployments/packages/zankv.service deployments/packages/placedriver.service "$package/usr/lib/systemd/system/"
+install -D -t "$package/DEBIAN" deployments/packages/postinst
+mv "$root" "$package/usr"
+mv "$package/usr/share/zsh/site-functions" "$package/usr/share/zsh/vendor-completions" # where Debian's zsh looks
 cat > "$package/DEBIAN/control" <<END
 Package: zankv
 Version: $version
@@ -61,11 +78,11 @@ Architecture: $arch
 Maintainer: ZanKV <zankv@localhost>
 Section: database
 Priority: optional
-Depends: libc6 (>= $glibc), libstdc++6, libgcc-s1
+Depends: libc6 (>= $glibc), libstdc++6, libgcc-s1, passwd
 Installed-Size: $(du -sk "$package/usr" | cut -f1)
 Description: distributed, durable store behind the Redis protocol
  Data node, placement driver, change stream tools and a whole cluster in one process for
  trying it out: zankv local.
 END
-dpkg-deb --root-owner-group -Zgzip -z1 --build "$package" "dist/zankv_${version}_$arch.deb" > /dev/null
-echo "dist/zankv_${version}_$arch.deb"
+dpkg-deb --root-owner-group -Zgzip -z1 --build "$package" "$dist/zankv_${version}_$arch.deb" > /dev/null
+echo "$dist/zankv_${version}_$arch.deb"

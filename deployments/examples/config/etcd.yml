@@ -1,0 +1,15 @@
+name: "10.1.0.1"
+data-dir: /var/lib/zankv-etcd
+listen-client-urls: https://0.0.0.0:2379
+advertise-client-urls: https://10.1.0.1:2379
+listen-peer-urls: https://0.0.0.0:2380
+initial-advertise-peer-urls: https://10.1.0.1:2380
+initial-cluster: 10.1.0.1=https://10.1.0.1:2380,10.1.0.2=https://10.1.0.2:2380,10.1.0.3=https://10.1.0.3:2380
+auto-compaction-mode: periodic
+auto-compaction-retention: 1h
+client-transport-security: &tls
+  client-cert-auth: true
+  trusted-ca-file: /etc/zankv/etcd-ca.crt
+  cert-file: /etc/zankv/etcd.crt
+  key-file: /etc/zankv/etcd.key
+peer-transport-security: *tls
