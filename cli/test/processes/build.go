@@ -103,9 +103,11 @@ func goBuild(root, dir string, args []string) error {
 	return cmd.Run()
 }
 
-// seeSources reads every folder of the sources. go test caches a passed test until a package linked
+// SeeSources reads every folder of the sources. go test caches a passed test until a package linked
 // into it, or a file that it looked at within m.Run, changes. The binaries built here are neither.
 // Without this, a cached pass would hide that the test never ran with the new binaries.
+func SeeSources() error { return seeSources() }
+
 var seeSources = sync.OnceValue(func() error {
 	if !testing.Testing() {
 		return nil
