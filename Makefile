@@ -20,7 +20,7 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 # Not every source comes with its repository. Without paths in the programs, all clones share the build cache.
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath
 
-.PHONY: help run build dist test test-race quick stress check conformance fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
+.PHONY: help run build dist test test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 12
@@ -63,6 +63,9 @@ check: deps deps-test ## formatting, linters for Go, C, shell and Python, import
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
 	@.ci/conformance
+
+containers: deps ## check the Dockerfile, the Compose files and the Helm chart without containers; needs micromamba
+	@.ci/containers
 
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
 	@.ci/fuzz $(FUZZTIME)

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: zankv
+description: A distributed, durable key-value store behind the Redis protocol
+type: application
+version: 1.0.0
+appVersion: "1.0.0"
