@@ -69,11 +69,10 @@ func TestManual(t *testing.T) {
 // threeMachines returns machines with testdata/systemctl that share /backup.
 func threeMachines(t *testing.T, network string) (all []*machine) {
 	t.Helper()
-	backup := t.TempDir()
+	backup, sbin := t.TempDir(), t.TempDir()
+	run(t, "cp", "testdata/systemctl", sbin)
 	for _, n := range []string{"1", "2", "3"} {
-		m := newMachine(t, network+n, network+n, backup+":/backup")
-		run(t, "cp", "testdata/systemctl", filepath.Join(m.root, "local/sbin"))
-		all = append(all, m)
+		all = append(all, newMachine(t, network+n, network+n, backup+":/backup", sbin+":/usr/local/sbin"))
 	}
 	return all
 }

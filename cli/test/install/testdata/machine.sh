@@ -8,15 +8,17 @@ set -euo pipefail
 root=$1 name=$2
 shift 2
 umask 022
+PATH=$PATH:/usr/sbin # for chroot
 
 mount --bind "$root" "$root"
 cd "$root"
 chmod 755 .
-mkdir -p usr dev proc sys etc/{alternatives,ssl} root run tmp var/{lib,log,cache} local/sbin
+mkdir -p usr dev proc sys etc/{alternatives,ssl} root run tmp var/{lib,log,cache}
 chmod 1777 tmp
 for dir in usr dev proc sys etc/alternatives etc/ssl; do mount --rbind "/$dir" "$dir"; done
 mount -o remount,bind,ro "$root/usr"
-mount --bind local usr/local
+# In memory, the programs don't hold up other tests' disk writes, and a full disk of the host is no finding of a node.
+for dir in usr/local var/lib; do mount -t tmpfs -o size=4g,mode=755 machine "$dir"; done
 for dir in bin sbin lib lib64; do ln -s "usr/$dir" "$dir"; done
 for volume in "$@"; do
   mkdir -p ".${volume#*:}"
