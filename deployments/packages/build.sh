@@ -12,6 +12,8 @@ cd "$(dirname "$0")/../.."
 glibc=2.35 # Ubuntu 22.04's, the oldest that we promise
 arch=$(go env GOARCH)
 dist=${DIST:-dist}
+level=6 compression=(-Zgzip -z1)
+[ -z "${QUICK:-}" ] || level=1 compression=(-Znone) # for tests: larger files, sooner
 umask 022
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || date +%s)}
 
@@ -56,7 +58,7 @@ if [ "$(printf '%s\n' "GLIBC_$glibc" "$needs" | sort -V | tail -n 1)" != "GLIBC_
   exit 1
 fi
 
-tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -cf - "$name" | gzip -n "-${GZIP_LEVEL:-6}" > "$dist/$name.tar.gz"
+tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -cf - "$name" | gzip -n "-$level" > "$dist/$name.tar.gz"
 echo "$dist/$name.tar.gz"
 
 if ! command -v dpkg-deb > /dev/null; then
@@ -84,5 +86,5 @@ Description: distributed, durable store behind the Redis protocol
  Data node, placement driver, change stream tools and a whole cluster in one process for
  trying it out: zankv local.
 END
-dpkg-deb --root-owner-group -Zgzip -z1 --build "$package" "$dist/zankv_${version}_$arch.deb" > /dev/null
+dpkg-deb --root-owner-group "${compression[@]}" --build "$package" "$dist/zankv_${version}_$arch.deb" > /dev/null
 echo "$dist/zankv_${version}_$arch.deb"

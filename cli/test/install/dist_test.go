@@ -40,7 +40,7 @@ var makeDist = sync.OnceValue(func() error {
 	if err != nil {
 		return err
 	}
-	_, err = processes.Output(context.Background(), "make", "-C", root, "dist", "DIST="+dir, "GZIP_LEVEL=1")
+	_, err = processes.Output(context.Background(), "make", "-C", root, "dist", "DIST="+dir, "QUICK=1")
 	return err
 })
 
