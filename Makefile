@@ -18,7 +18,9 @@ export LIBRARY_PATH := $(ROCKSDB)/lib
 export LD_RUN_PATH := $(ROCKSDB)/lib
 
 # Not every source comes with its repository. Without paths in the programs, all clones share the build cache.
-export GOFLAGS := $(filter-out -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath
+# Debugging information (DWARF) takes a fifth of the compiler's time. Stack traces and profiles don't need it.
+FAST := -gcflags=all=-dwarf=false
+export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
 .PHONY: help run build dist test test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
 
@@ -32,7 +34,7 @@ run: deps ## install what is missing, build, start a cluster on this machine
 
 build: ## build every command into bin/
 	@deployments/rocksdb/install.sh
-	@deployments/build.sh bin -ldflags '$(LDFLAGS)'
+	@deployments/build.sh bin -ldflags '$(LDFLAGS) -w'
 
 dist: deps ## build an archive and a .deb for other machines, into dist/
 	@VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' deployments/packages/build.sh

@@ -40,5 +40,6 @@ progress() {
 }
 
 mkdir -p "$folder"
+# With fewer garbage collections the compiler takes a fifth less time.
 # shellcheck disable=SC2086 # a word for each command
-go build -v -o "$folder/" "$@" $commands 2>&1 | progress >&2
+GOGC=400 go build -v -o "$folder/" "$@" $commands 2>&1 | progress >&2
