@@ -70,8 +70,9 @@ func up(t *testing.T, file string) *project {
 
 func (p *project) add(name string, s service) {
 	c := &container{
-		hostname: cmp.Or(s.Hostname, "f00dfeedc0de"), names: []string{name}, networks: slices.Collect(maps.Keys(s.Networks)),
-		command: s.Command, env: environment(s.Environment), restart: s.Restart != "",
+		hostname: cmp.Or(s.Hostname, "f00dfeedc0de"), names: []string{name},
+		networks: slices.Collect(maps.Keys(s.Networks)),
+		command:  s.Command, env: environment(s.Environment), restart: s.Restart != "",
 	}
 	for _, v := range s.Volumes {
 		c.volumes = append(c.volumes, p.volume(nil)+":"+v.Target)

@@ -81,7 +81,7 @@ type pod struct {
 	spec containerSpec
 }
 
-// helm returns the command line of a helm command for the chart. Each value is KEY=VALUE, or an option.
+// helm returns a helm command line for the chart. Each value is KEY=VALUE, or an option.
 func helm(t *testing.T, command string, values ...string) []string {
 	line := append(strings.Fields("helm "+command), source(t, "deployments/helm/zankv"), "--namespace", "db")
 	for _, v := range values {

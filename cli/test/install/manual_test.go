@@ -32,7 +32,8 @@ func TestManual(t *testing.T) {
 	must(t, os.Symlink(archive, filepath.Join(sh.dir, filepath.Base(archive))))
 
 	three := readPage(t, "three-machines.md")
-	install, try, backUp, drill := three.find(t, "2."), three.find(t, "6."), three.find(t, "7."), three.find(t, "Practise")
+	install, try := three.find(t, "2."), three.find(t, "6.")
+	backUp, drill := three.find(t, "7."), three.find(t, "Practise")
 	sh.follow(three[:try])
 	want(t, sh.follow(three[try:backUp]), `\AOK\nbook\n3 of 3 data nodes live`)
 	want(t, sh.follow(three[backUp:drill]), `shop:\.json +1 .* intact`)
