@@ -255,7 +255,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,
-		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow, SampleEvery: placedriver.UsualSampling,
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow,
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},
