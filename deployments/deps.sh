@@ -15,7 +15,7 @@ for purpose in "$@"; do
       if "$here/go/install.sh" --needed; then packages+=(python3-pip); fi
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
-    test) packages+=(redis-server redis-tools protobuf-compiler rsync zstd)
+    test) packages+=(redis-server redis-tools protobuf-compiler rsync zstd curl openssl binutils passwd)
       command -v shellcheck > /dev/null || packages+=(shellcheck)
       # Those of other languages may come from anywhere: what counts is that there are commands.
       command -v node > /dev/null || packages+=(nodejs)

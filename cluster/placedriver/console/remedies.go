@@ -24,6 +24,9 @@ const shownOthers = 2
 
 func (c *Console) findings(cluster *Cluster) (groups []findingGroup) {
 	for _, f := range cluster.Verdict.Findings {
+		if !strings.Contains(f.Reason, f.Partition) {
+			f.Reason = f.Partition + ": " + f.Reason
+		}
 		i := slices.IndexFunc(groups, func(g findingGroup) bool { return g.Code == f.Code && g.Severity == f.Severity })
 		switch {
 		case i < 0:

@@ -32,11 +32,16 @@ func TestEveryFindingHasACommand(t *testing.T) {
 func TestFindingsAreGrouped(t *testing.T) {
 	found := []health.Finding{{Code: health.NodeDown, Node: 7}, {Code: "time-ahead", Partition: "shop-3"}}
 	for i := range 1000 {
-		found = append(found, health.Finding{Code: "replicas-disagree", Partition: fmt.Sprint("shop-", i)})
+		found = append(found, health.Finding{
+			Code: "replicas-disagree", Partition: fmt.Sprint("shop-", i), Reason: "they differ",
+		})
 	}
 	groups := New(Options{Address: "pd:1"}).findings(&Cluster{
 		Verdict: &health.Report{Findings: found}, Nodes: []Node{{ID: 7, Address: "db7:12380"}},
 	})
+	if reason := groups[2].Others[1]; reason != "shop-2: they differ" {
+		t.Errorf("a reason that doesn't name its partition is shown as %q", reason)
+	}
 	var got []string
 	for _, g := range groups {
 		got = append(got, fmt.Sprintf("%d+%d %s|%s", len(g.Others), g.More, g.Host, g.Command))
