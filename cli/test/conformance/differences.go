@@ -25,7 +25,9 @@ var stringDifferences = []Difference{
 	{Setup: []string{`mset k v kk v l v`}, Line: `delprefix k`, Ours: ":2", Redis: "-ERR unknown command",
 		Reason: "a command of ZanKV's own"},
 	{Setup: []string{`set k v`}, Line: `stale.get k`, Ours: "$1", Redis: "-ERR unknown command", Reason: "a prefix of ZanKV's own"},
-	{Setup: []string{`set k v pxat 1`, `get k`}, Line: `dbsize`, Ours: ":1", Redis: ":0",
+	// One script, so that the leader can't remove the key between the commands.
+	{Line: `eval "redis.call('set',KEYS[1],'v','pxat',1) redis.call('get',KEYS[1]) return redis.call('dbsize')" 1 k`,
+		Ours: ":1", Redis: ":0",
 		Reason: "Redis removes an expired key when it comes across it; here the removal is an event, which the leader proposes once a second. Until then DBSIZE counts it, as Redis does until it comes across it"},
 	{Line: `scan "0\x00"`, Ours: "-ERR invalid cursor", Redis: "*2", Reason: "Redis reads it as a C string"},
 }
