@@ -106,7 +106,7 @@ func (p *pair) contents() {
 		kind := p.oracle.Do([]byte("type"), []byte(key))
 		reader, there := readers[strings.TrimSpace(string(kind[1:]))]
 		if !there {
-			continue // it has expired since SCAN
+			p.tb.Fatalf("conformance: Redis says that %q has the type %q", key, kind)
 		}
 		for _, line := range []string{"type %s", "pttl %s", reader} {
 			var args [][]byte

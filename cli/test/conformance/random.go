@@ -7,9 +7,9 @@ import (
 )
 
 // generator draws random command lines from small domains, so that keys collide, some values are
-// numbers, and some lines are malformed. Absolute times are far apart and far from now, so that no
-// reply depends on how long a command took. For the same reason, EXPIRE's comparing options are
-// used only with absolute times.
+// numbers, and some lines are malformed. Times are far apart and far from now, also if they count
+// milliseconds, so that no reply depends on how long a command took. For the same reason, EXPIRE's
+// comparing options are used only with absolute times.
 type generator struct {
 	*rand.Rand
 	lines []template
@@ -46,7 +46,7 @@ var domains = map[byte][]string{
 	'i': {"0", "1", "-1", "10", "007", "+3", "9223372036854775807", "-9223372036854775808", "9223372036854775808", "1.0", "", "x", "-0"},
 	'f': {"0", "1", "-1", "0.1", "-0.1", "3.0e2", "1e-3", "1e17", "1e-17", "123456789.987654321", "inf", "nan", "x", "", "0x1p-2", "1e4931", "-1e4931", "9223372036854775807"},
 	'o': {"0", "1", "-1", "2", "-3", "5", "-7", "40", "x", "-9223372036854775808"},
-	'r': {"1000", "100000", "0", "-1", "x", "9223372036854775807", "100000000"},
+	'r': {"3600000", "7200000", "0", "-1", "x", "9223372036854775807", "100000000"},
 	'a': {"4102444800000", "4102444800001", "4202444800000", "1", "0", "-1", "x"},
 	's': {"nx", "xx", "get", "keepttl", "ex 1000", "px 5000000", "exat 4102444800", "pxat 4102444800001", "pxat 1", "ex 0", "ex x", "foo"},
 	'g': {"persist", "ex 1000", "px 5000000", "exat 4102444800", "pxat 1", "ex 0", "px x", "foo"},

@@ -20,9 +20,9 @@ assert not cache.add("page", "other") and cache.add("new", 1)
 assert cache.incr("new", 4) == 5 and cache.touch("new", 60)
 cache.set_many({"a": 1, "b": 2})
 assert cache.get_many(["a", "b", "c"]) == {"a": 1, "b": 2}
-cache.set("short", "v", timeout=1)
-assert cache.get("short") == "v"
-deadline = time.monotonic() + 60
+cache.set("short", "v", timeout=60)
+assert cache.get("short") == "v" and cache.touch("short", 1)
+deadline = time.monotonic() + 30
 while cache.get("short") is not None:
     assert time.monotonic() < deadline
     time.sleep(0.05)
