@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/secure/certdir"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cli/internal/program"
 )
 
@@ -163,7 +164,7 @@ func printUse(out io.Writer, all []certdir.Certificate) error {
 				"For a running one see placedriver ctl tls --help.\n", c.Name, c.Cert, c.Key, c.CA)
 		case secure.Operator:
 			fmt.Fprintf(w, "\nFor commands:\n  export %s=%s %s=%s %s=%s\nFor Redis clients:\n  redis-cli --tls --cacert %[2]s\n",
-				direct.CAEnv, shellWord(c.CA), direct.CertEnv, shellWord(c.Cert), direct.KeyEnv, shellWord(c.Key))
+				direct.CAEnv, shell.Word(c.CA), direct.CertEnv, shell.Word(c.Cert), direct.KeyEnv, shell.Word(c.Key))
 		case secure.Syncer:
 			fmt.Fprintf(w, "\nFor a syncer:\n  zankv-cdc sync %s\n", tlsOptions(c.Files))
 		}
@@ -174,15 +175,7 @@ func printUse(out io.Writer, all []certdir.Certificate) error {
 
 // tlsOptions returns the options of a command for some files, as one types them into a shell.
 func tlsOptions(f secure.Files) string {
-	return fmt.Sprintf("--tls-ca %s --tls-cert %s --tls-key %s", shellWord(f.CA), shellWord(f.Cert), shellWord(f.Key))
-}
-
-// shellWord quotes a path if a shell would change it.
-func shellWord(path string) string {
-	if !strings.ContainsAny(path, " \t\n\"'\\$`&|;<>()*?[]{}#~!") {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return fmt.Sprintf("--tls-ca %s --tls-cert %s --tls-key %s", shell.Word(f.CA), shell.Word(f.Cert), shell.Word(f.Key))
 }
 
 // afterStep says what follows each step of a change of the authority.

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/local"
 )
@@ -91,7 +92,7 @@ func printHints(w io.Writer, c *cli.Context, cluster *local.Cluster) {
 	first := cluster.Addresses()[0]
 	redis, options := "redis-cli", ""
 	if cert, key, ca := cluster.Operator(); ca != "" {
-		redis += " --tls --cacert " + shellWord(ca)
+		redis += " --tls --cacert " + shell.Word(ca)
 		options = " " + tlsOptions(secure.Files{Cert: cert, Key: key, CA: ca})
 	}
 	address, key := first.Namespace, "greeting"
@@ -108,14 +109,14 @@ func printHints(w io.Writer, c *cli.Context, cluster *local.Cluster) {
 	}
 	fmt.Fprintf(w, "try:\n  %s -p %s %s\n", redis, port, command)
 	fmt.Fprintf(w, "  %s tail%s --nodes %s --namespace %s --partition all --from earliest\n",
-		sibling("zankv-cdc"), options, shellWord(first.GRPC), local.Namespace)
+		sibling("zankv-cdc"), options, shell.Word(first.GRPC), local.Namespace)
 	if driver := cluster.DriverAddress(); driver != "" {
-		fmt.Fprintf(w, "  %s ctl partition list%s --driver %s\n", sibling("placedriver"), options, shellWord(driver))
+		fmt.Fprintf(w, "  %s ctl partition list%s --driver %s\n", sibling("placedriver"), options, shell.Word(driver))
 	}
 }
 
 // sibling names another program the way this one was called: in the same directory, or through PATH.
 func sibling(name string) string {
 	dir := os.Args[0][:strings.LastIndexByte(os.Args[0], filepath.Separator)+1]
-	return shellWord(dir + name)
+	return shell.Word(dir + name)
 }

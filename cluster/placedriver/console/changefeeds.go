@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
@@ -83,7 +84,7 @@ func (c *Console) listFeeds(v *visit, nodes []string) (rows []feedRow, err error
 			if row.State == changefeed.Paused {
 				step = "resume"
 			}
-			row.Command = command("zankv-cdc", "changefeed", step, "--nodes", nodes[0], "-c", cmp.Or(s.Spec.Parent, s.Spec.ID))
+			row.Command = shell.Command("zankv-cdc", "changefeed", step, "--nodes", nodes[0], "-c", cmp.Or(s.Spec.Parent, s.Spec.ID))
 			rows = append(rows, row)
 		}
 	}

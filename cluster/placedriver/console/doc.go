@@ -8,7 +8,7 @@
 //  1. It only reads. A remedy is shown as a command for the user to run.
 //  2. A page with keys, values or changefeeds is about one namespace, and Driver.MayRead comes before
 //     the first question to a node. The nodes may trust the driver more than the user.
-//  3. Users' bytes reach a page only through html/template, and a command only through shellWord.
+//  3. Users' bytes reach a page only through html/template, and a command only through package shell.
 //     The content security policy admits nothing but this package's own files.
 //  4. A page names whatever it couldn't read, and calls a cluster healthy only if the verdict does.
 //  5. Memory is bounded: an hour of samples, and a few readers of the change stream.

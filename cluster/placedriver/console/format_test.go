@@ -1,7 +1,6 @@
 package console
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -25,17 +24,6 @@ func TestTypedKeysComeBack(t *testing.T) {
 		if got := keyOf(typed(key)); got != key {
 			t.Errorf("%q is typed as %s, which is %q", key, typed(key), got)
 		}
-	}
-}
-
-func TestShellReadsTheSameWords(t *testing.T) {
-	words := []string{"printf", "%s|"}
-	for _, key := range awkwardKeys {
-		words = append(words, typed(key))
-	}
-	out, err := exec.Command("sh", "-c", command(words...)).Output()
-	if want := strings.Join(words[2:], "|") + "|"; err != nil || string(out) != want {
-		t.Errorf("got %s, want %s: %v", out, want, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/store"
@@ -67,7 +68,7 @@ func (c *Console) history(v *visit) (any, error) {
 	}
 	defer leave()
 	p.Key = typed(key)
-	p.Command = command("zankv-cdc", "history", p.Key, "--nodes", nodes[0], "--namespace", v.ns.Name)
+	p.Command = shell.Command("zankv-cdc", "history", p.Key, "--nodes", nodes[0], "--namespace", v.ns.Name)
 	cut := store.Partitioning{Hash: v.ns.PartitionHash, Partitions: uint32(len(v.ns.Partitions))}
 	p.Partition = cut.PartitionOf([]byte(key))
 

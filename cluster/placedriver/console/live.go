@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
 	"github.com/zankv/zankv/cdc/feed"
@@ -85,7 +86,7 @@ func (c *Console) changes(v *visit) (any, error) {
 	if w.Op != "" {
 		words = append(words, "--op", w.Op)
 	}
-	w.Command = command(words...)
+	w.Command = shell.Command(words...)
 	return w, nil
 }
 

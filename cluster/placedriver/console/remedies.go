@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -99,6 +100,6 @@ func (c *Console) remedy(f *health.Finding, nodes []Node) (command, host string)
 		}
 	}
 	return strings.NewReplacer(
-		"DRIVER", "--driver "+shellWord(c.opts.Address), "PARTITION", shellWord(f.Partition), "NAMESPACE", shellWord(namespace),
+		"DRIVER", "--driver "+shell.Word(c.opts.Address), "PARTITION", shell.Word(f.Partition), "NAMESPACE", shell.Word(namespace),
 	).Replace(r.command), host
 }
