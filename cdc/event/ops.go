@@ -166,6 +166,14 @@ func (m *Mutation) RemovesKey() bool {
 	return m.Op.does(removesKey) || m.Op.OnElements() && m.Count == 0
 }
 
+// Concerns reports whether m names a key, or is a range that includes it.
+func (m *Mutation) Concerns(key []byte) bool {
+	if m.Op == OpRange {
+		return bytes.Compare(m.Key, key) <= 0 && (len(m.Value) == 0 || bytes.Compare(key, m.Value) < 0)
+	}
+	return bytes.Equal(m.Key, key)
+}
+
 // versionsElements reports whether each element of m is a register, with a previous version of its
 // own (in a snapshot's row: with its current version). It returns false where the whole list, stream or
 // key is the register.

@@ -1,6 +1,9 @@
 package event
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestOpsAreConsecutive(t *testing.T) {
 	last := Op(0)
@@ -31,6 +34,25 @@ func TestOpsOfTypes(t *testing.T) {
 		}
 		if op := kind.RemoveOp(); op != 0 && (op.ElementType() != kind || !op.Removes() || !op.namesSubs()) {
 			t.Errorf("%s removes elements of a %s by name", op, kind)
+		}
+	}
+}
+
+func TestConcerns(t *testing.T) {
+	for want, m := range map[string]Mutation{
+		"b":          {Op: OpSet, Key: []byte("b"), Value: []byte("d")},
+		"b bb c":     {Op: OpRange, Key: []byte("b"), Value: []byte("d")},
+		"c d":        {Op: OpRange, Key: []byte("c")},
+		"a b bb c d": {Op: OpRange},
+	} {
+		var got []string
+		for _, key := range []string{"a", "b", "bb", "c", "d"} {
+			if m.Concerns([]byte(key)) {
+				got = append(got, key)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%v from %q to %q concerns %q, want %s", m.Op, m.Key, m.Value, got, want)
 		}
 	}
 }

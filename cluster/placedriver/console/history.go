@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/shell"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -126,18 +124,10 @@ func (p *historyPage) search(ctx context.Context, log feed.Config, key []byte) e
 			p.First = p.Last
 		}
 		for i := range item.Event.Mutations {
-			if m := &item.Event.Mutations[i]; concerns(m, key) {
+			if m := &item.Event.Mutations[i]; m.Concerns(key) {
 				p.Found++
 				p.Changes = append(p.Changes[max(len(p.Changes)+1-shownChanges, 0):], changeOf(item, m))
 			}
 		}
 	}
-}
-
-// concerns reports whether a mutation changes a key. A range removes keys without naming them.
-func concerns(m *event.Mutation, key []byte) bool {
-	if m.Op == event.OpRange {
-		return bytes.Compare(m.Key, key) <= 0 && (len(m.Value) == 0 || bytes.Compare(key, m.Value) < 0)
-	}
-	return bytes.Equal(m.Key, key)
 }

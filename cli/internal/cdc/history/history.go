@@ -8,7 +8,6 @@
 package history
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -161,7 +160,7 @@ func (r *run) log(ctx context.Context, from feed.From) error {
 			return nil
 		}
 		for i := range item.Event.Mutations {
-			if m := &item.Event.Mutations[i]; r.concerns(m) {
+			if m := &item.Event.Mutations[i]; m.Concerns(r.Key) {
 				l.Seq, l.Mutation = uint32(i), *m
 				if err := r.change(&l, item.Names, m.RemovesKey()); err != nil {
 					return err
@@ -227,7 +226,7 @@ func (r *run) archived(l *event.Line, names event.Names) error {
 	if l.Kind == event.LineSnapshotBegin && !l.Stamp.Prev.IsZero() {
 		r.remark("Changes between %s and %s are missing in the archive, which has the state after them.", l.Stamp.Prev, l.Stamp.Position)
 	}
-	if (l.Kind == event.LineChange || l.Kind == event.LineSnapshotRow) && r.concerns(&l.Mutation) {
+	if (l.Kind == event.LineChange || l.Kind == event.LineSnapshotRow) && l.Mutation.Concerns(r.Key) {
 		// Lines don't tell how many elements are left, so only some removals are known as such.
 		return r.change(l, names, !l.Mutation.Op.OnElements() && l.Mutation.RemovesKey())
 	}
@@ -243,11 +242,3 @@ func (r *run) since() int64 {
 
 // late reports whether a time is at or after Until.
 func (r *run) late(ns int64) bool { return !r.Until.IsZero() && !time.Unix(0, ns).Before(r.Until) }
-
-// concerns reports whether a mutation changes the key. A range removes keys without naming them.
-func (r *run) concerns(m *event.Mutation) bool {
-	if m.Op == event.OpRange {
-		return bytes.Compare(m.Key, r.Key) <= 0 && (len(m.Value) == 0 || bytes.Compare(r.Key, m.Value) < 0)
-	}
-	return bytes.Equal(m.Key, r.Key)
-}
