@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // consoleShows waits until a page of the console has all the texts.
@@ -40,6 +42,27 @@ func TestConsoleShowsWhatIsWrong(t *testing.T) {
 		c.Leader(0).Kill()
 		consoleShows(c, "/", "Needs attention", `class="cell critical" title=`, `id="led">0<`)
 		consoleShows(c, "/console/conflicts", "Incomplete", "The conflict logs of default-0")
+		consoleShows(c, "/console/changefeeds", "Links of default-0: no leader answers")
+		consoleShows(c, "/console/keys", "Keys of default-0: no leader answers")
+	})
+}
+
+// The statistics of a namespace include its databases. A history is that of one database.
+func TestConsoleShowsDatabases(t *testing.T) {
+	Run(t, Options{}, func(c *Cluster) {
+		c.Green()
+		c.Nodes[0].Must("SET", "orders:1", "in-the-first")
+		second := c.Nodes[0].library(namespacePort, redis.Options{DB: 1})
+		c.Must(second.MSet(c.T.Context(), "orders:1", "in-the-second", "carts:1", "").Err())
+
+		consoleShows(c, "/console/keys?namespace=default", "default_db1", "carts", "orders")
+		for namespace, value := range map[string]string{"default": "in-the-first", "default_db1": "in-the-second"} {
+			var page string
+			c.Must(c.Driver.Call(http.MethodGet, "/console/history?key=orders:1&namespace="+namespace, &page))
+			if !strings.Contains(page, value) || strings.Count(page, "in-the-") != 1 {
+				c.T.Errorf("the history in %s should show only %s: %s", namespace, value, page)
+			}
+		}
 	})
 }
 

@@ -130,7 +130,7 @@ func (c *Console) links(v *visit) (all []link, missing []string) {
 		}
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), 1)
 	})
-	return all, missing
+	return all, append(missing, c.unled(v, "Links")...)
 }
 
 func (l *link) add(p *progress) {

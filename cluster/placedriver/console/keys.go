@@ -76,7 +76,7 @@ func (c *Console) keys(v *visit) (any, error) {
 			p.Missing = append(p.Missing, fmt.Sprintf("node %d still searches for large collections: reload the page", id))
 		}
 	})
-	p.Missing = append(p.Missing, silent...)
+	p.Missing = slices.Concat(p.Missing, silent, c.unled(v, "Keys"))
 	return p, nil
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 const (
@@ -78,6 +79,23 @@ func askAll[T any](ctx context.Context, c *Console, v *visit, target string,
 	}
 	slices.Sort(missing)
 	return missing
+}
+
+// unled returns a sentence about the partitions of the visit's family that have no leader, if there are
+// any. Nodes answer only for the partitions that they lead, so none of them would miss these.
+func (c *Console) unled(v *visit, what string) []string {
+	cluster, err := c.opts.Driver.Cluster(v.Context())
+	if err != nil {
+		return []string{"The partitions' leaders: " + err.Error()}
+	}
+	family := v.family()
+	var missing tablestats.Missing
+	for _, p := range cluster.Partitions {
+		if p.Leader == 0 && slices.Contains(family, p.ID.Namespace) {
+			missing.Add("no leader answers", p.ID.String())
+		}
+	}
+	return gaps(what, missing)
 }
 
 func ask[T any](ctx context.Context, web *http.Client, v *visit, target string, parse func(io.Reader) (T, error),
