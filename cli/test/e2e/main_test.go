@@ -95,16 +95,30 @@ var (
 	sharedStarted bool
 	shared        = sync.OnceValues(func() (*processes.Cluster, error) {
 		sharedStarted = true
-		return processes.Start(context.Background(), processes.Options{
+		c, err := processes.Start(context.Background(), processes.Options{
 			Binaries: built, Dir: sharedDir, Nodes: 3, Partitions: 4, Replicas: 3, Namespace: "default",
 			Configure: steadyLeaders,
 			Further:   []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState, nsUsers},
 		})
+		if err != nil {
+			return nil, err
+		}
+		// Until a node has found itself ready once, each namespace that a test creates makes it "starting".
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		defer cancel()
+		for _, n := range c.Nodes {
+			if err := n.Healthy(ctx); err != nil {
+				c.Kill()
+				return nil, err
+			}
+		}
+		return c, nil
 	})
 )
 
-// steadyLeaders keeps a busy machine from deposing leaders, for clusters that need no failover.
-func steadyLeaders(_ int, c *config.Config) { c.ElectionTick = 50 }
+// steadyLeaders keeps leaders where they were elected, for clusters that need no failover. A busy machine
+// doesn't depose them, and they don't give partitions back to the preferred leaders.
+func steadyLeaders(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, 0 }
 
 // sharedCluster returns the cluster for tests that don't harm it. If the test fails, it prints the
 // cluster's logs.

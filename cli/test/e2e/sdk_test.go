@@ -14,7 +14,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/datanode/config"
 )
 
 // sdkCluster is a cluster with a namespace for each way in which the original SDK is served.
@@ -64,10 +63,7 @@ func TestOriginalSDK(t *testing.T) {
 func startSDKCluster(t *testing.T) *sdkCluster {
 	c := &sdkCluster{Cluster: ownCluster(t, processes.Options{
 		Nodes: 3, Partitions: 1, Replicas: 1, Drivers: 2,
-		Configure: func(i int, conf *config.Config) {
-			steadyLeaders(i, conf)
-			conf.LeaderReturnSeconds = 0
-		},
+		Configure: steadyLeaders,
 	})}
 	var leading *processes.Driver
 	testkit.Await(t, "a driver that leads", func() (err error) {
