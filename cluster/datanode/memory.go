@@ -38,6 +38,7 @@ func (n *Node) memoryParts() []memoryPart {
 	n.table.eachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
 	replay, replayLimit := n.clusters.server.Memory()
 	peers := int64(max(len(n.opts.Meta.View().Nodes)-1, 1))
+	connections, connectionsLimit := n.front.ConnectionBytes()
 	heap, heapLimit := memory.Heap()
 	return []memoryPart{
 		{"row_cache", p.RowCache, int64(n.cache.Stats().Bytes)},
@@ -47,6 +48,7 @@ func (n *Node) memoryParts() []memoryPart {
 		{"scripts", p.Scripts, script.MemoryUsed()},
 		{"go_heap", heapLimit, heap},
 		{"clients", p.Clients, n.front.Stats().BufferBytes},
+		{"connections", connectionsLimit, connections},
 		{"searches", p.Searches, n.front.SearchBytes()},
 		{"rankings", p.Rankings, n.cache.RankingBytes()},
 		{"gathered", p.Gathered, engine.Gathered},

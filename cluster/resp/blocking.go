@@ -55,9 +55,8 @@ type wait struct {
 	total   time.Duration
 	told    chan command.UnblockHow
 	how     command.UnblockHow // how the wait is to end; 0 if it isn't to end yet
-	leaving bool               // the server closes, so the wait has to end
 	cut     bool               // no leader has answered
-	client  *watcher           // nil until the connection counts as blocked
+	client  *backlog           // nil until the connection counts as blocked
 	since   int64              // tick at which the connection began to count as blocked
 	ended   atomic.Bool        // unblock was called
 	awaited command.Queued     // a copy of an ACL user's command, which never changes
@@ -144,16 +143,16 @@ func (w *wait) gone() bool { return w.how == command.UnblockGone }
 // server closes.
 func (w *wait) over() bool {
 	if !w.gone() && w.c.srv.stopping.Load() {
-		w.leaving, w.how = true, command.UnblockGone
+		w.how = command.UnblockGone
 	}
 	w.cut = w.gone()
 	return w.cut
 }
 
-// served reports whether the client of a closing server must still get the reply, because the command
-// took effect or may have. Otherwise the client can send the command again elsewhere.
+// served reports whether a client that counts as gone must still get the reply, because the command took effect
+// or may have. The client still reads if the server closes, or if it has only closed its sending side.
 func (w *wait) served() bool {
-	return w.leaving && w.k != nil && w.k.Outcome != command.Elsewhere && !w.cut && string(w.k.Reply.Buf) != unblocked
+	return w.k != nil && w.k.Outcome != command.Elsewhere && !w.cut && string(w.k.Reply.Buf) != unblocked
 }
 
 // await waits until the command is answered in all its lanes. It ends the wait early on CLIENT UNBLOCK, and
@@ -186,7 +185,7 @@ func (w *wait) await(all []*lane, answered, one <-chan struct{}) {
 		case <-gone:
 			w.tell(all, command.UnblockGone)
 		case <-stop:
-			stop, w.leaving = nil, !w.gone()
+			stop = nil
 			w.tell(all, command.UnblockGone)
 		case <-repeat.C:
 			if w.how != 0 {
@@ -226,7 +225,8 @@ func (w *wait) begin() {
 		return
 	}
 	w.since = w.c.srv.tick.Load()
-	w.client = w.c.in.watch()
+	w.client = &w.c.in.backlog
+	w.client.watch()
 	w.c.blocked.Store(w)
 	w.c.rest()
 	w.c.srv.stats.blocked.Add(1) // last: CLIENT UNBLOCK finds every client that INFO counts
@@ -246,12 +246,10 @@ func (w *wait) unblock(how command.UnblockHow) bool {
 func (w *wait) end() {
 	c := w.c
 	if w.client != nil {
+		w.client.stop()
 		c.resume()
 		c.blocked.Store(nil)
 		c.srv.stats.blocked.Add(-1)
-		if !c.in.adopt(w.client) {
-			c.out.drop(errBuffersAreFull)
-		}
 	}
 	if w.gone() {
 		c.closing = true

@@ -1,6 +1,10 @@
 package resp
 
-import "github.com/zankv/zankv/cluster/command"
+import (
+	"unsafe"
+
+	"github.com/zankv/zankv/cluster/command"
+)
 
 // call is a command that couldn't be answered immediately, or one partition's share of it.
 type call struct {
@@ -17,6 +21,14 @@ type call struct {
 	rest      []byte   // elements of a part's array that aren't gathered yet
 	parts     []*call
 	order     []int32 // for a gathered array: order[i] is the part that holds element i
+	weight    int     // bytes of the call as of reweigh
+}
+
+// reweigh returns by how many bytes a pooled call has grown since the last time.
+func (k *call) reweigh() (grown int) {
+	before := k.weight
+	k.weight = int(unsafe.Sizeof(*k)) + cap(k.Reply.Buf) + cap(k.args)*argBytes + cap(k.order)*4
+	return k.weight - before
 }
 
 // isWrite reports whether a call may change something. A transaction counts as a write whatever it

@@ -211,5 +211,6 @@ func (c *conn) line() string {
 		"lib-name=%s lib-ver=%s port=%s tot-cmds=%d",
 		s.id, c.nc.RemoteAddr(), c.nc.LocalAddr(), name, int64(c.srv.now().Sub(s.born).Seconds()), idle, flags, database,
 		c.subs.counts[pubsub.Channel].Load(), c.subs.counts[pubsub.Pattern].Load(), c.subs.counts[pubsub.Shard].Load(), queued,
-		c.in.mem.Load()+firstBuffer, cmdName, user, mode.target(), proto, lib, version, s.kind, c.meter.commands.Load())
+		c.fixedBytes()+c.in.mem.Load()+c.in.backlog.size.Load(), cmdName, user, mode.target(), proto,
+		lib, version, s.kind, c.meter.commands.Load())
 }

@@ -18,6 +18,7 @@ type conn struct {
 	in          input
 	ahead       lookahead
 	out         output
+	spare       spare
 	meter       meter
 	router      router
 	replies     replies
@@ -45,8 +46,8 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c.session.init(s, kind, namespace)
 	c.session.from = nc.RemoteAddr().String()
 	c.session.socket = nc
-	c.in.init(s, nc, &c.meter)
-	c.out.init(s, nc, &c.meter)
+	c.in.init(s, nc, &c.session, &c.meter)
+	c.out.init(s, nc, &c.in, &c.meter)
 	c.meter.srv, c.meter.session, c.meter.client = s, &c.session, nc
 	c.router.session = &c.session
 	c.replies.session, c.replies.out = &c.session, &c.out
@@ -58,12 +59,40 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	return c
 }
 
-// serve reads, runs and answers commands until the client disconnects, breaks the protocol, or the
+// run serves the client until it is idle, and then leaves a new goroutine to wait for it. This one's stack has
+// grown, and Go would take several garbage collections to shrink it.
+func (c *conn) run() {
+	if idle := c.serve(); !idle {
+		c.release()
+		return
+	}
+	c.spare.free(c)
+	c.in.filled = false
+	c.srv.group.Go(c.run)
+}
+
+// serve reads, runs and answers commands until the client is idle, disconnects or breaks the protocol, or the
 // server closes.
-func (c *conn) serve() {
-	defer c.release()
-	for {
-		more, err := c.parse()
+func (c *conn) serve() (idle bool) {
+	for !c.killed.Load() && (!c.srv.stopping.Load() || c.mayFinish()) {
+		switch received := c.read(); {
+		case received && !c.answer():
+			return false
+		case c.in.woken:
+			return true
+		case !received && !c.srv.stopping.Load():
+			return false
+		}
+	}
+	return false
+}
+
+// answer runs the commands in the query buffer, and prepares the next read. It returns false if the connection
+// has to end.
+func (c *conn) answer() bool {
+	for more := true; more; {
+		var err error
+		more, err = c.parse()
 		c.round.finish()
 		if err != nil {
 			c.protocolError(err)
@@ -72,26 +101,17 @@ func (c *conn) serve() {
 		c.flush()
 		c.meter.account()
 		if err != nil || c.closing || c.out.broken != nil {
-			return
-		}
-		if more {
-			continue
-		}
-		c.out.shrink()
-		if err := c.in.makeRoom(); err != nil {
-			c.protocolError(err)
-			c.out.flush()
-			return
-		}
-		if c.srv.stopping.Load() && !c.mayFinish() {
-			return
-		}
-		for !c.read() {
-			if !c.srv.stopping.Load() || !c.mayFinish() {
-				return
-			}
+			return false
 		}
 	}
+	c.out.shrink()
+	if err := c.in.makeRoom(); err != nil {
+		c.protocolError(err)
+		c.out.flush()
+		return false
+	}
+	c.spare.keep(c)
+	return true
 }
 
 // read waits for the client. Meanwhile others may write to it.
@@ -100,6 +120,9 @@ func (c *conn) read() bool {
 	more := c.in.read()
 	if more && !c.session.identified {
 		c.session.identify()
+	}
+	if c.in.woken { // pushes keep their turn
+		return false
 	}
 	c.resume()
 	c.deliverPushes() // they came before the commands
@@ -136,6 +159,7 @@ func (c *conn) protocolError(err error) {
 	text := "ERR Protocol error: " + err.Error()
 	if errors.Is(err, errBuffersAreFull) {
 		text = "ERR " + err.Error()
+		c.srv.noteDropped(c.nc, err)
 	}
 	r.Error(text)
 	c.out.buf = r.Buf
@@ -157,6 +181,8 @@ func (c *conn) release() {
 	}
 	c.tx.end()
 	c.out.account.Clear()
+	c.in.backlog.discard()
+	c.spare.set(&c.srv.budget, spare{})
 	c.srv.budget.reserve(-c.in.mem.Load() - c.round.borrowed)
 	c.srv.forget(c)
 }

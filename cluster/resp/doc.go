@@ -5,7 +5,7 @@
 //
 // Each connection has one goroutine, which works in rounds. A round reads the available bytes,
 // parses all complete commands (up to 1024), runs them, and writes all replies at once. Only then
-// does the next round read.
+// does the next round read. While that write is stuck, a second goroutine reads into a backlog.
 //
 // A read is answered immediately by Executor.Read, straight into the output, if the round has no
 // write for its partition yet. From a partition's first write on, the round's commands for that
@@ -22,6 +22,7 @@
 // A conn runs the loop and hands each command to the part that it concerns:
 //
 //   - input has the query buffer and the parser, output the replies that are ready to be written.
+//   - backlog has the bytes that came during a round; spare bounds the buffers kept between rounds.
 //   - session has the client's namespace, user and protocol.
 //   - router finds the partition of a command's keys.
 //   - round runs the commands. replies keeps their order; lanes takes requests to the partitions.
@@ -60,13 +61,15 @@
 //     subscription, nor after the reply that confirms its end (pushes_switch.go). The same holds
 //     for invalidations and MONITOR's lines. Nobody waits for a client to take its messages.
 //  14. No command runs, nor is called by a script, that the client's user has no right to (rights.go).
+//  15. A client that has logged in can send while it takes no replies, until the budget ends its connection.
+//  16. An idle connection holds the same few KiB whatever it sent or read before.
 //
 // # Concurrency
 //
 // Server's methods may be called concurrently. Run owns the timers; Serve owns its listener and
 // the connections' goroutines; Close waits for all of them. Lock order: monitors.mu, tracked.mu or
 // the lock of pubsub.Broker before pushes.mu before session.mu, forwarder.mu before nodeStream.mu,
-// Server.mu before subscriptions.mu.
+// Server.mu before subscriptions.mu and pushes.mu.
 //
 // # Crash safety
 //

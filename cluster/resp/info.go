@@ -147,6 +147,7 @@ func (s *Server) infoMemory() []InfoField {
 		{"go_heap_sys", strconv.FormatUint(m.HeapSys, 10)}, {"go_gc_cycles", strconv.FormatUint(uint64(m.NumGC), 10)},
 		{"maxmemory", strconv.FormatInt(s.opt.MemoryBound, 10)}, {"maxmemory_human", human(uint64(s.opt.MemoryBound))},
 		{"maxmemory_policy", "noeviction"}, {"client_buffer_limit", strconv.FormatInt(s.opt.MemoryBudget, 10)},
+		{"mem_clients_normal", strconv.FormatInt(s.clientBytes(), 10)},
 	}
 }
 

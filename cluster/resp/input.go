@@ -7,13 +7,14 @@ import (
 	"os"
 	"runtime"
 	"sync/atomic"
+	"time"
 	"unsafe"
 )
 
 const (
-	firstBuffer = 4 << 10  // initial size of a connection's query buffer
-	keptBuffer  = 64 << 10 // the largest query buffer that a connection keeps between rounds
-	keepArgs    = 4096     // the longest list of arguments that is kept between rounds
+	firstBuffer = 4 << 10   // initial size of a connection's query buffer
+	keptBuffer  = 128 << 10 // the largest query buffer that a connection keeps for small commands
+	keepArgs    = 4096      // the longest list of arguments that is kept between rounds
 )
 
 // busy is the value of input.idle during a round; it is later than any tick.
@@ -21,24 +22,30 @@ const busy = math.MaxInt64
 
 // input reads from the client and splits the bytes into commands.
 type input struct {
-	srv    *Server
-	nc     net.Conn
-	meter  *meter
-	buf    []byte // query buffer: the unprocessed bytes are buf[:len(buf)]
-	parser parser
-	argv   [][]byte     // arguments of the round's commands
-	ended  bool         // the client has disconnected
-	filled bool         // the last read filled the buffer, so there may be more to read
-	calm   int          // rounds since the query buffer was last half full
-	mem    atomic.Int64 // bytes reserved from the node's budget
-	idle   atomic.Int64 // tick at which waiting for the client began; busy during a round
+	srv     *Server
+	nc      net.Conn
+	meter   *meter
+	buf     []byte // query buffer: the unprocessed bytes are buf[:len(buf)]
+	parser  parser
+	backlog backlog
+	argv    [][]byte     // arguments of the round's commands
+	ended   bool         // the client has disconnected
+	filled  bool         // the last read filled the buffer, so there may be more to read
+	calm    int          // rounds since the query buffer was last half full
+	mem     atomic.Int64 // bytes reserved from the node's budget
+	idle    atomic.Int64 // tick at which waiting for the client began; busy during a round
+	warm    atomic.Bool  // the client has sent something since the connection last rested
+	since   int64        // the last value of idle that isn't busy
+	woken   bool         // the last read was interrupted, so that the connection can rest
 }
 
-func (in *input) init(s *Server, nc net.Conn, m *meter) {
+func (in *input) init(s *Server, nc net.Conn, who *session, m *meter) {
+	in.backlog.init(s, nc, who)
 	in.srv, in.nc, in.meter = s, nc, m
 	in.buf = make([]byte, 0, firstBuffer)
 	in.parser = newParser(s.opt.MaxBulk, s.opt.MaxQuery)
-	in.idle.Store(s.tick.Load())
+	in.since = s.tick.Load()
+	in.idle.Store(in.since)
 }
 
 // next returns the next command in the buffer. Its arguments are a part of argv. whole is false if
@@ -65,18 +72,29 @@ func (in *input) makeRoom() error {
 	return in.grow()
 }
 
-// read reads once. It returns false if the connection has to end, unless the server closes.
+// read reads once. It returns false if the connection has to end, unless the server closes or woken is set.
 func (in *input) read() bool {
-	in.idle.Store(in.srv.tick.Load())
+	if !in.woken {
+		in.since = in.srv.tick.Load()
+	}
+	in.idle.Store(in.since)
 	// Let other runnable goroutines go first. By the time this one continues, the client may have
 	// sent its next command, and the read needn't park. Without other work this costs next to
 	// nothing.
 	runtime.Gosched()
-	n, err := in.nc.Read(in.buf[len(in.buf):cap(in.buf)])
-	in.idle.Store(busy)
+	n, err := in.backlog.Read(in.buf[len(in.buf):cap(in.buf)])
+	if in.woken = in.idle.Swap(busy) == busy; in.woken {
+		in.srv.mu.Lock() // maybeWakeLocked has set its deadline by then
+		in.nc.SetReadDeadline(time.Time{})
+		in.srv.mu.Unlock()
+	}
 	if n <= 0 {
 		in.ended = !errors.Is(err, os.ErrDeadlineExceeded)
+		in.woken = in.woken && !in.ended
 		return false
+	}
+	if in.woken = false; !in.warm.Load() {
+		in.warm.Store(true)
 	}
 	in.buf = in.buf[:len(in.buf)+n]
 	in.filled = len(in.buf) == cap(in.buf)
@@ -84,32 +102,64 @@ func (in *input) read() bool {
 	return true
 }
 
+// maybeWakeLocked interrupts a read that has waited for restAfter, once. It leaves out the first read, because
+// a TLS handshake doesn't survive that. The caller holds Server.mu.
+func (in *input) maybeWakeLocked(tick int64) {
+	if since := in.idle.Load(); tick-since > restAfter && in.warm.Load() && in.idle.CompareAndSwap(since, busy) {
+		in.warm.Store(false)
+		in.nc.SetReadDeadline(longAgo)
+	}
+}
+
 // leastArg is the length of an empty argument: $0, and two line ends.
 const leastArg = len("$0\r\n\r\n")
 
 // grow grows a full query buffer to the size that the current argument and those after it need at least,
 // but never to more than twice the bytes received so far. So a length that was merely declared costs nothing.
+//
+// A pipeline that has filled the buffer doubles it too, up to keptBuffer, so that more writes share a commit.
 func (in *input) grow() error {
-	if len(in.buf) < cap(in.buf) {
-		if !in.charge(cap(in.buf)) { // the list of arguments may have grown
-			return errBuffersAreFull
-		}
-		return nil
+	size := cap(in.buf)
+	switch {
+	case len(in.buf) == size && in.parser.left > 0:
+		// With one byte left, a single command isn't taken for a pipeline.
+		size = min(2*size, max(in.parser.need()+(in.parser.left-1)*leastArg+1, size+firstBuffer))
+	case len(in.buf) == size:
+		size *= 2
+	case in.filled && size < keptBuffer && !in.backlog.session.strict && in.roomToBatch():
+		size = min(2*size, keptBuffer)
 	}
-	size := 2 * cap(in.buf)
-	if in.parser.left > 0 {
-		size = min(size, max(in.parser.need()+(in.parser.left-1)*leastArg, cap(in.buf)+firstBuffer))
-	}
-	if size > in.parser.maxQuery+keptBuffer {
+	if size > in.parser.maxQuery+maxInline && len(in.buf) == cap(in.buf) {
 		return errQueryTooBig
 	}
-	if !in.charge(size) {
+	if !in.charge(size) { // the list of arguments may have grown, too
 		return errBuffersAreFull
 	}
-	grown := make([]byte, len(in.buf), size)
-	copy(grown, in.buf)
-	in.buf = grown
+	in.resize(size)
 	return nil
+}
+
+// roomToBatch reports whether the query buffer may be larger than its commands need.
+func (in *input) roomToBatch() bool {
+	return !in.srv.pressed() && in.srv.budget.most() >= 4*keptBuffer
+}
+
+func (in *input) resize(size int) {
+	if size != cap(in.buf) {
+		in.buf = append(make([]byte, 0, size), in.buf...)
+		clear(in.argv[:cap(in.argv)]) // they would keep the old buffer alive
+	}
+}
+
+// free keeps only the memory that an incomplete command needs. makeRoom must come before.
+func (in *input) free() {
+	in.argv = nil
+	if in.parser.left == 0 {
+		in.parser.args = nil
+	}
+	in.parser.args = append([]span(nil), in.parser.args...)
+	in.resize(min(cap(in.buf), max(firstBuffer, 2*len(in.buf))))
+	in.charge(cap(in.buf)) // less never fails
 }
 
 // shrink frees big buffers once they are empty.
@@ -126,10 +176,10 @@ func (in *input) shrink() {
 	case len(in.buf) == 0:
 		in.calm++
 	}
-	// A connection may stay idle for minutes. A few with the largest buffers would hold much of the budget.
+	// A few connections with the largest buffers would hold much of the budget.
 	costly := int64(cap(in.buf)) > in.srv.budget.limit/32
 	if cap(in.buf) > keptBuffer && len(in.buf) == 0 && (costly || in.calm >= 64 || in.srv.pressed()) {
-		in.buf = make([]byte, 0, firstBuffer)
+		in.resize(firstBuffer)
 	}
 }
 

@@ -33,6 +33,7 @@ func (s *Server) keep(n int64) bool {
 	}
 	if s.lasting.Add(n) > s.opt.MemoryBudget/3 && n > 0 || !s.budget.reserve(n) {
 		s.lasting.Add(-n)
+		s.budget.refuse()
 		return false
 	}
 	return true

@@ -31,7 +31,7 @@ func memoryStats(who *session, r *command.Reply, _ [][]byte) {
 		value int64
 	}{
 		{"total.allocated", int64(m.HeapAlloc)},
-		{"clients.normal", who.srv.budget.used.Load() + int64(who.srv.Stats().Clients)*firstBuffer},
+		{"clients.normal", who.srv.clientBytes()},
 		{"allocator.allocated", int64(m.HeapAlloc)},
 		{"allocator.active", int64(m.HeapInuse)},
 		{"allocator.resident", int64(m.HeapSys - m.HeapReleased)},

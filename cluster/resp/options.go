@@ -73,7 +73,7 @@ type Options struct {
 	// never).
 	IdleTimeout time.Duration
 	// OutputTimeout closes a connection if its client takes less than 256 KiB of a reply in this
-	// time (30 seconds).
+	// time, and sends less than that (30 seconds).
 	OutputTimeout time.Duration
 	// MaxBulk is the largest argument in bytes that the parser accepts (Limits.Event).
 	MaxBulk int

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"errors"
 	"net"
 	"sync/atomic"
 
@@ -10,13 +11,15 @@ import (
 
 const (
 	flushAt    = 64 << 10  // bytes of ready replies that cause a write
-	writeChunk = 256 << 10 // a client has to take this much within Options.OutputTimeout
+	writeChunk = 256 << 10 // a client has to take or send this much within Options.OutputTimeout
+	mayStall   = 8 << 10   // bytes of replies that are worth a timer: see backlog.allow
 )
 
 // output writes the ready replies to the client.
 type output struct {
 	srv     *Server
 	nc      net.Conn
+	in      *input
 	meter   *meter
 	buf     []byte       // replies that are ready but not written
 	broken  error        // the write error that ended the connection
@@ -30,8 +33,8 @@ type output struct {
 	spilled   bool               // a part of the current reply has been written
 }
 
-func (o *output) init(s *Server, nc net.Conn, m *meter) {
-	o.srv, o.nc, o.meter = s, nc, m
+func (o *output) init(s *Server, nc net.Conn, in *input, m *meter) {
+	o.srv, o.nc, o.in, o.meter = s, nc, in, m
 	o.spillFunc = o.spill
 	s.openAccount(&o.account)
 }
@@ -51,6 +54,9 @@ func (o *output) write(b []byte) {
 			return
 		}
 		defer o.srv.budget.reserve(-unpaid)
+	}
+	if len(b) > 0 && o.in.backlog.allow(o.in.filled || len(b) >= mayStall) {
+		defer o.in.backlog.stop()
 	}
 	for len(b) > 0 && o.broken == nil {
 		chunk := b[:min(len(b), writeChunk)]
@@ -88,7 +94,11 @@ func (o *output) settle() {
 // drop disconnects a client whose replies exceed the memory budget. The client doesn't learn the
 // outcome of its commands.
 func (o *output) drop(err error) {
-	o.srv.stats.dropped.Add(1)
+	if errors.Is(err, errBuffersAreFull) && o.broken == nil {
+		o.srv.noteDropped(o.nc, err)
+	} else {
+		o.srv.stats.dropped.Add(1)
+	}
 	o.broken = err
 }
 

@@ -9,7 +9,8 @@ import "time"
 // They are still run if the rest arrives in time.
 func (c *conn) mayFinish() bool {
 	now := c.srv.now()
-	if len(c.in.buf) == 0 && !c.in.filled || c.in.ended || !c.until.IsZero() && !now.Before(c.until) {
+	sending := len(c.in.buf) > 0 || c.in.filled || c.in.backlog.size.Load() > 0
+	if !sending || c.in.ended || !c.until.IsZero() && !now.Before(c.until) {
 		return false
 	}
 	if c.until.IsZero() {

@@ -76,9 +76,23 @@ func (c *conn) rest() {
 
 func (c *conn) resume() {
 	if p := c.pushes; p != nil && !p.inRound {
-		p.turn <- struct{}{}
+		p.takeTurn()
 		p.inRound = true
 	}
+}
+
+// takeTurn waits until run has written its pushes. The client may take them only after it has sent a pipeline.
+func (p *pushes) takeTurn() {
+	select {
+	case p.turn <- struct{}{}:
+		return
+	default:
+	}
+	if backlog := &p.c.in.backlog; backlog.allow(false) {
+		defer backlog.stop()
+		backlog.startSoon()
+	}
+	p.turn <- struct{}{}
 }
 
 // deliverPushes adds what waits to the output, if no reply is pending.
@@ -253,11 +267,21 @@ func (p *pushes) wrote(n int) {
 func (p *pushes) giveBack(b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.spare == nil && cap(b) <= keptPushed {
+	if p.mu.spare == nil && cap(b) <= keptPushed && !p.c.srv.pressed() {
 		p.mu.spare = b[:0]
 		return
 	}
 	p.c.srv.budget.reserve(-int64(cap(b)))
+}
+
+// freeSpare frees the empty buffers. Any goroutine may call it.
+func (p *pushes) freeSpare() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.mu.buf) == 0 && !p.mu.cut {
+		p.c.srv.budget.reserve(-int64(cap(p.mu.buf) + cap(p.mu.spare)))
+		p.mu.buf, p.mu.spare = nil, nil
+	}
 }
 
 // end stops the pushes of a closed connection. What is added after that is dropped.

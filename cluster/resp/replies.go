@@ -24,6 +24,7 @@ type replies struct {
 	queue   []*call // calls in the order of their replies
 	calls   []*call // pool of calls; the first used ones belong to this round
 	used    int
+	pooled  int             // bytes of the pool
 	held    int             // bytes of replies that wait behind earlier ones
 	immed   command.Request // a request that is answered immediately
 	failed  bool            // the current command's reply is an error
@@ -54,8 +55,13 @@ func (q *replies) reset() {
 		}
 		k.Args, k.ns, k.rest = nil, nil, nil
 		k.Queue, k.Watched, k.Published, k.Scripting = nil, nil, nil, command.Scripting{}
+		q.pooled += k.reweigh()
 	}
 	if len(q.calls) > roundLimit {
+		for _, k := range q.calls[roundLimit:] {
+			q.pooled -= k.weight
+		}
+		clear(q.calls[roundLimit:])
 		q.calls = q.calls[:roundLimit:roundLimit]
 	}
 	q.queue, q.used, q.held = q.queue[:0], 0, 0
@@ -183,7 +189,7 @@ func (q *replies) newCall() *call {
 	k := q.calls[q.used]
 	q.used++
 	buf := k.Reply.Buf[:0]
-	*k = call{parts: k.parts[:0], order: k.order[:0], args: k.args[:0]}
+	*k = call{parts: k.parts[:0], order: k.order[:0], args: k.args[:0], weight: k.weight}
 	k.Reply.Buf, k.Reply.RESP3, k.Client = buf, q.session.mu.resp3, q.session.noLoop
 	k.Reply.Account = &q.out.account
 	return k

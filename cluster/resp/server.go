@@ -15,11 +15,13 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
 const tickEvery = 200 * time.Millisecond
+
+// longAgo is a deadline that interrupts a read or a write.
+var longAgo = time.Unix(1, 0)
 
 // Time limits for each client of a closing server.
 const (
@@ -188,13 +190,9 @@ func (s *Server) accept(nc net.Conn, kind PortKind, namespace string) {
 	}
 	c.session.id = s.lastID.Add(1)
 	s.mu.conns[c.session.id] = c
-	s.group.Add(1)
-	s.mu.Unlock()
 	s.stats.accepted.Add(1)
-	go func() {
-		defer s.group.Done()
-		c.serve()
-	}()
+	s.group.Go(c.run)
+	s.mu.Unlock()
 }
 
 // mostTurnedAway bounds the connections that wait for the news that the server is full.
@@ -256,7 +254,8 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// sweep closes idle and stuck connections, and those of subscribers that may no longer be.
+// sweep closes idle and stuck connections, and those of subscribers that may no longer be. It also starts
+// the backlogs of stalled connections, and lets idle ones free their buffers.
 func (s *Server) sweep(tick int64) {
 	idle := s.settings.idleTimeout.Load() / int64(tickEvery)
 	stuck := max(int64(s.opt.OutputTimeout/tickEvery), 1)
@@ -265,18 +264,25 @@ func (s *Server) sweep(tick int64) {
 	defer s.mu.Unlock()
 	for _, c := range s.mu.conns {
 		c.revoke()
+		if p := c.reach.Load(); p != nil && tick%restAfter == 0 {
+			p.freeSpare()
+		}
 		since := c.out.writing.Load()
 		switch {
 		case hangs && c.waitsForDisk(tick):
 			c.nc.Close()
 		case (c.subs.any() || c.tracking.broadcasts() || c.copying.Load()) && c.excluded():
 			c.nc.Close()
-		case since > 0 && tick-since > stuck:
+		case since > 0 && tick-max(since, c.in.backlog.progress.Load()) > stuck:
 			s.stats.stuck.Add(1)
-			c.nc.SetDeadline(time.Unix(1, 0))
+			c.nc.SetDeadline(longAgo)
+		case since > 0 && tick-since > 1:
+			c.in.backlog.start()
 		case since == 0 && idle > 0 && !c.listens() && tick-c.in.idle.Load() > idle:
 			s.stats.idle.Add(1)
-			c.nc.SetReadDeadline(time.Unix(1, 0))
+			c.nc.SetReadDeadline(longAgo)
+		default:
+			c.in.maybeWakeLocked(tick)
 		}
 	}
 }
@@ -307,7 +313,7 @@ func (s *Server) Close() error {
 		ln.Close()
 	}
 	for _, c := range s.mu.conns {
-		c.nc.SetReadDeadline(time.Unix(1, 0))
+		c.nc.SetReadDeadline(longAgo)
 		c.nc.SetWriteDeadline(s.now().Add(lastWrite))
 	}
 	s.mu.Unlock()
@@ -336,35 +342,3 @@ func (s *Server) await() {
 		}
 	}
 }
-
-// budget is a number of bytes shared by all connections.
-type budget struct {
-	limit int64
-	guard *memory.Guard
-	used  atomic.Int64
-}
-
-// most returns the limit that holds now.
-func (b *budget) most() int64 {
-	if b.guard.Short() {
-		return b.limit / 4
-	}
-	return b.limit
-}
-
-// reserve reserves n bytes, or frees them if n is negative. If fewer than n are left, it reserves
-// nothing and returns false.
-func (b *budget) reserve(n int64) bool {
-	if n >= bigReply {
-		b.guard.Refresh()
-	}
-	if b.used.Add(n) > b.most() && n > 0 {
-		b.used.Add(-n)
-		return false
-	}
-	return true
-}
-
-// pressed reports whether more than half of the budget is used, so that buffers should be kept
-// small.
-func (s *Server) pressed() bool { return s.budget.used.Load() > s.budget.most()/2 }

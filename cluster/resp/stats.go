@@ -86,7 +86,7 @@ type Stats struct {
 	Rejected       uint64 // connections over MaxClients
 	IdleClosed     uint64 // connections closed after IdleTimeout
 	StuckClosed    uint64 // connections whose client took no replies
-	Dropped        uint64 // connections whose replies exceeded MemoryBudget
+	Dropped        uint64 // connections whose commands or replies exceeded MemoryBudget
 	ProtocolErrors uint64
 	Commands       uint64
 	NetInBytes     uint64
