@@ -170,6 +170,7 @@ func (n *Node) ping(w http.ResponseWriter, _ *http.Request) {
 func (n *Node) look(ctx context.Context) *health.Picture {
 	p := &health.Picture{Node: uint64(n.id), Now: time.Now(), Election: n.raft.ElectionTimeout(), Disk: n.disk(), Etcd: *n.monitor.etcd.Load()}
 	p.Pace, p.LogCutTo = n.pace.now(), n.logCap.cutTo()
+	p.ClientsRefused = n.front.LackedMemory()
 	select {
 	case <-n.placed:
 	default:

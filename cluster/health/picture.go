@@ -39,6 +39,8 @@ type Picture struct {
 	Pace            Pace
 	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
 	LogCutTo uint64
+	// ClientsRefused is when a client last lacked memory.
+	ClientsRefused time.Time
 	// Certificate is nil if the node has none.
 	Certificate *secure.Certificate
 }

@@ -356,6 +356,15 @@ groups:
           summary: "The disk of node {{ $labels.node }} has little space left"
           action: "zankv_disk_free_bytes shows how fast it goes. Enlarge the disk, add nodes for new namespaces, or let the log keep less: wal_max_disk_bytes, wal_consumer_bytes. disk_reserve_bytes says when to warn."
 
+      - alert: ZanKVClientMemory
+        expr: max by (node) (zankv_health_finding{code="client-memory"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} refuses clients for lack of memory"
+          action: "Raise memory_bytes, or send smaller pipelines. The node's log names the closed connections, and tot-mem in CLIENT LIST shows the large ones."
+
       - alert: ZanKVEtcdFull
         expr: max by (code) (zankv_health_finding{code="etcd-full"}) > 0
         labels:

@@ -72,7 +72,7 @@ var remedies = map[health.Code]remedy{
 	"under-replicated": listSteps, "misplaced": listSteps, "step-stuck": listSteps,
 	"poor-spread": showHealth, "moves-suspended": showHealth, "commit-stuck": showHealth,
 	"starting": nodeLog, "replica-missing": nodeLog, "rebuild-stuck": nodeLog, "health-unreachable": nodeLog,
-	"apply-stuck": nodeLog, "engine-error": nodeLog,
+	"apply-stuck": nodeLog, "engine-error": nodeLog, "client-memory": nodeLog,
 	"stalled": diskLoad, "write-stopped": diskLoad, "disk-slow": diskLoad, "replica-behind": diskLoad,
 	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors,
 	"disk-low": diskSpace, "disk-full": diskSpace, "retention-cut": diskSpace,
