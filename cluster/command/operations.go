@@ -54,7 +54,7 @@ var operations = []*Spec{
 	{Name: "monitor", Arity: 1, Flags: adminFlags, Scope: ScopeConnection,
 		Summary: "Shows the commands that the node gets, until the connection ends.", Since: "1.0.0", Group: "server", Complexity: "O(1)"},
 	{Name: "role", Arity: 1, Flags: NoScript | Loading | Stale | Fast, Scope: ScopeConnection, Categories: []string{"admin", "dangerous"},
-		Summary: "Returns the node's role, which is master: replication is within the cluster.", Since: "2.8.12", Group: "server", Complexity: "O(1)"},
+		Summary: "Returns the node's role, which is master wherever it accepts writes.", Since: "2.8.12", Group: "server", Complexity: "O(1)"},
 
 	{Name: "psync", Syntax: "replicationid:string offset:integer",
 		Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | NoMulti | Untimed, Scope: ScopeConnection,

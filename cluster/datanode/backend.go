@@ -174,12 +174,8 @@ func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 		}
 		followed++
 	})
-	role := "master"
-	if led == 0 && followed > 0 {
-		role = "slave"
-	}
 	replicas := n.copies.Info(context.Background(), nameOf(c))
-	return slices.Concat([]resp.InfoField{{Name: "role", Value: role}}, replicas, []resp.InfoField{
+	return slices.Concat(replicas, []resp.InfoField{
 		{Name: "partitions_led", Value: strconv.Itoa(led)}, {Name: "partitions_followed", Value: strconv.Itoa(followed)},
 		// 1 if clients can't write to any partition of this node
 		{Name: "syncer_write_only", Value: strconv.Itoa(int(number(closed > 0 && closed == led+followed)))},

@@ -81,7 +81,7 @@ func describeServer(who *session, r *command.Reply) {
 	r.BulkString("mode")
 	r.BulkString(mode)
 	r.BulkString("role")
-	r.BulkString("master")
+	r.BulkString(helloRole(who))
 	r.BulkString("modules")
 	r.Array(0)
 }

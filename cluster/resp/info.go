@@ -83,6 +83,8 @@ func infoFields(who *session, section string) []InfoField {
 		f = who.srv.infoSaves()
 	case "stats":
 		f = who.srv.infoStats()
+	case "replication":
+		f = infoRole(who)
 	case "cluster":
 		f = []InfoField{{"cluster_enabled", flag(who.kind == ClusterPort)}}
 	case "keyspace":

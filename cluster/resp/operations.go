@@ -9,14 +9,6 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// role answers ROLE as a master without replicas, because partitions replicate, not nodes.
-func role(_ *session, r *command.Reply, _ [][]byte) {
-	r.Array(3)
-	r.BulkString("master")
-	r.Int(0)
-	r.Array(0)
-}
-
 func memoryPurge(_ *session, r *command.Reply, _ [][]byte) {
 	debug.FreeOSMemory()
 	r.OK()
