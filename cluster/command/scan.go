@@ -121,7 +121,9 @@ func ScanPage(view View, now int64, q *Scan, from []byte, take func(key []byte))
 }
 
 func (q *Scan) matches(key []byte, t event.Type) bool {
-	return (q.Type == nil || equalFold(q.Type, TypeName(t))) && (q.Pattern == nil || glob.Match(q.Pattern, key))
+	name := TypeName(t) // equal lengths keep Unicode's case folding out
+	ofType := q.Type == nil || len(q.Type) == len(name) && bytes.EqualFold(q.Type, []byte(name))
+	return ofType && (q.Pattern == nil || glob.Match(q.Pattern, key))
 }
 
 // runScan does a partition's part of SCAN. Args[1] isn't a numeric cursor but the key to start
