@@ -43,6 +43,7 @@ func TestStoredUserIsTheSame(t *testing.T) {
 		"~a*", "%R~a*", "%W~b", "%R~*", "%W~*", "~*", "resetkeys", "~\xff\"\\", "~", "~a)", "&c", "&*", "resetchannels",
 		"+@all", "-@all", "+@read", "-@string", "+get", "-get", "+client", "-client|id", "+client|id", "+select|0",
 		"-select", "-@connection", "+get|(", "(~a) +get)", "(+set %W~x &y)", "()", "nosuch",
+		"-asking", "+cluster|reset", "-cluster", "(+@bloom)",
 	}
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	d, u := Directory{Users: map[string]Record{}}, New("u")

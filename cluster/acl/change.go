@@ -24,7 +24,7 @@ func (u *User) Change(rules []string) (*User, error) {
 			return nil, refused(rule, err)
 		}
 	}
-	if len(next.Encode()) > MaxRulesBytes {
+	if len(next.encodeAll()) > MaxRulesBytes {
 		return nil, tooManyRules
 	}
 	for i := range next.selectors {

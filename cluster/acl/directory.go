@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -14,11 +15,14 @@ type Record struct {
 	Rules     string
 	Passwords []string
 	NoPass    bool
+	// AllRules replaces Rules if the user has rules about commands that ZanKV lacks. Earlier releases ignore
+	// or drop it, which changes no right.
+	AllRules string
 }
 
 // Load returns the user of a record. It fails for a rule that this release doesn't know.
 func Load(name string, r Record) (*User, error) {
-	u, err := Decode(name, r.Rules)
+	u, err := Decode(name, cmp.Or(r.AllRules, r.Rules))
 	if err == nil {
 		u.id, u.passwords, u.noPass = r.ID, r.Passwords, r.NoPass
 	}
@@ -62,7 +66,11 @@ func (d *Directory) Set(name string, rules []string, id uint64) (*User, error) {
 	if u, err = u.Change(rules); err != nil {
 		return nil, err
 	}
-	d.Users[name] = Record{ID: u.id, Rules: u.Encode(), Passwords: u.passwords, NoPass: u.noPass}
+	stored := Record{ID: u.id, Rules: u.Encode(), Passwords: u.passwords, NoPass: u.noPass}
+	if all := u.encodeAll(); all != stored.Rules {
+		stored.AllRules = all
+	}
+	d.Users[name] = stored
 	if len(d.Users) > MaxUsers {
 		return nil, tooManyUsers
 	}

@@ -121,6 +121,9 @@ func (s *selector) addCommands(rule commandRule) error {
 // resolve returns the commands and subcommands that a rule concerns. If firstArg isn't empty, the rule
 // concerns only command lines with that first argument.
 func (r commandRule) resolve() (specs []*command.Spec, firstArg string, err error) {
+	if r.isAbsent() {
+		return nil, "", nil
+	}
 	if category, ok := strings.CutPrefix(r.name, "@"); ok {
 		if specs, ok = categories()[category]; !ok {
 			return nil, "", unknownName

@@ -101,11 +101,19 @@ func (u *User) Rights() string {
 
 // Encode returns the user's flags and rights for Decode, without its passwords. The text has a line for the
 // flags and one for each selector, because a pattern may contain parentheses. It is escaped like a Go string,
-// so that JSON keeps patterns that aren't UTF-8.
+// so that JSON keeps patterns that aren't UTF-8. It leaves out rules about commands that ZanKV lacks, because
+// earlier releases refuse them.
 func (u *User) Encode() string {
+	return u.encode(func(s *selector) string { return s.withoutAbsent().String() })
+}
+
+// encodeAll is Encode with all rules.
+func (u *User) encodeAll() string { return u.encode((*selector).String) }
+
+func (u *User) encode(line func(*selector) string) string {
 	lines := []string{strings.Join(u.switches(), " ")}
 	for i := range u.selectors {
-		lines = append(lines, u.selectors[i].String())
+		lines = append(lines, line(&u.selectors[i]))
 	}
 	quoted := strconv.Quote(strings.Join(lines, "\n"))
 	return quoted[1 : len(quoted)-1]

@@ -16,11 +16,13 @@ type User struct {
 	// Passwords are hashes. Keep them out of logs and of the replies of HTTP routes.
 	Passwords []string `json:"Passwords,omitempty"`
 	NoPass    bool     `json:"NoPass,omitempty"`
+	AllRules  string   `json:"AllRules,omitempty"`
 }
 
 // Equal reports whether two records are the same.
 func (u User) Equal(v User) bool {
-	return u.ID == v.ID && u.Rules == v.Rules && u.NoPass == v.NoPass && slices.Equal(u.Passwords, v.Passwords)
+	return u.ID == v.ID && u.Rules == v.Rules && u.AllRules == v.AllRules && u.NoPass == v.NoPass &&
+		slices.Equal(u.Passwords, v.Passwords)
 }
 
 // SetUsers replaces the namespace's users. It refuses more of them than the store can hold.
