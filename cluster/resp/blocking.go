@@ -46,7 +46,7 @@ func blockTime(spec *command.Spec, args [][]byte) time.Duration {
 }
 
 // wait is the state of a running blocking command. The connection's goroutine owns it. Others may
-// only call unblock and read awaited.
+// only call unblock and excluded, and read awaited.
 type wait struct {
 	c       *conn
 	k       *call
@@ -60,6 +60,7 @@ type wait struct {
 	since   int64              // tick at which the connection began to count as blocked
 	ended   atomic.Bool        // unblock was called
 	awaited command.Queued     // a copy of an ACL user's command, which never changes
+	open    string             // the namespace in the keys' prefix, if it had no password; it never changes
 }
 
 // beforeWait answers the earlier commands. It returns false if the connection ends, so that
@@ -87,6 +88,9 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	k.ns, k.partition = t.ns, t.partition
 	w := &wait{c: c, k: k, began: c.srv.now(), total: blockTime(spec, args), told: make(chan command.UnblockHow, 1)}
 	w.remember(spec, args)
+	if t.prefixed && t.ns.Password == "" {
+		w.open = t.ns.Name
+	}
 	if t.ns.standIn == nil || w.leaveUnused(t) {
 		apart := t.spread == spreadMany || c.leadsElsewhere(t)
 		if !apart || !(&spreadWait{wait: w, t: *t}).run() {

@@ -32,8 +32,15 @@ func (c *conn) hooks(spec *command.Spec, args [][]byte) (problem string) {
 	}
 	if hooked&hookPause != 0 && pausable(spec) {
 		c.awaitPause(c.tx.mayWrite(spec))
+		c.followUsers() // the client may have lost its rights meanwhile
 		if c.closing {
 			return "ERR the connection was closed while it was paused"
+		}
+		if c.session.needsPassword(spec) {
+			return c.session.passwordNeeded()
+		}
+		if problem := c.permit(spec, args); problem != "" {
+			return problem
 		}
 	}
 	if hooked&hookMonitor != 0 {

@@ -11,8 +11,9 @@ import (
 )
 
 // Subscriptions, MONITOR, copies, broadcasts and waits outlast their command. They end when their user loses
-// the right to them. The server checks them as soon as the users change. Each sweep checks them too, because a
-// command that passed its check before the change may begin one afterwards.
+// the right to them, or their namespace gets a password that the client hasn't sent. The server checks waits
+// and rights as soon as a namespace changes. Each sweep checks them too, because a command that passed its
+// check before the change may begin one afterwards.
 
 // revokeAll checks all connections after a change of users.
 func (s *Server) revokeAll() {
@@ -28,6 +29,9 @@ func (c *conn) revoke() {
 	w, showsAll := c.blocked.Load(), c.monitor.Load() || c.copying.Load()
 	if w == nil && !showsAll && !c.subs.any() && !c.tracking.broadcasts() {
 		return
+	}
+	if w != nil && w.excluded() {
+		w.unblock(command.UnblockError)
 	}
 	user := c.session.rightsNow()
 	if user == nil {
@@ -90,8 +94,23 @@ func (w *wait) remember(spec *command.Spec, args [][]byte) {
 	}
 }
 
-// unblockedError returns the error for a wait that was ended with command.UnblockError.
+// excluded reports whether the wait's namespace has been given a password that the client hasn't sent. Any
+// goroutine may call it.
+func (w *wait) excluded() bool {
+	if w.open == "" {
+		return w.c.excluded()
+	}
+	ns, ok := w.c.srv.backend.Namespace(w.open)
+	return ok && ns.Password != ""
+}
+
+// unblockedError returns the error for a wait that was ended with command.UnblockError. An excluded client is
+// disconnected after that reply. To do so earlier would lose an element that was already popped for it.
 func (w *wait) unblockedError() (problem string) {
+	if w.excluded() {
+		w.c.closing = true
+		return noAuth
+	}
 	d := w.c.session.rightsNow().Check(w.awaited.Spec, w.awaited.Args)
 	if d.Reason == acl.Allowed {
 		return command.ErrUnblocked
