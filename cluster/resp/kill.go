@@ -104,7 +104,7 @@ func clientType(word string) (kind, problem string) {
 func (c *conn) ofType(kind string) bool {
 	switch kind {
 	case "normal":
-		return !c.listens()
+		return !c.monitor.Load() && !c.subs.any()
 	case "replica":
 		return c.monitor.Load()
 	case "pubsub":
@@ -114,7 +114,9 @@ func (c *conn) ofType(kind string) bool {
 }
 
 // listens reports whether the client waits for more than replies, so that it may be idle.
-func (c *conn) listens() bool { return c.monitor.Load() || c.subs.any() }
+func (c *conn) listens() bool {
+	return c.monitor.Load() || c.subs.any() || c.tracking.redirectedTo.Load()
+}
 
 // fits reports whether a connection matches. Any goroutine may call it.
 func (f *clientFilter) fits(c *conn) bool {

@@ -39,20 +39,6 @@ type pushes struct {
 	}
 }
 
-// openPushes returns the connection's pushes. The first call starts them.
-func (c *conn) openPushes() *pushes {
-	if c.pushes == nil {
-		p := &pushes{c: c, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
-		p.stop, p.done = make(chan struct{}), make(chan struct{})
-		c.pushes = p
-		c.reach.Store(p)
-		c.round.putPushes = c.putPushes
-		c.resume()
-		go p.run()
-	}
-	return c.pushes
-}
-
 // flush writes all ready replies of a round.
 func (c *conn) flush() {
 	if c.subs.unsettled {
@@ -68,14 +54,14 @@ func (c *conn) flush() {
 
 // rest lets others write to the client, until the next call of resume.
 func (c *conn) rest() {
-	if p := c.pushes; p != nil && p.inRound {
+	if p := c.adoptPushes(true); p != nil && p.inRound {
 		p.inRound = false
 		<-p.turn
 	}
 }
 
 func (c *conn) resume() {
-	if p := c.pushes; p != nil && !p.inRound {
+	if p := c.adoptPushes(false); p != nil && !p.inRound {
 		p.takeTurn()
 		p.inRound = true
 	}

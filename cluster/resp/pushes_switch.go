@@ -56,7 +56,7 @@ func (c *conn) finishEarlier() {
 // drainPushes adds all queued pushes to the output, except inside EXEC's reply. No reply may be
 // pending.
 func (c *conn) drainPushes() {
-	if c.pushes != nil && !c.tx.answering {
+	if c.adoptPushes(false) != nil && !c.tx.answering {
 		c.putInvalidations()
 		c.putPushes()
 	}

@@ -14,6 +14,7 @@ type tracking struct {
 	reads   []trackedRead                // keys whose replies may not be written yet
 	// redirectedTo says that another client has named this one in REDIRECT.
 	redirectedTo atomic.Bool
+	opening      opening
 }
 
 // trackedRead is a key that a command of this round reads.

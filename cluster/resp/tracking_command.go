@@ -136,6 +136,7 @@ func (c *conn) startTracking(m *trackingMode) (problem string) {
 	c.openPushes()
 	if m.redirect != nil && m.redirect != c {
 		m.redirect.tracking.redirectedTo.Store(true)
+		m.redirect.offerPushes()
 	}
 	if m.bcast {
 		if len(m.prefixes) == 0 {
@@ -184,6 +185,7 @@ func (c *conn) moveBroadcasts() {
 }
 
 func (c *conn) endTracking() {
+	c.adoptPushes(false) // a closing connection must also end pushes that a REDIRECT has just opened
 	m := c.tracking.mode.Swap(nil)
 	if m == nil {
 		return

@@ -26,7 +26,6 @@ func (c *conn) invalidate(keys []string, first bool) {
 	switch p := to.reach.Load(); {
 	case to.gone.Load():
 		c.tellBroken(to)
-	case p == nil: // it has subscribed to nothing
 	case first && to == c:
 		p.addFirst(mode.invalidation(to, keys))
 	default:
