@@ -15,8 +15,7 @@ func replyWords(r *Reply, words string) {
 	}
 }
 
-// replyList answers COMMAND LIST, including FILTERBY ACLCAT and PATTERN. There are no modules, so
-// FILTERBY MODULE finds nothing.
+// replyList answers COMMAND LIST, including FILTERBY.
 func replyList(r *Reply, args [][]byte) {
 	keep := func(*Spec) bool { return true }
 	switch {
@@ -25,7 +24,7 @@ func replyList(r *Reply, args [][]byte) {
 		r.Error(ErrSyntax)
 		return
 	case equalFold(args[1], "module"):
-		keep = func(*Spec) bool { return false }
+		keep = func(s *Spec) bool { return s.inModule(string(args[2])) }
 	case equalFold(args[1], "aclcat"):
 		category := strings.ToLower(string(args[2]))
 		keep = func(s *Spec) bool { return s.InCategory(category) }

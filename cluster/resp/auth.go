@@ -83,7 +83,7 @@ func describeServer(who *session, r *command.Reply) {
 	r.BulkString("role")
 	r.BulkString(helloRole(who))
 	r.BulkString("modules")
-	r.Array(0)
+	moduleList(who, r, nil)
 }
 
 type helloArgs struct {

@@ -154,9 +154,6 @@ func ping(c *conn, r *command.Reply, args [][]byte) {
 	}
 }
 
-// moduleList answers MODULE LIST. There are no modules.
-func moduleList(_ *session, r *command.Reply, _ [][]byte) { r.Array(0) }
-
 func echo(_ *session, r *command.Reply, args [][]byte) { r.Bulk(args[1]) }
 
 func quit(c *conn, r *command.Reply, _ [][]byte) {

@@ -54,8 +54,11 @@ func compareSessions(t *testing.T, sessions []string) {
 
 var differs = regexp.MustCompile("(\\$7\r\nversion\r\n)\\$[0-9]+\r\n[0-9.]+|(\\$2\r\nid\r\n):[0-9]+")
 
-// normal replaces the parts that always differ: HELLO's version and id.
-func normal(s string) string { return differs.ReplaceAllString(s, "$1$2?") }
+// normal replaces the parts that always differ: HELLO's version, id and built-in modules.
+func normal(s string) string {
+	s = strings.NewReplacer(listedModules("*8"), "*0\r\n", listedModules("%4"), "*0\r\n").Replace(s)
+	return differs.ReplaceAllString(s, "$1$2?")
+}
 
 func TestEveryCommandHasAHandler(t *testing.T) {
 	for _, s := range command.All() {

@@ -85,6 +85,8 @@ func infoFields(who *session, section string) []InfoField {
 		f = who.srv.infoStats()
 	case "replication":
 		f = infoRole(who)
+	case "modules":
+		f = infoModules()
 	case "cluster":
 		f = []InfoField{{"cluster_enabled", flag(who.kind == ClusterPort)}}
 	case "keyspace":
