@@ -374,7 +374,7 @@ const (
 	// draws its Value. The entry needs SetBackFormat.
 	OwnSetBack OwnKind = 18
 	// OwnIndex is the definition of a secondary index. cluster/store (index.go) describes it. The entry
-	// needs IndexFormat.
+	// needs IndexFormat or IndexOptionsFormat.
 	OwnIndex OwnKind = 19
 )
 

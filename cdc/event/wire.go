@@ -31,9 +31,12 @@ const ExpiredFormat = 5
 // SetBackFormat is the format of entries with an OwnSetBack change. Only replicas have to know it, too.
 const SetBackFormat = 6
 
-// IndexFormat is the format of entries with an OwnIndex change, and the newest that Decode reads. Only
-// replicas have to know it, too.
+// IndexFormat is the format of entries with an OwnIndex change. Only replicas have to know it, too.
 const IndexFormat = 7
+
+// IndexOptionsFormat is the format of entries that define an index with INDEXMISSING or INDEXEMPTY, and
+// the newest that Decode reads. Only replicas have to know it, too.
+const IndexOptionsFormat = 8
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -216,5 +219,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, IndexFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, IndexOptionsFormat)
 }

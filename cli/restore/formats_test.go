@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,12 +14,14 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
+	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
 // firstFormat creates namespaces as they are before `upgrade formats`.
@@ -83,6 +88,13 @@ func TestUnfitTarget(t *testing.T) {
 	}
 	expect(t, args, 0, "4 keys restored")
 
+	checkIndexFormats(t, side, source, target, func(format int) {
+		must(store.Update(ctx, "old", func(ns *meta.Namespace) error {
+			ns.EventFormat = format
+			return nil
+		}))
+	})
+
 	// A deleted database is neither missing nor usable.
 	restoretest.Do(t, restoretest.Select(t, source, 1), "SET", "k", "v")
 	both := t.TempDir()
@@ -92,4 +104,49 @@ func TestUnfitTarget(t *testing.T) {
 	dry = []string{"-lookup", node.GRPC, "-data", both, "--dry-run"}
 	testkit.Await(t, "the refusal", func() error { return try(t, dry, 3, "default_db1 was deleted", "--database") })
 	expect(t, append(dry, "--database", "0"), 0)
+}
+
+// checkIndexFormats raises the format of the namespace old. Until it allows an index's options, a restore
+// and a syncer's round name that index, and bring the others.
+func checkIndexFormats(t *testing.T, side *pairtest.Side, source, target *redis.Client, raise func(format int)) {
+	ctx, data := t.Context(), t.TempDir()
+	open := func(namespace string) *libraries.Namespace {
+		live, err := contents.Open(ctx, side.Peer, namespace)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return live.Libraries()
+	}
+	carrier := libraries.Carrier{From: open("default"), To: open("old")}
+	wantIndexes := func(want string) {
+		t.Helper()
+		if got, err := target.Do(ctx, "FT._LIST").StringSlice(); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("the target has the indexes %q, %v; want %s", got, err, want)
+		}
+	}
+	restoretest.Do(t, source, "FT.CREATE", "options", "SCHEMA", "f", "TAG", "INDEXMISSING")
+	restoretest.Do(t, source, "FT.CREATE", "restored", "SCHEMA", "f", "TAG")
+	save(t, side, data, 0, nil)
+	restoretest.Do(t, source, "FT.CREATE", "synced", "SCHEMA", "f", "TAG")
+
+	raise(event.IndexFormat)
+	create := []any{"FT.CREATE", "local", "SCHEMA", "f", "TAG"}
+	testkit.Await(t, "the format of indexes", func() error { return target.Do(ctx, create...).Err() })
+	if err := target.Do(ctx, append(create, "INDEXEMPTY")...).Err(); !strings.Contains(fmt.Sprint(err), "newer event") {
+		t.Errorf("INDEXEMPTY before its format: %v", err)
+	}
+	expect(t, []string{"-lookup", side.GRPC, "-data", data, "-ns", "old"}, 1, "lacks the index options,", "INDEXMISSING")
+	wantIndexes("local restored")
+	_, err := carrier.Round(ctx)
+	if !errors.Is(err, libraries.ErrNoIndexes) || !strings.HasPrefix(err.Error(), "index options: ") {
+		t.Errorf("a round before the format of options: %v", err)
+	}
+	wantIndexes("local restored synced")
+
+	raise(event.IndexOptionsFormat)
+	testkit.Await(t, "the format of options", func() error {
+		_, err := carrier.Round(ctx)
+		return err
+	})
+	wantIndexes("local options restored synced")
 }

@@ -69,15 +69,16 @@ func (j *job) inspect() error {
 // indexesWithin bounds the question for the target's indexes.
 const indexesWithin = 15 * time.Second
 
-// inspectIndexes finds out which indexes the target has. If it takes none, the keys are restored all
-// the same, and the run ends as incomplete.
+// inspectIndexes finds out which indexes the target has. If it refuses some, everything else is
+// restored, and the run ends as incomplete.
 func (j *job) inspectIndexes(p *part) error {
 	o := &p.options
-	names := library.SetOf(o.Indexes()).Names()
-	if len(names) == 0 {
+	codes := o.Indexes()
+	if len(codes) == 0 {
 		return nil
 	}
-	if o.WithoutIndexes = o.NewDatabase != 0; !o.WithoutIndexes {
+	var format libraries.IndexFormat
+	if o.NewDatabase == 0 {
 		cluster := client.Dial(j.nodes)
 		defer cluster.Close()
 		first, err := cluster.FirstLibraries(j.c.Context, o.Namespace, indexesWithin)
@@ -85,11 +86,12 @@ func (j *job) inspectIndexes(p *part) error {
 			return failure.New(failure.Unavailable, "see that all partitions have a leader",
 				"it wasn't checked whether %s takes indexes: %w", o.Namespace, err)
 		}
-		o.Defined, o.WithoutIndexes = first.Versions, !first.TakesIndexes
+		o.Defined, format = first.Versions, first.IndexFormat
 	}
-	if o.WithoutIndexes {
+	o.RefusedIndexes = library.SetOf(slices.DeleteFunc(codes, format.Takes))
+	if names := o.RefusedIndexes.Names(); len(names) > 0 {
 		j.lacks = append(j.lacks,
-			fmt.Sprintf("the restore lacks the %s, because %v", libraries.Named(names), libraries.ErrNoIndexes))
+			fmt.Sprintf("the restore lacks the %s, because %v", libraries.Named(names), format.Refusal()))
 	}
 	return nil
 }

@@ -4,6 +4,10 @@ package command
 const ErrIndexFormat = "ERR secondary indexes need a newer event format: " +
 	"upgrade all nodes, then run placedriver ctl upgrade formats"
 
+// ErrIndexOptionsFormat is the same for a release without INDEXMISSING and INDEXEMPTY.
+const ErrIndexOptionsFormat = "ERR INDEXMISSING and INDEXEMPTY need a newer event format: " +
+	"upgrade all nodes, then run placedriver ctl upgrade formats"
+
 // indexes are the commands of secondary indexes. The front end answers them, and asks the partitions
 // with the steps in index_step.go.
 var indexes = []*Spec{

@@ -45,8 +45,7 @@ func (v *foundKeys) Indexes() (all []*index.Definition) {
 }
 
 func (v *foundKeys) Search(q *index.Query, _ index.Share, _ int64) (index.Answer, error) {
-	terms, _, _ := q.Index.Fields[0].Terms(nil, []byte("7"), index.MaxWork)
-	term, _ := terms.First()
+	term, _ := q.Index.Fields[0].Read(nil, []byte("7"), index.MaxWork).SortTerm()
 	a := index.Answer{Outcome: index.Complete, Total: 5}
 	for _, key := range v.keys {
 		a.Hits = append(a.Hits, index.Hit{Key: []byte(key), Term: term})

@@ -68,7 +68,8 @@ func refuseIndex(w http.ResponseWriter, err error) {
 		status, text = http.StatusNotFound, "there is no such index"
 	case errors.Is(err, resp.ErrIndexExists):
 		status, text = http.StatusConflict, "the index exists already"
-	case errors.Is(err, resp.ErrIndexFormat), err.Error() == index.ErrTooMany.Error():
+	case errors.Is(err, resp.ErrIndexFormat), errors.Is(err, resp.ErrIndexOptions),
+		err.Error() == index.ErrTooMany.Error():
 		status = http.StatusConflict
 	case err.Error() == command.ErrSyncerOnly:
 		status, text = http.StatusConflict, "only the syncer may write here: change the cluster that clients write to"

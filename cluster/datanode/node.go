@@ -502,7 +502,7 @@ func (n *Node) register(ctx context.Context) error {
 		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: n.opts.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexFormat, true, true
+	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexOptionsFormat, true, true
 	node.Security = meta.SecurityLevel
 	for ctx.Err() == nil {
 		node.Lost = n.known.lostNames(ctx)

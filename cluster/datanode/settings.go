@@ -18,7 +18,7 @@ func (n *Node) settings(m *meta.Namespace) partition.Settings {
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, Retention: n.opts.Retention, Replication: n.opts.Replication,
 		// A node that joins after the cluster has switched to a format that it doesn't know still writes
 		// events that it can read.
-		EventFormat: byte(min(m.EventFormat, event.IndexFormat)),
+		EventFormat: byte(min(m.EventFormat, event.IndexOptionsFormat)),
 	}
 	s.Replication.Policy, s.LocalDeletion = policyOf(m), m.LocalDeletion()
 	if m.TombstoneSeconds > 0 {

@@ -22,7 +22,7 @@ type Share struct {
 // Hit is a key that matches.
 type Hit struct {
 	Key []byte
-	// Term is the first term of the field that the hits are sorted by, unless it is Missing.
+	// Term is the SortTerm of the field that the hits are sorted by, unless it is Missing.
 	Term    []byte
 	Missing bool
 	// Body is the hit's part of the reply. It is empty if the answer had no room for it.

@@ -38,6 +38,19 @@ func (p *parser) condition() *Node {
 	return nil
 }
 
+// missing reads what follows the word ismissing.
+func (p *parser) missing() *Node {
+	p.expect("(")
+	p.expect("@")
+	field, f := p.field(string(p.until(")" + spaces)))
+	if f != nil && !f.IndexMissing {
+		p.fail(fmt.Errorf("ERR 'ismissing' requires defining the field with 'INDEXMISSING' (field %.64q)", f.Name))
+	}
+	p.expect(")")
+	p.count(nil)
+	return &Node{Op: Missing, Field: field}
+}
+
 // field looks a field up that can be in a condition. f is nil after an error.
 func (p *parser) field(name string) (number int, f *Field) {
 	switch number = p.index.Field(name); {
@@ -110,7 +123,7 @@ func (p *parser) tags(field int, f *Field) *Node {
 	n := &Node{Op: Leaf, Field: field}
 	for more := true; more; more = p.take("|") {
 		starBefore := p.take("*")
-		text := append([]byte{}, f.fold(p.count(p.tag()))...)
+		text := append([]byte{}, f.fold(p.count(p.tag(f)))...)
 		switch starAfter := p.take("*"); {
 		case starBefore:
 			p.patterns++
@@ -128,7 +141,7 @@ func (p *parser) tags(field int, f *Field) *Node {
 }
 
 // tag reads a tag without its stars: a parameter, a text in quotes, or a text up to the next mark.
-func (p *parser) tag() (text []byte) {
+func (p *parser) tag(f *Field) (text []byte) {
 	const marks = "{}|*"
 	switch {
 	case p.take("$"):
@@ -137,6 +150,8 @@ func (p *parser) tag() (text []byte) {
 		text = p.until(`"`)
 		p.expect(`"`)
 		return text
+	case f.IndexEmpty && p.take("''"): // in other fields, apostrophes are part of the tag
+		return nil
 	case p.take("w'"):
 		p.fail(errors.New("ERR wildcard patterns are not supported: use a * before or after the tag"))
 	}

@@ -115,6 +115,10 @@ func (d *Definition) parseField(a *arguments) {
 	switch {
 	case f.Name == "":
 		a.fail("a field has an empty name")
+	case f.IndexEmpty && f.Type != Tag:
+		a.fail("field %.64q is %s: INDEXEMPTY needs TAG", f.Name, f.Type)
+	case f.IndexMissing && f.NoIndex:
+		a.fail("field %.64q can't have both NOINDEX and INDEXMISSING", f.Name)
 	case d.Field(f.Name) >= 0:
 		a.fail("Duplicate field in schema - %.64s", f.Name)
 	case len(d.Fields) == MaxFields:
@@ -142,7 +146,11 @@ func (f *Field) parseOption(a *arguments) bool {
 	case a.take("NOINDEX"):
 		f.NoIndex = true
 	case a.take("UNF"), a.take("WITHSUFFIXTRIE"): // they change no match
-	case word == "UNIQUE" || word == "INDEXEMPTY" || word == "INDEXMISSING":
+	case a.take("INDEXEMPTY"):
+		f.IndexEmpty = true
+	case a.take("INDEXMISSING"):
+		f.IndexMissing = true
+	case word == "UNIQUE":
 		a.unsupported(word)
 	default:
 		return false

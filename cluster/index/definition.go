@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command/jsondoc"
 )
 
@@ -51,6 +52,8 @@ type Field struct {
 	// Sortable is only reported: results can be sorted by any field. A field with NoIndex has no
 	// entries, and can't be in a condition.
 	Sortable, NoIndex bool
+	// IndexEmpty makes the empty tag a term. IndexMissing allows the condition ismissing.
+	IndexEmpty, IndexMissing bool
 	// PrefixLen is the number of a String's bytes that its entry holds, if that is less than usual.
 	PrefixLen int
 
@@ -117,7 +120,10 @@ func (f *Field) Flags() (words []string) {
 	for _, flag := range [...]struct {
 		set  bool
 		word string
-	}{{f.CaseSensitive, "CASESENSITIVE"}, {f.Sortable, "SORTABLE"}, {f.NoIndex, "NOINDEX"}} {
+	}{
+		{f.CaseSensitive, "CASESENSITIVE"}, {f.Sortable, "SORTABLE"}, {f.NoIndex, "NOINDEX"},
+		{f.IndexEmpty, "INDEXEMPTY"}, {f.IndexMissing, "INDEXMISSING"},
+	} {
 		if flag.set {
 			words = append(words, flag.word)
 		}
@@ -155,6 +161,23 @@ func Decode(code []byte) (*Definition, error) {
 		return nil, fmt.Errorf("ERR %.80q isn't a definition of an index that this release knows", code)
 	}
 	return d, nil
+}
+
+// Format returns the event format that a cluster needs to store the definition.
+func (d *Definition) Format() byte {
+	if slices.ContainsFunc(d.Fields, func(f Field) bool { return f.IndexEmpty || f.IndexMissing }) {
+		return event.IndexOptionsFormat
+	}
+	return event.IndexFormat
+}
+
+// FormatOf is Format for a Code. A deletion's empty code needs event.IndexFormat. So does a code that
+// this release can't read, which leaves the decision to the partition that gets it.
+func FormatOf(code []byte) byte {
+	if d, err := Decode(code); err == nil {
+		return d.Format()
+	}
+	return event.IndexFormat
 }
 
 // OfTable returns an index as the original ZanKV defines them: on one field of a table's hashes. Its

@@ -43,10 +43,7 @@ func FuzzQuery(f *testing.F) {
 			}
 			return
 		}
-		q.Root.Match(func(field int) Terms {
-			terms, _, _ := d.Fields[field].Terms(nil, line, MaxWork)
-			return terms
-		})
+		q.Root.Match(func(field int) Reading { return d.Fields[field].Read(nil, line, MaxWork) })
 	})
 }
 

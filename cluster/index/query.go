@@ -28,6 +28,8 @@ const (
 	Not
 	// Leaf matches a key if its Field has a term in one of the Spans, or with one of the Patterns.
 	Leaf
+	// Missing matches a key that lacks its Field.
+	Missing
 )
 
 // Node is a condition.
@@ -49,13 +51,15 @@ type Pattern struct {
 	Anywhere bool
 }
 
-// Match reports whether a key meets the condition. terms returns the terms of one of the key's fields.
-func (n *Node) Match(terms func(field int) Terms) bool {
+// Match reports whether a key meets the condition. read returns one of the key's fields.
+func (n *Node) Match(read func(field int) Reading) bool {
 	switch n.Op {
 	case Not:
-		return !n.Operands[0].Match(terms)
+		return !n.Operands[0].Match(read)
+	case Missing:
+		return read(n.Field).Missing
 	case Leaf:
-		for term := range terms(n.Field).All() {
+		for term := range read(n.Field).Terms.All() {
 			if n.Has(term) {
 				return true
 			}
@@ -63,7 +67,7 @@ func (n *Node) Match(terms func(field int) Terms) bool {
 		return false
 	}
 	for _, operand := range n.Operands {
-		if operand.Match(terms) == (n.Op == Or) {
+		if operand.Match(read) == (n.Op == Or) {
 			return n.Op == Or
 		}
 	}

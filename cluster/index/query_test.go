@@ -21,15 +21,15 @@ func TestIntegerBounds(t *testing.T) {
 	for _, literal := range literals {
 		exact, _ := new(big.Rat).SetString(literal)
 		for _, v := range values {
-			terms, _, _ := d.Fields[0].Terms(nil, strconv.AppendInt(nil, v, 10), MaxWork)
-			if term, _ := terms.First(); IntOf(term) != v {
+			read := d.Fields[0].Read(nil, strconv.AppendInt(nil, v, 10), MaxWork)
+			if term, _ := read.SortTerm(); IntOf(term) != v {
 				t.Fatalf("the term of %d stands for %d", v, IntOf(term))
 			}
 			c := big.NewRat(v, 1).Cmp(exact)
 			holds := map[string]bool{"<": c < 0, "<=": c <= 0, "==": c == 0, "!=": c != 0, ">=": c >= 0, ">": c > 0}
 			for op, want := range holds {
 				q, err := bind(d, words("FT.SEARCH i @l"+op+literal))
-				if err != nil || q.Root.Match(func(int) Terms { return terms }) != want {
+				if err != nil || q.Root.Match(func(int) Reading { return read }) != want {
 					t.Errorf("%d %s %s: want %t; error %v", v, op, literal, want, err)
 				}
 			}

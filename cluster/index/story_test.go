@@ -75,12 +75,15 @@ func bind(d *Definition, args [][]byte) (*Query, error) {
 }
 
 func showTerms(f *Field, value []byte) string {
-	terms, valid, _ := f.Terms(nil, value, MaxWork)
-	if !valid {
+	read := f.Read(nil, value, MaxWork)
+	if read.Invalid {
 		return "invalid"
 	}
+	if read.Missing && f.IndexMissing {
+		return "missing"
+	}
 	var all []string
-	for term := range terms.All() {
+	for term := range read.Terms.All() {
 		all = append(all, showTerm(f, term))
 	}
 	return fmt.Sprint(all)
@@ -114,7 +117,7 @@ func showQuery(q *Query) string {
 
 func showNode(d *Definition, n *Node) string {
 	f := &d.Fields[n.Field]
-	parts := []string{map[Op]string{And: "and", Or: "or", Not: "not", Leaf: f.Name}[n.Op]}
+	parts := []string{map[Op]string{And: "and", Or: "or", Not: "not", Leaf: f.Name, Missing: "missing " + f.Name}[n.Op]}
 	for _, operand := range n.Operands {
 		parts = append(parts, showNode(d, operand))
 	}

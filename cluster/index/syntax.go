@@ -21,7 +21,7 @@ const (
 //
 //	or      and { "|" and }
 //	and     unary { unary }
-//	unary   "-" unary | "(" or ")" | "*" | "@" name condition
+//	unary   "-" unary | "(" or ")" | "*" | "@" name condition | "ismissing" "(" "@" name ")"
 //
 // conditions.go reads the conditions. After the first error the parser stands at the end.
 type parser struct {
@@ -106,6 +106,15 @@ func (p *parser) take(token string) bool {
 	return found
 }
 
+// takeWord is take for a keyword, which may have any case.
+func (p *parser) takeWord(word string) bool {
+	found := p.peek() != end && bytes.EqualFold(p.text[p.at:min(p.at+len(word), len(p.text))], []byte(word))
+	if found {
+		p.at += len(word)
+	}
+	return found
+}
+
 func (p *parser) expect(token string) {
 	if !p.take(token) {
 		p.syntax("want " + token)
@@ -142,6 +151,8 @@ func (p *parser) unary() (n *Node) {
 		p.count(nil)
 	case p.take("@"):
 		n = p.condition()
+	case p.takeWord("ismissing"):
+		n = p.missing()
 	case p.take("=>"):
 		p.fail(fmt.Errorf("ERR VECTOR queries and attributes after => are not supported"))
 	case p.peek() == end || p.peek() == '|' || p.peek() == ')':

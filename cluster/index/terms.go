@@ -14,7 +14,8 @@ import (
 // Terms are the terms of one field of a key, each after its length. Entries on disk are made of them,
 // so a value must give the same terms in every release.
 //
-//	Tag           the text without spaces at its ends; in lower case, unless CaseSensitive
+//	Tag           the text without spaces at its ends; in lower case, unless CaseSensitive. It is empty
+//	              only with IndexEmpty
 //	String        the value
 //	Numeric       8 bytes, big-endian: the double with its sign bit inverted, or all bits if it is negative
 //	Int64, Int32  8 bytes, big-endian: the integer with its sign bit inverted
@@ -34,98 +35,126 @@ func (t Terms) All() iter.Seq[[]byte] {
 	}
 }
 
-// First returns the first term, by which the key is sorted. ok is false if there is none.
-func (t Terms) First() (term []byte, ok bool) {
-	for term := range t.All() {
-		return term, true
-	}
-	return nil, false
-}
-
 func (t Terms) add(term []byte) Terms {
 	return append(binary.AppendUvarint(t, uint64(len(term))), term...)
 }
 
 func (t Terms) addNumber(bits uint64) Terms { return binary.BigEndian.AppendUint64(append(t, 8), bits) }
 
-// MaxWork is the greatest budget for Terms. A query that needs more for one value is too slow.
+// MaxWork is the greatest budget for Read. A query that needs more for one value is too slow.
 const MaxWork = 256 << 20
 
-// Terms returns the terms of a value in buf's memory. The value is that of the hash field, or the whole
-// JSON document. If the value doesn't fit the field's type, it has no terms and valid is false.
-//
-// work is the number of bytes to read; a path may read the same ones many times. If it exceeds the budget,
-// Terms gives up, and valid is false too.
-func (f *Field) Terms(buf Terms, value []byte, budget int) (terms Terms, valid bool, work int) {
-	terms = buf[:0]
-	if len(value) > budget {
-		return terms, false, budget + 1
+// Reading is the content of one field of a key.
+type Reading struct {
+	Terms Terms
+	// Work is the number of bytes that were read. A path may read the same ones many times.
+	Work int
+	// Invalid says that the value doesn't fit the field's type, or that Work exceeds the budget. There are
+	// no terms then.
+	Invalid bool
+	// Missing says that the hash lacks the field, or that the path matches nothing. Null is a match.
+	Missing bool
+
+	beginsEmpty bool // the first tag is empty, and isn't among the terms
+}
+
+// SortTerm returns the term by which the key is sorted. ok is false if there is none. An empty tag counts
+// even if the field doesn't index it.
+func (r Reading) SortTerm() (term []byte, ok bool) {
+	if r.beginsEmpty {
+		return nil, true
 	}
-	if f.path == nil {
-		terms, valid = f.addText(terms, value)
-		return terms, valid, len(value)
+	for term := range r.Terms.All() {
+		return term, true
 	}
-	found, err := f.path.ReadWithin(value, budget)
+	return nil, false
+}
+
+// Read reads the value of a hash field, or a whole JSON document. The terms are in buf's memory. Read gives
+// up when its work exceeds the budget.
+func (f *Field) Read(buf Terms, value []byte, budget int) Reading {
+	r := Reading{Terms: buf[:0], Work: min(len(value), budget+1)}
+	var valid bool
+	switch {
+	case len(value) > budget:
+	case f.path == nil:
+		valid = f.addText(&r, value)
+	default:
+		valid = f.addDocument(&r, value, budget)
+	}
+	if !valid {
+		return Reading{Terms: r.Terms[:0], Work: r.Work, Invalid: true}
+	}
+	return r
+}
+
+func (f *Field) addDocument(r *Reading, document []byte, budget int) (valid bool) {
+	found, err := f.path.ReadWithin(document, budget)
 	if err != nil {
-		return terms, false, budget + 1
+		r.Work = budget + 1
+		return false
 	}
-	work = found.Scanned() + found.Size()
-	valid = work <= budget
+	r.Work, r.Missing = found.Scanned()+found.Size(), found.Len() == 0
+	valid = r.Work <= budget
 	for i := 0; valid && i < found.Len(); i++ {
 		if v := found.Value(i); jsondoc.KindOf(v) != jsondoc.Array {
-			terms, valid = f.addJSON(terms, v)
+			valid = f.addJSON(r, v)
 			continue
 		}
 		jsondoc.Each(found.Value(i), func(_, item []byte) bool {
-			terms, valid = f.addJSON(terms, item)
+			valid = f.addJSON(r, item)
 			return valid
 		})
 	}
-	if !valid {
-		terms = terms[:0]
-	}
-	return terms, valid, work
+	return valid
 }
 
-func (f *Field) addJSON(t Terms, value []byte) (Terms, bool) {
+func (f *Field) addJSON(r *Reading, value []byte) (valid bool) {
 	switch kind := jsondoc.KindOf(value); {
 	case kind == jsondoc.Null:
-		return t, true
+		return true
 	case f.Type == Tag && kind == jsondoc.String:
-		return f.addText(t, jsondoc.Unquote(value))
+		return f.addText(r, jsondoc.Unquote(value))
 	case f.Type == Tag && kind == jsondoc.Bool, f.Type == Numeric && (kind == jsondoc.Integer || kind == jsondoc.Number):
-		return f.addText(t, value)
+		return f.addText(r, value)
 	}
-	return t, false
+	return false
 }
 
-func (f *Field) addText(t Terms, text []byte) (Terms, bool) {
+func (f *Field) addText(r *Reading, text []byte) (valid bool) {
 	switch f.Type {
 	case String:
-		return t.add(text), true
+		r.Terms = r.Terms.add(text)
 	case Numeric:
 		x, ok := parseFloat(text)
 		if !ok {
-			return t, false
+			return false
 		}
-		return t.addNumber(floatBits(x)), true
+		r.Terms = r.Terms.addNumber(floatBits(x))
 	case Int64, Int32:
 		n, ok := parseInt(text)
 		if !ok || f.Type == Int32 && n != int64(int32(n)) {
-			return t, false
+			return false
 		}
-		return t.addNumber(intBits(n)), true
+		r.Terms = r.Terms.addNumber(intBits(n))
+	default:
+		f.addTags(r, text)
 	}
+	return true
+}
+
+func (f *Field) addTags(r *Reading, text []byte) {
 	for more := true; more; {
 		tag := text
 		if more = f.Separator != ""; more {
 			tag, text, more = bytes.Cut(text, []byte(f.Separator))
 		}
-		if tag = bytes.Trim(tag, spaces); len(tag) > 0 {
-			t = t.add(f.fold(tag))
+		if tag = bytes.Trim(tag, spaces); len(tag) > 0 || f.IndexEmpty {
+			r.Terms = r.Terms.add(f.fold(tag))
+		} else if len(r.Terms) == 0 {
+			r.beginsEmpty = true
 		}
 	}
-	return t, true
 }
 
 const spaces = " \t\r\n\v\f"

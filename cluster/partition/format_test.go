@@ -8,6 +8,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -28,7 +31,7 @@ func TestReplicasRefuseALaterFormat(t *testing.T) {
 		c.equal()
 		for _, m := range c.members {
 			settings := *m.replica.settings.Load()
-			settings.EventFormat = event.IndexFormat + 1
+			settings.EventFormat = event.IndexOptionsFormat + 1
 			m.replica.Configure(settings)
 		}
 		testkit.Eventually(t, "both followers have stopped", func() bool {
@@ -49,6 +52,24 @@ func TestReplicasRefuseALaterFormat(t *testing.T) {
 		}
 		if wrote > 1 {
 			t.Errorf("%d replicas have applied the event", wrote)
+		}
+	})
+}
+
+// A replica of an earlier release would stop at such a definition, whoever has sent it.
+func TestIndexOptionsNeedTheirFormat(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const code = `FT.CREATE "i" "ON" "HASH" "PREFIX" "1" "" "SCHEMA" "n" "AS" "n" "NUMERIC" "INDEXMISSING"`
+		leader := newCluster(t, 1, func(o *Options) { o.EventFormat = event.IndexFormat }).leader()
+		step := command.DefineStep(index.Change{Name: "i", Code: []byte(code), Decides: true})
+		req := request("set", "k", "v")
+		req.Spec, req.Args = step.Spec, step.Args
+		if leader.submit(req); !strings.Contains(string(req.Reply.Buf), command.ErrIndexOptionsFormat) {
+			t.Errorf("a client's definition: %q", req.Reply.Buf)
+		}
+		err := leader.replica.MergeLibraries(t.Context(), []library.Library{{Name: "index:i", Time: 1, Code: []byte(code)}})
+		if err == nil || !strings.Contains(err.Error(), "event format 8") {
+			t.Errorf("a peer's definition: %v", err)
 		}
 	})
 }

@@ -103,8 +103,11 @@ func (a *applier) IndexDigest() string {
 // DefineIndex implements command.IndexDefiner.
 func (v *flightView) DefineIndex(c index.Change) (time int64, problem string, err error) {
 	eval := v.eval
-	if eval.settings.Load().EventFormat < event.IndexFormat {
+	switch format := eval.settings.Load().EventFormat; {
+	case format < event.IndexFormat:
 		return 0, command.ErrIndexFormat, nil
+	case format < index.FormatOf(c.Code):
+		return 0, command.ErrIndexOptionsFormat, nil
 	}
 	time, problem, err = eval.peers.DefineIndex(&eval.proposer.open.Batch, c)
 	v.dirty = v.dirty || time != 0

@@ -239,7 +239,12 @@ func newReplica(opts Options) *Replica {
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
 		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: w.opts.Fatal,
-		TakesIndexes: func() bool { return opts.Database == 0 && w.settings.Load().EventFormat >= event.IndexFormat },
+		IndexFormat: func() byte {
+			if opts.Database != 0 {
+				return 0
+			}
+			return w.settings.Load().EventFormat
+		},
 	})
 	a, f, p := &r.applier, &r.flights, &r.proposer
 	*a = applier{

@@ -79,6 +79,8 @@ type Namespace struct {
 	Notify keyevent.Classes
 	// Indexes means that all nodes know secondary indexes, so that the namespace may have some.
 	Indexes bool
+	// IndexOptions says the same of INDEXMISSING and INDEXEMPTY.
+	IndexOptions bool
 	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
 	Deleted bool
 	// Password is the password for AUTH, for password.Matches. If it is empty, none is needed and any is accepted.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/index"
 )
@@ -24,6 +25,7 @@ var (
 	ErrIndexExists   = errors.New("Index already exists")
 	ErrIndexDatabase = errors.New("Cannot create index on db != 0")
 	ErrIndexFormat   = errors.New(command.ErrIndexFormat)
+	ErrIndexOptions  = errors.New(command.ErrIndexOptionsFormat)
 )
 
 // countedRows bounds the keys, and the entries, that all partitions together count for a description.
@@ -38,6 +40,9 @@ func (s *Server) CreateIndex(ns *Namespace, d *index.Definition) error {
 		return ErrIndexDatabase
 	case !ns.Indexes:
 		return ErrIndexFormat
+	case !ns.IndexOptions && d.Format() == event.IndexOptionsFormat:
+		// The partitions check too. But after ErrIndexExists, a client may drop an index that it can't replace.
+		return ErrIndexOptions
 	}
 	return s.changeIndex(ns, index.Change{Name: d.Name, Code: d.Code()}, ErrIndexExists)
 }

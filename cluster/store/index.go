@@ -22,6 +22,7 @@ import (
 //	15 id field 00 esc() esc(key) generation           the field has too many terms, or is too costly to read
 //	15 id field 01 esc(term) esc(key) generation       the field has a term that begins so
 //	15 id field 02 esc() esc(key) generation           the field's value doesn't fit its type
+//	15 id field 03 esc() esc(key) generation           the document lacks the field, which has INDEXMISSING
 //
 // id is the first 8 bytes of the SHA-256 of the definition. field counts from 1, in 2 bytes. A JSON
 // document has generation 0. Entries have no value. The progress is the format and then 01 for
@@ -30,6 +31,7 @@ const (
 	entryMany    = 0x00
 	entryTerm    = 0x01
 	entryInvalid = 0x02
+	entryMissing = 0x03
 
 	indexIDEnd    = 1 + 8
 	entryFieldEnd = indexIDEnd + 2
@@ -128,6 +130,10 @@ func (x *secondary) termBytes(field int) int {
 	return termBytes
 }
 
+// listsMissing reports whether the keys that lack a field have an entry. Hashes don't: each of their entries
+// belongs to a field's row.
+func (x *secondary) listsMissing(field int) bool { return x.JSON && x.Fields[field].IndexMissing }
+
 // fieldWork is the budget for the terms of a field's entries.
 func (x *secondary) fieldWork() int { return keyWork / len(x.Fields) }
 
@@ -146,12 +152,12 @@ func (e *entryMaker) takeWork() (work int) {
 // ofValue visits the entries for a value: that of the field in a hash, or a whole document. The same
 // entry may come twice. It is borrowed.
 func (e *entryMaker) ofValue(x *secondary, field int, value, key []byte, generation uint64, visit func([]byte)) {
-	terms, valid, work := x.Fields[field].Terms(e.terms, value, x.fieldWork())
-	e.terms, e.work = terms, e.work+work
+	read := x.Fields[field].Read(e.terms, value, x.fieldWork())
+	e.terms, e.work = read.Terms, e.work+read.Work
 	switch {
-	case valid:
-		e.ofTerms(x, field, terms, key, generation, visit)
-	case work > x.fieldWork():
+	case !read.Invalid:
+		e.ofReading(x, field, read, key, generation, visit)
+	case read.Work > x.fieldWork():
 		visit(e.entry(x, field, entryMany, nil, key, generation))
 	default:
 		visit(e.entry(x, field, entryInvalid, nil, key, generation))
@@ -161,18 +167,21 @@ func (e *entryMaker) ofValue(x *secondary, field int, value, key []byte, generat
 	}
 }
 
-// ofTerms is ofValue for the terms of a valid value.
-func (e *entryMaker) ofTerms(
-	x *secondary, field int, terms index.Terms, key []byte, generation uint64, visit func([]byte),
+// ofReading is ofValue for a valid value that has been read.
+func (e *entryMaker) ofReading(
+	x *secondary, field int, read index.Reading, key []byte, generation uint64, visit func([]byte),
 ) {
+	if read.Missing && x.listsMissing(field) {
+		visit(e.entry(x, field, entryMissing, nil, key, generation))
+	}
 	most, room := x.termBytes(field), min(mostEntryBytes, keyEntryBytes/len(x.Fields))
-	for term := range terms.All() {
+	for term := range read.Terms.All() {
 		if room -= entryFieldEnd + min(len(term), most) + len(key); room < 0 {
 			visit(e.entry(x, field, entryMany, nil, key, generation))
 			return
 		}
 	}
-	for term := range terms.All() {
+	for term := range read.Terms.All() {
 		visit(e.entry(x, field, entryTerm, term[:min(len(term), most)], key, generation))
 	}
 }

@@ -15,12 +15,18 @@ import (
 // The oracle answers queries from the world's maps. It shares no code with the indexes.
 
 // indexVariants are the definitions that an index may have in random stories. All have the fields n, t and c.
+// The story adds m and e: these are n and t again, with INDEXMISSING and INDEXEMPTY.
 var indexVariants = []indexVariant{
 	{"h", "", "SCHEMA n NUMERIC t TAG t AS c TAG CASESENSITIVE s STRING"},
 	{"h", "a", "PREFIX 1 a SCHEMA s STRING PREFIXLEN 2 t AS c TAG CASESENSITIVE t TAG n NUMERIC"},
 	{"h", "a: b", "PREFIX 2 b a: SCHEMA n NUMERIC t TAG t AS c TAG CASESENSITIVE s STRING PREFIXLEN 1"},
 	{"j", "", "ON JSON SCHEMA $.n AS n NUMERIC $.t AS t TAG $.t AS c TAG CASESENSITIVE"},
 	{"j", "a:", "ON JSON PREFIX 1 a: SCHEMA $..n AS n NUMERIC $.t[*] AS t TAG $.t AS c TAG CASESENSITIVE"},
+}
+
+var optionFields = map[string]string{
+	"h": " n AS m NUMERIC INDEXMISSING t AS e TAG CASESENSITIVE INDEXEMPTY INDEXMISSING",
+	"j": " $.n AS m NUMERIC INDEXMISSING $.t AS e TAG CASESENSITIVE INDEXEMPTY INDEXMISSING",
 }
 
 type indexVariant struct{ name, prefixes, arguments string }
@@ -40,6 +46,7 @@ type record struct {
 	key     string
 	numbers []float64
 	texts   map[string][]string
+	hasN    bool // even if it is no number
 }
 
 // records returns the live keys that an index covers, in order.
@@ -56,6 +63,7 @@ func (w *world) records(v indexVariant) (all []record) {
 		case v.name != "h" || m.Type != event.TypeHash || !rec.readHash(w.items[key], w.wall):
 			continue
 		}
+		rec.texts["e"] = rec.texts["c"]
 		for _, tag := range rec.texts["c"] {
 			rec.texts["t"] = append(rec.texts["t"], strings.ToLower(tag))
 		}
@@ -72,7 +80,7 @@ func (rec *record) readDocument(text []byte) {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		panic(err)
 	}
-	rec.texts["c"] = doc.T
+	rec.texts["c"], rec.hasN = doc.T, strings.Contains(string(text), `"n":`)
 	values, isArray := doc.N.([]any)
 	if !isArray {
 		values = []any{doc.N}
@@ -95,13 +103,14 @@ func (rec *record) readHash(fields map[string]item, now int64) (exists bool) {
 		exists = true
 		switch name {
 		case "n":
+			rec.hasN = true
 			if x, err := strconv.ParseFloat(it.value, 64); err == nil {
 				rec.numbers = []float64{x}
 			}
 		case "s":
 			rec.texts["s"] = []string{it.value}
 		case "t":
-			rec.texts["c"] = strings.FieldsFunc(it.value, func(c rune) bool { return c == ',' || c == ' ' })
+			rec.texts["c"] = strings.Split(strings.ReplaceAll(it.value, " ", ""), ",")
 		}
 	}
 	return exists
@@ -122,6 +131,12 @@ func randomCondition(r *rand.Rand, depth int) condition {
 		return oneOf(r, both, both, either, either, not)
 	case r.IntN(20) == 0:
 		return condition{"*", func(record) bool { return true }}
+	case r.IntN(4) == 0:
+		return oneOf(r,
+			condition{"ismissing(@m)", func(rec record) bool { return !rec.hasN }},
+			condition{"ismissing(@e)", func(rec record) bool { return rec.texts["e"] == nil }},
+			condition{`@e:{""}`, func(rec record) bool { return slices.Contains(rec.texts["e"], "") }},
+			condition{`@c:{""}`, func(record) bool { return false }})
 	case kind%2 == 0:
 		return randomTags(r)
 	}
@@ -137,7 +152,7 @@ func randomCondition(r *rand.Rand, depth int) condition {
 }
 
 func randomTags(r *rand.Rand) condition {
-	field := oneOf(r, "t", "c")
+	field := oneOf(r, "t", "c", "e")
 	var texts []string
 	var tests []func(string) bool
 	for range 1 + r.IntN(3) {
@@ -172,7 +187,7 @@ func randomQuestion(r *rand.Rand, name string) question {
 	q := question{line: []string{"FT.SEARCH", name, c.text}, holds: c.holds, offset: r.IntN(2), limit: r.IntN(5)}
 	if name == "h" && r.IntN(3) == 0 {
 		q.fromTable(r)
-	} else if q.sortBy = oneOf(r, "", "n", "t"); q.sortBy != "" {
+	} else if q.sortBy = oneOf(r, "", "n", "t", "e"); q.sortBy != "" {
 		direction := oneOf(r, "ASC", "DESC")
 		q.line, q.descending = append(q.line, "SORTBY", q.sortBy, direction), direction == "DESC"
 	}

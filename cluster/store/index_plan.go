@@ -23,6 +23,8 @@ func (r *searcher) choose(n *index.Node) (leaves []*index.Node, ok bool) {
 	switch n.Op {
 	case index.Leaf:
 		return []*index.Node{n}, true
+	case index.Missing:
+		return []*index.Node{n}, r.index.listsMissing(n.Field)
 	case index.Not:
 		return nil, false
 	}
@@ -89,6 +91,10 @@ func (r *searcher) plan(leaves []*index.Node) plan {
 	for _, leaf := range leaves {
 		if !slices.Contains(p.fields, leaf.Field) {
 			p.fields, p.rows = append(p.fields, leaf.Field), append(p.rows, r.index.kindRange(leaf.Field, entryMany))
+		}
+		if leaf.Op == index.Missing {
+			p.rows = append(p.rows, r.index.kindRange(leaf.Field, entryMissing))
+			continue
 		}
 		terms := r.index.kindRange(leaf.Field, entryTerm)
 		if len(leaf.Patterns) > 0 {

@@ -90,7 +90,7 @@ func (st *indexStory) redefine() {
 		delete(st.defined, v.name)
 	}
 	if st.r.IntN(5) > 0 {
-		st.define(st.t, v.name+" "+v.arguments)
+		st.define(st.t, v.name+" "+v.arguments+optionFields[v.name])
 		st.defined[v.name] = v
 	}
 }
@@ -105,7 +105,8 @@ func (st *indexStory) mutate(key string) {
 	case n < 68:
 		number := func() string { return oneOf(r, oneOf(r, someNumbers...), oneOf(r, someNumbers...), "null", `"1"`) }
 		tags, _ := json.Marshal(st.randomTexts())
-		st.document(key, `{"n":`+oneOf(r, number(), "["+number()+","+number()+"]")+`,"t":`+string(tags)+"}", at)
+		n, t := `"n":`+oneOf(r, number(), "["+number()+","+number()+"]"), `"t":`+string(tags)
+		st.document(key, "{"+oneOf(r, n+","+t, n+","+t, n, t, "")+"}", at)
 	case n < 71:
 		st.set(key, "1", at)
 	case n < 74:
@@ -132,7 +133,7 @@ func (st *indexStory) mutate(key string) {
 func (st *indexStory) randomTexts() []string {
 	texts := []string{}
 	for range oneOf(st.r, 0, 1, 1, 2, 3, 2*fewEntries) {
-		texts = append(texts, oneOf(st.r, someTexts...))
+		texts = append(texts, oneOf(st.r, append(someTexts, "")...))
 	}
 	if st.r.IntN(150) == 0 {
 		texts = append(texts, slices.Repeat([]string{longText + "b"}, mostEntryBytes/termBytes)...)

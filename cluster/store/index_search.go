@@ -48,7 +48,7 @@ func (n *Snapshot) Search(s *Search) (index.Answer, error) {
 		return a, err
 	}
 	r := &searcher{Search: s, snap: n, index: x, keys: s.KeySpans()}
-	r.best.request, r.termsOf = s.Request, r.terms
+	r.best.request, r.readingOf = s.Request, r.reading
 	r.run()
 	switch {
 	case errors.Is(r.err, errTooSlow):
@@ -81,19 +81,19 @@ type searcher struct {
 	checkedBytes int
 
 	// The candidate, and the terms of those of its fields that were needed.
-	key      []byte
-	meta     event.Meta
-	loaded   []loadedField
-	held     int                   // bytes in loaded, up to its capacity
-	termsOf  func(int) index.Terms // the method terms, bound once
-	metaBuf  []byte
-	fieldBuf []byte
-	maker    entryMaker
+	key       []byte
+	meta      event.Meta
+	loaded    []loadedField
+	held      int                     // bytes in loaded, up to its capacity
+	readingOf func(int) index.Reading // the method reading, bound once
+	metaBuf   []byte
+	fieldBuf  []byte
+	maker     entryMaker
 }
 
 type loadedField struct {
 	field int
-	terms index.Terms
+	index.Reading
 	// costly says that the terms need more work than entries may take.
 	costly bool
 }
@@ -219,7 +219,7 @@ func (r *searcher) firstEntry(p *plan, row []byte) bool {
 		if l := r.field(field); l.costly {
 			visit(r.maker.entry(r.index, field, entryMany, nil, r.key, r.meta.Generation))
 		} else {
-			r.maker.ofTerms(r.index, field, l.terms, r.key, r.meta.Generation, visit)
+			r.maker.ofReading(r.index, field, l.Reading, r.key, r.meta.Generation, visit)
 		}
 	}
 	first := r.spend(r.maker.takeWork()) && present && !earlier
@@ -269,8 +269,8 @@ func (r *searcher) hasFields() (has bool) {
 
 func (r *searcher) live(e *Element) bool { return e.Score == 0 || int64(e.Score) > r.Now }
 
-// terms returns the terms of one of the candidate's fields.
-func (r *searcher) terms(field int) index.Terms { return r.field(field).terms }
+// reading returns the content of one of the candidate's fields.
+func (r *searcher) reading(field int) index.Reading { return r.field(field).Reading }
 
 // field returns one of the candidate's fields. Its terms are valid until the next call.
 func (r *searcher) field(field int) loadedField {
@@ -281,19 +281,18 @@ func (r *searcher) field(field int) loadedField {
 		}
 		i, r.loaded = len(r.loaded), slices.Grow(r.loaded, 1)[:len(r.loaded)+1]
 		l := &r.loaded[i]
-		r.held -= cap(l.terms)
-		*l = loadedField{field: field, terms: l.terms[:0]}
+		r.held -= cap(l.Terms)
+		*l = loadedField{field: field, Reading: index.Reading{Terms: l.Terms[:0], Missing: true}}
 		if value, ok := r.value(field); ok && r.spend(len(value)) {
-			var work int
-			l.terms, _, work = r.index.Fields[field].Terms(l.terms, value, index.MaxWork)
-			l.costly = max(work, len(value)) > r.index.fieldWork()
-			if r.spend(work); work > index.MaxWork {
+			l.Reading = r.index.Fields[field].Read(l.Terms, value, index.MaxWork)
+			l.costly = max(l.Work, len(value)) > r.index.fieldWork()
+			if r.spend(l.Work); l.Work > index.MaxWork {
 				r.fail(errTooSlow) // the key may match
 			}
 		}
-		r.held += cap(l.terms)
+		r.held += cap(l.Terms)
 	}
-	if !r.spend(len(r.loaded[i].terms)) {
+	if !r.spend(len(r.loaded[i].Terms)) {
 		return loadedField{}
 	}
 	return r.loaded[i]
@@ -311,7 +310,7 @@ func (r *searcher) value(field int) (value []byte, ok bool) {
 
 // check counts the candidate if it matches, and keeps it if it is among the first hits.
 func (r *searcher) check() {
-	if !r.Root.Match(r.termsOf) {
+	if !r.Root.Match(r.readingOf) {
 		return
 	}
 	if r.total++; r.Limit == 0 {
@@ -319,7 +318,7 @@ func (r *searcher) check() {
 	}
 	hit := index.Hit{Key: r.key}
 	if r.Sort >= 0 {
-		term, ok := r.terms(r.Sort).First()
+		term, ok := r.reading(r.Sort).SortTerm()
 		hit.Term, hit.Missing = term, !ok
 	}
 	if r.full() {

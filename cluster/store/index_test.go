@@ -210,3 +210,19 @@ func TestIndexStatus(t *testing.T) {
 		t.Errorf("after the deletion: %+v, and %d rows", st, len(x.entries()))
 	}
 }
+
+// Entries name the documents that lack a field, so ismissing doesn't read the others.
+func TestMissingFieldsOfDocumentsHaveEntries(t *testing.T) {
+	x := newIndexed(t, memEngine(t), "j ON JSON SCHEMA $.a AS a TAG INDEXMISSING $.b AS b TAG")
+	x.write(func() {
+		x.document("has", `{"a":"","b":""}`, 0)
+		x.document("lacks", `{}`, 0)
+	})
+	if rows := x.entries()[1:]; len(rows) != 1 || !strings.Contains(rows[0], `field 1: missing "" of "lacks"`) {
+		t.Errorf("entries: %q", rows)
+	}
+	r := searcher{index: x.s.indexes.Load().named("j")}
+	if _, planned := r.choose(x.prepare("FT.SEARCH", "j", "ismissing(@a)").Root); !planned {
+		t.Error("the query checks all keys")
+	}
+}

@@ -277,7 +277,7 @@ func describeIndexRow(key, value []byte) string {
 	term, rest, _ := cutEscaped(nil, key[entryFieldEnd+1:])
 	user, rest, _ := cutEscaped(nil, rest)
 	return fmt.Sprintf("index %x field %d: %s %q of %q generation %d", key[1:indexIDEnd],
-		binary.BigEndian.Uint16(key[indexIDEnd:]), [...]string{"many", "term", "invalid"}[key[entryFieldEnd]],
+		binary.BigEndian.Uint16(key[indexIDEnd:]), [...]string{"many", "term", "invalid", "missing"}[key[entryFieldEnd]],
 		term, user, binary.BigEndian.Uint64(rest))
 }
 

@@ -140,6 +140,30 @@ func TestIndexCommandsAmongOthers(t *testing.T) {
 	})
 }
 
+func TestMissingAndEmptyFields(t *testing.T) {
+	Run(t, Options{Partitions: 3}, func(c *Cluster) {
+		converse(c.Nodes[0], namespacePort,
+			`JSON.SET j1 $ {}`, "OK", `JSON.SET j2 $ {"t":"x"}`, "OK", `JSON.SET j3 $ {"t":""}`, "OK",
+			"HSET h1 other 1", "1", "HSET h2 t x other 1", "2", "HSET h3 t ", "1",
+			"FT.CREATE j ON JSON SCHEMA $.t AS t TAG INDEXMISSING INDEXEMPTY", "OK",
+			"FT.CREATE h SCHEMA t TAG INDEXMISSING INDEXEMPTY", "OK",
+			"FT.CREATE plain ON JSON SCHEMA $.t AS t TAG", "OK",
+			"FT.SEARCH j ismissing(@t) NOCONTENT", "1 j1", `FT.SEARCH j @t:{""} NOCONTENT`, "1 j3",
+			"FT.SEARCH h ismissing(@t) NOCONTENT", "1 h1", `FT.SEARCH h @t:{""} NOCONTENT`, "1 h3",
+			"FT.SEARCH plain ismissing(@t)", "-ERR 'ismissing' requires",
+			"FT.SEARCH plain * SORTBY t", `3 j3 t  $ {"t":""} j2 t x $ {"t":"x"} j1 $ {}`,
+			"FT.SEARCH plain * SORTBY t DESC NOCONTENT", "3 j2 j3 j1",
+			"JSON.DEL j2 $.t", "1", "JSON.SET j1 $.t null", "OK", "HPEXPIRE h2 10 FIELDS 1 t", "1")
+		c.Sleep(20 * time.Millisecond)
+		converse(c.Nodes[1], namespacePort,
+			"FT.SEARCH j ismissing(@t) NOCONTENT", "1 j2", "FT.SEARCH h ismissing(@t) NOCONTENT", "2 h1 h2")
+		if info := c.Nodes[2].Must("FT.INFO", "h"); !strings.Contains(info, "SEPARATOR , INDEXEMPTY INDEXMISSING") {
+			c.T.Errorf("FT.INFO: %s", info)
+		}
+		c.Await("equal replicas", c.Equal)
+	})
+}
+
 func TestIndexCommandsInAPipeline(t *testing.T) {
 	Run(t, Options{Partitions: 3}, func(c *Cluster) {
 		conn := connectTo(c.Nodes[0], namespacePort)

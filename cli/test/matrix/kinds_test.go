@@ -106,9 +106,9 @@ var kinds = []kind{
 		lines(0, "FUNCTION LOAD REPLACE @replaced|FUNCTION DELETE gone|FUNCTION LOAD @new")},
 	{indexes, 0,
 		lines(0, "HSET i:1 n 1 m 5|HSET i:2 n 7|FT.CREATE changed PREFIX 1 i: SCHEMA n NUMERIC|"+
-			"FT.CREATE dropped PREFIX 1 i: SCHEMA n NUMERIC|FT.CREATE same PREFIX 1 i: SCHEMA n NUMERIC SORTABLE"),
+			"FT.CREATE dropped PREFIX 1 i: SCHEMA n NUMERIC|FT.CREATE same PREFIX 1 i: SCHEMA n NUMERIC SORTABLE INDEXMISSING"),
 		lines(0, "HSET i:3 n 2 m 3|HSET i:2 n 4|FT.DROPINDEX dropped|FT.DROPINDEX changed|"+
-			"FT.CREATE changed PREFIX 1 i: SCHEMA m AS n NUMERIC|FT.CREATE new PREFIX 1 i: SCHEMA n INT64 m TAG")},
+			"FT.CREATE changed PREFIX 1 i: SCHEMA m AS n NUMERIC|FT.CREATE new PREFIX 1 i: SCHEMA n INT64 m TAG INDEXEMPTY")},
 	{"removal by DEL", 0, lines(0, "SET r:1 a|HSET r:2 a 1"), lines(0, "DEL r:1|UNLINK r:2")},
 	{"removal by expiry", 0, lines(0, "SET p:1 a|RPUSH p:2 a"), lines(0, "PEXPIRE p:1 1|PEXPIRE p:2 1")},
 	// The first phase has a range in the log. The second names its keys, as in a namespace that replicates.

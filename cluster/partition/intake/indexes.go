@@ -3,7 +3,6 @@ package intake
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 )
@@ -30,16 +29,16 @@ func (r Hooks) DefineIndex(b *Batch, c index.Change) (time int64, problem string
 	return l.Time, "", r.putLibraries(b, []library.Library{l}, true)
 }
 
-// TakesIndexes reports whether MergeLibraries accepts definitions of indexes.
-func (r *Receiver) TakesIndexes() bool { return r.opts.TakesIndexes() }
+// IndexFormat returns the event format up to which MergeLibraries accepts definitions of indexes.
+func (r *Receiver) IndexFormat() byte { return r.opts.IndexFormat() }
 
 // admitDefinition returns an error unless the partition can store another cluster's definition.
 func (r *Receiver) admitDefinition(name string, code []byte) error {
 	if err := checkDefinition(name, code); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	if !r.TakesIndexes() {
-		return refusal(RefusedState, nil, "index %.64q needs database 0 and event format %d", name, event.IndexFormat)
+	if needed := index.FormatOf(code); r.IndexFormat() < needed {
+		return refusal(RefusedState, nil, "index %.64q needs database 0 and event format %d", name, needed)
 	}
 	return nil
 }

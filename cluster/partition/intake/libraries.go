@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -108,7 +109,7 @@ func (r *Receiver) putLibraries(b *Batch, versions []library.Library, tombstones
 	}
 	for _, row := range rows {
 		if b.Put(row); row.Kind == event.OwnIndex {
-			b.Event.Format = event.IndexFormat
+			b.Event.Format = max(b.Event.Format, index.FormatOf(row.Value))
 		}
 	}
 	return nil

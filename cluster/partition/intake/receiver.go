@@ -21,8 +21,8 @@ type Options struct {
 	MaxEventBytes int
 	Replication   Replication
 	Clock         func() time.Time
-	// TakesIndexes reports whether the partition's database and event format allow secondary indexes.
-	TakesIndexes func() bool
+	// IndexFormat returns the partition's event format, or 0 if its database allows no secondary indexes.
+	IndexFormat func() byte
 	// Fatal is called when the partition's rows can't be read. It ends the replica.
 	Fatal func(error)
 }

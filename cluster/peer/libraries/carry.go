@@ -16,11 +16,6 @@ import (
 // ErrOlder means that libraries differ, and that a node's release can't replicate them.
 var ErrOlder = errors.New("a node runs an earlier release, which doesn't replicate libraries")
 
-// ErrNoIndexes means that the source has indexes, and that the target accepts none. The libraries of
-// functions have been carried.
-var ErrNoIndexes = errors.New("the target takes no indexes: they need database 0, nodes of this release, " +
-	"and placedriver ctl upgrade formats")
-
 // Carrier carries libraries from one namespace to another. It is for one goroutine.
 type Carrier struct {
 	From, To *Namespace
@@ -49,10 +44,12 @@ func (c *Carrier) Round(ctx context.Context) (again bool, err error) {
 	var functions, indexes []due
 	var refused []string
 	for _, d := range all {
-		switch {
+		switch takes, err := to.Takes(ctx, d.state, d.name); {
+		case err != nil:
+			return false, err
 		case !library.IsIndex(d.name):
 			functions = append(functions, d)
-		case to.TakesIndexes:
+		case takes:
 			indexes = append(indexes, d)
 		case d.state.Latest[d.name].Exists():
 			refused = append(refused, d.name)
@@ -66,7 +63,7 @@ func (c *Carrier) Round(ctx context.Context) (again bool, err error) {
 		waits = waits || changed
 	}
 	if len(refused) > 0 {
-		return waits, fmt.Errorf("%s: %w", Named(refused), ErrNoIndexes)
+		return waits, fmt.Errorf("%s: %w", Named(refused), to.IndexFormat.Refusal())
 	}
 	return waits, nil
 }

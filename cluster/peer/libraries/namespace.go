@@ -12,12 +12,13 @@
 //  2. A round writes nothing if the target knows the source's versions, and its partitions agree.
 //  3. After two rounds without clients' changes, all partitions of the target have the code of the
 //     latest version in either cluster.
-//  4. A definition that the target refuses holds up no library of functions.
+//  4. A definition that the target refuses holds up no library of functions, and no other definition.
 package libraries
 
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -63,8 +64,8 @@ type Partition struct {
 	// Older says that the leader runs an earlier release. Then the versions have no times, deleted
 	// libraries aren't known, and there are no changes.
 	Older bool
-	// TakesIndexes says that the partition accepts definitions of indexes.
-	TakesIndexes bool
+	// IndexFormat says which definitions of indexes the partition accepts.
+	IndexFormat IndexFormat
 	// Changes are the changes after the requested time, in order. The partition's list has all changes
 	// after Forgotten, up to Until.
 	Changes          []library.Change
@@ -109,7 +110,7 @@ func (n *Namespace) read(ctx context.Context, req *replaypb.ReadLibrariesRequest
 func partitionOf(resp *replaypb.ReadLibrariesResponse) *Partition {
 	p := &Partition{
 		Versions: library.Set{}, Codes: map[string][]byte{}, Forgotten: resp.GetForgotten(), Until: resp.GetUntil(),
-		maxEventBytes: int(min(resp.GetMaxEventBytes(), limits.MaxEvent)), TakesIndexes: resp.GetTakesIndexes(),
+		maxEventBytes: int(min(resp.GetMaxEventBytes(), limits.MaxEvent)), IndexFormat: indexFormatOf(resp),
 	}
 	for _, l := range resp.GetVersions() {
 		v := library.Version{Time: l.GetTime()}
@@ -154,8 +155,8 @@ type State struct {
 	Latest library.Set
 	// Older says that a leader runs an earlier release.
 	Older bool
-	// TakesIndexes says that all partitions accept definitions of indexes.
-	TakesIndexes bool
+	// IndexFormat says which definitions of indexes all partitions accept.
+	IndexFormat IndexFormat
 
 	of            *Namespace
 	maxEventBytes int
@@ -174,10 +175,10 @@ func (n *Namespace) ReadAll(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &State{of: n, maxEventBytes: limits.MaxEvent, TakesIndexes: true}
+	s := &State{of: n, maxEventBytes: limits.MaxEvent, IndexFormat: math.MaxUint32}
 	for _, p := range all {
 		s.Partitions, s.Older = append(s.Partitions, p.Versions), s.Older || p.Older
-		s.maxEventBytes, s.TakesIndexes = min(s.maxEventBytes, p.maxEventBytes), s.TakesIndexes && p.TakesIndexes
+		s.maxEventBytes, s.IndexFormat = min(s.maxEventBytes, p.maxEventBytes), min(s.IndexFormat, p.IndexFormat)
 	}
 	s.Latest = library.Join(s.Partitions...)
 	return s, nil

@@ -113,6 +113,8 @@ type ReadLibrariesResponse struct {
 	Until         int64  `protobuf:"fixed64,5,opt,name=until,proto3" json:"until,omitempty"`
 	MaxEventBytes uint64 `protobuf:"varint,6,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
 	TakesIndexes  bool   `protobuf:"varint,7,opt,name=takes_indexes,json=takesIndexes,proto3" json:"takes_indexes,omitempty"` // Merge accepts definitions of indexes
+	// With takes_indexes: Merge accepts the definitions that need at most this event format. 0 means 7.
+	IndexFormat   uint32 `protobuf:"varint,8,opt,name=index_format,json=indexFormat,proto3" json:"index_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +196,13 @@ func (x *ReadLibrariesResponse) GetTakesIndexes() bool {
 		return x.TakesIndexes
 	}
 	return false
+}
+
+func (x *ReadLibrariesResponse) GetIndexFormat() uint32 {
+	if x != nil {
+		return x.IndexFormat
+	}
+	return 0
 }
 
 // Library is one write of a library. A deletion has neither digest nor code.
@@ -380,7 +389,7 @@ const file_libraries_proto_rawDesc = "" +
 	"\x05codes\x18\x03 \x03(\tR\x05codes\x12(\n" +
 	"\rchanges_after\x18\x04 \x01(\x10H\x00R\fchangesAfter\x88\x01\x01\x12\x18\n" +
 	"\aindexes\x18\x05 \x01(\bR\aindexesB\x10\n" +
-	"\x0e_changes_after\"\xb2\x02\n" +
+	"\x0e_changes_after\"\xd5\x02\n" +
 	"\x15ReadLibrariesResponse\x124\n" +
 	"\bversions\x18\x01 \x03(\v2\x18.zankv.replay.v1.LibraryR\bversions\x12.\n" +
 	"\x05codes\x18\x02 \x03(\v2\x18.zankv.replay.v1.LibraryR\x05codes\x122\n" +
@@ -388,7 +397,8 @@ const file_libraries_proto_rawDesc = "" +
 	"\tforgotten\x18\x04 \x01(\x10R\tforgotten\x12\x14\n" +
 	"\x05until\x18\x05 \x01(\x10R\x05until\x12&\n" +
 	"\x0fmax_event_bytes\x18\x06 \x01(\x04R\rmaxEventBytes\x12#\n" +
-	"\rtakes_indexes\x18\a \x01(\bR\ftakesIndexes\"s\n" +
+	"\rtakes_indexes\x18\a \x01(\bR\ftakesIndexes\x12!\n" +
+	"\findex_format\x18\b \x01(\rR\vindexFormat\"s\n" +
 	"\aLibrary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x16\n" +

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
@@ -17,7 +18,7 @@ import (
 type libraryTarget interface {
 	Libraries(ctx context.Context, codes []string, after int64) (store.Libraries, error)
 	MergeLibraries(ctx context.Context, versions []library.Library) error
-	TakesIndexes() bool
+	IndexFormat() byte
 }
 
 // libraryServer serves Libraries.
@@ -47,9 +48,9 @@ func (s libraryServer) Read(ctx context.Context, req *replaypb.ReadLibrariesRequ
 		after = *req.ChangesAfter
 	}
 	var all store.Libraries
-	var takesIndexes bool
+	var format byte
 	err := s.at(req.GetNamespace(), req.GetPartition(), func(t libraryTarget) (err error) {
-		takesIndexes = t.TakesIndexes()
+		format = t.IndexFormat()
 		all, err = t.Libraries(ctx, req.GetCodes(), after)
 		return err
 	})
@@ -62,7 +63,7 @@ func (s libraryServer) Read(ctx context.Context, req *replaypb.ReadLibrariesRequ
 	}
 	resp := &replaypb.ReadLibrariesResponse{
 		Forgotten: all.Forgotten, Until: all.Until, MaxEventBytes: uint64(s.server.opts.MaxEventBytes),
-		TakesIndexes: takesIndexes,
+		TakesIndexes: format >= event.IndexFormat, IndexFormat: uint32(format),
 	}
 	for name, v := range all.Versions {
 		pb := &replaypb.Library{Name: name, Time: v.Time}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
@@ -13,12 +14,13 @@ func (o *Options) whole() bool {
 	return m != nil && len(o.Backup.Files) == len(m.Files) && o.Table == ""
 }
 
-// Indexes returns the definitions that a run creates. A part of a backup has none.
+// Indexes returns the definitions that a run creates, in a new slice. A part of a backup has none.
 func (o *Options) Indexes() [][]byte {
-	if !o.whole() || o.WithoutIndexes {
+	if !o.whole() {
 		return nil
 	}
-	return o.Backup.Manifest.Indexes
+	refused := func(code []byte) bool { return o.RefusedIndexes[library.NameOf(code)].Exists() }
+	return slices.DeleteFunc(slices.Clone(o.Backup.Manifest.Indexes), refused)
 }
 
 // indexes creates the secondary indexes. The target builds them afterwards.

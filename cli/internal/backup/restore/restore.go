@@ -66,10 +66,10 @@ type Options struct {
 	Say func(line string)
 	// Limits are the target's, as far as they are known. See AskLimits.
 	Limits Limits
-	// Defined are the target's definitions of indexes, as far as they are known. WithoutIndexes says that
-	// it takes none.
+	// Defined are the target's definitions of indexes, as far as they are known. RefusedIndexes are the
+	// backup's definitions that the target doesn't accept.
 	Defined        library.Set
-	WithoutIndexes bool
+	RefusedIndexes library.Set
 
 	skipped map[keyAt]bool // see SkipTooLarge
 }

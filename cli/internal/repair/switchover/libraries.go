@@ -38,9 +38,17 @@ func checkAll(ctx context.Context, r *Run) (string, error) {
 		if err != nil {
 			return "", client.Wrong("cluster "+to.Cluster(), err)
 		}
+		source, err := from.Libraries().ReadAll(ctx)
+		if err != nil {
+			return "", client.Wrong("cluster "+from.Cluster(), err)
+		}
 		var names []string
 		for _, l := range differing {
-			if l.A.Undated || l.B.Undated || !l.Unreplicated() || library.IsIndex(l.Name) && !target.TakesIndexes {
+			takes, err := target.Takes(ctx, source, l.Name)
+			if err != nil {
+				return "", client.Wrong("cluster "+from.Cluster(), err)
+			}
+			if l.A.Undated || l.B.Undated || !l.Unreplicated() || !takes {
 				names = append(names, l.Name)
 			}
 		}
