@@ -43,15 +43,16 @@ func (r *Reply) named(name string) *Reply {
 // hitWriter makes the bodies of hits from the state in which they were found.
 type hitWriter struct {
 	*Context
-	view  IndexView
-	query *index.Query
-	paths []*jsondoc.Path // of query.Return, in an index of documents
-	room  int             // bytes left for bodies
-	body  Reply
-	pairs Reply // of the current hit
-	count int   // of those
-	key   []byte
-	meta  event.Meta
+	view     IndexView
+	query    *index.Query
+	paths    []*jsondoc.Path // of query.Return, in an index of documents
+	sortPath *jsondoc.Path   // of query.Sort, if its value precedes each document
+	room     int             // bytes left for bodies
+	body     Reply
+	pairs    Reply // of the current hit
+	count    int   // of those
+	key      []byte
+	meta     event.Meta
 }
 
 // These errors end the bodies of an answer.
@@ -69,6 +70,9 @@ func (c *Context) addBodies(v IndexView, q *index.Query, share index.Share, a *i
 			path, _ := jsondoc.ParsePath(w.source(part)) // nil finds nothing
 			w.paths = append(w.paths, path)
 		}
+	}
+	if q.Index.JSON && q.Content == index.Everything && q.Sort >= 0 && q.Index.Fields[q.Sort].Name != "$" {
+		w.sortPath, _ = jsondoc.ParsePath(q.Index.Fields[q.Sort].Source) // the definition is valid
 	}
 	for i := max(share.Skip, 0); i < len(a.Hits); i++ {
 		w.body.Buf = w.body.Buf[:0]
@@ -129,6 +133,11 @@ func (w *hitWriter) hit(h *index.Hit) (err error) {
 		r.named("extra_attributes")
 	default:
 		r.Bulk(h.Key)
+	}
+	if w.sortPath != nil && !h.Missing {
+		if err := w.pathPair(q.Index.Fields[q.Sort].Name, w.sortPath); err != nil {
+			return err
+		}
 	}
 	return w.content()
 }
@@ -219,16 +228,21 @@ func (w *hitWriter) returned(i int) error {
 	if w.paths[i] == nil {
 		return nil
 	}
-	found, err := w.paths[i].Read(w.meta.Value)
+	return w.pathPair(part.As, w.paths[i])
+}
+
+// pathPair appends a pair with the value of a path, if the document has one.
+func (w *hitWriter) pathPair(name string, path *jsondoc.Path) error {
+	found, err := path.Read(w.meta.Value)
 	switch {
 	case err != nil:
 		return errOverdue // the path visits too many values
 	case found.Len() == 0:
 		return w.check()
 	case !w.query.Arrays && jsondoc.KindOf(found.Value(0)) == jsondoc.String:
-		return w.pair([]byte(part.As), jsondoc.Unquote(found.Value(0)))
+		return w.pair([]byte(name), jsondoc.Unquote(found.Value(0)))
 	case !w.query.Arrays:
-		return w.pair([]byte(part.As), found.Value(0))
+		return w.pair([]byte(name), found.Value(0))
 	case found.Size() > w.room:
 		return errNoRoom
 	}
@@ -237,5 +251,5 @@ func (w *hitWriter) returned(i int) error {
 		array = append(append(array, found.Value(i)...), ',')
 	}
 	array[len(array)-1] = ']'
-	return w.pair([]byte(part.As), array)
+	return w.pair([]byte(name), array)
 }

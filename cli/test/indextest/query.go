@@ -81,6 +81,9 @@ func (t *Table) search() *query {
 	q.reply = func(page []row, total int) []string {
 		words := []string{strconv.Itoa(total)}
 		for _, hit := range page {
+			if q.sorted && hit.document && hit.hasN {
+				hit.content = map[string]string{"n": hit.nText, "$": hit.content["$"]}
+			}
 			if words = append(words, hit.key); !bare {
 				words = append(words, fmt.Sprint(hit.content))
 			}

@@ -61,6 +61,7 @@ type row struct {
 	tags     []string
 	n        float64
 	hasN     bool
+	nText    string // as a document spells it
 }
 
 // scan reads all keys that the table may have, in the order of their names.
@@ -100,10 +101,11 @@ func (r row) ofHash(fields map[string]string) row {
 func (r row) ofDocument(text string) row {
 	var d struct {
 		Tag []string
-		N   any
+		N   json.RawMessage
 	}
 	_ = json.Unmarshal([]byte(text), &d) // all documents of a table have this form
 	r.document, r.content, r.tags = true, map[string]string{"$": text}, d.Tag
-	r.n, r.hasN = d.N.(float64)
+	n, err := strconv.ParseFloat(string(d.N), 64)
+	r.n, r.hasN, r.nText = n, err == nil, string(d.N)
 	return r
 }
