@@ -3,38 +3,8 @@
 package main
 
 import (
-	"io"
-	"strings"
-
-	"github.com/urfave/cli/v2"
-
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/zankv-cdc/app"
 )
 
-func main() { program.Main(newApp) }
-
-var appDescription = `--nodes takes the gRPC addresses of one or more nodes of the cluster. The default is the
-environment variable ZANKV_NODES, or else a cluster on this machine.
-
-With --json, results are JSON on standard output, and an error is one line of JSON on standard error:
-   {"error":{"code":"not-found","message":"…","action":"…"}}
-
-Exit codes and error codes:
-   0                 done; also after Ctrl-C or a closed pipe in tail and statistics
-` + strings.TrimRight(failure.Codes("   "), "\n")
-
-func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
-	return program.Prepare(&cli.App{
-		Name:        "zankv-cdc",
-		Usage:       "read the change stream, run changefeeds, and replicate to another cluster",
-		Description: appDescription,
-		Reader:      stdin,
-		Writer:      stdout,
-		ErrWriter:   stderr,
-		Commands: program.TakePassword(
-			tailCommand(), historyCommand(), changefeedCommand(), checkpointCommand(), consumersCommand(),
-			verifyCommand(), doctorCommand(), syncCommand(),
-		),
-	})
-}
+func main() { program.Main(app.New) }

@@ -1,0 +1,94 @@
+package app
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	clusterclient "github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// source is a database to back up.
+type source struct {
+	dump.Database
+	archive *pitr.Archive // nil without --archive
+}
+
+// sources are the namespace in -ns, and then its further databases.
+type sources []source
+
+// prepare opens the archives of a namespace's databases, and then asks the leaders how far they
+// are. The caller closes the result, also after an error.
+func prepare(c *cli.Context, nodes []string, top *replaypb.TopologyResponse, say func(string)) (sources, error) {
+	cluster := client.Dial(nodes)
+	defer cluster.Close()
+	var all sources
+	for _, d := range clusterclient.Databases(top, c.String("ns")) {
+		s := source{Database: dump.Database{Number: d.Number, Namespace: d.Name, Topology: top}}
+		o := pitr.ArchiveOptions{
+			Nodes: nodes, Cluster: top.Cluster, Namespace: d.Name, URI: c.String("archive"), Say: say,
+			AllDatabases: d.Number == 0,
+		}
+		var err error
+		if len(all) > 0 {
+			o.Home = all[0].archive
+			s.Topology, err = cluster.Topology(c.Context, d.Name)
+		}
+		if err == nil && c.IsSet("archive") {
+			s.archive, err = pitr.OpenArchive(c.Context, o)
+		}
+		if err != nil {
+			return all, err
+		}
+		s.Archive = s.archive.Noted()
+		all = append(all, s)
+	}
+	for i := 0; i < len(all) && !c.Bool("stale"); i++ {
+		var err error
+		if all[i].AtLeast, err = dump.Applied(c.Context, nodes, all[i].Namespace); err != nil {
+			f := failure.Of(err)
+			f.Action = "--stale backs up what the remaining replicas have, without asking the leaders"
+			return all, f
+		}
+	}
+	return all, nil
+}
+
+func (all sources) close() {
+	for _, s := range all {
+		s.archive.Close()
+	}
+}
+
+// further returns the databases besides the first. It is never nil.
+func (all sources) further() []dump.Database {
+	further := []dump.Database{}
+	for _, s := range all[1:] {
+		further = append(further, s.Database)
+	}
+	return further
+}
+
+// continues returns an error unless the archives continue the backups of all databases.
+func (all sources) continues(ctx context.Context, made []backupdir.Database) error {
+	for _, b := range made {
+		for _, s := range all {
+			if s.Namespace != b.Manifest.Namespace {
+				continue
+			}
+			if err := s.archive.Continues(ctx, b.Manifest); err != nil && b.Number > 0 {
+				return fmt.Errorf("database %d: %w", b.Number, err)
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
+	clusterclient "github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+)
+
+// job is one run of the command. It reads and checks all databases before it writes to the first.
+type job struct {
+	c        *cli.Context
+	say      func(string)
+	progress *restore.Progress
+	numbers  []int // of --database; nil means all
+
+	// The target:
+	namespace string
+	nodes     []string
+	top       *replaypb.TopologyResponse
+
+	home      *backupdir.Backup // the backup in -data
+	parts     []*part           // by number
+	temporary []string          // folders
+	tooLarge  int               // keys above a limit of the target
+	lacks     []string          // what the archives couldn't give, or the target can't take
+}
+
+// part is a database to restore.
+type part struct {
+	backupdir.Database
+	later    bool // it was first used after the backup
+	contents []backupdir.Content
+	options  restore.Options
+	counts   restore.Counts
+}
+
+// numbers returns the databases in --database.
+func numbers(c *cli.Context) (all []int, err error) {
+	for _, word := range program.List([]string{c.String("database")}, false) {
+		n, err := strconv.Atoi(word)
+		if err != nil || n < 0 || n >= database.Count {
+			err = fmt.Errorf("--database: want numbers from 0 to %d, not %q", database.Count-1, word)
+			return nil, failure.Misuse(err)
+		}
+		all = append(all, n)
+	}
+	if c.IsSet("database") && all == nil {
+		return nil, failure.Misuse(errors.New("--database is empty: name databases as 0,2, or leave it out"))
+	}
+	return all, nil
+}
+
+func (j *job) wants(number int) bool { return j.numbers == nil || slices.Contains(j.numbers, number) }
+
+// lookUp finds the target namespace.
+func (j *job) lookUp() (err error) {
+	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("lookup"), j.namespace)
+	// A restore overwrites keys. A forgotten option must not choose a cluster in production.
+	if err == nil && !j.c.IsSet("lookup") && j.top.Cluster != program.LocalCluster {
+		return failure.Misuse(fmt.Errorf("-lookup is missing: to restore into cluster %s on this machine, add -lookup %s",
+			j.top.Cluster, program.LocalNode))
+	}
+	return err
+}
+
+// has reports whether the cluster had a namespace when the job began.
+func (j *job) has(namespace string) bool { return slices.Contains(j.top.Namespaces, namespace) }
+
+// exists reports whether the cluster has a database of a namespace.
+func (j *job) exists(namespace string, number int) bool {
+	return slices.ContainsFunc(clusterclient.Databases(j.top, namespace), func(d clusterclient.Database) bool {
+		return d.Number == number && d.Home == namespace
+	})
+}
+
+// choose opens the wanted databases of a backup.
+func (j *job) choose(home *backupdir.Backup) error {
+	if j.home = home; j.wants(0) {
+		j.parts = append(j.parts, &part{Database: backupdir.Database{Backup: home}})
+	}
+	for _, d := range home.Further() {
+		if !j.wants(d.Number) {
+			continue
+		}
+		b, err := home.OpenDatabase(d)
+		if err != nil {
+			return j.without(d.Number, err)
+		}
+		j.parts = append(j.parts, &part{Database: backupdir.Database{Number: d.Number, Backup: b}})
+	}
+	return nil
+}
+
+// without adds to the error of a further database how to restore the others.
+func (j *job) without(number int, err error) error {
+	if number == 0 {
+		return err
+	}
+	f := failure.Of(err)
+	if f.Action != "" {
+		f.Action += ". "
+	}
+	f.Action += fmt.Sprintf("To restore without database %d, name the others with --database", number)
+	return f
+}
+
+// several reports whether the output has to name databases.
+func (j *job) several() bool { return len(j.parts) > 1 || j.parts[0].Number > 0 }
+
+// plan checks the files of all databases, and finds their targets.
+func (j *job) plan() (err error) {
+	c := j.c
+	for _, n := range j.numbers {
+		if !slices.ContainsFunc(j.parts, func(p *part) bool { return p.Number == n }) {
+			return failure.New(failure.NotFound, "check --database", "the backup has no database %d", n)
+		}
+	}
+	for _, p := range j.parts {
+		if p.contents, err = restore.Check(c.Context, p.Backup, j.say, j.progress); err != nil {
+			return err
+		}
+	}
+	if j.namespace == "" {
+		if j.several() {
+			j.namespace = j.home.Manifest.Namespace
+		} else if j.namespace, err = restore.Namespace(j.parts[0].contents); err != nil {
+			return err
+		}
+		if err := j.lookUp(); err != nil {
+			return err
+		}
+	}
+	credentials, err := direct.CredentialsOf(c.Context)
+	if err != nil {
+		return err
+	}
+	for _, p := range j.parts {
+		p.options = restore.Options{
+			Backup: p.Backup, Table: c.String("table"), Password: c.String("password"), IfAbsent: c.Bool("if-absent"),
+			Anew: c.Bool("anew"), Keep: len(j.parts) > 1, KeysPerSecond: c.Int64("qps"), Now: time.Now, Say: j.say,
+			Credentials: credentials,
+		}
+		if p.options.Namespace, err = j.target(p.Number); err != nil {
+			return err
+		}
+		if err := p.options.Validate(p.contents); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// target returns the namespace that a database of the backup goes to.
+func (j *job) target(number int) (string, error) {
+	if clusterclient.DatabaseOf(j.top, j.namespace).Number > 0 {
+		if len(j.parts) > 1 {
+			return "", failure.New(failure.Invalid, "choose one with --database, or name another namespace",
+				"the backup has %d databases, and %s is a single one", len(j.parts), j.namespace)
+		}
+		return j.namespace, nil
+	}
+	name := database.Name(j.namespace, number)
+	if j.has(name) && !j.exists(j.namespace, number) {
+		return "", j.without(number, failure.New(failure.Exists, "",
+			"namespace %s of cluster %s isn't database %d of %s", name, j.top.Cluster, number, j.namespace))
+	}
+	return name, nil
+}
+
+// restore writes all databases. One without content isn't created, because it would cost partitions.
+func (j *job) restore() (err error) {
+	if j.c.Bool("anew") { // also the databases that this run may not reach
+		if err := j.forget(); err != nil {
+			return err
+		}
+	}
+	for _, p := range j.parts {
+		if !j.has(p.options.Namespace) {
+			if p.empty() {
+				continue
+			}
+			p.options.NewDatabase = p.Number
+		}
+		if p.counts, err = restore.Run(j.c.Context, p.options, p.contents, j.top, j.progress); err != nil {
+			return p.named(err)
+		}
+	}
+	return j.forget()
+}
+
+// forget removes the journals that completed databases keep.
+func (j *job) forget() error {
+	for _, p := range j.parts {
+		if p.options.Keep {
+			if err := restore.Forget(&p.options, j.top.Cluster); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *part) empty() bool {
+	return len(p.Files) == 0 && len(p.Manifest.Libraries)+len(p.Manifest.Indexes) == 0
+}
+
+// prefix returns the beginning of messages about a further database.
+func (p *part) prefix() string {
+	if p.Number == 0 {
+		return ""
+	}
+	return fmt.Sprintf("database %d: ", p.Number)
+}
+
+func (p *part) named(err error) error { return fmt.Errorf("%s%w", p.prefix(), err) }

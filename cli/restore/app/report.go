@@ -1,0 +1,81 @@
+package app
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/term"
+)
+
+// reportPlan prints what would be restored.
+func (j *job) reportPlan() error {
+	files := []map[string]any{}
+	t := term.NewTable("FILE", ">KEYS", ">SIZE")
+	for _, p := range j.parts {
+		for i, content := range p.contents {
+			file := map[string]any{"name": p.Files[i].Name, "keys": content.Keys, "bytes": content.Bytes}
+			if j.several() {
+				file["database"] = p.Number
+			}
+			files = append(files, file)
+			t.Row(p.Files[i].Name, fmt.Sprint(content.Keys), term.Bytes(content.Bytes))
+		}
+	}
+	w := j.c.App.Writer
+	if j.c.Bool("json") {
+		return feeds.JSONLine(w, map[string]any{"cluster": j.top.Cluster, "namespace": j.namespace, "files": files})
+	}
+	if _, err := t.WriteTo(w); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "the files are intact and would be restored into %s of cluster %s\n",
+		j.namespace, j.top.Cluster)
+	return err
+}
+
+// databaseCounts are the results of one database.
+type databaseCounts struct {
+	Number int `json:"number"`
+	restore.Counts
+}
+
+// reportCounts prints what was restored: the totals, and each database if there are several.
+func (j *job) reportCounts(took time.Duration) error {
+	var total struct {
+		restore.Counts
+		Databases []databaseCounts `json:"databases,omitempty"`
+	}
+	for _, p := range j.parts {
+		total.Add(p.counts)
+		if j.several() {
+			total.Databases = append(total.Databases, databaseCounts{p.Number, p.counts})
+		}
+	}
+	if j.c.Bool("json") {
+		return feeds.JSONLine(j.c.App.Writer, total)
+	}
+	text := fmt.Sprintf("%s restored into %s of cluster %s in %s%s\n", term.Count(uint64(total.Restored), "key"),
+		j.namespace, j.top.Cluster, term.Seconds(took.Seconds()), leftOut(total.Counts))
+	for _, d := range total.Databases {
+		text += fmt.Sprintf("  database %d: %s%s\n", d.Number, term.Count(uint64(d.Restored), "key"), leftOut(d.Counts))
+	}
+	_, err := io.WriteString(j.c.App.Writer, text)
+	return err
+}
+
+// leftOut describes the keys that weren't restored.
+func leftOut(counts restore.Counts) (text string) {
+	if counts.Existing > 0 {
+		text += fmt.Sprintf("; %d exist and were left alone", counts.Existing)
+	}
+	if counts.Expired > 0 {
+		text += fmt.Sprintf("; %d had expired", counts.Expired)
+	}
+	if counts.Skipped > 0 {
+		text += fmt.Sprintf("; %d skipped as too large", counts.Skipped)
+	}
+	return text
+}

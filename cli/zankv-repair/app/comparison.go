@@ -1,0 +1,143 @@
+package app
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/database"
+)
+
+// comparison is one run of diff over all databases of a namespace.
+type comparison struct {
+	c     *cli.Context
+	a, b  *databases
+	names [2]string
+	since contents.Times
+	rules *plan.Rules
+	plan  *plan.Writer // nil without --plan
+
+	found atomic.Uint64 // the progress line reads it
+	busy  uint64
+}
+
+func (m *comparison) run() error {
+	show := term.ShowProgress(m.c.App.ErrWriter, func() string {
+		return term.Count(m.found.Load(), "difference") + " found so far"
+	})
+	defer show.End()
+	if err := m.compareLibraries(); err != nil {
+		return err
+	}
+	for number := range database.Count {
+		if m.a.sides[number] == nil && m.b.sides[number] == nil {
+			continue
+		}
+		if err := m.compare(number); err != nil {
+			if number != 0 {
+				err = fmt.Errorf("database %d: %w", number, err)
+			}
+			return err
+		}
+	}
+	if m.plan == nil {
+		return nil
+	}
+	return m.plan.Through(nil)
+}
+
+// compare compares one database.
+func (m *comparison) compare(number int) error {
+	o := diff.Options{
+		A: m.a.of(number), B: m.b.of(number), Database: number, Since: m.since[number], Content: m.c.Bool("content"),
+		Details: true, Found: m.differs, Busy: func(key []byte) error { return m.leftOut(number, key) },
+	}
+	if m.c.IsSet("table") {
+		o.From, o.To = diff.TableRange(m.c.String("table"))
+	}
+	if m.plan != nil {
+		var done bool
+		if o.From, done = m.plan.From(number, o.From); done {
+			return nil
+		}
+		o.Through = func(key []byte) error {
+			if key == nil || m.busy > 0 { // a run that continues this one must look at the busy keys again
+				return nil
+			}
+			return m.plan.Through(key)
+		}
+	}
+	_, err := diff.Run(m.c.Context, o)
+	return err
+}
+
+func (m *comparison) differs(d *diff.Difference) error {
+	m.found.Add(1)
+	e := &plan.Entry{
+		Choice: m.rules.Choose(d.Key, &d.A, &d.B), Key: d.Key, Database: d.Database, A: d.A.Present(), B: d.B.Present(),
+		Note: d.Contents(m.names[0], m.names[1]),
+	}
+	if m.plan != nil {
+		if err := m.plan.Add(e); err != nil {
+			return err
+		}
+	}
+	if m.c.Bool("json") {
+		return feeds.JSONLine(m.c.App.Writer, d.JSON())
+	}
+	_, err := fmt.Fprintf(m.c.App.Writer, "%s  %s\n", e.Name(), e.Note)
+	return err
+}
+
+// leftOut names a key that couldn't be compared.
+func (m *comparison) leftOut(number int, key []byte) error {
+	m.busy++
+	if m.c.Bool("json") {
+		return feeds.JSONLine(m.c.App.Writer, named(key, inDatabase(number, map[string]any{"not_compared": "busy"})))
+	}
+	e := plan.Entry{Key: key, Database: number}
+	m.say("%s  not compared: it is written all the time", e.Name())
+	return nil
+}
+
+func (m *comparison) say(format string, args ...any) {
+	if !m.c.Bool("json") {
+		fmt.Fprintf(m.c.App.ErrWriter, format+"\n", args...)
+	}
+}
+
+// sumUp prints the totals, and returns the error for the exit code.
+func (m *comparison) sumUp() error {
+	for number := 1; number < database.Count; number++ {
+		for i, side := range []*databases{m.a, m.b} {
+			if side.sides[number] == nil && (m.a.sides[number] != nil || m.b.sides[number] != nil) {
+				m.say("%s has no database %d: it counts as empty", m.names[i], number)
+			}
+		}
+	}
+	differences := m.found.Load()
+	if m.plan != nil {
+		differences = m.plan.Entries()
+	}
+	switch {
+	case differences > 0:
+	case m.busy > 0:
+		return failure.New(failure.Incomplete, "repeat diff when the writes pause",
+			"%s couldn't be compared, because of constant writes; no other key differs", term.Count(m.busy, "key"))
+	default:
+		m.say("no differences")
+		return nil
+	}
+	m.say("%s", term.Count(differences, "difference"))
+	if m.plan != nil {
+		m.say("look at %s, and carry it out: zankv-repair apply %[1]s", m.c.String("plan"))
+	}
+	return &failure.Failure{Code: failure.Differ} // everything is printed
+}

@@ -1,0 +1,159 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
+	clusterclient "github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/conflict"
+)
+
+func jsonFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "json", Usage: "print results as JSON, and errors as JSON on standard error"}
+}
+
+func timeoutFlag(d time.Duration) cli.Flag {
+	return &cli.DurationFlag{Name: "timeout", Value: d, Usage: "give up after this `TIME`; 0: never"}
+}
+
+func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
+
+func kafkaFlag() cli.Flag {
+	return &cli.StringFlag{Name: "kafka", DefaultText: "that of the link's consumer",
+		Usage: "`URI` with which this machine reads the topic of a link through Kafka; separate several with " +
+			"spaces"}
+}
+
+// kafkaURIs returns the URIs in --kafka.
+func kafkaURIs(c *cli.Context) ([]string, error) {
+	all := strings.Fields(c.String("kafka"))
+	for _, uri := range all {
+		path, _, _ := strings.Cut(uri, "?")
+		if rest, ok := strings.CutPrefix(path, "kafka://"); !ok || !strings.Contains(rest, "/") {
+			return nil, misused(c, "kafka", errors.New("want kafka://BROKER/TOPIC"))
+		}
+	}
+	return all, nil
+}
+
+// dial returns a client of the cluster at the addresses in a flag.
+func dial(c *cli.Context, flag string) (*client.Cluster, error) {
+	all := clusterclient.Addresses(c.String(flag))
+	if len(all) == 0 {
+		return nil, failure.Misuse(fmt.Errorf("%s: --%s is missing: name at least one node's gRPC address, as 127.0.0.1:12382", c.Command.Name, flag))
+	}
+	return client.Dial(all), nil
+}
+
+// misused returns an error that names the command, its wrong option and the reason.
+func misused(c *cli.Context, flag string, err error) error {
+	return failure.Misuse(fmt.Errorf("%s: --%s: %w", c.Command.Name, flag, err))
+}
+
+// noArguments returns an error if there are arguments besides the options.
+func noArguments(c *cli.Context) error {
+	if c.Args().Present() {
+		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
+	}
+	return nil
+}
+
+func filterFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringSliceFlag{Name: "table", Usage: "only keys of these tables: `NAMES`, separated by commas; may be repeated"},
+		&cli.StringSliceFlag{Name: "key", Usage: "only keys that match one of these `PATTERNS`, in the syntax of KEYS, separated by commas (a comma within one: \\,); may be repeated"},
+		&cli.StringSliceFlag{Name: "reason", Usage: "only these `REASONS`: " + strings.Join(reasons(), ", ") + "; may be repeated"},
+		&cli.StringSliceFlag{Name: "source", Usage: "only changes from these clusters: `IDS`, separated by commas; may be repeated"},
+		&cli.StringFlag{Name: "since", Usage: "only conflicts decided from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 (UTC), or an age such as 90m"},
+		&cli.StringFlag{Name: "until", Usage: "only conflicts decided up to this `TIME`"},
+		&cli.StringFlag{Name: "partition", Usage: "only these partitions: `NUMBERS`, separated by commas"},
+		&cli.BoolFlag{Name: "diverged", Usage: "diverged keys instead of single conflicts"},
+	}
+}
+
+func reasons() []string {
+	var all []string
+	for _, r := range conflict.Reasons() {
+		all = append(all, r.String())
+	}
+	return all
+}
+
+// filtered reports whether a flag excludes rows. --diverged doesn't count.
+func filtered(c *cli.Context) bool {
+	return slices.ContainsFunc([]string{"table", "key", "reason", "source", "since", "until", "partition"}, c.IsSet)
+}
+
+// filter reads the filter from the options, except for --partition.
+func filter(c *cli.Context) (*replaypb.Filter, error) {
+	f := &replaypb.Filter{
+		Tables: program.List(c.StringSlice("table"), false), Keys: program.List(c.StringSlice("key"), true), Reasons: program.List(c.StringSlice("reason"), false),
+		Sources: program.List(c.StringSlice("source"), false), Diverged: c.Bool("diverged"),
+	}
+	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "reason": f.Reasons, "source": f.Sources} {
+		if c.IsSet(flag) && len(values) == 0 {
+			return nil, misused(c, flag, errors.New("names nothing"))
+		}
+	}
+	for _, r := range f.Reasons {
+		if !slices.Contains(reasons(), r) {
+			return nil, misused(c, "reason", fmt.Errorf("%q is none of %s", r, strings.Join(reasons(), ", ")))
+		}
+	}
+	var err error
+	if f.Since, err = moment(c.String("since"), time.Now()); err != nil {
+		return nil, misused(c, "since", err)
+	}
+	if f.Until, err = moment(c.String("until"), time.Now()); err != nil {
+		return nil, misused(c, "until", err)
+	}
+	return f, nil
+}
+
+// moment parses a time, or an age before now, and returns it in ns since 1970. It returns 0 for an
+// empty string.
+func moment(s string, now time.Time) (int64, error) {
+	if s == "" {
+		return 0, nil
+	}
+	t, err := program.Moment(s, now.UTC())
+	if err != nil {
+		return 0, err
+	}
+	return t.UnixNano(), nil
+}
+
+// partitions returns the partitions in --partition, or all if it isn't set.
+func partitions(c *cli.Context, all []*replaypb.Partition) ([]uint32, error) {
+	var numbers []uint32
+	for _, p := range all {
+		numbers = append(numbers, p.Number)
+	}
+	slices.Sort(numbers)
+	if !c.IsSet("partition") {
+		return numbers, nil
+	}
+	var named []uint32
+	for _, s := range program.List([]string{c.String("partition")}, false) {
+		n, err := strconv.ParseUint(s, 10, 32)
+		if err != nil || !slices.Contains(numbers, uint32(n)) {
+			return nil, misused(c, "partition", fmt.Errorf("there is no partition %q: the namespace has %d, from 0", s, len(numbers)))
+		}
+		named = append(named, uint32(n))
+	}
+	if len(named) == 0 {
+		return nil, misused(c, "partition", errors.New("names nothing"))
+	}
+	slices.Sort(named)
+	return slices.Compact(named), nil
+}

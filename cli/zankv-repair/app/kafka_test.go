@@ -1,0 +1,117 @@
+package app
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/cdc/doctor"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/replay/viakafka"
+)
+
+// examine returns what doctor finds about the changefeeds and links of a cluster now, and an hour later
+// if nothing more were confirmed. Both rest on one look at the changefeeds, whose states go on changing.
+func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
+	t.Helper()
+	service, err := admin.Dial([]string{s.GRPC})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer service.Close()
+	all, err := service.List(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	now = doctor.Run(t.Context(), []string{s.GRPC}, all, time.Now)
+	late = now
+	late.Findings = slices.Clone(now.Findings)
+	now.Links(t.Context(), []string{s.GRPC}, all, time.Now())
+	late.Links(t.Context(), []string{s.GRPC}, all, time.Now().Add(time.Hour))
+	return now, late
+}
+
+// Clients move from dc-a to dc-b over links through a real broker. Then dc-b dies, while its topic has
+// writes that dc-a hasn't applied.
+func TestLinksThroughKafka(t *testing.T) {
+	testkit.NeedsProcess(t)
+	t.Parallel()
+	broker, err := processes.StartKafka(t.Context(), processes.KafkaOptions{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Kill)
+	ofA, ofB := "kafka://"+broker.Addr()+"/of-a", "kafka://"+broker.Addr()+"/of-b"
+	a, b := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 1)
+	b.SetClosed(t, true)
+	pairtest.MustSet(t, a, "k", "1")
+	pairtest.Sync(t, a.GRPC, ofA)
+	pairtest.Sync(t, ofA, b.GRPC)
+	stopProducer := pairtest.Sync(t, b.GRPC, ofB)
+	stopConsumer := pairtest.Sync(t, ofB, a.GRPC)
+	awaitStatus(t, "--clusters "+a.GRPC+","+b.GRPC, 0, func(s *switchover.Standing) bool {
+		runs := func(w *switchover.Way, topic string) bool { return w.State == switchover.WayRuns && w.Topic == topic }
+		return inStep(2)(s) && runs(way(t, s, "dc-a"), "of-a") && runs(way(t, s, "dc-b"), "of-b")
+	})
+	var now, late doctor.Report
+	for _, s := range []*pairtest.Side{b, a} {
+		testkit.Eventually(t, "doctor finds nothing in "+s.ID, func() bool {
+			now, late = examine(t, s)
+			return now.Well
+		})
+	}
+	if late.Well || !strings.Contains(late.Findings[0].Reason, "confirmed") {
+		t.Errorf("an hour without a confirmation: %+v", late)
+	}
+
+	dir := t.TempDir()
+	said := must(t, "switchover --from "+a.GRPC+" --to "+b.GRPC+" --state "+dir+"/planned")
+	if !strings.Contains(said, "topic of-a") || !strings.Contains(said, "topic of-b") {
+		t.Error(said)
+	}
+	pairtest.MustSet(t, b, "k", "2")
+	pairtest.Arrives(t, a, "k", "2")
+	failover := "failover --to " + a.GRPC + " --state " + dir + "/unplanned"
+	refused := func(words, why string) {
+		t.Helper()
+		if r := command(t, words); r.code != 3 || !strings.Contains(r.stderr, why) || !pairtest.ClosedTo(t, a) {
+			t.Fatalf("%s: %+v", words, r)
+		}
+	}
+	refused(failover, "dc-b still sends")
+
+	stopConsumer()
+	refused("switchover --from "+b.GRPC+" --to "+a.GRPC+" --state "+dir+"/back", "through Kafka topic of-b doesn't run")
+	pairtest.MustSet(t, b, "last", "1")
+	ends, err := b.Peer.Places(t.Context(), "default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := awaitStatus(t, "--clusters "+a.GRPC, 0, func(s *switchover.Standing) bool {
+		c, err := viakafka.Inspect(t.Context(), ofB)
+		return err == nil && c.Namespaces["default"].Ends[0].LastEvent.Index >= ends[0].LastEvent.Index &&
+			len(way(t, s, "dc-b").Unapplied) == 1
+	})
+	if out := way(t, s, "dc-a"); out.To != "dc-b" || out.Topic != "of-a" || out.Entries != -1 {
+		t.Errorf("the way into a cluster that wasn't asked: %+v", out)
+	}
+	stopProducer()
+	b.Stop()
+
+	other := " --kafka " + ofB + "?tls=perhaps"
+	awaitStatus(t, "--clusters "+a.GRPC+other, 5, func(s *switchover.Standing) bool { return len(s.Unchecked) == 1 })
+	refused(failover+other, "changes may wait in Kafka")
+	if r := command(t, failover+other+" --force --dry-run --from-nodes "+b.GRPC); r.code != 7 {
+		t.Errorf("%+v", r)
+	}
+	refused(failover, "holds changes that dc-a hasn't applied")
+	pairtest.Sync(t, ofB, a.GRPC)
+	if r := command(t, failover); r.code != 0 || do(t, a, "get last") != "1" || pairtest.ClosedTo(t, a) {
+		t.Errorf("%+v", r)
+	}
+}

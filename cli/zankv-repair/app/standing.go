@@ -1,0 +1,239 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/client"
+)
+
+// watchEvery is the time between two looks of status --watch.
+const watchEvery = 2 * time.Second
+
+func statusCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "status",
+		Usage:     "show which clusters replicate to which, and what would be lost if one died now",
+		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
+		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
+log, so it also grows if no syncer runs. Each database of a namespace has its own row.
+
+With more than two clusters, it also asks the targets of their changefeeds, shows the paths through relays, and
+names the writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or
+doesn't answer, it reads the topic.
+
+Examples:
+   zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382
+   zankv-repair status --clusters 10.1.0.1:12382,10.2.0.1:12382 --watch
+
+Exit codes:
+   0  all clusters answered
+   1  a namespace or database isn't replicated, or a cluster lacks writes that only a relay has
+   2  invalid command line
+   5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
+      shown`,
+		Flags: []cli.Flag{
+			&cli.StringSliceFlag{Name: "clusters", Value: cli.NewStringSlice(program.LocalNode),
+				Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
+			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
+			kafkaFlag(), jsonFlag(), timeoutFlag(0),
+		},
+		Action: runStatus,
+	}
+}
+
+func runStatus(c *cli.Context) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	var all []string
+	for _, some := range c.StringSlice("clusters") {
+		all = append(all, client.Addresses(some)...)
+	}
+	if len(all) == 0 {
+		return failure.Misuse(fmt.Errorf("status: --clusters is missing: name a node's gRPC address of each cluster, as 127.0.0.1:12382,127.0.0.1:13382"))
+	}
+	kafka, err := kafkaURIs(c)
+	if err != nil {
+		return err
+	}
+	for {
+		s, err := switchover.Look(c.Context, all, kafka)
+		if err == nil {
+			err = showStanding(c, s)
+		}
+		if !c.Bool("watch") {
+			return err
+		}
+		if err != nil && c.Context.Err() == nil {
+			fmt.Fprintln(c.App.ErrWriter, term.Plain(err.Error()))
+		}
+		if wait.For(c.Context, watchEvery) != nil {
+			return nil // Ctrl-C ends it
+		}
+	}
+}
+
+func showStanding(c *cli.Context, s *switchover.Standing) error {
+	var err error
+	if c.Bool("json") {
+		err = feeds.JSONLine(c.App.Writer, s)
+	} else {
+		err = writeStanding(c.App.Writer, s)
+	}
+	if err != nil {
+		return err
+	}
+	return verdictOf(s)
+}
+
+// verdictOf returns the error that status ends with, or nil.
+func verdictOf(s *switchover.Standing) error {
+	switch {
+	case len(s.Silent) > 0:
+		return failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
+	case len(s.Unreachable) > 0:
+		return failure.New(failure.Incomplete, "name a node of each in --clusters. If a cluster is gone for good, "+
+			"POST /syncer/forget/ID?namespace=NAME in each of the others",
+			"not checked: cluster %s", strings.Join(s.Unreachable, ", "))
+	case len(s.Unchecked) > 0:
+		return failure.New(failure.Incomplete, "if this machine needs another URI for a topic, give it with --kafka",
+			"not checked: %s", strings.Join(s.Unchecked, "; "))
+	case len(s.Unreplicated) > 0:
+		var all []string
+		for _, one := range s.Unreplicated {
+			all = append(all, one.Namespace+" of "+one.Cluster)
+		}
+		return failure.New(failure.Unhealthy, "start zankv-cdc sync for them, or wait for its full sync",
+			"no other cluster has a complete copy of %s", strings.Join(all, ", "))
+	case len(s.Gaps) > 0:
+		return failure.New(failure.Unhealthy, s.Gaps[0].Action, "%s", describeGap(&s.Gaps[0]))
+	}
+	return nil
+}
+
+func describeGap(g *switchover.Gap) string {
+	lacks := "may lack"
+	if g.Certain {
+		lacks = "lacks"
+	}
+	return fmt.Sprintf("%s %s writes of %s to %s that %s has, from %s to %s",
+		g.Cluster, lacks, g.Origin, g.Namespace, g.Holder, term.Time(g.Have), term.Time(g.Latest))
+}
+
+func writeStanding(w io.Writer, s *switchover.Standing) error {
+	t := term.NewTable("CLUSTER", "CLIENTS", "CONFLICTS", "DIVERGED KEYS", "CLOCK AHEAD")
+	for _, one := range s.Clusters {
+		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged), fmt.Sprintf("%+.0f s", one.Clock))
+	}
+	for _, id := range s.Unreachable {
+		t.Row(id, "no answer", term.None, term.None, term.None)
+	}
+	if _, err := t.WriteTo(w); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	heading := []string{"FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL"}
+	if slices.ContainsFunc(s.Ways, func(way switchover.Way) bool { return viaOf(&way) != term.None }) {
+		heading = append(heading, "VIA")
+	}
+	t = term.NewTable(heading...)
+	for _, way := range s.Ways {
+		cells := []string{way.From, way.To, way.Namespace, way.State, lossOf(&way), term.Time(way.Until), viaOf(&way)}
+		t.Row(cells[:len(heading)]...)
+	}
+	_, err := t.WriteTo(w)
+	fmt.Fprintln(w)
+	for _, g := range s.Gaps {
+		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeGap(&g)), term.Plain(g.Action))
+	}
+	return err
+}
+
+func viaOf(way *switchover.Way) string {
+	if way.Topic != "" {
+		return "kafka:" + way.Topic
+	}
+	return cmp.Or(strings.Join(way.Via, ","), term.None)
+}
+
+func lossOf(way *switchover.Way) string {
+	switch {
+	case way.Problem != "":
+		return way.Problem
+	case way.Entries < 0:
+		return "unknown"
+	case way.Entries == 0:
+		return "nothing"
+	}
+	return fmt.Sprintf("%s of %s", term.Count(uint64(way.Entries), "entry"), term.Seconds(way.Seconds))
+}
+
+func closeCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "close",
+		Usage:     "block clients' writes to a cluster; syncers can still write",
+		UsageText: "zankv-repair close --cluster HOST:GRPC[,…] [--namespace a,b]",
+		Description: `Does the same as POST /synceronly?enable=true. Reads continue. switchover and failover open a
+cluster again, and so does POST /synceronly?enable=false.
+
+Example:
+   zankv-repair close --cluster 10.1.0.1:12382`,
+		Flags: []cli.Flag{
+			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
+			&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
+				Usage: "close only these namespaces, with their databases: `NAMES`, separated by commas"},
+			jsonFlag(), timeoutFlag(time.Minute),
+		},
+		Action: runClose,
+	}
+}
+
+func runClose(c *cli.Context) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	cluster, err := dial(c, "cluster")
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	all, err := namespaces(c)
+	if err != nil {
+		return err
+	}
+	top, err := cluster.Topology(c.Context, "")
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		all = top.Namespaces
+	}
+	for _, ns := range switchover.WithDatabases(top, all) {
+		roles, err := cluster.SetRole(c.Context, ns, true)
+		if err != nil {
+			return err
+		}
+		if c.Bool("json") {
+			err = feeds.JSONLine(c.App.Writer, roles)
+		} else {
+			_, err = fmt.Fprintf(c.App.Writer, "clients can't write to namespace %s\n", ns)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

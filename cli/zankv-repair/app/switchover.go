@@ -1,0 +1,229 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cluster/client"
+)
+
+func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
+	return append([]cli.Flag{
+		nodesFlag("to", "`HOST:GRPC[,…]` of the cluster that clients will write to"),
+		&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
+			Usage: "switch only these namespaces, with their databases: `NAMES`, separated by commas"},
+		&cli.StringFlag{Name: "state", DefaultText: "in the working directory, named after the clusters",
+			Usage: "`FILE` that records the state of the switch"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "only check, and show what would be done"},
+		&cli.BoolFlag{Name: "force", Usage: "override a refusal that allows it; a warning then shows the reason"},
+		jsonFlag(), timeoutFlag(timeout),
+	}, more...)
+}
+
+func switchoverCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "switchover",
+		Usage:     "move clients to another cluster while both are up, without losing data",
+		UsageText: "zankv-repair switchover --from HOST:GRPC[,…] --to HOST:GRPC[,…] [--namespace a,b] [--verify before|full|none] [--state FILE] [--dry-run] [--abort] [--json]",
+		Description: `Each step is checked before the next one starts:
+   check        check that both clusters are healthy, that their clocks agree, that syncers replicate in both \
+                directions, and that the contents are equal. Clients keep writing
+   stop-writes  stop clients' writes to --from, and record its positions. Reads continue
+   catch-up     wait until --to has all changes up to these positions
+   verify       compare the keys that changed since the comparison in the step check
+   stop-feed    pause the changefeeds from --from to --to
+   adopt        make the current positions of --to the starting point for changes back to --from, so that no full \
+                sync is needed
+   reverse      check that changes flow from --to to --from. The step check has resumed the changefeeds for that. \
+                If no process ran them, it printed the zankv-cdc sync command to start, and waited for it
+   open         let clients write to --to
+
+From the second step to the last, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
+command lets them write to --from again. If its machine dies in between, run the same command again: it reopens
+--from, and then switches. With --abort, it only reopens --from.
+
+--verify says when the contents are compared:
+   before  everything before the second step, and the latest changes after it. The write downtime doesn't depend on \
+           the amount of data
+   full    everything after the second step, in one state: clients wait while both clusters read all their data
+   none    never: the switch relies on the syncer's positions, and doesn't notice older differences
+
+Examples:
+   zankv-repair switchover --from 10.1.0.1:12382 --to 10.2.0.1:12382 --dry-run
+   zankv-repair switchover --from 10.1.0.1:12382,10.1.0.2:12382 --to 10.2.0.1:12382,10.2.0.2:12382
+   zankv-repair switchover --from 10.1.0.1:12382 --to 10.2.0.1:12382 --abort
+
+Exit codes:
+   0  done
+   1  a step failed
+   2  invalid command line
+   3  refused: it isn't safe in the current state
+   4  no such namespace
+   5  a node didn't answer, or not in time
+   6  another run is in progress
+
+The error describes the state, how to continue, and how to roll back.`,
+		Flags: switchFlags(10*time.Minute,
+			nodesFlag("from", "`HOST:GRPC[,…]` of the cluster that clients write to now"),
+			&cli.DurationFlag{Name: "max-lag", Value: time.Minute,
+				Usage: "maximum lag of --to at the start, as a `TIME`; clients can write to neither cluster for " +
+					"about as long"},
+			&cli.StringFlag{Name: "verify", Value: string(switchover.VerifyBefore), Usage: "compare the contents `WHEN`: before, full or none"},
+			&cli.BoolFlag{Name: "abort", Usage: "undo the steps; possible until --to is opened"},
+			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the step reverse: changes don't go back to --from until you start a syncer"}),
+		Action: runSwitchover,
+	}
+}
+
+func runSwitchover(c *cli.Context) error {
+	o, err := switchOptions(c)
+	if err != nil {
+		return err
+	}
+	defer o.To.Close()
+	if o.From, err = dial(c, "from"); err != nil {
+		return err
+	}
+	defer o.From.Close()
+	o.MaxLag, o.NoReverse, o.Timeout = c.Duration("max-lag"), c.Bool("no-reverse"), c.Duration("timeout")
+	switch o.Verify = switchover.Verify(c.String("verify")); o.Verify {
+	case switchover.VerifyBefore, switchover.VerifyFull, switchover.VerifyNone:
+	default:
+		return misused(c, "verify", fmt.Errorf("%q: want before, full or none", o.Verify))
+	}
+	if !signal.Ignored(syscall.SIGHUP) { // a lost terminal mustn't leave both clusters closed
+		var stop context.CancelFunc
+		c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
+		defer stop()
+	}
+	equality, err := switchover.Checksums(o.From.Nodes(), o.To.Nodes())
+	if err != nil {
+		return err
+	}
+	defer equality.Close()
+	o.Equality = equality
+	return carryOut(c, o, switchover.Plan, c.Bool("abort"))
+}
+
+func failoverCommand() *cli.Command {
+	return &cli.Command{
+		Name: "failover",
+		Usage: "move clients to another cluster when theirs is dead; its last writes may be missing, and a " +
+			"report says from which positions",
+		UsageText: "zankv-repair failover --to HOST:GRPC[,…] [--from ID] [--from-nodes HOST:GRPC[,…]] [--namespace a,b] [--state FILE] [--report FILE] [--dry-run] [--force] [--json]",
+		Description: `Each step is checked before the next one starts:
+   check   check that --to is healthy, and that the other cluster is dead: no changes come from it, and the nodes \
+           in --from-nodes, if given, don't answer. If the changes came through Kafka, wait until --to has applied \
+           the topic
+   record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and \
+           with its own positions. Later changes of the dead cluster are missing
+   open    let clients write to --to
+
+The report explains what to do when the dead cluster is back. A file records each step. If the command ends early,
+run it again to resume.
+
+Examples:
+   zankv-repair failover --to 10.2.0.1:12382,10.2.0.2:12382 --from-nodes 10.1.0.1:12382 --dry-run
+   zankv-repair failover --to 10.2.0.1:12382 --from dc-a
+
+Exit codes:
+   0  done
+   1  a step failed
+   2  invalid command line
+   3  refused: the cluster isn't dead, --to doesn't work, or changes are waiting in Kafka
+   4  --to has no changes from such a cluster
+   5  --to didn't answer, or not in time
+   6  another run is in progress
+   7  --to is open, but known to lack a database, a library, an index, the rest of a full sync, or changes that \
+      Kafka or a third cluster has`,
+		Flags: switchFlags(2*time.Minute,
+			&cli.StringFlag{Name: "from", DefaultText: "the only one from which --to has changes",
+				Usage: "`ID` of the dead cluster"},
+			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),
+			kafkaFlag(),
+			&cli.StringFlag{Name: "report", DefaultText: "beside the state file",
+				Usage: "write the report to `FILE`.json and FILE.txt"}),
+		Action: runFailover,
+	}
+}
+
+func runFailover(c *cli.Context) error {
+	o, err := switchOptions(c)
+	if err != nil {
+		return err
+	}
+	defer o.To.Close()
+	o.FromID, o.Report = c.String("from"), c.String("report")
+	if o.Kafka, err = kafkaURIs(c); err != nil {
+		return err
+	}
+	if c.IsSet("from-nodes") {
+		if o.From, err = dial(c, "from-nodes"); err != nil {
+			return err
+		}
+		defer o.From.Close()
+	}
+	return carryOut(c, o, switchover.Unplanned, false)
+}
+
+func switchOptions(c *cli.Context) (o switchover.Options, err error) {
+	if err := noArguments(c); err != nil {
+		return o, err
+	}
+	o = switchover.Options{File: c.String("state"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}
+	if o.Namespaces, err = namespaces(c); err != nil {
+		return o, err
+	}
+	o.To, err = dial(c, "to")
+	return o, err
+}
+
+// namespaces returns the names in --namespace, or none if it isn't given.
+func namespaces(c *cli.Context) (all []string, err error) {
+	for _, names := range c.StringSlice("namespace") {
+		all = append(all, client.Split(names)...)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if c.IsSet("namespace") && len(all) == 0 {
+		return nil, misused(c, "namespace", fmt.Errorf("names nothing"))
+	}
+	return all, nil
+}
+
+type planner func(context.Context, switchover.Options) (*switchover.Run, bool, error)
+
+func carryOut(c *cli.Context, o switchover.Options, plan planner, abort bool) error {
+	p := &switchover.Printer{Out: c.App.Writer, Progress: c.App.ErrWriter, JSON: c.Bool("json")}
+	o.Say = p.Say
+	r, done, err := plan(c.Context, o)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	p.Steps = r.Steps()
+	switch {
+	case abort && r.Aborted() != "":
+		p.Say(switchover.Line{State: switchover.Aborted, Message: "it was undone at " + r.Aborted() + ", see " + r.Options.File})
+		return nil
+	case abort && !r.Begun():
+		return failure.New(failure.NotFound, "see --state", "there is nothing to take back: %s doesn't say that a switch was begun", r.Options.File)
+	case abort:
+		return r.Abort(c.Context)
+	case done:
+		p.Say(switchover.Line{State: switchover.Finished, Message: "it was done at " + r.State().Finished + ", see " + r.Options.File})
+	default:
+		if err := r.Do(c.Context); err != nil {
+			return err
+		}
+	}
+	return r.Missing()
+}
