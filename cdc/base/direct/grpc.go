@@ -30,7 +30,7 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 		}
 	}
 	own := []grpc.DialOption{
-		grpc.WithNoProxy(), grpc.WithTransportCredentials(l),
+		grpc.WithNoProxy(), grpc.WithTransportCredentials(l), grpc.WithContextDialer(l.dial),
 		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
 	}
 	if p := environmentPassword(); p != (password{}) {
@@ -63,10 +63,21 @@ type line struct {
 	credentials.TransportCredentials // those of clear text, for the methods that line lacks
 	address                          string
 	credentials                      atomic.Pointer[Credentials]
+	network                          atomic.Pointer[Dial] // that of the first call
+}
+
+func (l *line) dial(ctx context.Context, address string) (net.Conn, error) {
+	if network := l.network.Load(); network != nil {
+		return (*network)(ctx, address)
+	}
+	return networkOf(ctx)(ctx, address)
 }
 
 // settled returns the client's credentials. The first caller's context decides if no option has.
 func (l *line) settled(ctx context.Context) (*Credentials, error) {
+	if l.network.Load() == nil {
+		l.network.CompareAndSwap(nil, new(networkOf(ctx)))
+	}
 	if l.credentials.Load() == nil {
 		c, err := CredentialsOf(ctx)
 		if err != nil {

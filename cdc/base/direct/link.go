@@ -46,8 +46,3 @@ func hasTLS(conn net.Conn) bool {
 	upper, ok := conn.(interface{ NetConn() net.Conn })
 	return ok && hasTLS(upper.NetConn())
 }
-
-// TCP is the Dial without a proxy, TLS or a token.
-func TCP(ctx context.Context, address string) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", address)
-}

@@ -35,7 +35,8 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 	if err != nil {
 		return nil, err
 	}
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return credentials.Redis(ctx, address) }
+	connect := direct.Dial(credentials.Redis).On(ctx)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address) }
 	var failed []string
 	for _, n := range top.Nodes {
 		if !n.Alive || n.Redis == "" {

@@ -194,7 +194,7 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 			return nil, misused(c, "proxy", err)
 		}
 	}
-	o.Dial, s.dial = []grpc.DialOption{dial.Option(), s.credentials.Option()}, dial
+	o.Dial, s.dial = []grpc.DialOption{dial.On(c.Context).Option(), s.credentials.Option()}, dial
 	return o, nil
 }
 
