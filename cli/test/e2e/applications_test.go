@@ -39,7 +39,7 @@ func TestApplications(t *testing.T) {
 	home := installedClients(t)
 	addr := startLocal(t, dataDir(t), 3, 1).Addr(processes.NamespacePort, 0)
 	python, node := "PYTHONPATH="+filepath.Join(home, "python"), "NODE_PATH="+filepath.Join(home, "node", "node_modules")
-	java := []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
+	java := javaLine(home)
 	applications := []application{
 		{"python/celery_tasks.py", python, []string{"python3"}},
 		{"python/rq_jobs.py", python, []string{"python3"}},
@@ -55,9 +55,7 @@ func TestApplications(t *testing.T) {
 		{"java/RedissonQueues.java", "CLASSPATH=", java},
 		{"java/SpringSessions.java", "CLASSPATH=", java},
 	}
-	if system, err := os.ReadFile("/etc/os-release"); err == nil && strings.Contains(string(system), "VERSION_CODENAME=bookworm") {
-		// Their versions are those of the system's packages. deployments/deps.sh installs them where
-		// the programs are known to fit.
+	if hasRubyAndPHP() {
 		applications = append(applications, application{"ruby/sidekiq_jobs.rb", "", []string{"ruby"}}, application{"php/laravel_cache.php", "", []string{"php"}})
 	}
 	for _, a := range applications {
@@ -82,4 +80,16 @@ func installedClients(t *testing.T) string {
 		t.Fatal("the clients of other languages aren't installed: `make deps-test` does it")
 	}
 	return strings.TrimSpace(out)
+}
+
+// javaLine returns the command line that runs a source file with the installed jars.
+func javaLine(home string) []string {
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
+}
+
+// hasRubyAndPHP reports whether deployments/deps.sh installs the libraries for Ruby and PHP. They are
+// the system's packages, so it does that only where the programs are known to fit their versions.
+func hasRubyAndPHP() bool {
+	system, err := os.ReadFile("/etc/os-release")
+	return err == nil && strings.Contains(string(system), "VERSION_CODENAME=bookworm")
 }

@@ -5,7 +5,7 @@
 //	local_test.go      zankv local: start, stop, restart
 //	clients_test.go    go-redis and redis-cli, with Redis itself as the oracle. The other clients_
 //	                   files run go-redis, redis-py, ioredis, Jedis and Redis's own tools on a
-//	                   suite of all types
+//	                   suite of all types, and every library with its default settings
 //	applications_test.go  Celery, Sidekiq, BullMQ and others, which use Redis
 //	routes_test.go     which port answers which command, on which node
 //	feed_test.go       zankv-cdc tail

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -163,6 +165,38 @@ func sdkElementScans(t *testing.T, client *sdk.ZanRedisClient) {
 	} {
 		if got, want := fmt.Sprint(pair[0]), fmt.Sprint(pair[1]); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}
+
+// sdkLongPipelines sends a long pipeline to each of the three partitions, and so to each node. Only
+// the first SETNX stores its value, which spares the disk.
+func sdkLongPipelines(t *testing.T, client *sdk.ZanRedisClient, ns string) {
+	const partitions = 3
+	keys := map[int][]*sdk.PKey{}
+	for _, name := range sdkKeys() {
+		key := sdk.NewPKey(ns, "long", []byte(name))
+		partition := sdk.GetHashedPartitionID(key.ShardingKey(), partitions)
+		keys[partition] = append(keys[partition], key)
+	}
+	const rounds = pipelineValues / 10
+	value := bytes.Repeat([]byte("0123456789"), pipelineValueBytes)
+	for partition := range partitions {
+		key, counter := keys[partition][0], keys[partition][1]
+		var pipeline sdk.PipelineCmdList
+		for range rounds {
+			pipeline.Add("INCR", counter.ShardingKey(), true, counter.RawKey)
+			pipeline.Add("SETNX", key.ShardingKey(), true, key.RawKey, value)
+			pipeline.Add("GET", key.ShardingKey(), true, key.RawKey)
+		}
+		replies, errs := client.FlushAndWaitPipelineCmd(pipeline)
+		must(t, "pipeline", cmp.Or(errs...))
+		for i := range rounds {
+			count, stored := replies[3*i], replies[3*i+1] == int64(1)
+			got, _ := replies[3*i+2].([]byte)
+			if count != int64(i+1) || stored != (i == 0) || !bytes.Equal(got, value) {
+				t.Fatalf("partition %d, round %d: INCR %v, SETNX %t, GET %.30q", partition, i, count, stored, got)
+			}
 		}
 	}
 }

@@ -57,6 +57,12 @@ func TestOriginalSDK(t *testing.T) {
 		}
 	})
 	t.Run("leaders move", func(t *testing.T) { sdkLeadersMove(t, c) })
+	t.Run("long pipelines", func(t *testing.T) {
+		for partition, n := range c.Nodes {
+			c.lead(t, sdkNoForward, n, partition)
+		}
+		sdkLongPipelines(t, c.client(t, sdkNoForward, 1), sdkNoForward)
+	})
 	t.Run("failover", func(t *testing.T) { sdkFailover(t, c) })
 }
 
