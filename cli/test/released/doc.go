@@ -11,7 +11,9 @@
 // A full sample, such as 7c11943e, has these parts:
 //
 //	cluster/    the data folder of a stopped `zankv local --nodes 1 --partitions 2`
-//	backup/     a backup of database 0; the keys with ":early:" in their names didn't change after it
+//	backup/     a backup of an earlier state
 //	archive/    the changes since the backup, as a file:// changefeed wrote them
 //	reads.json  a list of [database, command, reply] for the last state; DBSIZE is each database's first
+//
+// fullSamples says which databases the backup and the archive cover, and which users the cluster has.
 package released

@@ -14,22 +14,45 @@ import (
 	"github.com/zankv/zankv/cluster/local"
 )
 
+// fullSample describes the content of a full sample that reads.json leaves out.
+type fullSample struct {
+	early     string     // is in the names of keys that didn't change after the backup
+	databases []int      // in the backup and the archive
+	users     []exchange // with the cluster; a backup has no users
+	indexes   []exchange // with the restored backup, before the archive's changes
+}
+
+var fullSamples = map[string]fullSample{
+	"7c11943e": {early: ":early:", databases: []int{0}},
+	"ded5c524": {
+		early:     ":one:",
+		databases: []int{0, 1},
+		users: []exchange{
+			{command: []any{"ACL", "GETUSER", "reader"}, reply: "['flags', ['on', 'sanitize-payload'], " +
+				"'passwords', ['080693cb88747d870aa552cb858c5e3f69ec02dc7688776dde5c2f106f31d4c4'], " +
+				"'commands', '-@all +get', 'keys', '~str:*', 'channels', '', 'selectors', []]"},
+			{command: []any{"ACL", "DRYRUN", "reader", "GET", "str:1"}, reply: "'OK'"},
+		},
+		indexes: []exchange{{command: []any{"FT.SEARCH", "docs", "@n:[7 7] @tag:{b}", "LIMIT", 0, 0}, reply: "[1]"}},
+	},
+}
+
 // testFullSample tests a sample that has a data folder, a backup, an archive and reads.json.
-func testFullSample(t *testing.T, dir string) {
+func testFullSample(t *testing.T, dir string, sample fullSample) {
 	want := reads(t, filepath.Join(dir, "reads.json"))
 	t.Run("node", func(t *testing.T) {
 		t.Parallel()
-		testNode(t, filepath.Join(dir, "cluster"), want)
+		testNode(t, filepath.Join(dir, "cluster"), want, sample.users)
 	})
-	t.Run("archive", func(t *testing.T) { testArchive(t, filepath.Join(dir, "archive")) })
+	t.Run("archive", func(t *testing.T) { testArchive(t, filepath.Join(dir, "archive"), 2*len(sample.databases)) })
 	t.Run("backup", func(t *testing.T) {
 		t.Parallel()
-		testBackup(t, dir, want[0])
+		testBackup(t, dir, want, sample)
 	})
 }
 
 // testNode reads the stopped node's stores and events, and repeats the reads after two starts.
-func testNode(t *testing.T, dir string, want map[int][]exchange) {
+func testNode(t *testing.T, dir string, want map[int][]exchange, users []exchange) {
 	keys := 0
 	for _, exchanges := range want {
 		size, err := strconv.Atoi(exchanges[0].reply) // of DBSIZE
@@ -42,22 +65,25 @@ func testNode(t *testing.T, dir string, want map[int][]exchange) {
 			for database, exchanges := range want {
 				repeat(t, node, database, exchanges)
 			}
+			if users != nil {
+				repeat(t, node, 0, users)
+			}
 		})
 	}
 }
 
 // testArchive checks that the archive's lines parse, and that their hash chains hold.
-func testArchive(t *testing.T, dir string) {
+func testArchive(t *testing.T, dir string, partitions int) {
 	report, err := verify.Run(t.Context(), dir, verify.Options{})
 	must(t, err)
 	// A fault in the newest segment makes the rest of it count as unfinished, and only a note says so.
-	if !report.OK() || len(report.Partitions) != 2 || len(report.Notes) > 0 {
-		t.Errorf("got %+v, want two partitions without a problem or a note", *report)
+	if !report.OK() || len(report.Partitions) != partitions || len(report.Notes) > 0 {
+		t.Errorf("got %+v, want %d partitions without a problem or a note", *report, partitions)
 	}
 }
 
 // testBackup restores the backup into a new cluster, first alone and then with the archive's changes.
-func testBackup(t *testing.T, dir string, want []exchange) {
+func testBackup(t *testing.T, dir string, want map[int][]exchange, sample fullSample) {
 	root, err := testkit.Root()
 	must(t, err)
 	withCluster(t, t.TempDir(), "new", func(node local.Addresses) {
@@ -68,13 +94,24 @@ func testBackup(t *testing.T, dir string, want []exchange) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("restore %q: %v\n%s", args, err, out)
 			}
+			client := connect(t, node, 0, 2)
+			for _, query := range sample.indexes { // the cluster builds them after the restore
+				testkit.Await(t, "an index", func() error { return client.Do(t.Context(), query.command...).Err() })
+			}
 		}
 		restore()
-		repeat(t, node, 0, slices.DeleteFunc(slices.Clone(want), func(e exchange) bool {
-			return e.command[0] != "FCALL" && !strings.Contains(fmt.Sprint(e.command), ":early:")
-		}))
-		must(t, connect(t, node, 0, 2).FlushDB(t.Context()).Err())
+		if sample.indexes != nil {
+			repeat(t, node, 0, sample.indexes)
+		}
+		for _, database := range sample.databases {
+			repeat(t, node, database, slices.DeleteFunc(slices.Clone(want[database]), func(e exchange) bool {
+				return e.command[0] != "FCALL" && !strings.Contains(fmt.Sprint(e.command), sample.early)
+			}))
+			must(t, connect(t, node, database, 2).FlushDB(t.Context()).Err())
+		}
 		restore("--to", "latest", "--archive", filepath.Join(dir, "archive"))
-		repeat(t, node, 0, want)
+		for _, database := range sample.databases {
+			repeat(t, node, database, want[database])
+		}
 	})
 }

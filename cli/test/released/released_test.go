@@ -31,12 +31,13 @@ func TestReleasedDataOpens(t *testing.T) {
 		t.Fatalf("samples: %q, %v", samples, err)
 	}
 	for _, sample := range samples {
-		t.Run(strings.TrimSuffix(filepath.Base(sample), ".tar.zst"), func(t *testing.T) {
+		commit := strings.TrimSuffix(filepath.Base(sample), ".tar.zst")
+		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			must(t, unpack(sample, dir))
-			if _, err := os.Stat(filepath.Join(dir, "reads.json")); err == nil {
-				testFullSample(t, dir)
+			if full, ok := fullSamples[commit]; ok {
+				testFullSample(t, dir, full)
 			} else {
 				testKeysSample(t, dir)
 			}
