@@ -16,7 +16,7 @@ const (
 	connBytes = 16 << 10
 	freeSpare = 2 << 10
 	// tlsBytes is what crypto/tls adds after it has received records of full size. It never frees their buffer.
-	tlsBytes = 40 << 10
+	tlsBytes = 48 << 10
 	// argBytes is the size of an element in a list of arguments.
 	argBytes = int(unsafe.Sizeof([]byte(nil)))
 )
