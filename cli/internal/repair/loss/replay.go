@@ -1,9 +1,8 @@
 package loss
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -16,7 +15,6 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 // Replay says how to send missing writes.
@@ -29,6 +27,7 @@ type Replay struct {
 	Left func(key []byte, why string) error
 
 	client *redis.Client // of the survivor
+	sent uint64
 }
 
 // partBytes is the size of the writes that are held in memory at once.
@@ -59,43 +58,73 @@ func (r *Replay) Run(ctx context.Context) (sent uint64, err error) {
 			}
 			return nil
 		})
-		if err != nil {
-			return sent, err
+		if err == nil {
+			err = r.send(ctx, keys)
 		}
-		for key, writes := range keys {
-			why, err := r.key(ctx, []byte(key), writes)
-			if err != nil {
-				return sent, fmt.Errorf("key %s: %w", clip([]byte(key)), err)
-			}
-			if why == "" {
-				sent++
-			} else if err := r.Left([]byte(key), why); err != nil {
-				return sent, err
-			}
+		if err != nil {
+			return r.sent, err
 		}
 	}
-	return sent, nil
+	return r.sent, nil
 }
 
-// key sends the writes of one key, or returns why not.
-func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why string, err error) {
+// errExpired means that a key's writes build on content that has expired in the survivor, which never got
+// the write that prolonged it. The rows are still there, but no command reads them.
+var errExpired = errors.New("the key has expired")
+
+// send sends the writes of some keys.
+func (r *Replay) send(ctx context.Context, keys map[string][]*Write) error {
+	one := func(key []byte, stored *apply.Content) error {
+		why, err := r.key(ctx, key, keys[string(key)], stored)
+		switch {
+		case err != nil:
+			return fmt.Errorf("key %s: %w", clip(key), err)
+		case why != "":
+			return r.Left(key, why)
+		}
+		r.sent++
+		return nil
+	}
+	var expired [][]byte
+	for key := range keys {
+		if err := one([]byte(key), nil); errors.Is(err, errExpired) {
+			expired = append(expired, []byte(key))
+		} else if err != nil {
+			return err
+		}
+	}
+	return r.Database.survivor.Rows(ctx, expired, func(key []byte, rows *event.Fold) error {
+		var stored apply.Content
+		if meta, ok := rows.Get(key); ok && meta.Type != event.TypeStream {
+			stored = apply.Content{Dump: dump(rows, key, &meta), ExpireAt: meta.ExpireAt}
+		}
+		return one(key, &stored)
+	})
+}
+
+// key sends the writes of one key, or returns why not. stored is nil, or the key's content after errExpired.
+func (r *Replay) key(ctx context.Context, key []byte, writes []*Write, stored *apply.Content) (why string, err error) {
 	if slices.ContainsFunc(writes, func(w *Write) bool { return !w.Replays }) {
 		return "a range of keys was removed at once", nil
 	}
+	survivor := r.Database.survivor
 	err = apply.One(ctx, r.client, nil, key, func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
-		states, err := r.Database.survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()}, [][]byte{key}, 0)
+		// Without a wall clock no row counts as expired. A later write that has expired still supersedes ours.
+		states, err := survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64}, [][]byte{key}, 0)
 		if err != nil {
 			return nil, err
 		}
-		if newest := states[0].Newest(); newest.Later(writes[0].Version) {
-			why = fmt.Sprintf("%s has a later write, of %s by %s", r.Database.survivor.Cluster(), time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano), newest.Cluster)
+		if why = obstacle(survivor.Cluster(), states[0].Newest(), writes); why != "" {
 			return nil, nil
 		}
 		now, err := apply.Read(ctx, tx, key)
 		if err != nil {
 			return nil, err
 		}
-		next, err := after(key, &now, writes)
+		if _, partial := decisive(writes); partial && stored == nil && now.Dump == nil && states[0].Exists() {
+			return nil, errExpired
+		}
+		next, err := after(key, cmp.Or(stored, &now), writes)
 		if err != nil {
 			why = err.Error()
 			return nil, nil
@@ -108,91 +137,16 @@ func (r *Replay) key(ctx context.Context, key []byte, writes []*Write) (why stri
 	return why, err
 }
 
-// maxPayload bounds a dumped value.
-const maxPayload = 64 << 20
-
-// after returns the content of a key after some writes.
-func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content, err error) {
-	if slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Type == event.TypeStream }) {
-		return next, errors.New("it is a stream: add its missing entries with XADD")
+// obstacle returns why a key's writes can't be sent, or "". newest is its latest version in the survivor.
+func obstacle(survivor string, newest contents.Version, writes []*Write) string {
+	switch {
+	case newest.Later(writes[0].Version):
+		at := time.Unix(0, newest.Time).UTC().Format(time.RFC3339Nano)
+		return fmt.Sprintf("%s has a later write, of %s by %s", survivor, at, newest.Cluster)
+	case newest == writes[0].Version:
+		return "a syncer is delivering its writes"
+	case slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Type == event.TypeStream }):
+		return "it is a stream: add its missing entries with XADD"
 	}
-	var fold event.Fold
-	if now.Dump != nil {
-		v, err := rdb.Decode(now.Dump, maxPayload)
-		if err != nil {
-			return next, err
-		}
-		fold.Apply(row(key, &v, now.ExpireAt, writes[0].Line.Mutation.Type))
-	}
-	for _, w := range writes {
-		fold.Line(w.Line)
-	}
-	if err := fold.Err(); err != nil {
-		return next, fmt.Errorf("its writes don't fit its content: %w", err)
-	}
-	meta, ok := fold.Get(key)
-	if !ok || meta.Expired(time.Now().UnixMilli()) {
-		return next, nil
-	}
-	return apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
-}
-
-// row returns a mutation that writes a value. A string becomes a bitmap if the first missing write
-// is one of a bitmap.
-func row(key []byte, v *rdb.Value, expireAt int64, first event.Type) *event.Mutation {
-	m := &event.Mutation{Op: event.OpSet, Type: v.Type, Key: key, Value: v.String, ExpireAt: expireAt, Whole: true}
-	if v.Type.OneValue() {
-		if first == event.TypeBitmap {
-			m.Op, m.Type, m.Value, m.Count = event.OpBits, event.TypeBitmap, nil, uint64(len(v.String))
-			for at := 0; at < len(v.String); at += event.SegmentBytes {
-				if segment := bytes.TrimRight(v.String[at:min(at+event.SegmentBytes, len(v.String))], "\x00"); len(segment) > 0 {
-					m.Elements = append(m.Elements, event.Element{Sub: binary.BigEndian.AppendUint32(nil, uint32(at/event.SegmentBytes)), Value: segment})
-				}
-			}
-		}
-		return m
-	}
-	m.Op = v.Type.WriteOp()
-	for _, item := range v.Items {
-		if v.Type == event.TypeList {
-			m.Elements = append(m.Elements, event.Element{Value: item.Name})
-		} else {
-			m.Elements = append(m.Elements, event.Element{Sub: item.Name, Value: item.Value, Score: item.Score})
-		}
-	}
-	return m
-}
-
-// dump returns a folded key in Redis's serialised form.
-func dump(fold *event.Fold, key []byte, meta *event.Meta) []byte {
-	var all []event.Folded
-	for e := range fold.Elements(key) {
-		all = append(all, e)
-	}
-	switch meta.Type {
-	case event.TypeString, event.TypeJSON:
-		w := rdb.Begin(nil, meta.Type, 0)
-		w.Value(meta.Type, meta.Value)
-		return w.End()
-	case event.TypeBitmap:
-		value := make([]byte, meta.Count)
-		for _, e := range all {
-			copy(value[int(binary.BigEndian.Uint32(e.Sub))*event.SegmentBytes:], e.Value)
-		}
-		w := rdb.Begin(nil, event.TypeString, 0)
-		w.String(value)
-		return w.End()
-	}
-	w := rdb.Begin(nil, meta.Type, uint64(len(all)))
-	if meta.Type == event.TypeHash && slices.ContainsFunc(all, func(e event.Folded) bool { return e.Score != 0 }) {
-		w = rdb.BeginFields(nil, uint64(len(all)))
-	}
-	for _, e := range all {
-		if meta.Type == event.TypeList {
-			w.String(e.Value)
-			continue
-		}
-		w.Item(meta.Type, e.Sub, e.Value, e.Score)
-	}
-	return w.End()
+	return ""
 }

@@ -1,0 +1,129 @@
+package loss
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
+	"github.com/zankv/zankv/cluster/command/rdb"
+)
+
+// maxPayload bounds a dumped value.
+const maxPayload = 64 << 20
+
+var errNoBase = errors.New("its writes change content that the survivor doesn't have; a syncer or diff brings the key")
+
+// decisive returns the writes that decide a key's content, and whether they build on its earlier content.
+func decisive(writes []*Write) (_ []*Write, partial bool) {
+	if at := writes[len(writes)-1].Line.Mutation.ExpireAt; at != 0 && at <= time.Now().UnixMilli() {
+		return nil, false
+	}
+	for i, w := range slices.Backward(writes) {
+		if m := &w.Line.Mutation; m.Whole || !m.Op.OnElements() && !m.Op.ChangesExpiry() {
+			return writes[i:], false
+		}
+	}
+	return writes, true
+}
+
+// lacksBase reports whether a mutation shows that its key had other content than the fold has. An op on
+// elements repeats the key's expiry, and a new key has none.
+func lacksBase(fold *event.Fold, m *event.Mutation) bool {
+	meta, exists := fold.Get(m.Key)
+	if m.Op.ChangesExpiry() {
+		return !exists
+	}
+	return m.Op.OnElements() && !m.Whole && m.ExpireAt != 0 && m.ExpireAt != meta.ExpireAt
+}
+
+// after returns the content of a key after some writes.
+func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content, err error) {
+	writes, partial := decisive(writes)
+	var fold event.Fold
+	if partial && now.Dump != nil {
+		v, err := rdb.Decode(now.Dump, maxPayload)
+		if err != nil {
+			return next, err
+		}
+		fold.Apply(row(key, &v, now.ExpireAt, writes[0].Line.Mutation.Type))
+	}
+	for _, w := range writes {
+		if lacksBase(&fold, &w.Line.Mutation) {
+			return next, errNoBase
+		}
+		fold.Line(w.Line)
+	}
+	if err := fold.Err(); err != nil {
+		return next, fmt.Errorf("its writes don't fit its content: %w", err)
+	}
+	meta, ok := fold.Get(key)
+	if !ok || meta.Expired(time.Now().UnixMilli()) {
+		return next, nil
+	}
+	return apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
+}
+
+// row returns a mutation that writes a value. A string becomes a bitmap if the first missing write
+// is one of a bitmap.
+func row(key []byte, v *rdb.Value, expireAt int64, first event.Type) *event.Mutation {
+	m := &event.Mutation{Op: event.OpSet, Type: v.Type, Key: key, Value: v.String, ExpireAt: expireAt, Whole: true}
+	if v.Type.OneValue() {
+		if first == event.TypeBitmap {
+			m.Op, m.Type, m.Value, m.Count = event.OpBits, event.TypeBitmap, nil, uint64(len(v.String))
+			for at := 0; at < len(v.String); at += event.SegmentBytes {
+				if segment := bytes.TrimRight(v.String[at:min(at+event.SegmentBytes, len(v.String))], "\x00"); len(segment) > 0 {
+					m.Elements = append(m.Elements, event.Element{Sub: binary.BigEndian.AppendUint32(nil, uint32(at/event.SegmentBytes)), Value: segment})
+				}
+			}
+		}
+		return m
+	}
+	m.Op = v.Type.WriteOp()
+	for _, item := range v.Items {
+		if v.Type == event.TypeList {
+			m.Elements = append(m.Elements, event.Element{Value: item.Name})
+		} else {
+			m.Elements = append(m.Elements, event.Element{Sub: item.Name, Value: item.Value, Score: item.Score})
+		}
+	}
+	return m
+}
+
+// dump returns a folded key in Redis's serialised form.
+func dump(fold *event.Fold, key []byte, meta *event.Meta) []byte {
+	var all []event.Folded
+	for e := range fold.Elements(key) {
+		all = append(all, e)
+	}
+	switch meta.Type {
+	case event.TypeString, event.TypeJSON:
+		w := rdb.Begin(nil, meta.Type, 0)
+		w.Value(meta.Type, meta.Value)
+		return w.End()
+	case event.TypeBitmap:
+		value := make([]byte, meta.Count)
+		for _, e := range all {
+			copy(value[int(binary.BigEndian.Uint32(e.Sub))*event.SegmentBytes:], e.Value)
+		}
+		w := rdb.Begin(nil, event.TypeString, 0)
+		w.String(value)
+		return w.End()
+	}
+	w := rdb.Begin(nil, meta.Type, uint64(len(all)))
+	if meta.Type == event.TypeHash && slices.ContainsFunc(all, func(e event.Folded) bool { return e.Score != 0 }) {
+		w = rdb.BeginFields(nil, uint64(len(all)))
+	}
+	for _, e := range all {
+		if meta.Type == event.TypeList {
+			w.String(e.Value)
+			continue
+		}
+		w.Item(meta.Type, e.Sub, e.Value, e.Score)
+	}
+	return w.End()
+}
