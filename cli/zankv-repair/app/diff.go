@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
@@ -142,6 +143,9 @@ func runDiff(c *cli.Context) error {
 	if err := all.run(); err != nil {
 		return err
 	}
+	if err := nameOtherNamespaces(c, c.String("namespace"), a.peer(), b.peer()); err != nil {
+		return err
+	}
 	return all.sumUp()
 }
 
@@ -158,6 +162,14 @@ func (d *databases) of(number int) contents.Side {
 		return s
 	}
 	return contents.Empty{Side: d.sides[0]}
+}
+
+// peer returns the running cluster, or nil for files.
+func (d *databases) peer() *client.Cluster {
+	if d.live == nil {
+		return nil
+	}
+	return d.live[0].Peer
 }
 
 // openSide opens the running cluster or the files that a flag names.

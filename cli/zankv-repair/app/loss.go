@@ -74,10 +74,10 @@ func runLoss(c *cli.Context) error {
 	}
 	defer survivor.Close()
 	var lost *loss.Lost
+	var cluster *client.Cluster
 	if c.IsSet("file") {
 		lost, err = loss.InFiles(c.Context, c.String("file"), c.String("namespace"), c.IsSet("namespace"), survivor)
 	} else {
-		var cluster *client.Cluster
 		if cluster, err = dial(c, "cluster"); err != nil {
 			return err
 		}
@@ -85,6 +85,9 @@ func runLoss(c *cli.Context) error {
 		lost, err = loss.InCluster(c.Context, cluster, c.String("namespace"), survivor)
 	}
 	if err != nil {
+		return err
+	}
+	if err := nameOtherNamespaces(c, lost.Databases[0].Name, cluster, survivor); err != nil {
 		return err
 	}
 	return showLoss(c, lost)
@@ -255,7 +258,7 @@ func runExport(c *cli.Context) error {
 			return err
 		}
 	}
-	return nil
+	return nameOtherNamespaces(c, c.String("namespace"), cluster)
 }
 
 // exported returns the partitions of a database, and where their missing writes begin.
