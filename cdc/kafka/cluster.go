@@ -48,7 +48,7 @@ func newCluster(c *Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{dialer: &dialer{network: new(net.Dialer).DialContext, tls: t, sasl: c.SASL}, bootstrap: c.Brokers}
+	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: c.SASL}, bootstrap: c.Brokers}
 	cl.mu.idle, cl.mu.slots = map[string][]*conn{}, map[string]chan struct{}{}
 	return cl, nil
 }

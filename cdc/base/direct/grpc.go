@@ -70,13 +70,13 @@ func (l *line) dial(ctx context.Context, address string) (net.Conn, error) {
 	if network := l.network.Load(); network != nil {
 		return (*network)(ctx, address)
 	}
-	return networkOf(ctx)(ctx, address)
+	return Network(ctx)(ctx, address)
 }
 
 // settled returns the client's credentials. The first caller's context decides if no option has.
 func (l *line) settled(ctx context.Context) (*Credentials, error) {
 	if l.network.Load() == nil {
-		l.network.CompareAndSwap(nil, new(networkOf(ctx)))
+		l.network.CompareAndSwap(nil, new(Network(ctx)))
 	}
 	if l.credentials.Load() == nil {
 		c, err := CredentialsOf(ctx)

@@ -13,8 +13,8 @@ func WithNetwork(ctx context.Context, network Dial) context.Context {
 	return context.WithValue(ctx, networkKey{}, network)
 }
 
-// networkOf returns the network of a context. The default is TCP, bounded only by the context of each call.
-func networkOf(ctx context.Context) Dial {
+// Network returns the network of a context. The default is TCP, bounded only by the context of each call.
+func Network(ctx context.Context) Dial {
 	if network, ok := ctx.Value(networkKey{}).(Dial); ok {
 		return network
 	}
@@ -27,12 +27,12 @@ func networkOf(ctx context.Context) Dial {
 func TCP(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialWithin)
 	defer cancel()
-	return networkOf(ctx)(ctx, address)
+	return Network(ctx)(ctx, address)
 }
 
 // On returns a Dial that uses the network of ctx. Libraries dial with contexts of their own.
 func (d Dial) On(ctx context.Context) Dial {
-	network := networkOf(ctx)
+	network := Network(ctx)
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		return d(WithNetwork(ctx, network), address)
 	}

@@ -20,7 +20,7 @@ func ByEnvironment() Dial {
 		case err != nil:
 			return nil, err
 		case proxy == nil:
-			return networkOf(ctx)(ctx, address)
+			return Network(ctx)(ctx, address)
 		}
 		return through(ctx, proxy, address)
 	}
@@ -37,7 +37,7 @@ func Through(proxy string) (Dial, error) {
 
 func through(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
 	host := net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), "443")) // gRPC's default
-	conn, err := networkOf(ctx)(ctx, host)
+	conn, err := Network(ctx)(ctx, host)
 	if err != nil {
 		return nil, fmt.Errorf("proxy %s: %w", host, err)
 	}

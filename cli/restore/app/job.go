@@ -152,7 +152,7 @@ func (j *job) plan() (err error) {
 		p.options = restore.Options{
 			Backup: p.Backup, Table: c.String("table"), Password: c.String("password"), IfAbsent: c.Bool("if-absent"),
 			Anew: c.Bool("anew"), Keep: len(j.parts) > 1, KeysPerSecond: c.Int64("qps"), Now: time.Now, Say: j.say,
-			Credentials: credentials,
+			Dial: direct.Dial(credentials.Redis).On(c.Context),
 		}
 		if p.options.Namespace, err = j.target(p.Number); err != nil {
 			return err

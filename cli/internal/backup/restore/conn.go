@@ -73,7 +73,11 @@ var errPassword = errors.New("wrong password")
 // dial connects to a node and binds the connection to the namespace, so that keys have no prefix.
 func dial(address string, o *Options) (*conn, error) {
 	password := cmp.Or(o.Password, "none") // a namespace without a password accepts any
-	socket, err := cmp.Or(o.Credentials, new(direct.Credentials)).Redis(context.Background(), address)
+	connect := o.Dial
+	if connect == nil {
+		connect = direct.TCP
+	}
+	socket, err := connect(context.Background(), address)
 	if direct.NeedsCorrection(err) {
 		return nil, err
 	}

@@ -51,8 +51,8 @@ type Options struct {
 	NewDatabase int
 	// Password is the namespace's, if it has one.
 	Password string
-	// Credentials are for the Redis ports; nil means clear text.
-	Credentials *direct.Credentials
+	// Dial connects to a Redis port; nil means clear text.
+	Dial direct.Dial
 	// IfAbsent leaves existing keys alone. Otherwise they are replaced.
 	IfAbsent bool
 	// Anew ignores what an interrupted run has done.
