@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"slices"
@@ -12,22 +11,13 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
-	"github.com/zankv/zankv/cdc/sink"
-	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/engine/mem"
-	"github.com/zankv/zankv/cluster/memory"
-	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/meta/memmeta"
+	"github.com/zankv/zankv/cli/test/virtual"
 )
 
-const namespace = "default"
+const namespace = virtual.Namespace
 
 // world is a set of clusters, and the links between them.
 type world struct {
@@ -90,59 +80,16 @@ func (w *world) add(s setup) *cluster {
 	c := &cluster{setup: s, id: string(rune('a' + len(w.clusters))), host: w.network.Host()}
 	w.clusters = append(w.clusters, c)
 	w.tell("cluster %s: %+v", c, s)
-	listen := func() net.Listener {
-		l, err := c.host.Listen("127.0.0.1:0")
-		w.must(err)
-		return l
+	node := &virtual.Cluster{
+		ID: c.id, Host: c.host, Partitions: s.partitions, Hash: s.hash, Policy: s.policy, Clock: s.clock,
 	}
-	ports := datanode.Listeners{Redis: listen(), HTTP: listen(), GRPC: listen(), Raft: listen()}
-	ports.Namespace = map[string]net.Listener{namespace: listen()}
-	c.grpc, c.http = ports.GRPC.Addr().String(), ports.HTTP.Addr().String()
-	store := memmeta.New()
-	node, err := datanode.Open(w.t.Context(), c.options(w.t.TempDir(), ports, store))
-	w.must(err)
-	end := w.run(node.Run)
-	c.client = redis.NewClient(&redis.Options{
-		Addr: ports.Namespace[namespace].Addr().String(), Dialer: c.dial, Protocol: 2,
-		ReadTimeout: testkit.Patience, MaxRetries: -1,
-	})
+	node.Start(w.t)
+	c.grpc, c.http, c.client = node.GRPC, node.HTTP, node.Client(0)
 	c.stop = func() {
 		c.stop = nil
-		w.must(c.client.Close())
-		end()
-		w.must(node.Close())
-		w.must(store.Close())
+		node.Stop()
 	}
-	w.t.Cleanup(func() {
-		if c.alive() {
-			c.stop()
-		}
-	})
-	ns := meta.DefaultNamespace()
-	ns.Name, ns.Partitions, ns.Replicas = namespace, s.partitions, 1
-	ns.PartitionHash, ns.ConflictPolicy = s.hash, s.policy
-	_, err = admin.CreateNamespace(w.t.Context(), store, admin.CreateOptions{Namespace: ns, MinNodes: 1})
-	w.must(err)
-	w.must(admin.WaitReady(w.t.Context(), store, namespace))
-	w.must(node.Serves(w.t.Context(), namespace))
 	return c
-}
-
-func (c *cluster) options(dir string, ports datanode.Listeners, store *memmeta.Store) datanode.Options {
-	dial := direct.Dial(c.host.Dial)
-	sinks := sink.All(sink.Options{Cluster: c.id, Nodes: []string{c.grpc}, Dial: []grpc.DialOption{dial.Option()}})
-	return datanode.Options{
-		ClusterID: c.id, DataDir: dir, Advertise: "127.0.0.1", Version: "test", Listeners: ports, Meta: store,
-		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Dial: dial, ClockOffset: c.clock,
-		Tick: time.Second, ElectionTicks: 10, // a lone node needs few ticks, and each costs CPU time
-		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
-		Changefeeds: datanode.Changefeeds{
-			Registry: store.Changefeeds(),
-			Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
-		},
-	}
 }
 
 func (c *cluster) dial(ctx context.Context, _, address string) (net.Conn, error) {
