@@ -160,9 +160,16 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, s.unfit("%v", err)
 	}
-	at, err := s.confirm.Confirm(ctx, t.Spec.Namespace, t.Partition, topo.Cluster, 0)
+	var at Moment
+	from, to := s.ends(t)
+	err = from.register(ctx, t.Partition, func() (err error) {
+		if at, err = s.confirm.Confirm(ctx, t.Spec.Namespace, t.Partition, topo.Cluster, 0); err != nil {
+			return unconfirmed(err, t, topo.Cluster)
+		}
+		return nil
+	})
 	if err != nil {
-		return nil, unconfirmed(err, t, topo.Cluster)
+		return nil, err
 	}
 	source, err := s.confirm.Hash(ctx, t.Spec.Namespace)
 	if err != nil {
@@ -171,7 +178,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	cut := store.Partitioning{Hash: topo.Hash, Partitions: uint32(len(topo.Partitions))}
 	w := newWriter(s, t, topo.Cluster, splitter{hash: hash, lanes: store.Partitioning{Hash: source, Partitions: t.Partitions}.Sharing(t.Partition, cut)}, source)
 	w.sender.History, w.sender.Born = uint64(at.History), at.Born
-	if err := w.openLanes(ctx, told); err != nil {
+	if err := to.register(ctx, w.split.lanes.At(0), func() error { return w.openLanes(ctx, told) }); err != nil {
 		w.share.Leave()
 		return nil, err
 	}

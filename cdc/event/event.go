@@ -376,6 +376,9 @@ const (
 	// OwnIndex is the definition of a secondary index. cluster/store (index.go) describes it. The entry
 	// needs IndexFormat or IndexOptionsFormat.
 	OwnIndex OwnKind = 19
+	// OwnRestored marks a partition that was filled from a backup before its first link. Package intake
+	// (restored.go) describes its Value. The entry needs RestoredFormat.
+	OwnRestored OwnKind = 20
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -38,6 +38,9 @@ const IndexFormat = 7
 // the newest that Decode reads. Only replicas have to know it, too.
 const IndexOptionsFormat = 8
 
+// RestoredFormat is the format of entries with an OwnRestored change. Only replicas have to know it, too.
+const RestoredFormat = IndexOptionsFormat
+
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
 	switch t {

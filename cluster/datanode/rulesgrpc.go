@@ -38,6 +38,10 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Replay/OpenDatabase": relinks,
 	"/zankv.replay.v1.Libraries/Read":      sends,
 	"/zankv.replay.v1.Libraries/Merge":     receives,
+	"/zankv.replay.v1.Restored/Read":       sends,
+	"/zankv.replay.v1.Restored/Release":    relinks,
+	"/zankv.replay.v1.Restored/Mark":       purges,
+	"/zankv.replay.v1.Restored/Discard":    purges,
 	"/zankv.replay.v1.Conflicts/List":      reads,
 	"/zankv.replay.v1.Conflicts/Purge":     purges,
 

@@ -104,6 +104,16 @@ func (c receiverCore) OpenAbove(highest int64) bool {
 // Emit implements Writer.
 func (c receiverCore) Emit(m *event.Mutation, begins bool) { c.r.evaluator.emitReplayed(m, begins) }
 
+// RemoveAll implements Writer.
+func (c receiverCore) RemoveAll() {
+	state, tx := c.r.store.State(), &c.r.evaluator.tx
+	c.r.evaluator.openBatch()
+	tx.command, tx.group = "flushdb", c.r.proposer.nextGroup
+	c.r.proposer.nextGroup++
+	before := event.Before{Expiring: uint64(state.Expiring)}
+	tx.Emit(&event.Mutation{Op: event.OpRange, Count: uint64(state.Keys), Before: before})
+}
+
 // Rollback implements Writer.
 func (c receiverCore) Rollback(n int) { c.r.evaluator.rollback(c.r.proposer.open, n) }
 

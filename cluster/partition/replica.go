@@ -239,6 +239,7 @@ func newReplica(opts Options) *Replica {
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
 		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: w.opts.Fatal,
+		EventFormat: func() byte { return w.settings.Load().EventFormat },
 		IndexFormat: func() byte {
 			if opts.Database != 0 {
 				return 0

@@ -39,6 +39,9 @@ func (s *Sink) Close() error { return nil }
 // readers skip as repetitions.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
 	p, name := s.p, t.Spec.Namespace
+	if err := p.refuseRestored(ctx, name, t.Partition); err != nil {
+		return nil, err
+	}
 	places, err := p.places(ctx, name, t.Partition)
 	if err != nil {
 		return nil, err

@@ -128,6 +128,11 @@ func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
 	own.repeat(ctx, p.log, "writing the libraries of "+source.Name, func(ctx context.Context, _ func()) error {
 		t.Meter.Doubt.Store(cmp.Or(p.troubles.any(), own.any()))
 		first, err := source.Read(ctx, 0)
+		if err == nil { // a restore may begin while the writer is open
+			if err := p.refuseRestored(ctx, source.Name, 0); err != nil {
+				return err
+			}
+		}
 		// The partition's stream reports the source's trouble.
 		if err != nil || len(first.Versions) == 0 || maps.Equal(first.Versions, seen) &&
 			time.Since(done) < libraryRound {
@@ -148,6 +153,9 @@ func (p *Producer) publishLibraries(ctx context.Context, source *libraries.Names
 	}
 	if err != nil {
 		return sourceDown(err, "the libraries of functions in %s can't be read", source.Name)
+	}
+	if err := p.refuseRestored(ctx, source.Name, 0); err != nil {
+		return err
 	}
 	var have library.Set
 	if err := p.publish(ctx, func(c *catalog) []byte { have = c.versions(source.Name); return nil }); err != nil {

@@ -69,6 +69,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "keep existing keys"},
 			&cli.BoolFlag{Name: "skip-too-large", DisableDefaultText: true,
 				Usage: "skip and list the keys that exceed a limit of the cluster; the exit code is then 1"},
+			&cli.BoolFlag{Name: "overwrite-peers", DisableDefaultText: true,
+				Usage: "in a rebuilt cluster, let the restored keys overwrite newer data in linked clusters"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check the backup and the target"},
 			&cli.BoolFlag{Name: "rdb-skip", DisableDefaultText: true,
 				Usage: "skip and list the data of an RDB file that ZanKV can't store"},
@@ -116,9 +118,16 @@ func run(c *cli.Context) (err error) {
 	if err := j.inspect(); err != nil {
 		return err
 	}
+	lineage, err := j.inspectPeers()
+	if err != nil {
+		return err
+	}
 	if c.Bool("dry-run") {
 		display.End()
 		return cmp.Or(j.reportPlan(), j.incomplete())
+	}
+	if err := j.mark(lineage); err != nil {
+		return err
 	}
 	began := time.Now()
 	err = j.restore()

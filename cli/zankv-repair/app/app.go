@@ -46,7 +46,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		ErrWriter:   stderr,
 		Commands: program.TakePassword(
 			diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
-			switchoverCommand(), failoverCommand(), statusCommand(), closeCommand(),
+			switchoverCommand(), failoverCommand(), statusCommand(), closeCommand(), restoredCommand(),
 		),
 	})
 	program.Each(app.Commands, func(c *cli.Command) {

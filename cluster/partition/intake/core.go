@@ -52,6 +52,8 @@ type Writer interface {
 	// Emit adds a mutation, which keeps its version and origin. With begins, the mutation begins a
 	// new group. Emit copies everything.
 	Emit(m *event.Mutation, begins bool)
+	// RemoveAll adds the removal of all keys, without tombstones. The task must be a barrier.
+	RemoveAll()
 	// Rollback reverts all mutations of the open batch after the first n.
 	Rollback(n int)
 	// Idle reports whether no batch is in flight.

@@ -14,6 +14,10 @@ func (r Hooks) DefineIndex(b *Batch, c index.Change) (time int64, problem string
 	if err := checkDefinition(c.Name, c.Code); err != nil {
 		return 0, err.Error(), nil
 	}
+	// A partition that has yet to discard an index must not complete it in this one.
+	if mark, err := r.Restored().read(); err != nil || mark == markDiscarded && !c.Decides {
+		return 0, "", err
+	}
 	versions, err := r.core.Store().LibraryVersions()
 	if err != nil {
 		return 0, "", err

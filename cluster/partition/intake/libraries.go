@@ -47,6 +47,9 @@ func (r *Receiver) MergeLibraries(ctx context.Context, versions []library.Librar
 		if err := r.refuseAhead(nil, highest); err != nil {
 			return 0, err
 		}
+		if err := r.Restored().refuse(); err != nil {
+			return 0, err
+		}
 		return r.mergeLibraries(versions)
 	}})
 	if err != nil {

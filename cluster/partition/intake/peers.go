@@ -56,6 +56,9 @@ func (r *Receiver) atRest() bool {
 // registerPeer registers a new peer. It is a barrier, because that may be the first one.
 func (r *Receiver) registerPeer(ctx context.Context, cluster string, time int64) error {
 	return r.core.Run(ctx, r.task(Barrier, peerRowKey(cluster), func() (Ending, error) {
+		if err := r.Restored().refuse(); err != nil {
+			return 0, err
+		}
 		at, known, err := r.peerAt(cluster)
 		if err == nil && !known {
 			err = r.admitPeer()

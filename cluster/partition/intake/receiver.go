@@ -23,6 +23,8 @@ type Options struct {
 	Clock         func() time.Time
 	// IndexFormat returns the partition's event format, or 0 if its database allows no secondary indexes.
 	IndexFormat func() byte
+	// EventFormat returns the partition's event format.
+	EventFormat func() byte
 	// Fatal is called when the partition's rows can't be read. It ends the replica.
 	Fatal func(error)
 }

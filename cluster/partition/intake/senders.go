@@ -134,6 +134,9 @@ func (r *Receiver) lookAtSender(ctx context.Context, id store.SenderID, partitio
 func (r *Receiver) writeSender(ctx context.Context, id store.SenderID, life Life, change func(at store.Sender, known bool) (store.Sender, error)) (p SenderStatus, err error) {
 	rowKey := senderRowKey(id)
 	err = r.core.Run(ctx, r.task(Barrier, rowKey, func() (Ending, error) {
+		if err := r.Restored().refuse(); err != nil {
+			return 0, err
+		}
 		var at store.Sender
 		held := r.senders[rowKey]
 		if held != nil {

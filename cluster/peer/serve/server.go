@@ -80,6 +80,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterReplayServer(g, s)
 	replaypb.RegisterConflictsServer(g, s)
 	replaypb.RegisterLibrariesServer(g, libraryServer{server: s})
+	replaypb.RegisterRestoredServer(g, restoredServer{server: s})
 }
 
 // Wait waits for the server's goroutines. Call it after the gRPC server has stopped.
