@@ -15,7 +15,8 @@ import (
 // itself:
 //
 //   - An ancestor is replaced by the snapshot's register, or removed if the snapshot lacks it. This
-//     holds under every policy, even if the ancestor has the later version.
+//     holds under every policy, even if the ancestor has the later version. The exception is a
+//     key whose content the snapshot's cluster has held back (Disputed).
 //   - A concurrent version is decided as Decide does: the later version wins, or the key diverges.
 //     If nothing in the snapshot contradicts a concurrent version, it stays and is reported
 //     (OnlyHere).
@@ -229,7 +230,7 @@ func (t *Takeover) GoOn(key []byte, st *Stored, head event.Meta, found Found) {
 	} else {
 		t.decideHead()
 	}
-	if st.Exists && single(st.Type) && st.Type != head.Type && t.Ancestor(st.Version) {
+	if !t.stuck && st.Exists && single(st.Type) && st.Type != head.Type && t.Ancestor(st.Version) {
 		t.drop()
 	}
 }

@@ -12,7 +12,7 @@ import (
 // elements to Sweep before the first row, in any number of calls. If all are known to be ancestors,
 // call Drop instead.
 func (t *Takeover) Sweeps() bool {
-	return t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
+	return !t.stuck && t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
 }
 
 // Sweep removes those of the given elements that must go because the snapshot lacks them.
@@ -359,9 +359,13 @@ func (t *Takeover) diverge(why Reason, m event.Mutation) {
 
 // note records a conflict of the key. all are the stored elements that the record shows.
 func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
-	if t.excuse(&o, m.Version); !o.Logged() {
-		return
+	if t.excuse(&o, m.Version); o.Logged() {
+		t.record(o, m, all)
 	}
+}
+
+// record is note for an outcome that needs a record even between two writes of one cluster.
+func (t *Takeover) record(o Outcome, m event.Mutation, all []Element) {
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, All: all}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})

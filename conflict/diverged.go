@@ -16,7 +16,7 @@ type Diverged struct {
 	Key    []byte
 	Source string // cluster id
 	Type   event.Type
-	Reason Reason // of the latest event
+	Reason Reason // of the latest event; TooOld only if there was no other reason
 	// First and Last are the first and the latest event of the source with a write that was held
 	// back.
 	First, Last Place
@@ -46,8 +46,10 @@ func (d *Diverged) Add(rec *Record) {
 	if d.Count > 0 && d.has(rec) {
 		return
 	}
-	d.Count++
-	d.Type, d.Reason, d.Last, d.LastAt = rec.There.Type, rec.Reason, rec.Source, rec.DecidedAt
+	if d.Count++; d.Count == 1 || rec.Reason != TooOld {
+		d.Reason = rec.Reason
+	}
+	d.Type, d.Last, d.LastAt = rec.There.Type, rec.Source, rec.DecidedAt
 }
 
 func (d *Diverged) has(rec *Record) bool {

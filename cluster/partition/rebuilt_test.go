@@ -56,6 +56,9 @@ func TestRebuilt(t *testing.T) {
 				b.do("rpush", "list", "1", "2")
 				b.fullSync(a, draw, 0)
 				a.do("rpush", "list", "3")
+				for _, key := range numbered("later", 10) { // dc-b knows dc-a only up to its slowest partition
+					a.do("set", key, "1")
+				}
 				lost := b.parts[0].life()
 				b = b.rebuild("dc-a")
 				for _, key := range numbered("order", 60) {
@@ -109,6 +112,7 @@ func TestRebuilt(t *testing.T) {
 				a.fullSync(b, draw, 0)
 				for _, s := range []*side{a, b} {
 					s.has("0", "old1", "old2", "order1")
+					expect(t, "the list in "+s.id, s.do("llen", "list"), ":4\r\n")
 				}
 				a.equals(b)
 				r := a.parts[0].leader().replica

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -23,6 +24,7 @@ type StateReader struct {
 	snap *store.Snapshot
 	rows *store.RowReader // nil once closed
 	lost bool             // the replica closed it
+	next func() ([]event.Mutation, error)
 }
 
 var errStateClosed = errors.New("partition: the reader of the state is closed")
@@ -61,7 +63,7 @@ func (s *stateReaders) end() {
 
 // OpenState opens a reader for the current rows of the keys after afterKey. Rows, position and
 // chain are from one engine snapshot. full selects the rows of store.Snapshot.FullRows instead of
-// Rows.
+// Rows, with the marks of intake.MarkedRows.
 func (a *applier) OpenState(afterKey []byte, full bool) (*StateReader, error) {
 	a.hold()
 	defer a.state.RUnlock()
@@ -95,7 +97,11 @@ func openRows(snap *store.Snapshot, cut store.Partitioning, afterKey []byte, ful
 	if err != nil {
 		return nil, err
 	}
-	return &StateReader{state: rows.State(), reach: reach, gaps: gaps, snap: snap, rows: rows}, nil
+	s := &StateReader{state: rows.State(), reach: reach, gaps: gaps, snap: snap, rows: rows, next: rows.Next}
+	if full {
+		s.next = intake.NewMarkedRows(snap, rows, afterKey).Next
+	}
+	return s, nil
 }
 
 // State returns the state row of the state that is read.
@@ -162,7 +168,7 @@ func (s *StateReader) Next() ([]event.Mutation, error) {
 	defer s.mu.Unlock()
 	switch {
 	case s.rows != nil:
-		return s.rows.Next()
+		return s.next()
 	case s.lost:
 		return nil, fmt.Errorf("partition %s: %w", s.applier.name, errReplaced)
 	}
@@ -194,5 +200,5 @@ func (s *StateReader) close(lost bool) {
 	s.lost = lost
 	s.rows.Close()
 	s.snap.Close()
-	s.rows, s.snap = nil, nil
+	s.rows, s.snap, s.next = nil, nil, nil
 }

@@ -224,7 +224,11 @@ func (c *chunkCall) beginKey(key []byte) error {
 		return err
 	}
 	c.ready()
-	c.take.Begin(c.at.key, &c.st, c.head())
+	if row := c.row(); row != nil && c.take.Disputed(row, &c.st) {
+		c.take.Hold(c.at.key, &c.st, row)
+	} else {
+		c.take.Begin(c.at.key, &c.st, c.head())
+	}
 	return c.carry()
 }
 
