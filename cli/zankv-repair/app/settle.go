@@ -203,6 +203,9 @@ func showApplied(c *cli.Context, row *client.Row, r *conflicts.Result, purged ui
 	default:
 		said = append(said, "would write "+written(r))
 	}
+	if r.Same {
+		said = append(said, "nothing is restored: both clusters had the same content")
+	}
 	switch {
 	case purged == 1:
 		said = append(said, "the row is removed from the conflict log")

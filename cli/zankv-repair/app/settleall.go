@@ -204,6 +204,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 	}
 	t := term.NewTable("KEY", "TYPE", "SIDE", "COMMAND")
 	var settled [][]byte
+	same := 0
 	for _, r := range rows {
 		side, result, err := m.one(ctx, r, logged[string(r.Key())], plan)
 		switch {
@@ -214,7 +215,9 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 		default:
 			return done, left, fmt.Errorf("after %s: %w", term.Count(done, "key"), err)
 		}
-		done++
+		if done++; result.Same {
+			same++
+		}
 		settled = append(settled, r.Key())
 		of := map[conflicts.Side]string{conflicts.Here: m.cluster, conflicts.There: m.other}[side]
 		name := conflicts.Text(r.Key())
@@ -226,7 +229,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 			if !plan || m.c.Bool("dry-run") {
 				err = feeds.JSONLine(m.c.App.Writer, inDatabase(m.log.Database, map[string]any{
 					"id": r.ID().String(), "side": side.String(), "cluster": of,
-					"commands": commands(result), "written": result.Written,
+					"commands": commands(result), "written": result.Written, "same": result.Same,
 				}))
 			}
 		case result.Command == nil:
@@ -241,6 +244,11 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 	if plan {
 		if !m.c.Bool("json") {
 			_, err = t.WriteTo(m.c.App.Writer)
+		}
+		if same > 0 && err == nil && !m.c.Bool("json") {
+			_, err = fmt.Fprintf(m.c.App.Writer, "nothing is restored for %s with the same content in both clusters. "+
+				"Settling removes the records, which may have the last copy of a held-back write: see conflicts show\n",
+				term.Count(same, "key"))
 		}
 		return done, left, err
 	}

@@ -89,7 +89,7 @@ func TestApplyWhereClosed(t *testing.T) {
 	w.B.SetClosed(t, false)
 	do(t, w.A, "lset same 0 x")
 	do(t, w.B, "lset same 0 x")
-	if got := must(t, words); !strings.Contains(got, "none: both clusters have the same") {
+	if got := must(t, words); !strings.Contains(got, "nothing is restored for 1 key") {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {

@@ -14,7 +14,7 @@
 //  1. Nothing is written unless the key is still as the conflict left it, or Force is set. WATCH
 //     covers the time from reading the key to the write.
 //  2. A register that already has the chosen content isn't written again. For a whole key, that takes
-//     both clusters to have it.
+//     both clusters to have it, and a row that isn't the open record of a diverged key.
 //  3. If the content was above the size limit, the row has only its digest. Then it is settled only
 //     with content of that digest, unless Force is set.
 package conflicts

@@ -56,6 +56,8 @@ type Result struct {
 	Written       bool
 	// Elsewhere: it was written in the other cluster, because clients may not write to this one.
 	Elsewhere bool
+	// Same: both clusters had the same whole key, so the choice restores nothing.
+	Same bool
 }
 
 // Apply settles a row. The caller has to remove the row itself. It fails with failure.Refused if
@@ -88,7 +90,7 @@ func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) 
 			s.Other = func(context.Context) (*redis.Client, error) { return in, nil }
 		}
 		change, err := s.plan(ctx)
-		if err != nil || change == nil {
+		if result.Same = s.same; err != nil || change == nil {
 			return nil, err
 		}
 		if result.Command = change.Commands[len(change.Commands)-1]; len(change.Commands) > 1 {
@@ -123,6 +125,7 @@ type settling struct {
 	Options
 	here      reader
 	elsewhere bool // the write goes into the other cluster
+	same      bool // see Result.Same
 }
 
 // Whole reports whether a row is settled by writing the whole key.
@@ -267,7 +270,8 @@ func elementCommand(rec *conflict.Record, c content) *apply.Command {
 }
 
 // planWhole returns the change that writes the whole key as it is in the chosen cluster. It returns
-// nil if both clusters are known to have the same.
+// nil if both clusters are known to have the same. A diverged key that exists is written even then:
+// its versions differ, so its next change would be held back again.
 func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
 	key := s.Row.Key()
 	if s.Other == nil && (s.Side == There || s.Undo != nil) {
@@ -286,11 +290,11 @@ func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
 		if there, err = apply.Read(ctx, other, key); err != nil {
 			return nil, fmt.Errorf("reading the whole key on side there: %w", err)
 		}
-		if there.Equal(&here) {
+		if s.same = there.Equal(&here); s.same && (s.Row.Diverged == nil || here.Dump == nil) {
 			return nil, nil
 		}
 	}
-	if !s.Force {
+	if !s.Force && !s.same {
 		if err := s.untouched(ctx); err != nil {
 			return nil, err
 		}

@@ -265,8 +265,9 @@ func TestWhole(t *testing.T) {
 			t.Errorf("there: %s, %s", do(t, here, "smembers w"), do(t, here, "pexpiretime w"))
 		}
 		for _, side := range []Side{Here, There} {
-			if r := settle(t, Options{Row: r, Side: side, Other: fromThere}); r.Command != nil {
-				t.Errorf("both clusters have the same, and it wrote %s", said(r))
+			got := settle(t, Options{Row: r, Side: side, Other: fromThere})
+			if !got.Same || got.Written != (r.Diverged != nil) { // a diverged key needs one version
+				t.Errorf("both clusters have the same: %+v", got)
 			}
 		}
 		do(t, there, "del w")
