@@ -119,3 +119,6 @@ func (c receiverCore) Rollback(n int) { c.r.evaluator.rollback(c.r.proposer.open
 
 // Idle implements Writer.
 func (c receiverCore) Idle() bool { return c.r.flights.count == 0 }
+
+// ClosedToClients implements Writer.
+func (c receiverCore) ClosedToClients() bool { return c.r.lead.role.SyncerOnly }

@@ -58,6 +58,8 @@ type Writer interface {
 	Rollback(n int)
 	// Idle reports whether no batch is in flight.
 	Idle() bool
+	// ClosedToClients reports whether only syncers may write.
+	ClosedToClients() bool
 }
 
 // Task is work for the replica's goroutine. It waits for its turn as clients' commands do.

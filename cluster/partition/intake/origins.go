@@ -14,6 +14,8 @@ type Origins struct {
 	// Time is the partition's hybrid clock when the list was made (ns). In a range, 0 means that the
 	// writer has no list yet.
 	Time int64
+	// Wall is the partition's time for expiry then (ms), or 0 if it is unknown.
+	Wall int64
 	Of   []store.Origin
 }
 

@@ -127,7 +127,11 @@ func (c *rangeCall) move(b *Batch, at *store.Sender, end *savepoint) {
 	for _, skip := range r.sources.open(c.skips) {
 		to.Relay.Skips = addSkip(to.Relay.Skips, skip)
 	}
+	wall := r.senders[c.rowKey].wall
 	if to.Reached == c.rng.To {
+		if c.rng.Origins != nil {
+			wall = c.rng.Origins.Wall
+		}
 		to.Time = max(to.Time, c.rng.Time)
 		r.retraction.hear(c.rng.Sender, c.rng.Origins)
 		r.learnOrigins(c.rng.Sender, &to.Relay, c.rng.Origins)
@@ -141,7 +145,8 @@ func (c *rangeCall) move(b *Batch, at *store.Sender, end *savepoint) {
 		to.Regions = nil
 	}
 	r.clusters.assignAll(b, r.core.Store().State().Clusters)
-	r.moveRow(b, move{rowKey: c.rowKey, to: &knownSender{id: c.rng.Sender, at: to}, counted: end.counted}, store.SenderChange(c.rng.Sender, &to))
+	known := &knownSender{id: c.rng.Sender, at: to, wall: wall}
+	r.moveRow(b, move{rowKey: c.rowKey, to: known, counted: end.counted}, store.SenderChange(c.rng.Sender, &to))
 	c.done, c.again = end.replayed, true
 	c.done.Sender = to
 }

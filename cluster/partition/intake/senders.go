@@ -31,6 +31,8 @@ type SenderStatus struct {
 type knownSender struct {
 	id store.SenderID
 	at store.Sender
+	// wall is Origins.Wall of the last complete range, or 0. It isn't stored.
+	wall int64
 }
 
 // has reports whether a key belongs to the sender.

@@ -84,7 +84,7 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	if p.Senders, err = r.senderStates(snap, origins, p.Watermark); err != nil {
 		return p, err
 	}
-	p.Origins.Time = state.Clock
+	p.Origins.Time, p.Origins.Wall = state.Clock, state.Wall
 	for _, o := range origins {
 		if o.Gone {
 			p.Forgotten = append(p.Forgotten, o)
@@ -108,7 +108,7 @@ func (r *Receiver) senderStates(snap *store.Snapshot, origins []store.Origin, wa
 	var states []SenderState
 	all := make(sources)
 	err := snap.Senders(func(id store.SenderID, at store.Sender) bool {
-		states, all[sourceOf(id)] = append(states, SenderState{ID: id, Sender: at}), &knownSender{id, at}
+		states, all[sourceOf(id)] = append(states, SenderState{ID: id, Sender: at}), &knownSender{id: id, at: at}
 		return true
 	})
 	r.assumeSkips(all)

@@ -25,6 +25,8 @@ type watermarkCheck struct {
 	// versions.
 	events uint64
 	until  int64
+	// slowestWall is the result of Receiver.slowestWall at the last check.
+	slowestWall int64
 }
 
 // Prepare sets the fields of an evaluation's context that depend on the namespace's replication.
@@ -33,21 +35,6 @@ func (r Hooks) Prepare(c *command.Context) {
 	if r.replicates {
 		c.Watermark = r.core.Store().Watermark()
 	}
-}
-
-// ExpiryCutoff returns the time (ms) up to which expired keys may be removed. wall is the current
-// time.
-//
-// A key is absent for everybody from its expiry on. In a namespace that replicates, its row stays
-// until the watermark is past the expiry by MaxClockOffset, the most by which clocks may differ.
-// Before the expiry, an EXPIRE on another cluster may have prolonged the key there. If that change
-// arrives late, it must still find the key's content here.
-func (r Hooks) ExpiryCutoff(wall int64) int64 {
-	if !r.replicates {
-		return wall
-	}
-	passed := time.Duration(r.core.Store().Watermark()) - r.opts.Replication.MaxClockOffset
-	return min(wall, passed.Milliseconds())
 }
 
 // raiseWatermark proposes a higher watermark if it can rise and something can be forgotten below
@@ -61,6 +48,11 @@ func (r *Receiver) raiseWatermark(now time.Time) error {
 	if !r.remembers(now) {
 		return nil
 	}
+	wall, err := r.slowestWall(now)
+	if err != nil {
+		return err
+	}
+	r.sinking.slowestWall = wall
 	at, err := r.confirmedTime(now)
 	if err != nil || at-r.core.Store().Watermark() < int64(watermarkStep) {
 		return err

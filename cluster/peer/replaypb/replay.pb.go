@@ -1191,8 +1191,11 @@ type Origins struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partition's hybrid clock when the list was made. In a range, 0 means that the writer has no
 	// list yet.
-	Time          int64     `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`
-	Origins       []*Origin `protobuf:"bytes,2,rep,name=origins,proto3" json:"origins,omitempty"`
+	Time    int64     `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`
+	Origins []*Origin `protobuf:"bytes,2,rep,name=origins,proto3" json:"origins,omitempty"`
+	// The partition's time for expiry then, ms since 1970. No later write prolongs a key that had
+	// expired before it. 0 if unknown.
+	WallMs        int64 `protobuf:"fixed64,3,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1239,6 +1242,13 @@ func (x *Origins) GetOrigins() []*Origin {
 		return x.Origins
 	}
 	return nil
+}
+
+func (x *Origins) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
 }
 
 type Origin struct {
@@ -3102,10 +3112,11 @@ const file_replay_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\v2\x17.zankv.replay.v1.CursorR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\x02to\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x10R\x04time\x122\n" +
-	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"P\n" +
+	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"i\n" +
 	"\aOrigins\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x121\n" +
-	"\aorigins\x18\x02 \x03(\v2\x17.zankv.replay.v1.OriginR\aorigins\"p\n" +
+	"\aorigins\x18\x02 \x03(\v2\x17.zankv.replay.v1.OriginR\aorigins\x12\x17\n" +
+	"\awall_ms\x18\x03 \x01(\x10R\x06wallMs\"p\n" +
 	"\x06Origin\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12&\n" +

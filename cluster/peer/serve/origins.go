@@ -28,7 +28,7 @@ func originsOf(pb *replaypb.Origins) *intake.Origins {
 	if pb == nil {
 		return nil
 	}
-	all := &intake.Origins{Time: pb.Time}
+	all := &intake.Origins{Time: pb.Time, Wall: pb.WallMs}
 	for _, o := range pb.Origins {
 		gap := event.Gap{After: o.GetGap().GetAfter(), Before: o.GetGap().GetBefore()}
 		all.Of = append(all.Of, store.Origin{Cluster: o.GetCluster(), Time: o.GetTime(), Gap: gap, Via: o.GetVia()})
@@ -41,7 +41,7 @@ func originsPB(all *intake.Origins) *replaypb.Origins {
 	if all.Time == 0 {
 		return nil
 	}
-	return &replaypb.Origins{Time: all.Time, Origins: originListPB(all.Of)}
+	return &replaypb.Origins{Time: all.Time, WallMs: all.Wall, Origins: originListPB(all.Of)}
 }
 
 func originListPB(origins []store.Origin) (pb []*replaypb.Origin) {

@@ -1,0 +1,56 @@
+package shapes
+
+import (
+	"testing"
+	"time"
+)
+
+func (w *world) expectReply(commands, want string, all ...*cluster) {
+	w.t.Helper()
+	for _, c := range all {
+		if got := w.script(c, commands); got != want {
+			w.t.Errorf("%s: %s gives %s, want %s", c, commands, got, want)
+		}
+	}
+}
+
+// Expired keys leave a pair within a minute. While a link is down they stay, so that a key which was
+// prolonged meanwhile keeps its content.
+func TestExpiredKeysLeave(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		a, b := w.pair(0)
+		there := w.link(a, b, 0)
+		w.link(b, a, 0)
+		w.script(b, "set short 1 px 300,hset session f 1,expire session 70")
+		pass(time.Minute)
+		w.expectReply("dbsize", "1", a, b)
+		there.stop()
+		w.script(a, "persist session")
+		w.script(b, "set short 1 px 300")
+		pass(3 * time.Minute)
+		w.expectReply("dbsize", "2", b)
+		w.start(there)
+		pass(time.Minute)
+		w.expectReply("dbsize", "1", a, b)
+		w.expectReply("hget session f", "1", a, b)
+	})
+}
+
+// A cluster with a slow clock prolongs a key after the other one's watermark has passed the expiry.
+func TestSlowClockProlongs(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		slow, fast := w.pair(55 * time.Second)
+		w.link(slow, fast, 0)
+		w.link(fast, slow, 0)
+		w.script(fast, "hset session f 1,expire session 10")
+		for range 60 {
+			w.script(fast, "incr n") // it pulls the other hybrid clock along
+			pass(time.Second)
+		}
+		w.expectReply("persist session", "1", slow)
+		pass(5 * time.Second)
+		w.expectReply("hget session f", "1", slow, fast)
+	})
+}
