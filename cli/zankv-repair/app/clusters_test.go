@@ -149,6 +149,7 @@ func TestSwitchCommands(t *testing.T) {
 
 	// Clients can't write to dc-a now. A failover back to it is refused while dc-b works, and
 	// succeeds after dc-b has stopped.
+	pairtest.AdoptDiffering(t, w.B, w.A)
 	back := "failover --to " + w.A.GRPC + " --from-nodes " + w.B.GRPC + " --state " + state + "2 --json"
 	if r := command(t, back); r.code != 3 || !strings.Contains(r.stderr, `"code":"refused"`) {
 		t.Errorf("%+v", r)

@@ -77,6 +77,14 @@ func TestReport(t *testing.T) {
 	do(t, w.A, "rpush list a")
 	must(t, "switchover --from "+w.A.GRPC+" --to "+w.B.GRPC)
 	must(t, "switchover --from "+w.B.GRPC+" --to "+w.A.GRPC)
+	service, err := admin.Dial([]string{w.B.GRPC})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer service.Close()
+	if _, err := service.Pause(t.Context(), "sync-default-to-dc-a"); err != nil { // the report must resume it
+		t.Fatal(err)
+	}
 	stop()
 	for _, words := range []string{"set lost 1", "set both from-a", "rpush list from-a"} {
 		do(t, w.A, words)

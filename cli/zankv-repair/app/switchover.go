@@ -39,7 +39,7 @@ func switchoverCommand() *cli.Command {
    stop-writes  stop clients' writes to --from, and record its positions. Reads continue
    catch-up     wait until --to has all changes up to these positions
    verify       compare the keys that changed since the comparison in the step check
-   stop-feed    pause the changefeeds from --from to --to
+   stop-feed    name the changefeeds from --from to --to. They keep running, so that expired keys are removed
    adopt        make the current positions of --to the starting point for changes back to --from, so that no full \
                 sync is needed
    reverse      check that changes flow from --to to --from. The step check has resumed the changefeeds for that. \
@@ -78,7 +78,7 @@ The error describes the state, how to continue, and how to roll back.`,
 					"about as long"},
 			&cli.StringFlag{Name: "verify", Value: string(switchover.VerifyBefore), Usage: "compare the contents `WHEN`: before, full or none"},
 			&cli.BoolFlag{Name: "abort", Usage: "undo the steps; possible until --to is opened"},
-			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the step reverse: changes don't go back to --from until you start a syncer"}),
+			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the steps adopt and reverse: changes don't go back to --from until you start a syncer"}),
 		Action: runSwitchover,
 	}
 }

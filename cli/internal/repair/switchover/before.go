@@ -178,13 +178,3 @@ func (r *Run) prepareReverse(ctx context.Context) error {
 	r.flowsBack = found
 	return err
 }
-
-// prepareFeeds records the changefeeds that stopFeeds will pause, so that clients needn't wait for
-// the disk. To undo that before they are paused does no harm.
-func (r *Run) prepareFeeds() error {
-	if len(r.carrying) == 0 || len(r.thirds.relayed) > 0 {
-		return nil
-	}
-	r.willPause()
-	return r.begin(stepFeed)
-}

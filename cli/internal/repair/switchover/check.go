@@ -69,9 +69,6 @@ func (r *Run) prepare(ctx context.Context, found string) (string, error) {
 	if err := r.prepareReverse(ctx); err != nil {
 		return "", err
 	}
-	if err := r.prepareFeeds(); err != nil {
-		return "", err
-	}
 	if r.Verify == VerifyBefore {
 		return found, r.follow(ctx)
 	}

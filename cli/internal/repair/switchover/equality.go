@@ -169,6 +169,9 @@ func slots(all []uint16) string {
 
 // adopt prepares From for To's changes from here on.
 func adopt(ctx context.Context, r *Run) (string, error) {
+	if r.NoReverse { // both clusters would keep expired keys and tombstones for a link that may never run
+		return "left out (--no-reverse): a new link back begins with a full sync", nil
+	}
 	if r.flowsBack == "" {
 		if err := r.adoptAll(ctx); err != nil {
 			return "", err

@@ -72,67 +72,18 @@ func leads(ctx context.Context, uri string, known map[string]bool, id string) bo
 	return err == nil && top.Cluster == id
 }
 
-// stopFeeds pauses the changefeeds from From to To.
-func stopFeeds(ctx context.Context, r *Run) (string, error) {
-	all := r.carrying // looked up before clients had to wait
+// keepFeeds names the links from From to To, which go on. They carry From's time, without which
+// neither cluster removes expired keys and tombstones.
+func keepFeeds(_ context.Context, r *Run) (string, error) {
 	switch {
 	case len(r.thirds.relayed) > 0:
 		return "left running: it relays the changes of " + strings.Join(r.thirds.relayed, ", "), nil
-	case len(all) == 0 && r.throughTopic != "":
+	case len(r.carrying) > 0:
+		return "left running: " + names(r.carrying), nil
+	case r.throughTopic != "":
 		return "left running: the link through Kafka topic " + r.throughTopic, nil
-	case len(all) == 0:
-		r.warn("cluster %s has no changefeed that leads to %s: stop whatever else carries changes there", r.state.From.Cluster, r.state.To.Cluster)
-		return "there is none", nil
 	}
-	// Save the list before pausing, so that an abort knows which ones to resume. Usually it is saved.
-	if r.willPause() {
-		if err := r.save(); err != nil {
-			return "", err
-		}
-	}
-	// Clients needn't wait until the syncer has let go: To has everything.
-	ids := slices.Clone(r.state.Paused)
-	r.pausing = make(chan error, 1)
-	go func() { r.pausing <- r.pause(ctx, ids) }()
-	return "paused: " + names(all), nil
-}
-
-// pauseGrace is how long a pause may go on after the switch was interrupted.
-const pauseGrace = 15 * time.Second
-
-// pause pauses changefeeds of From. It outlasts ctx by pauseGrace. A call that is cancelled returns at
-// once, while the node may still carry it out. It would then pause a changefeed that the undo has
-// resumed, and replication would stand still.
-func (r *Run) pause(ctx context.Context, ids []string) error {
-	call, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(pauseGrace, cancel) })()
-	return each(call, r.From, ids, (*admin.Client).Pause)
-}
-
-// willPause adds the changefeeds from From to To to the list of those that the switch pauses. It
-// returns false if they are there.
-func (r *Run) willPause() (added bool) {
-	for _, s := range r.carrying {
-		if !s.Spec.Paused && !slices.Contains(r.state.Paused, s.Spec.ID) {
-			r.state.Paused, added = append(r.state.Paused, s.Spec.ID), true
-		}
-	}
-	return added
-}
-
-// paused waits until the changefeeds from From to To are paused. It pauses them if an earlier run was
-// to do that.
-func (r *Run) paused(ctx context.Context) error {
-	if r.pausing == nil && len(r.state.Paused) == 0 {
-		return nil
-	}
-	if r.pausing == nil {
-		return each(ctx, r.From, r.state.Paused, (*admin.Client).Pause)
-	}
-	err := <-r.pausing
-	r.pausing = nil
-	return err
+	return "there is none", nil
 }
 
 func names(all []admin.Status) string {
@@ -205,11 +156,8 @@ func (r *Run) resting(s *admin.Status) *failure.Failure {
 		"no syncer runs changefeed %s, which leads from %s to %s", s.Spec.ID, r.state.From.Cluster, r.state.To.Cluster)
 }
 
-// restartFeeds resumes the changefeeds that stopFeeds paused.
+// restartFeeds resumes the changefeeds that a switch by an earlier release has paused.
 func restartFeeds(ctx context.Context, r *Run) (string, error) {
-	if r.pausing != nil {
-		_ = r.paused(ctx) // it may have failed, and is reverted anyway
-	}
 	err := each(ctx, r.From, r.state.Paused, (*admin.Client).Resume)
 	if err != nil || len(r.state.Paused) == 0 {
 		return "nothing was paused", err

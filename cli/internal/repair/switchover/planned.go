@@ -31,10 +31,13 @@ func PlannedSteps() []Step {
 			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
 		}},
 		{Name: stepVerify, Title: "both clusters hold the same", Do: verifyAll, Plan: planVerify},
-		{Name: stepFeed, Title: "what carries changes from the first to the second is paused", Changes: true, Do: stopFeeds, Plan: func(r *Run) string {
-			return fmt.Sprintf("pause the changefeeds of %s that lead to %s", r.state.From.Cluster, r.state.To.Cluster)
+		{Name: stepFeed, Title: "what carries changes from the first to the second keeps running", Do: keepFeeds, Plan: func(r *Run) string {
+			return fmt.Sprintf("nothing: the changefeeds of %s that lead to %s keep running", r.state.From.Cluster, r.state.To.Cluster)
 		}, Undo: restartFeeds},
 		{Name: stepAdopt, Title: "the way back begins where the second cluster is now, without a full sync", Do: adopt, Plan: func(r *Run) string {
+			if r.NoReverse {
+				return "nothing: --no-reverse"
+			}
 			return fmt.Sprintf("make the present positions of %s the places in %s from which changes come back", r.state.To.Cluster, r.state.From.Cluster)
 		}},
 		{Name: stepReverse, Title: "changes go from the second to the first", Changes: true, Do: startReverse, Plan: func(r *Run) string {
@@ -154,13 +157,8 @@ func (r *Run) switched(ctx context.Context, namespace string) (bool, error) {
 	return to.Open(), nil
 }
 
-// Close releases the state file, and ends the comparisons. It first waits for a pause that is under
-// way, so that none takes effect after the next Run has resumed the changefeed.
+// Close releases the state file, and ends the comparisons.
 func (r *Run) Close() {
-	if r.pausing != nil {
-		<-r.pausing // the next Run repeats or undoes it
-		r.pausing = nil
-	}
 	for _, c := range r.compared {
 		c.Close()
 	}

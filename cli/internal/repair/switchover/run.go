@@ -15,7 +15,7 @@
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
 //  5. A namespace is switched with all its databases. If From has a new one when it is closed, or
 //     before To is opened, the switch is undone and begins again with it.
-//  6. A planned switch pauses no link that a third cluster's changes need.
+//  6. A planned switch pauses no link, because a paused one holds back the removal of expired keys.
 //  7. An unplanned switch opens To only after it has applied what From has left in Kafka.
 //
 // A Run may be used by one goroutine. A lock on the state file keeps other processes out.
@@ -125,10 +125,7 @@ type Run struct {
 	flowsBack string
 	// carrying are the changefeeds from From to To.
 	carrying []admin.Status
-	// pausing gets the result of pausing the changefeeds from From to To. It is nil if nothing is being
-	// paused.
-	pausing chan error
-	thirds  thirds
+	thirds   thirds
 	// throughTopic is the Kafka topic of the link from From to To in a planned switch, if it has one.
 	throughTopic string
 	// topics are those through which From sent its changes, in an unplanned switch.
@@ -176,9 +173,9 @@ func (r *Run) attempt(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.state.Kind == kindPlanned && !r.DryRun {
-		if err := r.paused(ctx); err != nil {
-			r.warn("clients can write to %s, but not all changefeeds that lead there are paused: %v", r.state.To.Cluster, err)
+	if r.state.Kind == kindPlanned && !r.DryRun && len(r.state.Paused) > 0 {
+		if _, err := restartFeeds(ctx, r); err != nil {
+			r.warn("clients can write to %s, but not all changefeeds that lead there run: %v", r.state.To.Cluster, err)
 		}
 	}
 	return nil
@@ -277,9 +274,6 @@ const undoWithin = time.Minute
 // stopped undoes a planned switch that failed, unless To may be open already. It adds to the error
 // how to continue or go back.
 func (r *Run) stopped(ctx context.Context, err error) error {
-	if r.pausing != nil && r.state.begun(stepOpen) != nil {
-		_ = r.paused(ctx) // the next run repeats it
-	}
 	f := failure.Of(err)
 	if errors.Is(err, context.DeadlineExceeded) && f.Code == failure.Error {
 		f.Code, f.Message = failure.Unavailable, strings.TrimSuffix(f.Message, context.DeadlineExceeded.Error())+"--timeout has passed"

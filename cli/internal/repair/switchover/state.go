@@ -30,7 +30,8 @@ type State struct {
 	// then, by namespace and partition.
 	Closed  map[string][]string `json:"closed,omitempty"`
 	Targets map[string][]string `json:"targets,omitempty"`
-	// Paused are From's changefeeds that the switch paused, Resumed those of To that it resumed.
+	// Paused are From's changefeeds that an earlier release paused, Resumed those of To that the
+	// switch resumed.
 	Paused  []string `json:"paused,omitempty"`
 	Resumed []string `json:"resumed,omitempty"`
 	// Opened are the positions from which clients could write to To.
