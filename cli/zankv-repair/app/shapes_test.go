@@ -156,6 +156,14 @@ func TestLastWritesReachTheThird(t *testing.T) {
 
 	var report doctor.Report
 	report.Links(t.Context(), []string{c.GRPC}, nil, time.Now().Add(time.Hour))
+	// An hour later every link looks as if it stood still.
+	held := func(f doctor.Finding) bool { return f.Code == "expired-keys-held" && !f.Note }
+	if !slices.ContainsFunc(report.Findings, held) {
+		t.Errorf("doctor doesn't name the dead link: %+v", report)
+	}
+	report.Findings = slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool {
+		return f.Code == "expired-keys-held"
+	})
 	if report.Well || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Action, "/syncer/forget/dc-a") {
 		t.Errorf("doctor: %+v", report)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -38,7 +39,7 @@ const (
 )
 
 // Links adds what no changefeed shows about the links to other clusters: changes that only a relay
-// has, and targets that don't apply what a producer writes to Kafka.
+// has, targets that don't apply what a producer writes to Kafka, and links that hold expired keys back.
 func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Status, now time.Time) {
 	c := client.Dial(addresses)
 	defer c.Close()
@@ -63,6 +64,7 @@ func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Stat
 		}
 		r.add(skipped(top, ns, places, now))
 		r.add(unconfirmed(all, ns, places, now))
+		r.add(namespaceLinks{top, strings.Join(addresses, ","), ns, places, all}.held(now))
 	}
 }
 
