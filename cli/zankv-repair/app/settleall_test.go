@@ -73,7 +73,7 @@ func TestApplyMany(t *testing.T) {
 }
 
 // Clients may not write to the cluster with the log. A whole key is then written in the other one.
-// If both clusters have the same already, nothing is written.
+// If both clusters have the same already, the command says so.
 func TestApplyWhereClosed(t *testing.T) {
 	t.Parallel()
 	w := pairtest.New(t)
