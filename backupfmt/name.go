@@ -3,6 +3,7 @@ package backupfmt
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,7 +16,7 @@ import (
 // names.
 type Name struct {
 	Type      Type
-	Date      string // yyyy-mm-dd
+	Date      string // yyyy-mm-dd, or as JoinDate returns it
 	Namespace string
 	Table     string
 	// Cut is set by ParseName if namespace or table are incomplete.
@@ -41,13 +42,32 @@ func (n *Name) String() string {
 // ending has at most 8 bytes.
 func FileName(first, date, namespace, table, end string) string {
 	// All files of a backup are cut alike, whatever their first word and ending.
-	const room = maxName - 17 - len(":yyyy-mm-dd:") - len(":") - 8
+	room := maxName - 17 - len(":"+date+":") - len(":") - 8
 	ns, t := Escape(namespace), Escape(table)
 	if len(ns)+len(t) > room {
 		ns = cut(ns, namespace, max(room/2, room-len(t)))
 		t = cut(t, table, room-len(ns))
 	}
 	return first + ":" + date + ":" + ns + ":" + t + end
+}
+
+// JoinDate returns the date in the names of a backup's files: yyyy-mm-dd for a day's first edition, and
+// yyyy-mm-dd_2 for its second. Each cluster that takes over a namespace during the day adds one.
+func JoinDate(day string, edition int) string {
+	if edition <= 1 {
+		return day
+	}
+	return day + "_" + strconv.Itoa(edition)
+}
+
+// SplitDate is the inverse of JoinDate. It returns "" and 0 for any other text.
+func SplitDate(date string) (day string, edition int) {
+	day, number, _ := strings.Cut(date, "_")
+	edition, _ = strconv.Atoi(number)
+	if _, err := time.Parse(time.DateOnly, day); err != nil || JoinDate(day, edition) != date {
+		return "", 0
+	}
+	return day, max(edition, 1)
 }
 
 // FactsName returns the name of the facts file that belongs to a ZANKV file.
@@ -63,7 +83,7 @@ func ParseName(file string) (n Name, ok bool) {
 	if err != nil {
 		return n, false
 	}
-	if _, err := time.Parse(time.DateOnly, parts[1]); err != nil {
+	if day, _ := SplitDate(parts[1]); day == "" {
 		return n, false
 	}
 	n = Name{Type: t, Date: parts[1], Cut: strings.Contains(file, cutMark)}

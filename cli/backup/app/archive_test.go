@@ -110,6 +110,10 @@ func TestArchiveOfRebuiltCluster(t *testing.T) {
 			t.Errorf("night %d: exit %d: %s%s", i, code, stdout, stderr)
 		}
 	}
+	night(rebuilt, 0) // beside the old cluster's backup of the same day
+	if code, stdout, stderr := command(t, "verify", data[0]); code != 0 || strings.Count(stdout, "intact") != 2 {
+		t.Errorf("two histories in one directory: exit %d: %s%s", code, stdout, stderr)
+	}
 	// The wrong archive must not look like one without changes.
 	b, err := backupdir.Open(data[1])
 	if err != nil {

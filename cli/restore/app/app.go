@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +121,9 @@ func run(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := j.inspectLatest(lineage); err != nil {
+		return err
+	}
 	if c.Bool("dry-run") {
 		display.End()
 		return cmp.Or(j.reportPlan(), j.incomplete())
@@ -169,7 +171,8 @@ func (j *job) input() error {
 		return err
 	}
 	if c.IsSet("to") {
-		path = latest(path, &to)
+		j.chosen = lastBefore(path, &to, j.say)
+		path = cmp.Or(j.chosen, path)
 	}
 	b, err := backupdir.Open(path)
 	if err != nil {
@@ -235,37 +238,6 @@ func moment(c *cli.Context) (pitr.Moment, error) {
 		err = failure.Misuse(fmt.Errorf("--to: %w", err))
 	}
 	return to, err
-}
-
-// latest returns the manifest of the last backup before a moment, if the path is a folder with
-// complete backups of one namespace. Otherwise it returns the path.
-func latest(path string, to *pitr.Moment) string {
-	all, err := backupdir.List(path)
-	if err != nil {
-		return path
-	}
-	var last *backupfmt.Manifest
-	name := ""
-	for i := range all {
-		m := all[i].Manifest
-		if m == nil || !m.Whole() {
-			continue
-		}
-		if last != nil && (m.Cluster != last.Cluster || m.Namespace != last.Namespace) {
-			return path
-		}
-		late := slices.ContainsFunc(m.Cuts, func(c backupfmt.Cut) bool { return !to.Follows(&c) })
-		if last == nil || !late && m.Finished.After(last.Finished) {
-			last, name = m, all[i].Name
-		}
-	}
-	if last == nil {
-		return path
-	}
-	if s3.Is(path) {
-		return backupdir.Join(path, name)
-	}
-	return strings.TrimRight(path, "/") + "/" + name
 }
 
 // source returns the archive that has the changes since a backup, or nil if the backup's own state

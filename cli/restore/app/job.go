@@ -33,6 +33,7 @@ type job struct {
 	top       *replaypb.TopologyResponse
 
 	home      *backupdir.Backup // the backup in -data
+	chosen    string            // its manifest, if --to chose it among those of a folder
 	parts     []*part           // by number
 	temporary []string          // folders
 	tooLarge  int               // keys above a limit of the target

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
@@ -47,8 +46,7 @@ func (u *Upload) RemoveParts(ctx context.Context) (uploads int, err error) {
 	dated := func(name string) bool {
 		_, rest, _ := strings.Cut(name, ":")
 		date, _, _ := strings.Cut(rest, ":")
-		_, err := time.Parse(time.DateOnly, date)
-		return err == nil
+		return dayOf(date) != ""
 	}
 	below, err := bucket(Join(u.to, DatabasesFolder))
 	if err != nil {
@@ -59,6 +57,11 @@ func (u *Upload) RemoveParts(ctx context.Context) (uploads int, err error) {
 	}
 	further, err := below.RemoveParts(ctx, dated)
 	return uploads + further, err
+}
+
+func dayOf(date string) string {
+	day, _ := backupfmt.SplitDate(date)
+	return day
 }
 
 // Close ends the lock.
@@ -72,7 +75,7 @@ func (u *Upload) Vacant(m *backupfmt.Manifest) error {
 		return err
 	}
 	for i := range all {
-		if o := all[i].Manifest; o != nil && o.Date > m.Date {
+		if o := all[i].Manifest; o != nil && dayOf(o.Date) > dayOf(m.Date) {
 			return failure.New(failure.Refused, "set the clock, or use another prefix", "this machine's clock says %s, but %s already has %s", m.Date, u.to, all[i].Name)
 		}
 	}

@@ -73,7 +73,8 @@ type Options struct {
 	// Say gets lines for the operator.
 	Say func(line string)
 
-	home *work // of database 0, if this is the backup of a further database
+	edition int   // see chooseEdition; 0 until then
+	home    *work // of database 0, if this is the backup of a further database
 }
 
 // Applied returns for each partition the position that its leader has applied. So it is at or
@@ -115,6 +116,9 @@ func Run(ctx context.Context, o Options, top *replaypb.TopologyResponse, progres
 		return "", nil, err
 	}
 	defer unlock()
+	if err := o.chooseEdition(ctx, top.Cluster); err != nil {
+		return "", nil, err
+	}
 	w, err := open(&o, top)
 	if err != nil {
 		return "", nil, err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
@@ -28,7 +27,10 @@ func toBucket(ctx context.Context, o Options, top *replaypb.TopologyResponse, pr
 	case uploads > 0:
 		o.Say("removed the parts of " + term.Count(uploads, "interrupted upload"))
 	}
-	want := backupfmt.Manifest{Namespace: o.Namespace, Types: typeNames(o.Types), Date: o.Now().Format(time.DateOnly)}
+	if err := o.chooseEdition(ctx, top.Cluster); err != nil {
+		return "", nil, err
+	}
+	want := backupfmt.Manifest{Namespace: o.Namespace, Types: typeNames(o.Types), Date: o.today(o.Now())}
 	if o.Table != "" {
 		only := backupfmt.Escape(o.Table)
 		want.Table = &only

@@ -30,7 +30,7 @@ func (o *Options) today(now time.Time) string {
 	if o.home != nil {
 		return o.home.state.Date
 	}
-	return now.Format(time.DateOnly)
+	return backupfmt.JoinDate(now.Format(time.DateOnly), o.edition)
 }
 
 // of returns the options for a database's backup in a folder.

@@ -119,14 +119,15 @@ func find(o *Options, now time.Time) (found *state, err error) {
 	if err != nil {
 		return nil, err
 	}
-	today := o.today(now)
+	today, _ := backupfmt.SplitDate(o.today(now))
 	for _, e := range entries {
 		first, rest, _ := strings.Cut(e.Name(), ":")
 		date, _, _ := strings.Cut(rest, ":")
-		if _, err := time.Parse(time.DateOnly, date); err != nil {
+		day, _ := backupfmt.SplitDate(date)
+		if day == "" {
 			continue
 		}
-		if date > today {
+		if day > today {
 			return nil, failure.New(failure.Refused, "set the clock, or use another folder", "this machine's clock says %s, but %s already has %s", today, o.Dir, e.Name())
 		}
 		if first != firstWord(o.Types) || e.Name() != backupfmt.FileName(first, date, o.Namespace, o.Table, workEnd) {

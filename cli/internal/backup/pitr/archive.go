@@ -17,7 +17,9 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -35,6 +37,7 @@ const (
 // Archive is the archive of a namespace's changes. A nil Archive stands for none.
 type Archive struct {
 	client  *admin.Client
+	nodes   []string
 	cluster string
 	spec    changefeed.Spec
 	say     func(string)
@@ -75,14 +78,14 @@ func OpenArchive(ctx context.Context, o ArchiveOptions) (*Archive, error) {
 	if err != nil {
 		return nil, failure.New(failure.Invalid, "name the archive's place, as file:///backup/archive or s3://bucket/archive", "--archive: %w", err)
 	}
-	client, err := admin.Dial(o.Nodes)
+	service, err := admin.Dial(o.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	spec.AllDatabases = o.AllDatabases
-	a := &Archive{client: client, cluster: o.Cluster, spec: spec, say: o.Say, home: o.Home}
+	a := &Archive{client: service, nodes: o.Nodes, cluster: o.Cluster, spec: spec, say: o.Say, home: o.Home}
 	if err := a.open(ctx); err != nil {
-		return nil, errors.Join(err, client.Close())
+		return nil, errors.Join(err, service.Close())
 	}
 	return a, nil
 }
@@ -174,12 +177,18 @@ func options(uri string) string {
 	return all
 }
 
-// createSomewhere creates the changefeed. If the cluster was rebuilt, the archive of the old one
+// createSomewhere creates the changefeed. After a failover or a rebuild, the old cluster's archive
 // stays as it is, because backups still need it. The new one gets a folder below.
 func (a *Archive) createSomewhere(ctx context.Context) error {
-	err := a.create(ctx)
-	if f, ok := errors.AsType[*failure.Failure](err); !ok || f.Cause != changefeed.CodeHistory {
+	taken, err := a.taken(ctx)
+	if err != nil {
 		return err
+	}
+	if !taken {
+		err := a.create(ctx)
+		if f, ok := errors.AsType[*failure.Failure](err); !ok || f.Cause != changefeed.CodeHistory {
+			return err
+		}
 	}
 	uri, options, _ := strings.Cut(a.spec.SinkURI, "?")
 	a.spec.SinkURI = strings.TrimRight(uri, "/") + "/" + time.Now().UTC().Format(folderTime)
@@ -188,6 +197,23 @@ func (a *Archive) createSomewhere(ctx context.Context) error {
 	}
 	a.say(fmt.Sprintf("%s has the archive of an earlier cluster or namespace, so this one begins in %s", shown(uri), shown(a.spec.SinkURI)))
 	return a.create(ctx)
+}
+
+// taken reports whether the place has the archive of another history. A changefeed finds that out only
+// after it has taken the archive over, which cuts off a cluster that still writes there.
+func (a *Archive) taken(ctx context.Context) (bool, error) {
+	r, err := Read(a.Noted(), a.cluster, a.spec.Namespace, 0)
+	if err != nil {
+		return false, nil // the changefeed says what is wrong with the place
+	}
+	_, history, err := r.End()
+	if err != nil {
+		return false, err
+	}
+	cluster := client.Dial(a.nodes)
+	defer cluster.Close()
+	places, err := cluster.Places(ctx, a.spec.Namespace)
+	return err == nil && history.Differs(event.History(places[0].History)), err
 }
 
 func (a *Archive) create(ctx context.Context) (err error) {
