@@ -109,6 +109,9 @@ func (a *appender) append(b *message.Batch) error {
 	if err := a.sync(); err != nil {
 		return err
 	}
+	if err := a.folder.checkSegment(&a.seg, a.written); err != nil {
+		return err
+	}
 	a.reached(b)
 	return nil
 }
@@ -131,6 +134,9 @@ func (a *appender) full() bool {
 }
 
 func (a *appender) rotate() error {
+	if err := a.folder.checkSegment(&a.seg, a.written); err != nil {
+		return err
+	}
 	err := a.file.Close()
 	a.file = nil
 	if err != nil {

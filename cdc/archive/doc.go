@@ -66,11 +66,10 @@
 // cut off from the stream. They stay, unless keep-bytes or keep-age ask for the removal of old
 // segments.
 //
-// Where to put the folder. All processes that may own the changefeed should see the same folder, on
-// a shared file system with working exclusive creation and fsync. If each node has its own folder,
-// each folder is correct by itself: an owner that comes back continues where its folder ends. If an
-// owner's folder is empty although the changefeed had written before, it begins with a snapshot of
-// the state.
+// Where to put the folder. All processes that may own the changefeed must see the same folder, on
+// a shared file system with working exclusive creation and fsync. An owner writes nothing while the
+// folder is missing, ends before the checkpoint, or has another history. With each batch it checks
+// that its segment is still there. Only another URI or a checkpoint set by hand begins a new archive.
 //
 // In a bucket (s3://), objects can't be appended to, renamed or synced. So each batch becomes a
 // segment, once every few seconds or some megabytes, and it is durable when the upload returns. The

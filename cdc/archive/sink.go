@@ -77,8 +77,8 @@ func newSink(cfg Config, o Options, fs fileSystem, clock func() time.Time) *Sink
 // Close does nothing. Its callers close the writers.
 func (s *Sink) Close() error { return nil }
 
-// Check implements changefeed.RemoteSink: it tries the bucket. A folder isn't tried, because each node
-// may have its own.
+// Check implements changefeed.RemoteSink: it tries the bucket. A folder isn't tried, because this node
+// may not be the one that writes.
 func (s *Sink) Check(ctx context.Context, _, _ string, _ uint32) error {
 	if !s.cfg.inBucket() {
 		return nil
@@ -107,11 +107,14 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		return s.openBucket(ctx, t, place)
 	}
 	d := &folder{fs: s.fs, path: place}
+	if err := (continuity{&t, d}).checkFolder(); err != nil {
+		return nil, err
+	}
 	end, err := s.takeOver(d, t.Epoch)
 	if err != nil {
 		return nil, err
 	}
-	last, err := d.tailMessage(&end)
+	last, err := continuity{&t, d}.resume(&end)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +144,7 @@ func (s *Sink) openBucket(ctx context.Context, t changefeed.Target, at string) (
 	if err != nil {
 		return nil, err
 	}
-	last, err := d.tailMessage(&end)
+	last, err := continuity{&t, &d}.resume(&end)
 	if err != nil {
 		return nil, err
 	}

@@ -117,6 +117,7 @@ func TestResumeAfterEveryUnit(t *testing.T) {
 			before := s.Units[i-1].Reached
 			want = changefeed.Resume{Known: true, After: before.Position, Chain: before.Chain, ChainKnown: true, Time: w.Resume().Time}
 		}
+		want.Store = w.Resume().Store
 		if got := w.Resume(); got != want {
 			t.Fatalf("unit %d: got %+v, want %+v", i, got, want)
 		}

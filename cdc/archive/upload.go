@@ -126,6 +126,9 @@ func (u *uploader) append(ctx context.Context, b *message.Batch) error {
 		end = u.event
 	}
 	if end > 0 {
+		if err := u.checkSegment(ctx); err != nil {
+			return err
+		}
 		if err := u.upload(ctx, key{u.seg.epoch, u.seg.number + 1}, u.seg.key, u.buf[:end]); err != nil {
 			return err
 		}

@@ -19,6 +19,10 @@ type Target struct {
 	// events that the stream already has. Its Durable reports nothing until it has written
 	// something.
 	Rewind bool
+	// Acknowledged is the checkpoint, if a sink has acknowledged it, and otherwise zero. Store is that
+	// sink's Resume.Store.
+	Acknowledged Reached
+	Store        string
 	// Budget bounds the bytes that the writer holds. The writer counts in Meter.
 	Budget *Budget
 	Meter  *Meter

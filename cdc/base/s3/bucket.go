@@ -98,6 +98,14 @@ type Entry struct {
 	Modified time.Time
 }
 
+// Stat returns nil if an object exists. Its error is fs.ErrNotExist if it doesn't.
+func (b *Bucket) Stat(ctx context.Context, name string) error {
+	if _, err := b.client.StatObject(ctx, b.at.Bucket, b.key(name), minio.StatObjectOptions{}); err != nil {
+		return b.explain(err, "read", name)
+	}
+	return nil
+}
+
 // List returns the objects and folders of a folder, sorted by name. "" is the bucket's location. A
 // folder that doesn't exist is empty.
 func (b *Bucket) List(ctx context.Context, folder string) (all []Entry, err error) {

@@ -76,7 +76,7 @@ func (w *worker) attempt() error {
 	writer, err := sink.Open(read, changefeed.Target{
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
-		Leftovers: a.leftovers,
+		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store,
 	})
 	if err != nil {
 		return ended(read, asError(err))

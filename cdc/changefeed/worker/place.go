@@ -95,6 +95,14 @@ func reachedOf(p *changefeed.Progress) changefeed.Reached {
 	return changefeed.Reached{Position: p.Position, Chain: p.Chain, History: p.History, Time: p.Time}
 }
 
+// acknowledged returns the checkpoint if it comes from a sink, and otherwise zero.
+func acknowledged(p *changefeed.Progress) changefeed.Reached {
+	if p.Began != "" || p.Forced {
+		return changefeed.Reached{}
+	}
+	return reachedOf(p)
+}
+
 // startBegin starts at the partition's beginning: the saved one if it was determined before,
 // otherwise the definition's From.
 func startBegin(spec *changefeed.Spec, partition uint32, p *changefeed.Progress) (startPoint, error) {

@@ -1,0 +1,61 @@
+package app
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
+	"github.com/zankv/zankv/cli/test/pairtest"
+)
+
+// A changefeed that starts without its archive waits for it, and then leaves no gap.
+func TestArchiveIsMountedLate(t *testing.T) {
+	t.Parallel()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const id = "archive-default"
+	s, data, folder := pairtest.NewSide(t, "dc-a", 1), t.TempDir(), filepath.Join(t.TempDir(), "archive")
+	defer s.Stop() // before its archive is removed
+	if code, _, stderr := command(t, "-lookup", s.GRPC, "-data_dir", data, "--archive", folder); code != 0 {
+		t.Fatalf("exit %d: %s", code, stderr)
+	}
+	base, err := backupdir.Open(data)
+	must(nil, err)
+	archived := func(changes int64) {
+		t.Helper()
+		testkit.Eventually(t, "the changes in the archive", func() bool {
+			r, err := pitr.Make(t.Context(), pitr.Options{Base: base, Archive: base.Manifest.Archive, Dir: t.TempDir()})
+			must(nil, err)
+			return r.Changes == changes
+		})
+	}
+	feeds, err := admin.Dial([]string{s.GRPC})
+	must(nil, err)
+	defer feeds.Close()
+	pairtest.MustSet(t, s, "before", "1")
+	archived(1)
+
+	must(feeds.Pause(t.Context(), id))
+	must(nil, os.Rename(folder, folder+".away"))
+	must(feeds.Resume(t.Context(), id))
+	pairtest.MustSet(t, s, "meanwhile", "1")
+	testkit.Await(t, "the finding", func() error {
+		status, err := feeds.Get(t.Context(), id)
+		if trouble := status.Progress[0].Trouble; trouble == nil || !strings.Contains(trouble.Reason, "is missing") {
+			return fmt.Errorf("%+v, %v", trouble, err)
+		}
+		return nil
+	})
+	must(nil, os.Rename(folder+".away", folder))
+	archived(2)
+}
