@@ -223,7 +223,8 @@ func (w *worker) failed(e *changefeed.Error) {
 	tries := h.tries
 	w.mu.Unlock()
 	if tries == 1 || tries == warnFailures {
-		w.log.Warn("a changefeed ran into something", "stage", string(e.Stage), "code", string(e.Code), "tries", tries, "err", e)
+		w.log.Warn("a changefeed ran into something", "stage", string(e.Stage), "code", string(e.Code), "tries", tries,
+			"err", e, "action", troubleOf(w.spec.ID, e).Action)
 	}
 	w.wake()
 }
