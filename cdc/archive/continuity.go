@@ -28,9 +28,11 @@ func (c continuity) place() string {
 // moved reports whether the operator has given the changefeed another place since its checkpoint.
 func (c continuity) moved() bool { return c.target.Store != "" && c.target.Store != c.place() }
 
-// expected reports whether the folder must have the stream up to the checkpoint.
+// expected reports whether the folder must have the stream. An idle changefeed has begun one
+// without acknowledging anything, and the checkpoint of an earlier release names no place.
 func (c continuity) expected() bool {
-	return !c.target.Acknowledged.Position.IsZero() && !c.moved()
+	t := c.target
+	return (t.Store != "" || !t.Acknowledged.Position.IsZero()) && !t.Rewind && !c.moved()
 }
 
 // resume checks the stream's end, and describes it for the writer.
@@ -70,18 +72,17 @@ func (c continuity) checkEnd(end *tail) error {
 	case end.line != nil && parser.Parse(end.line, &last) == nil && last.Stamp.History.Differs(want.History):
 		return c.refusal("was replaced by the archive of another cluster or namespace")
 	case end.position.Compare(want.Position) < 0 && end.damage == nil && (spec.Filter.IsZero() || spec.Digests):
-		return c.refusal("was replaced by an archive that ends at " + end.position.String())
+		return c.refusal(fmt.Sprintf("was replaced: it ends at %s, but had reached %s", end.position, want.Position))
 	}
 	return nil
 }
 
 func (c continuity) refusal(finding string) error {
-	t := c.target
 	return &changefeed.Error{
 		Stage: changefeed.StageSink, Code: changefeed.CodeSinkStorage,
-		What: fmt.Sprintf("archive: %s had all changes up to %s, but %s", c.folder.path, t.Acknowledged.Position, finding),
+		What: "archive: " + c.folder.path + " " + finding,
 		Action: fmt.Sprintf("%s. If it is lost, pause the changefeed, run zankv-cdc checkpoint set -c %s "+
-			"--partition all --snapshot, resume it, and take a new backup", bringBack, t.Spec.ID),
+			"--partition all --snapshot, resume it, and take a new backup", bringBack, c.target.Spec.ID),
 	}
 }
 

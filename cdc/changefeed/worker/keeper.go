@@ -54,7 +54,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
-	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers:
+	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
