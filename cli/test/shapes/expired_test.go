@@ -22,6 +22,7 @@ func TestExpiredKeysLeave(t *testing.T) {
 		a, b := w.pair(0)
 		there := w.link(a, b, 0)
 		w.link(b, a, 0)
+		pass(15 * time.Second) // until the links have begun, keys are removed at once
 		w.script(b, "set short 1 px 300,hset session f 1,expire session 70")
 		pass(time.Minute)
 		w.expectReply("dbsize", "1", a, b)
