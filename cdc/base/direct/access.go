@@ -1,12 +1,6 @@
 package direct
 
-import (
-	"cmp"
-	"context"
-	"net/http"
-	"os"
-	"strings"
-)
+import "net/http"
 
 const (
 	// Header is in every request of an HTTP client made here. Nodes require it of web browsers, which
@@ -38,26 +32,3 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	return t.Transport.RoundTrip(req)
 }
-
-// LoginName returns the user name with which a program logs in to a namespace on the shared Redis port.
-func LoginName(namespace string) string {
-	user := os.Getenv(UserEnv)
-	if user == "" || strings.Contains(user, "/") {
-		return cmp.Or(user, namespace)
-	}
-	return namespace + "/" + user
-}
-
-// password is the content of UserEnv and PasswordEnv, sent with every call.
-type password struct{ user, secret string }
-
-func environmentPassword() password { return password{os.Getenv(UserEnv), os.Getenv(PasswordEnv)} }
-
-// GetRequestMetadata implements credentials.PerRPCCredentials.
-func (p password) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{UserKey: p.user, PasswordKey: p.secret}, nil
-}
-
-// RequireTransportSecurity implements credentials.PerRPCCredentials. Clients send passwords in AUTH
-// without encryption, too.
-func (p password) RequireTransportSecurity() bool { return false }

@@ -3,6 +3,7 @@ package direct
 import (
 	"context"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 
@@ -14,7 +15,7 @@ import (
 
 // GRPC returns a client for a node's gRPC address. Its credentials are those of an option, or else those
 // of its first call's context (CredentialsOf). A Dial's option turns the latter off. If the environment has a
-// password (PasswordEnv), every call brings it.
+// login for the address (LoginsEnv, PasswordEnv), every call brings it.
 func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	l := &line{TransportCredentials: insecure.NewCredentials(), address: address}
 	target := address
@@ -33,8 +34,12 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 		grpc.WithNoProxy(), grpc.WithTransportCredentials(l), grpc.WithContextDialer(l.dial),
 		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
 	}
-	if p := environmentPassword(); p != (password{}) {
-		own = append(own, grpc.WithPerRPCCredentials(p))
+	login, err := LoginAt(address, os.Getenv(PasswordEnv))
+	if err != nil {
+		return nil, err
+	}
+	if login != (Login{}) {
+		own = append(own, grpc.WithPerRPCCredentials(login))
 	}
 	return grpc.NewClient(target, append(own, opts...)...)
 }

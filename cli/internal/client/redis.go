@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,24 +13,19 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // redisWithin bounds a Redis command. Large values are dumped and restored.
 const redisWithin = 30 * time.Second
 
-// anyPassword is sent to a namespace without a password, which accepts any.
-const anyPassword = "none"
-
 // Redis returns a client for a namespace, connected to the first node whose shared port answers.
-// Its connections are bound to the namespace, so keys have no prefix. password is empty for a
-// namespace without one. The caller must close the client.
+// Its connections are bound to the namespace, so keys have no prefix. password is for nodes that
+// direct.LoginsEnv has no login for. The caller must close the client.
 func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis.Client, error) {
 	top, err := c.Topology(ctx, namespace)
 	if err != nil {
 		return nil, err
-	}
-	if password == "" {
-		password = anyPassword
 	}
 	credentials, err := direct.CredentialsOf(ctx)
 	if err != nil {
@@ -42,8 +38,13 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 		if !n.Alive || n.Redis == "" {
 			continue
 		}
+		login, err := direct.LoginAt(n.Redis, password)
+		if err != nil {
+			return nil, err
+		}
+		user, secret := login.Auth(namespace)
 		client := redis.NewClient(&redis.Options{
-			Addr: n.Redis, Username: direct.LoginName(namespace), Password: password,
+			Addr: n.Redis, Username: user, Password: secret,
 			Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: -1, Dialer: dial,
 			DialTimeout: askWithin, ReadTimeout: redisWithin, WriteTimeout: redisWithin, ContextTimeoutEnabled: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
@@ -53,10 +54,22 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 		}
 		_ = client.Close()
 		if strings.HasPrefix(err.Error(), "WRONGPASS") {
-			return nil, failure.New(failure.Invalid, "give it with --password, or in ZANKV_PASSWORD", "namespace %s of cluster %s wants another password", namespace, top.Cluster)
+			action := fmt.Sprintf("give it with --password, or in %s. If the clusters have different logins, name a "+
+				"file in %s with a line for each, such as: %s default PASSWORD",
+				direct.PasswordEnv, direct.LoginsEnv, strings.Join(loginPorts(top), ","))
+			return nil, failure.New(failure.Invalid, action,
+				"namespace %s of cluster %s wants another password", namespace, top.Cluster)
 		}
 		failed = append(failed, fmt.Sprintf("%s: %v", n.Redis, err))
 	}
 	return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their Redis port (12381 by default) can be reached from here",
 		"no node of cluster %s answered Redis commands: %s", top.Cluster, strings.Join(failed, "; "))
+}
+
+// loginPorts returns the addresses at which a tool logs in to a cluster.
+func loginPorts(top *replaypb.TopologyResponse) (all []string) {
+	for _, n := range top.Nodes {
+		all = append(all, n.Grpc, n.Redis)
+	}
+	return slices.DeleteFunc(all, func(address string) bool { return address == "" })
 }

@@ -15,6 +15,10 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
+// LoginsHelp is a paragraph for the help of commands that talk to two clusters.
+const LoginsHelp = `If the clusters have different passwords or ACL users, set ZANKV_LOGINS to a file with a line
+HOSTS USER PASSWORD for each, such as "10.1.0.0/16 default secret". The user "default" has the namespace's password.`
+
 // PasswordFlags returns the options that give a namespace's password without showing it in the list of
 // processes.
 func PasswordFlags() []cli.Flag {
@@ -88,6 +92,9 @@ func TakePassword(commands ...*cli.Command) []*cli.Command {
 // where clients look for it: the process's direct.PasswordEnv, and --password if the command has that.
 func WithPassword(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
+		if err := direct.CheckLogins(); err != nil {
+			return failure.Misuse(err)
+		}
 		password, err := Password(c, false)
 		if err != nil {
 			return err

@@ -30,7 +30,8 @@ type Side struct {
 	Peer   *client.Cluster
 	Stop   func() // stops the cluster; further calls do nothing
 
-	cut store.Partitioning
+	cut  store.Partitioning
+	etcd string
 }
 
 // NewSide starts a cluster of one node.
@@ -50,6 +51,7 @@ func newSide(t testing.TB, id string, partitions int, expirationPolicy string) *
 	}
 	at := c.Addresses()[0]
 	s := &Side{ID: id, GRPC: at.GRPC, Peer: client.Dial([]string{at.GRPC})}
+	s.etcd = c.EtcdEndpoint()
 	s.cut = store.Partitioning{Partitions: uint32(partitions)}
 	s.Client = redis.NewClient(&redis.Options{Addr: at.Redis, Username: local.Namespace, Password: "none", Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute})
 	s.Stop = sync.OnceFunc(func() {

@@ -44,6 +44,8 @@ takes the options of a Kafka changefeed, such as tls and sasl. The producer crea
 TOPIC.log.NAMESPACE and TOPIC.state.NAMESPACE. Its changefeeds are sync-NAMESPACE-via-TOPIC in the source; a
 consumer's are sync-NAMESPACE-from-CLUSTER in its target.
 
+` + program.LoginsHelp + `
+
 Options on the command line take precedence over --config, a JSON file with the options' names as keys. "source",
 "target" and "namespace" may be lists:
    {"source": ["10.0.0.1:12382"], "target": ["10.1.0.1:12382"], "namespace": ["default"],

@@ -15,6 +15,8 @@ import (
 const appDescription = `Name a cluster by the gRPC addresses HOST:GRPC[,…] of one or more of its nodes (the port is
 12382 by default). The leaders and the HTTP and Redis addresses are discovered from them.
 
+` + program.LoginsHelp + `
+
 With --json, results are JSON on standard output, and an error is one line of JSON on standard error:
    {"error":{"code":"refused","message":"…","action":"…"}}
 

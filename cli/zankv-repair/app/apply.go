@@ -33,6 +33,8 @@ it to the other one. A key that has changed since the plan was made is skipped a
 The overwritten content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
 If apply ends early, run it again to resume.
 
+` + program.LoginsHelp + `
+
 Examples:
    zankv-repair apply plan.txt --dry-run
    zankv-repair apply plan.txt`,

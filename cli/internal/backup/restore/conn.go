@@ -3,7 +3,6 @@ package restore
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +71,10 @@ var errPassword = errors.New("wrong password")
 
 // dial connects to a node and binds the connection to the namespace, so that keys have no prefix.
 func dial(address string, o *Options) (*conn, error) {
-	password := cmp.Or(o.Password, "none") // a namespace without a password accepts any
+	login, err := direct.LoginAt(address, o.Password)
+	if err != nil {
+		return nil, err
+	}
 	connect := o.Dial
 	if connect == nil {
 		connect = direct.TCP
@@ -86,7 +88,8 @@ func dial(address string, o *Options) (*conn, error) {
 	}
 	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
 	go c.read()
-	c.command("AUTH", nil, []byte(direct.LoginName(database.Home(o.Namespace, o.NewDatabase))), []byte(password))
+	user, password := login.Auth(database.Home(o.Namespace, o.NewDatabase))
+	c.command("AUTH", nil, []byte(user), []byte(password))
 	if o.NewDatabase != 0 {
 		c.command("SELECT", nil, []byte(strconv.Itoa(o.NewDatabase)))
 	}
