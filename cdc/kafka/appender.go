@@ -108,11 +108,11 @@ func (s *stream) write(ctx context.Context, messages []message.Message) error {
 			What: fmt.Sprintf("kafka: a message of %d bytes, for a record batch of at most %d", len(batch), s.limit)}
 	}
 	if hold := time.Until(s.holdUntil); hold > 0 && wait.For(ctx, hold) != nil {
-		return s.refused(ctx.Err(), len(batch))
+		return s.refused(ctx, ctx.Err(), len(batch))
 	}
 	offset, err := s.send(ctx, batch)
 	if err != nil {
-		return s.refused(err, len(batch))
+		return s.refused(ctx, err, len(batch))
 	}
 	s.producer.sequence = s.producer.after(len(messages))
 	return s.advance(offset, len(messages))
@@ -234,10 +234,13 @@ func (s *stream) throttled(d time.Duration) {
 }
 
 // refused returns the error of a batch that the broker didn't accept.
-func (s *stream) refused(err error, size int) error {
+func (s *stream) refused(ctx context.Context, err error, size int) error {
 	e := problem(err, "partition %d of topic %s: writing a batch of %d bytes", s.partition, s.topic, size)
 	if e.Code == changefeed.CodeMessageTooLarge {
-		s.sink.learn(s.limit / 2)
+		// The next stream reads the setting. A guess would be too low, and would outlast a raise.
+		if _, lowered := s.sink.cluster.loweredLimit(ctx, s.topic, size); !lowered {
+			s.sink.learn(s.limit / 2)
+		}
 	}
 	return e
 }

@@ -283,9 +283,45 @@ func TestLimitLowered(t *testing.T) {
 	want := parts(change(1, strings.Repeat("x", 10_000)), a.MaxBytes()-10)
 	appendTo(t, a, want...)
 	same(t, contents(t, shared(t), topic, ""), want)
+	setTopic(t, topic, "max.message.bytes", "900000")
+	if a, _ = open(t, s, 3); a.limit != 900_000 {
+		t.Fatalf("the limit is %d after it was raised again", a.limit)
+	}
 }
 
+func TestRawLimitLowered(t *testing.T) {
+	c, ctx := rawClient(t, shared(t), topicOf(t), "compression=none"), within(t, testkit.Patience)
+	topic := rawTopic(t, c, allOf(c, 1))
+	setTopic(t, c.Topic(), "max.message.bytes", "5000")
+	largest := func() error { return writeNumbered(ctx, topic, 0, 0, 1, strings.Repeat("x", topic.MaxBytes()-2)) }
+	if err := largest(); err == nil || topic.MaxBytes() != 5000-batchHeader-varRecord {
+		t.Fatalf("a record may have %d bytes after %v", topic.MaxBytes(), err)
+	}
+	if err := largest(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// setTopic changes a setting, and waits until it is in effect. A broker shows a change a moment before it
+// obeys it, so a second change marks the end of the first.
 func setTopic(t *testing.T, topic, name, value string) {
+	t.Helper()
+	alterTopic(t, topic, name, value)
+	const marker = "flush.ms"
+	unique, admin := fmt.Sprint(time.Now().UnixNano()), shared(t).admin()
+	alterTopic(t, topic, marker, unique)
+	request := &kafkago.DescribeConfigsRequest{Resources: []kafkago.DescribeConfigRequestResource{
+		{ResourceType: kafkago.ResourceTypeTopic, ResourceName: topic, ConfigNames: []string{marker}}}}
+	testkit.Eventually(t, "the new "+name, func() bool {
+		r, err := admin.DescribeConfigs(t.Context(), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Resources[0].ConfigEntries[0].ConfigValue == unique
+	})
+}
+
+func alterTopic(t *testing.T, topic, name, value string) {
 	t.Helper()
 	r, err := shared(t).admin().IncrementalAlterConfigs(within(t, testkit.Patience), &kafkago.IncrementalAlterConfigsRequest{
 		Resources: []kafkago.IncrementalAlterConfigsRequestResource{{ResourceType: kafkago.ResourceTypeTopic, ResourceName: topic,

@@ -124,13 +124,14 @@ func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) 
 			return c.create(ctx, &need, false)
 		case errors.Is(err, kafkago.UnknownTopicOrPartition):
 			return unusable(ErrNoTopic, fmt.Sprintf("topic %s doesn't exist", need.Topic),
-				"check its name, and start the process that writes it")
+				"check its name, and start the process that writes it; if that may not create topics, create it by hand")
 		case err != nil:
 			return err
 		}
 		t.id, t.partitions, t.opened = v.id, uint32(len(v.metadata.Topics[0].Partitions)), time.Now()
 		t.view.Store(v)
-		t.limit, err = c.checkShape(ctx, &need, t.partitions)
+		limit, err := c.checkShape(ctx, &need, t.partitions)
+		t.limit.Store(int64(limit))
 		return err
 	})
 	if err != nil {

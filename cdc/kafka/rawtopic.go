@@ -26,7 +26,7 @@ type RawTopic struct {
 	client     *RawClient
 	name, id   string
 	partitions uint32
-	limit      int // of a record batch, in bytes
+	limit      atomic.Int64 // of a record batch, in bytes
 	opened     time.Time
 
 	view   atomic.Pointer[view]
@@ -47,8 +47,9 @@ func (t *RawTopic) ID() string { return t.id }
 // Partitions returns the number of partitions that the topic had when it was opened.
 func (t *RawTopic) Partitions() uint32 { return t.partitions }
 
-// MaxBytes returns the size of the largest value of a record.
-func (t *RawTopic) MaxBytes() int { return t.limit - batchHeader - varRecord }
+// MaxBytes returns the size of the largest value of a record. It shrinks when an Append fails because the
+// topic's limit was lowered.
+func (t *RawTopic) MaxBytes() int { return int(t.limit.Load()) - batchHeader - varRecord }
 
 // Range returns the offsets that a partition has.
 func (t *RawTopic) Range(ctx context.Context, partition uint32) (r Range, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/segmentio/kafka-go/protocol/initproducerid"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed"
 )
 
 // RawWriter appends records to a partition as an idempotent producer, so that its retries neither
@@ -78,7 +79,7 @@ func (w *RawWriter) span(records []RawRecord) (n, size int) {
 	size = batchHeader
 	for ; n < len(records); n++ {
 		more := varRecord + len(records[n].Value)
-		if n > 0 && size+more > min(w.topic.limit, batchTarget) {
+		if n > 0 && size+more > min(int(w.topic.limit.Load()), batchTarget) {
 			break
 		}
 		size += more
@@ -89,8 +90,8 @@ func (w *RawWriter) span(records []RawRecord) (n, size int) {
 // write sends one record batch until the broker has it. Repeats carry the same sequence number.
 func (w *RawWriter) write(ctx context.Context, records []RawRecord, size int) error {
 	t := w.topic
-	if size > t.limit {
-		return unusable(ErrRefused, fmt.Sprintf("topic %s takes %d bytes, and a record has %d", t.name, t.limit, size),
+	if limit := int(t.limit.Load()); size > limit {
+		return unusable(ErrRefused, fmt.Sprintf("topic %s takes %d bytes, and a record has %d", t.name, limit, size),
 			"raise the topic's max.message.bytes, and max-message-bytes if the URI has it")
 	}
 	if hold := time.Until(w.holdUntil); hold > 0 && wait.For(ctx, hold) != nil {
@@ -108,6 +109,9 @@ func (w *RawWriter) write(ctx context.Context, records []RawRecord, size int) er
 		return answer.err()
 	})
 	if err != nil {
+		if judge(err).code == changefeed.CodeMessageTooLarge {
+			t.lowerLimit(ctx, size)
+		}
 		return t.explain(err, w.partition, "writing")
 	}
 	if answer.offset < w.next { // see stream.advance

@@ -93,20 +93,24 @@ func (x *Topic) Delete(t testing.TB, suffixes ...string) {
 	}
 }
 
+// Set replaces the settings of the topic with a suffix by one.
+func (x *Topic) Set(t testing.TB, suffix, name, value string) {
+	t.Helper()
+	r, err := x.Admin.AlterConfigs(t.Context(),
+		&kafkago.AlterConfigsRequest{Resources: []kafkago.AlterConfigRequestResource{{
+			ResourceType: kafkago.ResourceTypeTopic, ResourceName: x.Name + suffix,
+			Configs: []kafkago.AlterConfigRequestConfig{{Name: name, Value: value}},
+		}}})
+	Must(t, err)
+	for _, err := range r.Errors {
+		Must(t, err)
+	}
+}
+
 // Expire has retention remove the present records of a log's first partition.
 func (x *Topic) Expire(t testing.TB, namespace string) {
 	t.Helper()
-	retain := func(ms string) {
-		r, err := x.Admin.AlterConfigs(t.Context(),
-			&kafkago.AlterConfigsRequest{Resources: []kafkago.AlterConfigRequestResource{{
-				ResourceType: kafkago.ResourceTypeTopic, ResourceName: x.Name + ".log." + namespace,
-				Configs: []kafkago.AlterConfigRequestConfig{{Name: "retention.ms", Value: ms}},
-			}}})
-		Must(t, err)
-		for _, err := range r.Errors {
-			Must(t, err)
-		}
-	}
+	retain := func(ms string) { x.Set(t, ".log."+namespace, "retention.ms", ms) }
 	all, err := newTopics(x.URI)
 	Must(t, err)
 	defer all.client.Close()

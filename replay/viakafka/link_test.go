@@ -337,6 +337,25 @@ func TestFullSyncOnlyAfterLoss(t *testing.T) {
 	arrives(start(t, a.GRPC, b.GRPC), 0)
 }
 
+// A running producer follows a lower limit in the log, in snapshots and in the catalog.
+func TestLimitLowered(t *testing.T) {
+	t.Parallel()
+	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
+	large := strings.Repeat("0123456789", 2<<10)
+	pairtest.MustSet(t, a, "in:snapshot", large)
+	start(t, a.GRPC, x.URI+"?compression=none")
+	inTopic(t, x, a)
+	for _, suffix := range []string{".state.default", ".log.default", ""} {
+		x.Set(t, suffix, "max.message.bytes", "8192")
+	}
+	start(t, x.URI, b.GRPC)
+	pairtest.Arrives(t, b, "in:snapshot", large)
+	pairtest.MustSet(t, a, "in:log", large)
+	load(t, a, "large")
+	pairtest.Arrives(t, b, "in:log", large)
+	testkit.Await(t, "the library", func() error { return b.Client.FCall(t.Context(), "large", []string{"k"}).Err() })
+}
+
 // truncated is a source whose log has lost the events up to an index.
 type truncated struct {
 	changefeed.Source
