@@ -64,13 +64,32 @@ func (s *Syncer) connectHome(ctx context.Context, side string,
 	return c, id, nil
 }
 
-// checkTopics refuses topics that don't fit.
+// checkTopics refuses topics that don't fit. If only some namespaces are blocked, the others are
+// replicated, and the blocked ones' changefeeds show the cause.
 func (s *Syncer) checkTopics(ctx context.Context, all []client.Database) error {
 	names := make([]string, len(all))
 	for i, db := range all {
 		names[i] = db.Name
 	}
-	return refusal(s.end.Check(ctx, names))
+	verdict := s.end.Check(ctx, names)
+	if !blocked(verdict) {
+		return refusal(verdict)
+	}
+	for _, name := range names {
+		if err := s.end.Check(ctx, []string{name}); err == nil {
+			verdict = nil
+		} else if !blocked(err) {
+			return refusal(err)
+		}
+	}
+	return refusal(verdict)
+}
+
+// blocked reports whether a topic waits for an administrator to create, permit, change or delete it. A
+// changefeed checks that again whenever it opens the topic.
+func blocked(err error) bool {
+	known, ok := errors.AsType[*changefeed.Error](err)
+	return errors.Is(err, kafka.ErrRefused) || ok && known.Code == changefeed.CodeHistory
 }
 
 // refusal converts an error about the topics to an *Error.
@@ -210,8 +229,15 @@ func (p *producer) id(namespace string) string {
 	return shortID("sync-" + namespace + "-via-" + p.Topic())
 }
 
+// prepare accepts blocked topics. The changefeed reports them, and puts the namespace into the catalog,
+// from which the targets learn what they lack.
 func (p *producer) prepare(ctx context.Context, db client.Database) (uint32, error) {
-	return p.Create(ctx, db.Name)
+	partitions, err := p.Create(ctx, db.Name)
+	if blocked(err) {
+		p.s.log.Warn("a namespace isn't replicated until its topics can be used", "namespace", db.Name, "err", err)
+		return partitions, nil
+	}
+	return partitions, err
 }
 
 // Topology describes the topic as a target that has every namespace of the source.

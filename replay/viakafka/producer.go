@@ -151,7 +151,7 @@ func (p *Producer) ownTail(ctx context.Context, s *shelf, history event.History)
 }
 
 // Create creates the topics that a namespace needs, unless they exist. It returns the number of its
-// partitions.
+// partitions, even with an error about a topic.
 func (p *Producer) Create(ctx context.Context, namespace string) (uint32, error) {
 	entries, err := p.describe(ctx, []string{namespace})
 	if err != nil {
@@ -159,7 +159,7 @@ func (p *Producer) Create(ctx context.Context, namespace string) (uint32, error)
 	}
 	for _, a := range []address{{kindLog, namespace}, {kindState, namespace}} {
 		if _, err := p.topics.shelf(ctx, a, 0, entries[0].Partitions); err != nil {
-			return 0, err
+			return entries[0].Partitions, err
 		}
 	}
 	_, err = p.topics.shelf(ctx, address{kind: kindAcks}, 0, 1)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -118,11 +119,21 @@ func (p *Producer) publish(ctx context.Context, lacking func(*catalog) []byte) e
 }
 
 // watchLibraries writes a namespace's libraries to the catalog until ctx ends. It makes the
-// changefeed warn while that or a loop of Run fails.
+// changefeed warn while that or a loop of Run fails, and until the state topic has been opened.
 func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
 	defer t.Meter.Doubt.Store(nil)
 	source := libraries.Through(p.source, t.Spec.Namespace, t.Partitions, callWithin)
 	var own troubles
+	var group sync.WaitGroup
+	defer group.Wait()
+	group.Go(func() {
+		// The log needs no state topic, so only a target's full sync would miss it.
+		state := address{kindState, source.Name}
+		own.repeat(ctx, p.log, "opening "+p.topics.name(state), func(ctx context.Context, _ func()) error {
+			_, err := p.topics.get(ctx, state, t.Partitions, nil)
+			return err
+		})
+	})
 	var seen library.Set
 	var done time.Time
 	own.repeat(ctx, p.log, "writing the libraries of "+source.Name, func(ctx context.Context, _ func()) error {
