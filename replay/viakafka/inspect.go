@@ -29,6 +29,9 @@ type Namespace struct {
 	// Ends has the end of each partition's log.
 	Ends      []End
 	Libraries library.Set
+	// Unusable says why the log's topic can't be read, or is "". No end is known then. NoSnapshots says
+	// the same of the state topic, which only a full sync needs.
+	Unusable, NoSnapshots string
 }
 
 // End is the end of a partition's log in its topic.
@@ -68,10 +71,7 @@ func Inspect(ctx context.Context, uri string) (*Contents, error) {
 	for _, e := range c.directory {
 		n := &Namespace{Entry: e, Ends: make([]End, e.Partitions), Libraries: c.versions(e.Name)}
 		all.Namespaces[e.Name] = n
-		err := eachPartition(ctx, e.Partitions, func(ctx context.Context, i uint32) error {
-			return n.Ends[i].read(ctx, t, e.Name, i, c.cluster)
-		})
-		if err != nil {
+		if err := n.read(ctx, t, c.cluster); err != nil {
 			return nil, err
 		}
 	}
@@ -79,6 +79,27 @@ func Inspect(ctx context.Context, uri string) (*Contents, error) {
 		return nil, err
 	}
 	return all, nil
+}
+
+func (n *Namespace) read(ctx context.Context, t *topics, cluster string) (err error) {
+	if n.NoSnapshots, err = t.unusable(ctx, address{kindState, n.Name}, n.Partitions); err != nil {
+		return err
+	}
+	if n.Unusable, err = t.unusable(ctx, address{kindLog, n.Name}, n.Partitions); err != nil || n.Unusable != "" {
+		return err
+	}
+	return eachPartition(ctx, n.Partitions, func(ctx context.Context, i uint32) error {
+		return n.Ends[i].read(ctx, t, n.Name, i, cluster)
+	})
+}
+
+// unusable returns why a topic is missing, forbidden or unfit, or "" if it can be read.
+func (t *topics) unusable(ctx context.Context, a address, partitions uint32) (string, error) {
+	_, err := t.get(ctx, a, partitions, nil)
+	if errors.Is(err, kafka.ErrNoTopic) || errors.Is(err, kafka.ErrRefused) {
+		return known(err).What, nil
+	}
+	return "", failure(t.name(a), err)
 }
 
 // read finds the furthest of the last records. The very last one may be a former owner's
@@ -125,6 +146,9 @@ func (c *Contents) readTargets(ctx context.Context, t *topics) error {
 // source's id.
 func (n *Namespace) Unapplied(source, hash string, places []*replaypb.PlacesResponse) []string {
 	var all []string
+	if n.Unusable != "" {
+		all = append(all, n.Unusable)
+	}
 	for i, end := range n.Ends {
 		if !end.Known {
 			all = append(all, fmt.Sprintf("the topic has no record of %s-%d, so it can't tell what the target lacks",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
@@ -36,8 +37,6 @@ func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 	return now, late
 }
 
-// Clients move from dc-a to dc-b over links through a real broker. Then dc-b dies, while its topic has
-// writes that dc-a hasn't applied.
 func TestLinksThroughKafka(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()
@@ -46,7 +45,15 @@ func TestLinksThroughKafka(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(broker.Kill)
-	ofA, ofB := "kafka://"+broker.Addr()+"/of-a", "kafka://"+broker.Addr()+"/of-b"
+	at := "kafka://" + broker.Addr()
+	t.Run("switches", func(t *testing.T) { switchesThroughKafka(t, at+"/of-a", at+"/of-b") })
+	t.Run("stranded", func(t *testing.T) { strandedNamespaces(t, at+"/some") })
+}
+
+// Clients move from dc-a to dc-b over links through a real broker. Then dc-b dies, while its topic has
+// writes that dc-a hasn't applied.
+func switchesThroughKafka(t *testing.T, ofA, ofB string) {
+	t.Parallel()
 	a, b := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 1)
 	b.SetClosed(t, true)
 	pairtest.MustSet(t, a, "k", "1")
@@ -113,5 +120,68 @@ func TestLinksThroughKafka(t *testing.T) {
 	pairtest.Sync(t, ofB, a.GRPC)
 	if r := command(t, failover); r.code != 0 || do(t, a, "get last") != "1" || pairtest.ClosedTo(t, a) {
 		t.Errorf("%+v", r)
+	}
+}
+
+// The standby lacks a namespace of the topic, and the producer may not create the topics of two databases.
+// An administrator creates those of one. Then the source dies.
+func strandedNamespaces(t *testing.T, uri string) {
+	t.Parallel()
+	a, b := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1)
+	b.SetClosed(t, true)
+	pairtest.MustSet(t, a.WithNamespace(t, "billing", ""), "invoice", "due")
+	stop := pairtest.Sync(t, a.GRPC, uri)
+	pairtest.Sync(t, uri, b.GRPC)
+	pairtest.AllArrives(t, a, b)
+	targetSays := func(namespace, why string) {
+		t.Helper()
+		awaitStatus(t, "--clusters "+b.GRPC, 1, func(s *switchover.Standing) bool {
+			return slices.ContainsFunc(s.Ways, func(w switchover.Way) bool {
+				return w.Namespace == namespace && w.State == switchover.WayMissing && strings.Contains(w.Problem, why)
+			})
+		})
+	}
+	targetSays("billing", "dc-b has no billing")
+
+	stop()
+	pairtest.MustSet(t, selecting(t, a, 1), "job", "before the start")
+	stop = pairtest.Sync(t, a.GRPC, uri+"?create=false")
+	pairtest.MustSet(t, selecting(t, a, 2), "job", "after the start")
+	pairtest.AllArrives(t, a, b)
+	bothName := func(namespace, topic string) {
+		t.Helper()
+		targetSays(namespace, topic)
+		awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *switchover.Standing) bool {
+			return slices.ContainsFunc(s.Blocked, func(end switchover.Blocked) bool {
+				return end.Namespace == namespace && strings.Contains(end.Reason, topic)
+			})
+		})
+	}
+	brokers, err := kafka.NewRawClient(uri)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer brokers.Close()
+	for _, topic := range []string{"some.log.default_db1", "some.state.default_db1"} {
+		bothName("default_db1", topic)
+		if _, err := brokers.Open(t.Context(), kafka.RawNeeds{Topic: topic, Create: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pairtest.Arrives(t, selecting(t, b, 1), "job", "before the start")
+	pairtest.AllArrives(t, selecting(t, a, 1), selecting(t, b, 1))
+	bothName("default_db2", "some.log.default_db2")
+
+	stop()
+	a.Stop()
+	failover := "failover --to " + b.GRPC + " --from-nodes " + a.GRPC + " --state " + t.TempDir()
+	r := command(t, failover+"/all")
+	if r.code != 7 || !strings.Contains(r.stderr, "dc-b has no billing") || strings.Contains(r.stderr, "db1") ||
+		!strings.Contains(r.stderr, "topic some.log.default_db2 doesn't exist") || pairtest.ClosedTo(t, b) {
+		t.Errorf("%+v", r)
+	}
+	r = command(t, failover+"/one --namespace default")
+	if r.code != 7 || strings.Contains(r.stderr, "billing") || !strings.Contains(r.stdout, "billing in topic some") {
+		t.Errorf("with --namespace: %+v", r)
 	}
 }

@@ -111,17 +111,24 @@ func verdictOf(s *switchover.Standing) error {
 	case len(s.Unchecked) > 0:
 		return failure.New(failure.Incomplete, "if this machine needs another URI for a topic, give it with --kafka",
 			"not checked: %s", strings.Join(s.Unchecked, "; "))
+	case len(s.Blocked) > 0:
+		return failure.New(failure.Unhealthy, s.Blocked[0].Action, "%s", describeBlocked(&s.Blocked[0]))
 	case len(s.Unreplicated) > 0:
 		var all []string
 		for _, one := range s.Unreplicated {
 			all = append(all, one.Namespace+" of "+one.Cluster)
 		}
-		return failure.New(failure.Unhealthy, "start zankv-cdc sync for them, or wait for its full sync",
+		return failure.New(failure.Unhealthy,
+			"start zankv-cdc sync for them, or wait for its full sync. If the target lacks a namespace, create it there",
 			"no other cluster has a complete copy of %s", strings.Join(all, ", "))
 	case len(s.Gaps) > 0:
 		return failure.New(failure.Unhealthy, s.Gaps[0].Action, "%s", describeGap(&s.Gaps[0]))
 	}
 	return nil
+}
+
+func describeBlocked(b *switchover.Blocked) string {
+	return fmt.Sprintf("changefeed %s of %s can't replicate %s: %s", b.Changefeed, b.Cluster, b.Namespace, b.Reason)
 }
 
 func describeGap(g *switchover.Gap) string {
@@ -156,6 +163,9 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
+	for _, b := range s.Blocked {
+		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeBlocked(&b)), term.Plain(b.Action))
+	}
 	for _, g := range s.Gaps {
 		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeGap(&g)), term.Plain(g.Action))
 	}

@@ -142,8 +142,8 @@ Exit codes:
    4  --to has no changes from such a cluster
    5  --to didn't answer, or not in time
    6  another run is in progress
-   7  --to is open, but known to lack a database, a library, an index, the rest of a full sync, or changes that \
-      Kafka or a third cluster has`,
+   7  --to is open, but known to lack a namespace, a database, a library, an index, the rest of a full sync, or \
+      changes that Kafka or a third cluster has`,
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", DefaultText: "the only one from which --to has changes",
 				Usage: "`ID` of the dead cluster"},

@@ -30,9 +30,12 @@ type Topic struct {
 	// Unapplied describes its changes that the survivor lacks. Unread is why that isn't known.
 	Unapplied []string `json:"unapplied,omitempty"`
 	Unread    string   `json:"unread,omitempty"`
+	// Stranded describes its namespaces and databases of which the survivor has nothing.
+	Stranded []string `json:"stranded,omitempty"`
 
 	uri        string
-	namespaces []*viakafka.Namespace // those that are switched
+	namespaces []*viakafka.Namespace // those that the failover is about
+	leftOut    []string              // the others
 }
 
 // readTopics returns the topics that To takes From's changes from, with what they hold now.
@@ -44,7 +47,7 @@ func (r *Run) readTopics(ctx context.Context) (all []Topic, err error) {
 	reader := topics{uris: r.Kafka}
 	for _, f := range feeds {
 		link := linkOf(&f)
-		if !link.Inbound || link.Source != r.state.From.Cluster || !r.state.lists(f.Spec.Namespace) ||
+		if !link.Inbound || link.Source != r.state.From.Cluster || !r.concerns(f.Spec.Namespace) ||
 			slices.ContainsFunc(all, func(t Topic) bool { return t.Name == link.Topic }) {
 			continue
 		}
@@ -53,14 +56,21 @@ func (r *Run) readTopics(ctx context.Context) (all []Topic, err error) {
 			t.Unread = err.Error()
 		} else {
 			for _, name := range slices.Sorted(maps.Keys(c.Namespaces)) {
-				if n := c.Namespaces[name]; r.state.lists(name) || r.state.lists(n.Home) {
+				if n := c.Namespaces[name]; r.concerns(name) || r.concerns(n.Home) {
 					t.namespaces = append(t.namespaces, n)
+				} else {
+					t.leftOut = append(t.leftOut, name)
 				}
 			}
 		}
 		all = append(all, t)
 	}
 	return all, ctx.Err()
+}
+
+// concerns reports whether the operator means a namespace, even if To has nothing of it to switch.
+func (r *Run) concerns(namespace string) bool {
+	return len(r.Namespaces) == 0 || slices.Contains(r.Namespaces, namespace) || r.state.lists(namespace)
 }
 
 // lastWritten returns when the producers last wrote to some topics; the zero Time if there are none.
@@ -86,6 +96,7 @@ func (r *Run) checkTopics(ctx context.Context) (err error) {
 		return err
 	}
 	last := lastWritten(r.topics)
+	stranded := slices.ContainsFunc(r.topics, func(t Topic) bool { return len(t.Stranded) > 0 })
 	if time.Since(last) > longDead {
 		return nil
 	}
@@ -108,6 +119,9 @@ func (r *Run) checkTopics(ctx context.Context) (err error) {
 		if slices.ContainsFunc(now, func(t Topic) bool { return t.Unread != "" }) {
 			return r.drainAll(ctx) // which refuses
 		}
+	}
+	if stranded { // a snapshot that was in Kafka may have begun to arrive
+		return r.drainAll(ctx)
 	}
 	return nil
 }
@@ -158,15 +172,26 @@ func (r *Run) drain(ctx context.Context, t *Topic) error {
 	}
 }
 
-// compareTopic sets t.Unapplied.
+// compareTopic sets t.Unapplied and t.Stranded.
 func (r *Run) compareTopic(ctx context.Context, t *Topic) error {
-	t.Unapplied = nil
+	t.Unapplied, t.Stranded = nil, nil
 	for _, n := range t.namespaces {
 		lacks, err := unapplied(ctx, r.To, r.state.From.Cluster, n)
 		if err != nil {
 			return err
 		}
-		t.Unapplied = append(t.Unapplied, lacks...)
+		if len(lacks) == 0 {
+			continue
+		}
+		switch places, err := placesIn(ctx, r.To, n.Name); {
+		case err != nil:
+			return err
+		case hasBegun(places, r.state.From.Cluster):
+			t.Unapplied = append(t.Unapplied, lacks...)
+		case !receives(places, r.state.From.Cluster):
+			t.Stranded = append(t.Stranded, fmt.Sprintf("%s, which topic %s lists: %s",
+				n.Name, t.Name, whyStranded(n, r.state.To.Cluster, places)))
+		}
 	}
 	return nil
 }
@@ -201,7 +226,11 @@ func (r *Run) reportTopics(ctx context.Context, report *Report) (err error) {
 		if err := r.compareTopic(ctx, &t); err != nil {
 			return err
 		}
-		report.Topics = append(report.Topics, t)
+		report.Topics, report.Missing = append(report.Topics, t), append(report.Missing, t.Stranded...)
+		if len(t.leftOut) > 0 {
+			report.Unchecked = append(report.Unchecked,
+				fmt.Sprintf("%s in topic %s, because of --namespace", strings.Join(t.leftOut, ", "), t.Name))
+		}
 		if t.Unread != "" {
 			report.Missing = append(report.Missing, "whatever still waits in Kafka, because "+t.Unread)
 		} else if len(t.Unapplied) > 0 {

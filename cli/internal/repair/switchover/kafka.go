@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -176,11 +177,12 @@ func (s *survey) unheardWay(link viakafka.Link, to, namespace string) *Way {
 	return way
 }
 
-// backlog adds what a topic holds of a namespace and isn't applied, and its databases without a consumer.
+// backlog adds what a topic holds of a namespace and isn't applied, and its namespaces without a consumer.
 func (s *survey) backlog(ctx context.Context, to *known, link viakafka.Link, c *viakafka.Contents, name string) error {
 	for _, one := range slices.Sorted(maps.Keys(c.Namespaces)) {
-		n := c.Namespaces[one]
-		if one != name && (n.Home != name || len(kafkaFeeds(to.feeds, one, link.Source)) > 0) {
+		n, arrived := c.Namespaces[one], receives(to.places[one], link.Source)
+		// Another namespace may come by a link of its own.
+		if one != name && (n.Home != name && arrived || len(kafkaFeeds(to.feeds, one, link.Source)) > 0) {
 			continue
 		}
 		lacks, err := unapplied(ctx, to.peer, link.Source, n)
@@ -190,14 +192,28 @@ func (s *survey) backlog(ctx context.Context, to *known, link viakafka.Link, c *
 		way := s.unheardWay(link, to.id, one)
 		way.Unapplied, way.Problem = lacks, "unknown; the topic is applied"
 		if len(lacks) > 0 {
-			way.Problem = "unknown; the topic has changes that aren't applied"
+			way.Problem = "unknown; " + cmp.Or(n.Unusable, "the topic has changes that aren't applied")
 		}
-		if one != name {
-			way.State, way.Problem = WayMissing, fmt.Sprintf("everything: %s has no consumer of %s", to.id, one)
-			s.Unreplicated = append(s.Unreplicated, Unreplicated{link.Source, one})
-		} else if way.State == WayRuns && time.Since(written(n)) > producerSilent {
+		switch {
+		case one != name && len(to.places[one]) > 0:
+			s.notReplicated(way, fmt.Sprintf("%s has no consumer of %s", to.id, one))
+		case !arrived && (one != name || len(lacks) > 0):
+			s.notReplicated(way, whyStranded(n, to.id, to.places[one]))
+		case n.Unusable != "":
+			s.Unchecked = append(s.Unchecked, fmt.Sprintf("%s in %s: %s", one, to.id, n.Unusable))
+		case way.State == WayRuns && time.Since(written(n)) > producerSilent:
 			way.State = WayDead
 		}
 	}
 	return nil
+}
+
+// notReplicated marks a way that carries nothing. Its namespace is at risk unless another target has it.
+func (s *survey) notReplicated(way *Way, why string) {
+	way.State, way.Problem = WayMissing, "everything: "+why
+	copied := func(k known) bool { return k.id != way.To && receives(k.places[way.Namespace], way.From) }
+	lost := Unreplicated{way.From, way.Namespace}
+	if !slices.ContainsFunc(s.all, copied) && !slices.Contains(s.Unreplicated, lost) {
+		s.Unreplicated = append(s.Unreplicated, lost)
+	}
 }

@@ -46,10 +46,10 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 			return err
 		}
 	}
+	report.Unchecked = []string{"writes after the positions in the report"}
 	if err := r.reportTopics(ctx, report); err != nil {
 		return err
 	}
-	report.Unchecked = []string{"writes after the positions in the report"}
 	if len(report.Others) > 0 {
 		report.Unchecked = append(report.Unchecked, "the contents of "+strings.Join(report.Others, ", "))
 	}

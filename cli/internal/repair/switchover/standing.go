@@ -24,6 +24,8 @@ type Standing struct {
 	// than two clusters.
 	Unreachable []string `json:"unreachable,omitempty"`
 	Gaps        []Gap    `json:"missing,omitempty"`
+	// Blocked are the ends of links through Kafka that can't use a topic.
+	Blocked []Blocked `json:"blocked,omitempty"`
 	// Unchecked describes what else couldn't be looked at.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
@@ -111,6 +113,7 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 		return nil, err
 	}
 	s.outward()
+	s.blocked()
 	s.gaps()
 	s.unlinked()
 	return s.Standing, nil

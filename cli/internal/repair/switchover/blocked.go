@@ -1,0 +1,38 @@
+package switchover
+
+import (
+	"slices"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/replay/viakafka"
+)
+
+// Blocked is a producer or consumer that can't use a topic of its namespace.
+type Blocked struct {
+	Cluster    string `json:"cluster"`
+	Namespace  string `json:"namespace"`
+	Changefeed string `json:"changefeed"`
+	Reason     string `json:"reason"`
+	Action     string `json:"action"`
+}
+
+// blocking are the troubles with a topic that last until an administrator acts.
+var blocking = []changefeed.Code{changefeed.CodeTopic, changefeed.CodeBrokerAuth, changefeed.CodeHistory}
+
+// blocked adds the blocked ends of links through Kafka. A namespace that never had its topics has no
+// target yet, so no way shows it in the source.
+func (s *survey) blocked() {
+	for _, k := range s.all {
+		for _, f := range k.feeds {
+			if _, ok := viakafka.LinkOf(&f.Spec); !ok || f.Spec.Paused {
+				continue
+			}
+			for n := range f.Partitions {
+				if t := f.Progress[n].Trouble; t != nil && slices.Contains(blocking, t.Code) {
+					s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, t.Action})
+					break
+				}
+			}
+		}
+	}
+}
