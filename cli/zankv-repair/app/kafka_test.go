@@ -142,6 +142,9 @@ func strandedNamespaces(t *testing.T, uri string) {
 		})
 	}
 	targetSays("billing", "dc-b has no billing")
+	awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *switchover.Standing) bool {
+		return slices.Equal(s.Unreplicated, []switchover.Unreplicated{{Cluster: "dc-a", Namespace: "billing"}})
+	})
 
 	stop()
 	pairtest.MustSet(t, selecting(t, a, 1), "job", "before the start")

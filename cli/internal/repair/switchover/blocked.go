@@ -19,8 +19,7 @@ type Blocked struct {
 // blocking are the troubles with a topic that last until an administrator acts.
 var blocking = []changefeed.Code{changefeed.CodeTopic, changefeed.CodeBrokerAuth, changefeed.CodeHistory}
 
-// blocked adds the blocked ends of links through Kafka. A namespace that never had its topics has no
-// target yet, so no way shows it in the source.
+// blocked adds the blocked ends of links through Kafka.
 func (s *survey) blocked() {
 	for _, k := range s.all {
 		for _, f := range k.feeds {

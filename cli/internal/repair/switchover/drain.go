@@ -30,8 +30,8 @@ type Topic struct {
 	// Unapplied describes its changes that the survivor lacks. Unread is why that isn't known.
 	Unapplied []string `json:"unapplied,omitempty"`
 	Unread    string   `json:"unread,omitempty"`
-	// Stranded describes its namespaces and databases of which the survivor has nothing.
-	Stranded []string `json:"stranded,omitempty"`
+	// Stranded has its namespaces and databases of which the survivor has nothing, with the reasons.
+	Stranded map[string]string `json:"stranded,omitempty"`
 
 	uri        string
 	namespaces []*viakafka.Namespace // those that the failover is about
@@ -174,7 +174,7 @@ func (r *Run) drain(ctx context.Context, t *Topic) error {
 
 // compareTopic sets t.Unapplied and t.Stranded.
 func (r *Run) compareTopic(ctx context.Context, t *Topic) error {
-	t.Unapplied, t.Stranded = nil, nil
+	t.Unapplied, t.Stranded = nil, map[string]string{}
 	for _, n := range t.namespaces {
 		lacks, err := unapplied(ctx, r.To, r.state.From.Cluster, n)
 		if err != nil {
@@ -189,8 +189,7 @@ func (r *Run) compareTopic(ctx context.Context, t *Topic) error {
 		case hasBegun(places, r.state.From.Cluster):
 			t.Unapplied = append(t.Unapplied, lacks...)
 		case !receives(places, r.state.From.Cluster):
-			t.Stranded = append(t.Stranded, fmt.Sprintf("%s, which topic %s lists: %s",
-				n.Name, t.Name, whyStranded(n, r.state.To.Cluster, places)))
+			t.Stranded[n.Name] = whyStranded(n, r.state.To.Cluster, places)
 		}
 	}
 	return nil
@@ -226,7 +225,14 @@ func (r *Run) reportTopics(ctx context.Context, report *Report) (err error) {
 		if err := r.compareTopic(ctx, &t); err != nil {
 			return err
 		}
-		report.Topics, report.Missing = append(report.Topics, t), append(report.Missing, t.Stranded...)
+		report.Topics = append(report.Topics, t)
+		for _, ns := range slices.Sorted(maps.Keys(t.Stranded)) {
+			report.Missing = append(report.Missing,
+				fmt.Sprintf("%s, which topic %s lists (%s)", ns, t.Name, t.Stranded[ns]))
+			if !slices.Contains(report.Unreplicated, ns) {
+				report.Unreplicated = append(report.Unreplicated, ns)
+			}
+		}
 		if len(t.leftOut) > 0 {
 			report.Unchecked = append(report.Unchecked,
 				fmt.Sprintf("%s in topic %s, because of --namespace", strings.Join(t.leftOut, ", "), t.Name))

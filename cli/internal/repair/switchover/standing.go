@@ -113,6 +113,9 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 		return nil, err
 	}
 	s.outward()
+	if err := s.unconsumed(ctx); err != nil {
+		return nil, err
+	}
 	s.blocked()
 	s.gaps()
 	s.unlinked()

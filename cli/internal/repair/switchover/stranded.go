@@ -49,3 +49,22 @@ func whyStranded(n *viakafka.Namespace, to string, places []*replaypb.PlacesResp
 	}
 	return strings.Join(causes, ", and ")
 }
+
+// unconsumed adds the namespaces that a source writes to a topic, and that no target takes.
+func (s *survey) unconsumed(ctx context.Context) error {
+	for _, from := range s.all {
+		for _, ns := range from.top.Namespaces {
+			producers := kafkaFeeds(from.feeds, ns, "")
+			shown := slices.ContainsFunc(s.Ways, func(w Way) bool { return w.From == from.id && w.Namespace == ns })
+			if len(producers) == 0 || shown || len(peersOf(from.places[ns])) > 0 {
+				continue
+			}
+			if risk, err := atRisk(ctx, from, ns); err != nil {
+				return err
+			} else if risk {
+				s.Unreplicated = append(s.Unreplicated, Unreplicated{from.id, ns})
+			}
+		}
+	}
+	return nil
+}
