@@ -189,6 +189,8 @@ func TestChoose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	recreated := at(event.TypeList, 2)
+	recreated.Floor = contents.Version{Time: 1, Cluster: "other"}
 	for _, c := range []struct {
 		key  string
 		a, b *contents.State
@@ -198,6 +200,7 @@ func TestChoose(t *testing.T) {
 		{"other:1", at(event.TypeString, 2), at(event.TypeString, 1), TakeA},
 		{"other:1", at(event.TypeString, 2), at(event.TypeNone, 3), TakeB},
 		{"other:1", at(event.TypeString, 2), at(event.TypeString, 2), Leave},
+		{"other:1", recreated, at(event.TypeList, 2), TakeB},
 		{"users:1", at(event.TypeString, 1), at(event.TypeString, 2), TakeA},
 		{"users:1", at(event.TypeList, 2), at(event.TypeList, 1), TakeB},
 		{"users:1", at(event.TypeSet, 1), at(event.TypeSet, 2), TakeA},

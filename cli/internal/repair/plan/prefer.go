@@ -98,6 +98,8 @@ func (r *Rules) Choose(key []byte, a, b *contents.State) Choice {
 		return TakeA
 	case a.Count < b.Count:
 		return TakeB
+	case a.Type.Undivided() && a.Version == b.Version && a.ExpireAt == b.ExpireAt && a.Floor != b.Floor:
+		return TakeB // the items are the same, and only one side knows of a deletion before them
 	}
 	return Leave
 }
