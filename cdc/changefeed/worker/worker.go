@@ -218,11 +218,12 @@ func (w *worker) failed(e *changefeed.Error) {
 	w.meter.Retries.Add(1)
 	w.mu.Lock()
 	h := &w.mu.health
+	other := h.failure != nil && h.failure.Action != e.Action // the operator has to do something else
 	h.fail(e, time.Now())
 	w.mu.opened = time.Now()
 	tries := h.tries
 	w.mu.Unlock()
-	if tries == 1 || tries == warnFailures {
+	if tries == 1 || tries == warnFailures || other {
 		w.log.Warn("a changefeed ran into something", "stage", string(e.Stage), "code", string(e.Code), "tries", tries,
 			"err", e, "action", troubleOf(w.spec.ID, e).Action)
 	}
