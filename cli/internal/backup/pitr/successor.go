@@ -141,7 +141,7 @@ func writtenAfter(ctx context.Context, m *backupfmt.Manifest, c *backupfmt.Cut, 
 		return false, err
 	}
 	defer stream.Close()
-	own := func(m event.Mutation) bool { return m.Origin == nil && m.Op != event.OpExpire }
+	own := func(m event.Mutation) bool { return m.Origin == nil && !m.Expires() }
 	for {
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
