@@ -110,7 +110,7 @@ func TestReport(t *testing.T) {
 			runPrinted(t, w, line)
 		}
 	}
-	if ran != 11 {
+	if ran != 13 {
 		t.Errorf("%d commands:\n%s", ran, report)
 	}
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
@@ -145,7 +145,8 @@ func runPrinted(t *testing.T, w *pairtest.Pair, line string) {
 			return way(t, &s, "dc-a").Entries == 0 && way(t, &s, "dc-b").Entries == 0
 		})
 	default:
-		r := command(t, strings.Join(words[1:], " ")+map[string]string{"apply": " --no-confirm"}[words[1]])
+		confirm := map[string]string{"apply": " --no-confirm", "conflicts": " --no-confirm"}
+		r := command(t, strings.Join(words[1:], " ")+confirm[words[1]])
 		differ := r.code == 1 && (words[1] == "loss" || words[1] == "diff")
 		if r.code != 0 && !differ {
 			t.Fatalf("%s: %+v", line, r)

@@ -27,7 +27,7 @@ type Replay struct {
 	Left func(key []byte, why string) error
 
 	client *redis.Client // of the survivor
-	sent uint64
+	sent   uint64
 }
 
 // partBytes is the size of the writes that are held in memory at once.

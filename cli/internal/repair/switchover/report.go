@@ -279,6 +279,10 @@ func (report *Report) advice(b *bytes.Buffer) {
 	if len(report.Topics) > 0 {
 		say("   Without a route between the clusters, run a producer and a consumer for each direction instead.")
 	}
+	if len(homes(nil, slices.Concat(report.namespaces, report.Unreplicated))) > len(report.namespaces) {
+		say("   Other namespaces never arrived, as listed above. Create them in %s, add them to --namespace, "+
+			"and repeat steps 1 and 4 for them.", report.To)
+	}
 	for _, id := range report.paused {
 		say("     zankv-cdc changefeed resume --nodes %s -c %s", to, id)
 	}
@@ -291,6 +295,11 @@ func (report *Report) advice(b *bytes.Buffer) {
 	say("   Then nothing differs any more:")
 	for _, ns := range report.namespaces {
 		say("     zankv-repair diff --a %s --b %s --namespace %s", from, to, ns)
+	}
+	say("   If status still counts diverged keys, their contents are equal. Settle them:")
+	for _, ns := range report.namespaces {
+		say("     zankv-repair conflicts apply --all --prefer newest --cluster %s --other %s --namespace %s", to, from, ns)
+		say("     zankv-repair conflicts apply --all --prefer newest --cluster %s --other %s --namespace %s", from, to, ns)
 	}
 	say("5. Switch back, if you want to:")
 	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all)
