@@ -1,0 +1,204 @@
+package drills
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// failOver lets the primary die with writes that it hasn't sent, and opens the standby.
+func (d *drill) failOver() {
+	d.catchUp()
+	d.syncers[d.primary.ID][0].end() // a consumer goes on
+	d.cut()
+	d.work(40)
+	d.stop(d.primary)
+	if d.oneIn(2) {
+		d.unlink(d.standby)
+	}
+	d.primary, d.standby, d.report = d.standby, d.primary, nil
+	d.model.failOver()
+	said := d.run(d.command("failover")).String()
+	if !d.manualOnly && d.oneIn(2) {
+		d.report = d.readRunbook(regexp.MustCompile(`\S+report\.txt`).FindString(said))
+	}
+	d.work(24)
+}
+
+// comeBack starts the old primary with its data.
+func (d *drill) comeBack() {
+	d.standby.StartClosed = d.oneIn(2)
+	d.start(d.standby)
+	d.standby.StartClosed = false
+	d.run(d.command("close"))
+}
+
+// listLoss checks that loss names each key with unsent writes, and saves them. It returns the file.
+func (d *drill) listLoss() string {
+	said := d.run(d.command("loss --cluster"), 1).String()
+	for n := range d.unsent {
+		if !strings.Contains(said, " "+n.key+" ") {
+			d.Fatalf("loss doesn't name %s", n)
+		}
+	}
+	export := d.command("export")
+	d.remove(option(export, "export"))
+	d.run(export)
+	return option(export, "export")
+}
+
+// remove removes the files of an earlier recovery.
+func (d *drill) remove(prefix string) {
+	for _, file := range sure(filepath.Glob(prefix + "*"))(d) {
+		d.must(os.Remove(file))
+	}
+}
+
+// replay checks that loss --replay sends each key that it safely can, and names the others.
+func (d *drill) replay(command string) {
+	said := d.run(command, 0, 1).String()
+	for n, old := range d.unsent {
+		left := "left alone: " + strings.Replace(n.String(), " db=", " in default_db", 1) + ":"
+		switch named := strings.Contains(said, left); {
+		case named != d.contested(n) && n.table() != "orders":
+			d.Fatalf("%s: written since: %v, left alone: %v", n, d.contested(n), named)
+		case !named && !d.contested(n):
+			d.keys[n] = old.rewritten(d.next())
+		}
+	}
+	d.must(d.differences(d.primary))
+}
+
+// reunite links the old primary again, and settles the keys that both clusters have changed.
+func (d *drill) reunite(choose func()) {
+	d.linkBoth()
+	if d.report != nil {
+		for _, command := range d.report.commands {
+			if strings.Contains(command, "changefeed resume") {
+				d.run(command)
+			}
+		}
+	}
+	d.catchUp()
+	d.deliver()
+	d.verify()
+	if d.oneIn(2) {
+		d.work(10)
+		d.deliver()
+		d.catchUp()
+		d.verify()
+	}
+	maps.DeleteFunc(d.unsent, func(n name, _ state) bool { // verify has allowed these to converge by themselves
+		return d.read(d.standby, n).String() == d.keys[n].String()
+	})
+	choose()
+	for n := range d.unsent {
+		if d.needsChoice(n) {
+			d.Fatalf("no tool has shown the choice for %s", n)
+		}
+	}
+	d.unsent = nil
+	d.verify()
+	d.run(d.command("diff"))
+	d.run(d.command("--prefer newest --cluster 127.0.0.1:13382"))
+	d.run(d.command("--prefer newest --cluster 127.0.0.1:12382"))
+}
+
+// chosen gives a choice to the model.
+func (d *drill) chosen(n name, old bool) {
+	if s, open := d.unsent[n]; old && open {
+		d.keys[n] = s
+	}
+	d.keys[n] = d.keys[n].rewritten(d.next())
+	delete(d.unsent, n)
+}
+
+// chooseByPlan takes either side of each key in the plan of diff.
+func (d *drill) chooseByPlan() {
+	diff := d.command("--plan")
+	file := option(diff, "--plan")
+	d.remove(file)
+	if d.run(diff, 0, 1).code == 0 {
+		return
+	}
+	plan := string(sure(os.ReadFile(file))(d))
+	for _, n := range d.names() {
+		line := regexp.MustCompile(`(?m)^take [AB]( ` + n.String() + ` (\d|none))`)
+		if side := pick(d, "A", "B"); line.MatchString(plan) {
+			plan = line.ReplaceAllString(plan, "take "+side+"$1")
+			d.tell("the operator takes %s of %s", side, n)
+			d.chosen(n, side == "A")
+		}
+	}
+	d.must(os.WriteFile(file, []byte(plan), 0o600))
+	d.run(d.command("zankv-repair apply"))
+}
+
+// chooseByConflicts takes one side of all diverged keys.
+func (d *drill) chooseByConflicts() {
+	old := d.manualOnly || d.oneIn(2)
+	for line := range strings.Lines(d.run(d.command("conflicts list") + " --json").String()) {
+		var row struct{ Key, Namespace string }
+		d.must(json.Unmarshal([]byte(line), &row))
+		d.chosen(name{strings.Count(row.Namespace, "_db1"), row.Key}, old)
+	}
+	command := d.command("--prefer there")
+	if !old {
+		command = strings.Replace(command, "--prefer there", "--prefer here", 1)
+	}
+	d.run(command)
+}
+
+// forget makes the primary give up the other cluster.
+func (d *drill) forget() {
+	d.unlink(d.primary)
+	d.unlink(d.standby)
+	listed := d.run(d.command("changefeed list")).String()
+	for _, id := range regexp.MustCompile(`(?m)^sync-[\w-]+`).FindAllString(listed, -1) {
+		remove := d.command("changefeed remove")
+		d.run(strings.Replace(remove, option(remove, "-c"), id, 1))
+	}
+	d.run(d.command("/syncer/forget/"))
+}
+
+// rebuild replaces the dead cluster. Its unsent writes are lost with its disks, as failover has warned.
+func (d *drill) rebuild(partitions int, fromBackup bool) {
+	d.unlink(d.primary)
+	d.unlink(d.standby)
+	if d.kafka != nil && partitions != d.standby.Partitions {
+		d.kafka.topics[d.standby.ID] += "2"
+	} else if d.kafka != nil {
+		d.kafka.deleteLogs(d.standby.ID, d.databases)
+	}
+	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)
+	if fromBackup {
+		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
+		d.run("restore -lookup "+d.standby.GRPC+" -data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)
+	}
+	d.run(d.command("close"))
+	d.linkBoth()
+	d.work(10)
+	pass(15 * time.Second)
+	d.discardIfAsked()
+	d.catchUp()
+	d.verify()
+	d.run(d.command("diff"))
+}
+
+// discardIfAsked answers a link that refuses a restored cluster: the other one has the current data.
+func (d *drill) discardIfAsked() {
+	for _, p := range slices.Concat(d.syncers["dc-a"], d.syncers["dc-b"]) {
+		if command := regexp.MustCompile("zankv-repair restored [^`]*--discard").FindString(p.String()); command != "" {
+			if d.manualOnly {
+				command = d.command("--discard")
+			}
+			d.run(command)
+			return
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package drills
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/zankv/zankv/cluster/database"
+)
+
+// bridge connects the network in memory to a real broker. The virtual clock stands still while the broker works
+// on a request, so the bridge does the waiting of a fetch itself.
+type bridge struct {
+	d      *drill
+	broker string
+	topics map[string]string // by source
+}
+
+func (d *drill) bridgeTo(broker string) *bridge {
+	b := &bridge{d, broker, map[string]string{"dc-a": rand.Text(), "dc-b": rand.Text()}}
+	l := sure(d.host.Listen(broker))(d)
+	d.Cleanup(func() { l.Close() })
+	go func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			go b.serve(client)
+		}
+	}()
+	return b
+}
+
+func (b *bridge) uri(cluster string) string { return "kafka://" + b.broker + "/" + b.topics[cluster] }
+
+func readFrame(from io.Reader) ([]byte, error) {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(from, frame); err != nil {
+		return nil, err
+	}
+	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	_, err := io.ReadFull(from, frame[4:])
+	return frame, err
+}
+
+func (b *bridge) exchange(broker net.Conn, request []byte) []byte {
+	sure(broker.Write(request))(b.d)
+	return sure(readFrame(broker))(b.d)
+}
+
+func (b *bridge) serve(client net.Conn) {
+	defer client.Close()
+	broker := sure(net.Dial("tcp", b.broker))(b.d)
+	defer broker.Close()
+	for request, err := readFrame(client); err == nil; request, err = readFrame(client) {
+		// Size, key, version, correlation id, and the client's id with its length precede the body.
+		asked := kmsg.RequestForKey(int16(binary.BigEndian.Uint16(request[4:])))
+		asked.SetVersion(int16(binary.BigEndian.Uint16(request[6:])))
+		body := request[14+max(int16(binary.BigEndian.Uint16(request[12:])), 0):]
+		if asked.IsFlexible() {
+			body = body[1:]
+		}
+		if fetch, ok := asked.(*kmsg.FetchRequest); ok {
+			b.d.must(fetch.ReadFrom(body))
+			pass(min(time.Duration(fetch.MaxWaitMillis)*time.Millisecond, time.Second/2))
+			fetch.MaxWaitMillis = 0
+			fetch.AppendTo(body[:0])
+		}
+		answer := b.exchange(broker, request)
+		if create, ok := asked.(*kmsg.CreateTopicsRequest); ok && create.ReadFrom(body) == nil && !create.ValidateOnly {
+			for _, topic := range create.Topics {
+				b.awaitTopic(broker, topic.Topic, true)
+			}
+		}
+		client.Write(answer) // the next read fails, too
+	}
+}
+
+func (b *bridge) ask(broker net.Conn, request kmsg.Request) kmsg.Response {
+	request.SetVersion(1)
+	answer := request.ResponseKind()
+	b.d.must(answer.ReadFrom(b.exchange(broker, kmsg.NewRequestFormatter().AppendRequest(nil, request, 0))[8:]))
+	return answer
+}
+
+// awaitTopic holds the clock until a topic is served, or gone. The broker answers before either is so.
+func (b *bridge) awaitTopic(broker net.Conn, topic string, served bool) {
+	request := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}, {Partition: 1, Timestamp: -1}}},
+	}}
+	const unknown = 3 // the error code for a topic or a partition that doesn't exist
+	for {
+		var codes []int16
+		for _, p := range b.ask(broker, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
+			if p.ErrorCode != unknown {
+				codes = append(codes, p.ErrorCode)
+			}
+		}
+		if served && slices.Equal(slices.Compact(codes), []int16{0}) || !served && codes == nil {
+			return
+		}
+	}
+}
+
+// deleteLogs deletes the topics with the changes of a cluster that is rebuilt.
+func (b *bridge) deleteLogs(cluster string, databases int) {
+	broker := sure(net.Dial("tcp", b.broker))(b.d)
+	defer broker.Close()
+	for db := range databases {
+		topic := b.topics[cluster] + ".log." + database.Name("default", db)
+		b.ask(broker, &kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMillis: 60000})
+		b.awaitTopic(broker, topic, false)
+	}
+}
