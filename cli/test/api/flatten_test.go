@@ -156,6 +156,7 @@ func (f *flattener) structure(name string, s *types.Struct) string {
 
 func (f *flattener) signature(fn *types.Func) string {
 	text := strings.TrimPrefix(f.text(fn.Type()), "func")
+	text = strings.ReplaceAll(text, "#rv", "_rv") // the compiler's name for a result that a loop over an iterator sets
 	if fn.Signature().TypeParams() != nil {
 		text += " {}" // the type checker demands a body of a generic function
 	}
