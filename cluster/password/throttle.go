@@ -18,6 +18,9 @@ const (
 	probation = time.Minute
 	// patience is the longest wait of a password from an address in debt. Then it is refused unchecked.
 	patience = 3 * time.Second
+	// maxRest bounds the debtors' rest after a check. A busy machine can stall a check for seconds, and a rest
+	// beyond patience would refuse the next password, right or not.
+	maxRest = patience / 3
 	// maxQueue is how many passwords of an address in debt may wait. Further ones are refused at once, so
 	// that a guesser's closed connections don't pile up.
 	maxQueue = 64
@@ -116,7 +119,7 @@ func (t *Throttle) checkDebtor(ctx context.Context, deadline time.Time, debt tim
 	start := time.Now()
 	ok = right()
 	t.mu.Lock()
-	t.mu.rested = time.Now().Add(3 * time.Since(start))
+	t.mu.rested = time.Now().Add(min(3*time.Since(start), maxRest))
 	t.mu.Unlock()
 	return ok, true
 }

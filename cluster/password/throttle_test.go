@@ -84,6 +84,18 @@ func TestTheRightPasswordOfADebtorWaits(t *testing.T) {
 	})
 }
 
+// On a busy machine, a check can take seconds without using a core.
+func TestAStalledCheckDoesNotRefuseTheNextLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := NewThrottle(func(string, ...any) {})
+		th.Try(t.Context(), "10.9.0.2:1", "", wrong)
+		th.Try(t.Context(), "10.9.0.2:2", "", func() bool { time.Sleep(2 * time.Second); return true })
+		if !th.Try(t.Context(), "10.9.0.2:3", "", right) {
+			t.Error("the right password is refused after one typo")
+		}
+	})
+}
+
 func TestAPoolLogsInTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(func(string, ...any) {})
