@@ -15,7 +15,8 @@ const (
 	// first query buffer and freeSpare.
 	connBytes = 16 << 10
 	freeSpare = 2 << 10
-	// tlsBytes is what crypto/tls adds after it has received records of full size. It never frees their buffer.
+	// tlsBytes is the extra memory of a TLS connection that has received records of full size. crypto/tls never
+	// frees its record buffer.
 	tlsBytes = 48 << 10
 	// argBytes is the size of an element in a list of arguments.
 	argBytes = int(unsafe.Sizeof([]byte(nil)))

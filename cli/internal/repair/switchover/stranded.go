@@ -38,7 +38,8 @@ func receives(places []*replaypb.PlacesResponse, source string) bool {
 	return hasBegun(places, source) || relayedFrom(places, source) != nil
 }
 
-// whyStranded returns what keeps a namespace from the cluster to, which has these places of it.
+// whyStranded returns the reason why a namespace in a topic has not reached the target cluster. to is the
+// id of the target, and places are its replay positions in that namespace.
 func whyStranded(n *viakafka.Namespace, to string, places []*replaypb.PlacesResponse) string {
 	causes := slices.DeleteFunc([]string{n.Unusable, n.NoSnapshots}, func(s string) bool { return s == "" })
 	if len(places) == 0 {
