@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 // Scheme is the scheme of the sink's URIs.

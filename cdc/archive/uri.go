@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/s3"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 // Compression is the compression of finished segments.

@@ -11,7 +11,7 @@ import (
 	"github.com/segmentio/kafka-go/sasl/scram"
 
 	"github.com/zankv/zankv/cdc/base/textfile"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 // Names of SASL mechanisms in the URI.

@@ -12,7 +12,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 const (

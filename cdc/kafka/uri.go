@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 // Scheme is the scheme of the sink's URIs.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	findings "github.com/zankv/zankv/cluster/health"
+	findings "github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

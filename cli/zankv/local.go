@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/local"
-	"github.com/zankv/zankv/cluster/loglevel"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/engine/rocks"
-	"github.com/zankv/zankv/cluster/loglevel"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 )
 
 func main() {

@@ -17,15 +17,15 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/local/process"
-	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
 	_ "github.com/zankv/zankv/replay"          // the sink zankv://
 	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
 	"github.com/zankv/zankv/cluster/command/rdb"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // dumps are the commands that exchange serialised values with Redis.

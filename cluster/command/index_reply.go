@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // ReplyHits appends the reply of FT.SEARCH or HIDX.FROM. Each hit has its body.

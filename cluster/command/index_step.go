@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // IndexView is the View of a leader that has confirmed a read, outside its own goroutine.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // foundKeys is an IndexView whose searches find given keys. The search itself is tested in cluster/store.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // The error texts of RedisJSON 2.6. Those about JSON and paths that can't be parsed are our own.

@@ -3,7 +3,7 @@ package command
 import (
 	"math"
 
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // editArrays changes the arrays that the path Args[2] finds.

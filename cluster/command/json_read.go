@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // maxJSONReply bounds the text of a reply: paths such as $..* find a value once for each of its parts.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // emitJSON writes the document of key, whose row is r. A write of the whole document also replaces what

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // TestJSONOfZanKV has json.mkget and the original's spelling of paths. Bars separate the arguments.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // TestGroupRemovalAmongOthers lets another client claim entries between two pages. The entries lie

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/database"
 )
 

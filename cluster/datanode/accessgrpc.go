@@ -15,8 +15,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/peer/replaypb"

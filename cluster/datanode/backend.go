@@ -12,9 +12,9 @@ import (
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
-	"github.com/zankv/zankv/cluster/transport"
 )
 
 // backend implements resp.Backend for the node's Redis front end.

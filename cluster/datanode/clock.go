@@ -10,11 +10,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/transport"
 )
 
 // clockGroup is a raft group that doesn't exist. Its messages carry a wallclock.Message, and older

@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/etcd/raft/v3"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/wal"

@@ -10,9 +10,9 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/test/conformance"
+	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/password"
 )
 
 // TestDatabasesLikeRedis compares two clients of different nodes that select databases with those of Redis.

@@ -8,7 +8,7 @@
 // that names this node, deletes one when metadata orders that, and announces the partitions that it
 // leads. After a start, the stores of the partitions that it leads open first (stores.go). If etcd is
 // lost, placement can't change, but everything else continues. The node also monitors itself
-// (health.go); cluster/health judges the result.
+// (health.go); cluster/monitoring/health judges the result.
 //
 // A node with a SyncRole has no vote and no keys. It sends the cluster's changes to another
 // cluster, and whether it runs or not changes nothing for the others (syncrole.go).

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

@@ -20,10 +20,10 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 const clusterAlertFile = "../../deployments/alerts/zankv-cluster.rules.yml"

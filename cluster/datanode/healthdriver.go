@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // maxDriverMessage bounds a placement driver's message in bytes: a finding for each of 50,000

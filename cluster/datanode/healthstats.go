@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 var (

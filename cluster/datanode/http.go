@@ -12,13 +12,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/peer/writestats"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/transport"
 )
 
 // routes returns the node's HTTP API. Paths and JSON follow the original ZanKV where it has them.

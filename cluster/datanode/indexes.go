@@ -11,9 +11,9 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // indexRoutes adds the routes about secondary indexes. Those under /cluster are for placement drivers.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // Damaged stores and logs are kept for inspection in keptFolder, each in a directory <number>-<partition>

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 func TestKeptFilesStayWithinTheirBounds(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // keyStatsRoutes adds the routes about tables, hot keys and large collections.

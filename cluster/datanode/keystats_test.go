@@ -15,11 +15,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/placedriver"
-	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 // startDriver runs a placement driver that moves nothing, and returns its address. s may be nil.

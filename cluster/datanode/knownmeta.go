@@ -15,7 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

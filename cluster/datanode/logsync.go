@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/serve"
-	"github.com/zankv/zankv/cluster/peer/writestats"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -23,8 +23,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -33,11 +33,11 @@ import (
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/resp/psync"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
 

@@ -16,14 +16,14 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/keyevent"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/transport"
 )
 
 // namespace is a namespace that this node serves. The front end keeps pointers to config.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 

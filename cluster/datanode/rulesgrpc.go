@@ -1,6 +1,6 @@
 package datanode
 
-import "github.com/zankv/zankv/cluster/access"
+import "github.com/zankv/zankv/cluster/auth/access"
 
 // The rules of gRPC methods. Those with a Use need the namespace that each message names.
 var (

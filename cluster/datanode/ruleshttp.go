@@ -1,6 +1,6 @@
 package datanode
 
-import "github.com/zankv/zankv/cluster/access"
+import "github.com/zankv/zankv/cluster/auth/access"
 
 // ownData is for routes that change one namespace. Their handlers ask access.Rules.MayWrite.
 var ownData = access.Rule{Needs: access.OpenNamespaces, Use: access.Write, Changes: true}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // Snapshots configures how the files of partitions reach other nodes. The zero value uses the raft

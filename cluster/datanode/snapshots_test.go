@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/transport/rsynctest"
+	"github.com/zankv/zankv/cluster/multiraft/transport/rsynctest"
 )
 
 // With rsync, a new replica gets the partition's files from the daemon that serves the leader's

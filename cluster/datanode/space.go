@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 

@@ -3,7 +3,7 @@ package datanode
 import (
 	"testing"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 // A survey reads keys of this node's replicas for statistics. It takes one replica after the other, and

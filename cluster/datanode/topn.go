@@ -8,8 +8,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/partition/topkeys"
-	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 // topLists are the hot keys and the largest collections of one or more replicas.

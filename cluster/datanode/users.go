@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
+	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/password"
 	"github.com/zankv/zankv/cluster/resp"
 )
 

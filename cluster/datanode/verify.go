@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/transport"
 )
 
 // The transport's checksums prove that a copy equals the sender's files, damage included. So the receiver

@@ -27,7 +27,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/sink"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"

@@ -3,7 +3,7 @@ package meta
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // The expiration policies. They differ in how expired keys are removed. Clients never see such keys.

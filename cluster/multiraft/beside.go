@@ -3,7 +3,7 @@ package multiraft
 import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/wal"
 )
 

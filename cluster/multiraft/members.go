@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/raft/v3/quorum"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // The configuration says which replicas vote and which only learn. Each replica uses the newest

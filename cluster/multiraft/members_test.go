@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // status returns a running host's view of its group.

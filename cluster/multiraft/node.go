@@ -14,7 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/memory"
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/wal"
 )
 

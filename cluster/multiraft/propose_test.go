@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // TestDroppedGeneration checks that once a proposal is dropped, all later ones of its generation

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // A replica whose log lost acknowledged entries or votes must not continue as before. Its vote

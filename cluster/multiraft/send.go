@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 // The values of sendMessages' argument.

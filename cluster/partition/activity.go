@@ -5,10 +5,10 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/partition/topkeys"
-	"github.com/zankv/zankv/cluster/peer/writestats"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 // activity holds the statistics of a replica's writes since it was opened.

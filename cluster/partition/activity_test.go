@@ -14,8 +14,8 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/multiraft"
-	"github.com/zankv/zankv/cluster/peer/writestats"
 )
 
 func TestWriteStats(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // TestExpiredIsToldOnce checks that listeners hear of each expired key once and soon, whether the partition removes

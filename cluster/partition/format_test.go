@@ -9,9 +9,9 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // A leader switches to a format that the others don't know. They stop with an error that says so, and

@@ -22,8 +22,8 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // readsIndex reports whether a lane is a step that reads a secondary index. Such a step comes alone.

@@ -17,9 +17,9 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
-	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
 

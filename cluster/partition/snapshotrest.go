@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cluster/transport"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
 func restDir(dir string) string { return filepath.Join(dir, transport.RestName) }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/transport"
 	"github.com/zankv/zankv/wal"
 )
 

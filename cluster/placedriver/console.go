@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/placedriver/console"
-	"github.com/zankv/zankv/cluster/tablestats"
 )
 
 func (d *Driver) newConsole() *console.Console {

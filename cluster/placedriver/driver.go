@@ -15,11 +15,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/placedriver/console"
-	"github.com/zankv/zankv/cluster/placement"
 )
 
 // Options configures a driver.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
 )
 
 // closeBehind is the number of entries that a replica may lack and still count as caught up. Under

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // Health is the answer to GET /cluster/health.

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 )
 
 // NotLeader is the error message of a driver that isn't the elected one, as ZanKV's tools know it.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // The definitions of secondary indexes are in the partitions' logs, and any data node changes them in all

@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
 )
 
 const (

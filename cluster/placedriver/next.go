@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
 )
 
 // action is what a step has to do next.

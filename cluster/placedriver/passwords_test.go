@@ -7,9 +7,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/password"
 )
 
 // TestPasswordsBecomeHashes upgrades a cluster whose namespace has a password and a further database.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
 )
 
 // situation is everything that planning and explaining depend on.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 var only = meta.PartitionID{Namespace: "default"}

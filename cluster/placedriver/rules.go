@@ -1,8 +1,8 @@
 package placedriver
 
 import (
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
 )
 
 // stepPrefix begins the names of the records that hold steps. The partition's name follows.

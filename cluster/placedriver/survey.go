@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // answerWithin is how much longer than a query's timeout a node may take to answer it.

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/placement"
+	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // stuckAfter is the number of intervals without progress after which a step is reported as stuck. It

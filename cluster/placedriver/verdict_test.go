@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // serveHealth answers a node's routes below /health. The caller holds the lock.

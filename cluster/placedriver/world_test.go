@@ -20,10 +20,10 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // world is a model of data nodes and their raft groups behind the data nodes' HTTP API. It checks

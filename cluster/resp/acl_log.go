@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/zankv/zankv/cluster/password"
+	"github.com/zankv/zankv/cluster/auth/password"
 )
 
 // hasPassword reports whether given is the namespace's password. The first check of a password may be slow,

@@ -3,9 +3,9 @@ package resp
 import (
 	"iter"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 	"github.com/zankv/zankv/cluster/store"
 )
 

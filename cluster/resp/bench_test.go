@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 )
 
 // A lane brings the rules of its scripts' user, and not only the name. So the leader decides as the client's

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // The commands of secondary indexes cover all partitions on every port. As in Redis, only database 0

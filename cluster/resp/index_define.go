@@ -11,7 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // Each partition has its own copy of a definition, with a version. The first partition decides on a

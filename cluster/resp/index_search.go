@@ -8,9 +8,9 @@ import (
 	"time"
 
 	pauses "github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // A query asks the leaders of all partitions for their first hits, and merges them. At first their answers

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // SurveyIndexes describes the secondary indexes that any partition of a namespace has, sorted by name.

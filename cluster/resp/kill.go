@@ -3,7 +3,7 @@ package resp
 import (
 	"strings"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 )
 
 // account returns the namespace and the user that a client means by a name in AUTH. login is "" for the

@@ -3,7 +3,7 @@ package resp
 import (
 	"context"
 
-	"github.com/zankv/zankv/cluster/access"
+	"github.com/zankv/zankv/cluster/auth/access"
 )
 
 // operatorUser is the user name that goes with the operator's token. No namespace can have it.

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/event/limits"
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/acl"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/acl"
+	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/memory"
-	"github.com/zankv/zankv/cluster/password"
 )
 
 // PortKind is the kind of a listener.

@@ -3,9 +3,9 @@ package resp
 import (
 	"errors"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // The client's node checks each command against the rights of its user before the command runs, and again at

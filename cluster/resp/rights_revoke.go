@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 

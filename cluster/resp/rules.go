@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 )
 

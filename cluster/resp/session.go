@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/store"
 )

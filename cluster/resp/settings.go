@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // settings are the parameters that CONFIG SET can change. A change lasts until the server ends.

@@ -1,6 +1,6 @@
 package resp
 
-import "github.com/zankv/zankv/cluster/acl"
+import "github.com/zankv/zankv/cluster/auth/acl"
 
 // rightsOf returns the rights of a user of the namespace, which may be nil. login is "" for the namespace's own
 // user. The result is nil for that user, who may do everything, and acl.Nobody if there is no such user.

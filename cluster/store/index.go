@@ -11,8 +11,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // The definition of a secondary index is an own row of kind OwnIndex. Its version is kept like that of a

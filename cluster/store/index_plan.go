@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // plan is a set of conditions, at least one of which each match of a query meets.

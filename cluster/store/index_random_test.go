@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 var indexKeys = []string{"a", "a\x00", "a:", "a:\x00", "a:1", "a:2", "a:3", "a:4", "a:\xff", "b", "b:1", "\xff\xff"}

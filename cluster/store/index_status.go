@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // IndexStatus describes a secondary index. It counts about rows keys and as many entries, and estimates

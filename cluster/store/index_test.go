@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // numbered writes hashes whose field n has their number.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // define stores a definition, given as the arguments of FT.CREATE. A name alone removes the index.

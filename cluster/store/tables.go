@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // Between two questions whether it has had enough, Tables reads about so many rows or bytes.

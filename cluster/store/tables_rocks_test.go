@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 func TestTableEstimatesRocks(t *testing.T) { testTableEstimates(t, rocksEngine(t)) }

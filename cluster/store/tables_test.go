@@ -10,7 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // tableStore is a store with its model.

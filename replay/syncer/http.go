@@ -12,8 +12,8 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/access"
-	"github.com/zankv/zankv/cluster/peer/writestats"
+	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 )
 
 // httpRules says who may use each route. A route without a rule is refused. The port only shows figures:

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
-	"github.com/zankv/zankv/cluster/peer/writestats"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 )
 
 // Metrics of this process. Metrics of changefeeds have the same names as on data nodes.

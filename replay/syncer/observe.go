@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/writestats"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/replay"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/writestats"
+	"github.com/zankv/zankv/cluster/monitoring/writestats"
 )
 
 // slow is a writer whose durable position is set by the test.

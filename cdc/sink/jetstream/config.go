@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Scheme is the scheme of the sink's URIs.

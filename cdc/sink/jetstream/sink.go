@@ -7,9 +7,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/message/label"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Sink is the changefeed.Sink for nats:// URIs. Its methods may be called from any goroutine.

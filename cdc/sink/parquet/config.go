@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Config is the content of a sink's URI. README.md of this package describes it.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // fileBytes is the size of the lines of a full file.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Schemes are the schemes of the sink's URIs: without and with encryption.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/message/label"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // Sink is the changefeed.Sink for redis:// and rediss:// URIs. Its methods may be called from any

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
 )
 
 // prefix marks the options of the sink within the URI. The server gets all others.

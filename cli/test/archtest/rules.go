@@ -31,24 +31,24 @@ var rows = [][]string{
 	{"cluster/partition/intake"},
 	{"cluster/multiraft"},
 	{"cluster/command/script"},
-	{"cluster/acl"},
+	{"cluster/auth/acl"},
 	{"cluster/command"},
 	{"cluster/store"},
 	{"cluster/engine", "cluster/store/rowcache"},
-	{"cluster/transport"},
+	{"cluster/multiraft/transport"},
 	// placement uses the types of meta, and meta/admin asks placement where replicas go.
-	{"cluster/meta", "cluster/placement"},
+	{"cluster/meta", "cluster/meta/placement"},
 	{"wal"},
 	{"cdc/message"},
 	{"cdc/changefeed"},
 	{"conflict"},
-	{"cluster/command/rdb", "cluster/keyevent"},
-	{"cluster/partition/topkeys", "cluster/peer/writestats", "cluster/tablestats"},
-	{"cluster/index"},
-	{"cluster/command/jsondoc", "cluster/library"},
-	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/health", "cdc/sink/sinkuri", "cluster/access", "cluster/database",
-		"cluster/password", "cluster/audit"},
-	{"cluster/loglevel", "cluster/memory"},
+	{"cluster/command/rdb", "cluster/command/keyevent"},
+	{"cluster/partition/topkeys", "cluster/monitoring/writestats", "cluster/monitoring/tablestats"},
+	{"cluster/store/index"},
+	{"cluster/store/jsondoc", "cluster/library"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/monitoring/health", "cdc/changefeed/sinkuri", "cluster/auth/access", "cluster/database",
+		"cluster/auth/password", "cluster/auth/audit"},
+	{"cluster/monitoring/loglevel", "cluster/memory"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the
@@ -97,7 +97,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/health", "cluster/index", "cluster/library", "cluster/acl", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/monitoring/health", "cluster/store/index", "cluster/library", "cluster/auth/acl", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}

@@ -8,7 +8,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
-	"github.com/zankv/zankv/cluster/keyevent"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // derived is the command layer with the notifications that its mutations lead to.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/acl"
+	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/command"
 )
 

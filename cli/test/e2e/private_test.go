@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
 // startLocalIn starts a local cluster of two nodes with its data in dir.

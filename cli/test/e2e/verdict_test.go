@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // oneVerdict checks that /health, ctl health and doctor agree on a finding that only the placement

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 const oneDay = 24 * time.Hour

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 const damageKeys = 64

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // etcdReplace moves the replicas of a node to another, and waits until the first has deleted its own.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // hangTakeOver is the time within which writes succeed again after the leader's disk began to hang.

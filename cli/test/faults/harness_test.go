@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 func TestKilledLeaderLosesNothing(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/placedriver"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // scrubbing gives nodes a period, and a pace at which scrubFill's keys take several parts.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

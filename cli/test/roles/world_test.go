@@ -19,7 +19,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/sink"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
+	hashes "github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -27,7 +28,6 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
-	hashes "github.com/zankv/zankv/cluster/password"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

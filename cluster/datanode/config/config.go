@@ -20,8 +20,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/password"
 )
 
 // hashedFormat is the first format of events that only releases with hashed passwords know. A namespace

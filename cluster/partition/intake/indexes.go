@@ -3,8 +3,8 @@ package intake
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // DefineIndex adds a change of a definition to a batch, which must be a barrier without mutations. The

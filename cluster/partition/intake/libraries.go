@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // Libraries is store.Store.Libraries on a state that has every acknowledged change. Errors are those

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // ErrNoIndexes is wrapped if the source has indexes that the target doesn't accept. Its other indexes and

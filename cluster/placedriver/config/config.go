@@ -15,8 +15,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/datanode/config"
-	"github.com/zankv/zankv/cluster/loglevel"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 

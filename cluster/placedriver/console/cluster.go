@@ -3,8 +3,8 @@ package console
 import (
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // Cluster is a placement driver's picture of its cluster.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // Driver is what the console needs from its placement driver.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 // shownRows is the length of the lists of tables and keys.

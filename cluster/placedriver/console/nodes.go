@@ -20,7 +20,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/tablestats"
+	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // overviewPage is the data of the template "overview".

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/shell"
-	"github.com/zankv/zankv/cluster/health"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 // findingGroup holds the findings of one code and severity. A lost node has one for each partition.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/zankv/zankv/cluster/health"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
 func TestEveryFindingHasACommand(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/zankv/zankv/cluster/index"
 	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // whole reports whether all of a backup with a manifest is restored, with the keys' own names.

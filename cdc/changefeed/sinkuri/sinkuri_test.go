@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/sink/sinkuri"
+	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
 // read asks for one option of each kind.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/audit"
+	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
 // HTTP returns a handler that passes to mux the requests that table admits, and writes the changes to the

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/zankv/zankv/cluster/command/jsondoc"
+	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
 
 // Terms are the terms of one field of a key, each after its length. Entries on disk are made of them,

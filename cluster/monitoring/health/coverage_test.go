@@ -56,7 +56,7 @@ func (r rule) codes() []string {
 func rules(t *testing.T) []rule {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []rule } }
-	if err := yaml.Unmarshal([]byte(read(t, "../../deployments/alerts/zankv-cluster.rules.yml")), &file); err != nil {
+	if err := yaml.Unmarshal([]byte(read(t, "../../../deployments/alerts/zankv-cluster.rules.yml")), &file); err != nil {
 		t.Fatal(err)
 	}
 	return file.Groups[0].Rules
@@ -66,7 +66,7 @@ func rules(t *testing.T) []rule {
 // manual, and the alert rule that the row names. It also checks that neither has other codes.
 func TestEveryCodeIsCovered(t *testing.T) {
 	source, tests := sources(t)
-	manual, all := read(t, "../../deployments/manual/monitoring.md"), rules(t)
+	manual, all := read(t, "../../../deployments/manual/monitoring.md"), rules(t)
 	type row struct{ severity, alert string }
 	rows := map[string]row{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning)[^|]* \\| `(ZanKV\\w+)` \\| .+ \\| .+ \\|$").FindAllStringSubmatch(manual, -1) {

@@ -27,8 +27,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/audit"
-	"github.com/zankv/zankv/cluster/password"
+	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/auth/password"
 )
 
 // Everywhere stands for all addresses.

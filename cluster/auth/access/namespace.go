@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/zankv/zankv/cluster/password"
+	"github.com/zankv/zankv/cluster/auth/password"
 )
 
 // Namespace is what the rules know of a namespace.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/index"
+	"github.com/zankv/zankv/cluster/store/index"
 )
 
 // Some commands show or change keys that aren't among their arguments. They need the right to all keys that

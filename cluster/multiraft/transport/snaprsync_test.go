@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/transport/rsynctest"
+	"github.com/zankv/zankv/cluster/multiraft/transport/rsynctest"
 )
 
 // rsyncDaemon serves a folder as module "files".
