@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 var _ changefeed.RemoteSink = (*Sink)(nil)

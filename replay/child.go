@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/client"
 )
 
 // openChild creates the database in the target that a child changefeed writes to. It does nothing

@@ -13,8 +13,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // begun returns a source with some events that the target already has, and a writer that continues

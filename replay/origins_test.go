@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Ranges carry the origins of an answer only once the stream has come to its position, even if the

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cluster/peer/problem"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/peer/restored"
 )
 

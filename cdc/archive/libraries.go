@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // Changes of libraries of functions aren't events of the feed, so segments don't have them. The first

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 func TestLibrariesAt(t *testing.T) {

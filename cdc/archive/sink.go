@@ -12,8 +12,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // Options are the options of a Sink.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // FromFirstWrite is a Spec.From: the position before a partition's first event. If the log has lost

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // Consumer is a registered consumer of a partition.

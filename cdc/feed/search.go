@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // search finds a replica that can serve. It tries each replica once per round and pauses after each

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // start returns a cursor before the first event that the request asks for. want is the position

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // keyOperations are the commands that rename, copy or list keys, and FLUSHALL.

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/access"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // guardedFile marks a data folder whose node lets strangers in only if its configuration says so. Nodes

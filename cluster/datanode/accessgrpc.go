@@ -15,11 +15,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // guardGRPC returns the options that hold each call of the gRPC server against grpcRules.

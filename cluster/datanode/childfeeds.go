@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 )
 
 // childrenRetry is the pause before the node tries again to make children agree with their parents.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // dashboard is the part of Grafana's format that names metrics.

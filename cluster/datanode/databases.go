@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // peerDatabaseWait bounds the creation of a database for another cluster.

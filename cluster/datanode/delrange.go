@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/resp"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/resp"
 )
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/peer/equal"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // forgetReply reports what was removed about a cluster.

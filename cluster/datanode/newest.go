@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

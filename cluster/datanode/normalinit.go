@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/peer/equal"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // initState holds the latest normal init that was started on this node.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/partition"

@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/peer/serve"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/conflict"

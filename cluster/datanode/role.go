@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"

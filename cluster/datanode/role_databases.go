@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 )

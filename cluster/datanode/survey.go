@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/partition"

@@ -6,8 +6,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/partition/topkeys"
 )

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"

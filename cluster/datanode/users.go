@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/auth/password"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/resp"

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command/keyevent"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // NodeID is a data node's registration number. It is allocated once for a data directory and never

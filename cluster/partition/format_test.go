@@ -8,8 +8,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/cluster/store/index"
 )

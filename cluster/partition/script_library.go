@@ -2,9 +2,9 @@ package partition
 
 import (
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 // The libraries of functions are rows of each partition: event.OwnLibrary, with the name as id

@@ -1,9 +1,9 @@
 package placedriver
 
 import (
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/acl"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

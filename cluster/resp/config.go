@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event/glob"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // parameters returns the parameters of CONFIG GET with the values in force. Where the meaning is

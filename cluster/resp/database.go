@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // The databases of a namespace are namespaces, too. SELECT binds the connection to one of them. So partitions,

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // Scripts and libraries belong to a namespace with all its databases. Their home is database 0, and

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/acl"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/store"
 )
 

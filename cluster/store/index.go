@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 

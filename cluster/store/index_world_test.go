@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 

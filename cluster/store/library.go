@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // A library of functions has two rows with its name as id. The row of kind OwnLibrary is its code.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // libraryStore returns a store, and a function that applies an event with own rows to it.

@@ -1,10 +1,10 @@
 // Package problem has aliases for programs that import this path to examine the errors of
 // replay.Client.
 //
-// Deprecated: Import github.com/zankv/zankv/cluster/peer/problem.
+// Deprecated: Import github.com/zankv/zankv/cdc/client/problem.
 package problem
 
-import "github.com/zankv/zankv/cluster/peer/problem"
+import "github.com/zankv/zankv/cdc/client/problem"
 
 // A refusal by a server, and its kind.
 type (

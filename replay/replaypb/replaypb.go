@@ -1,10 +1,10 @@
 // Package replaypb has aliases for programs that import this path, because the methods of
 // replay.Client mention its messages.
 //
-// Deprecated: Import github.com/zankv/zankv/cluster/peer/replaypb.
+// Deprecated: Import github.com/zankv/zankv/cdc/client/replaypb.
 package replaypb
 
-import "github.com/zankv/zankv/cluster/peer/replaypb"
+import "github.com/zankv/zankv/cdc/client/replaypb"
 
 // The messages of replay.Client.
 type (

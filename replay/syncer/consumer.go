@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/replay"
 	"github.com/zankv/zankv/replay/viakafka"
 )

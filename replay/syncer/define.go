@@ -14,7 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/replay"
 )
 

@@ -17,10 +17,10 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/remote"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay"
 )
 

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/kafka"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 // catalog is the content of the catalog's topic: the last directory, and the latest version of each

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // callWithin is the deadline of a call to a cluster.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/kafka"
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
 

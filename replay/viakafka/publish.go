@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/kafka"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // A step makes one child agree with its parent.

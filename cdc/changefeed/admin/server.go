@@ -14,11 +14,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // Options are the options of a Server. All are required except the durations and the logger.

@@ -6,13 +6,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // source is a database to back up.

@@ -1,5 +1,5 @@
 // Package client asks a cluster the questions that several commands have. It turns the failures of
-// cluster/client into the commands' messages and exit codes.
+// cdc/client into the commands' messages and exit codes.
 //
 // A call retries until its context ends or the time limit in its comment has passed, so a node may
 // get a request twice. A Cluster may be used by any number of goroutines.
@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 const (

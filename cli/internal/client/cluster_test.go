@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/peerstest"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
 

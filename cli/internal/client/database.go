@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // OpenDatabase creates a database of the namespace home, unless it exists, and returns when it is

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/monitoring/health"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Health asks all live nodes of the cluster for their reports, at the same time. If no node counts

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // Origins returns the clusters whose changes a partition takes, directly or through relays. Nodes of

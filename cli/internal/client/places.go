@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // Places returns the answers of a namespace's partition leaders about senders and peers, by

@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // explained makes a command name the likely cause if no node answers: an address that isn't the gRPC

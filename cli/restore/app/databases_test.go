@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // try runs the command, and compares its exit code and parts of its output.

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 func TestIndexesAreRestored(t *testing.T) {

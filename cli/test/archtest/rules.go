@@ -8,7 +8,7 @@ const module = "github.com/zankv/zankv/"
 // deployments/manual/architecture.md describes each folder, so add new ones there, too.
 var rows = [][]string{
 	// Aliases of types that have moved. They are for other programs, so nothing here may import them.
-	{"cdc/s3", "cluster/peer/intake", "replay/problem", "replay/replaypb"},
+	{"cdc/s3", "cluster/peer/intake", "cluster/peer/problem", "cluster/peer/replaypb", "replay/problem", "replay/replaypb"},
 	{"cli/zankv-bench"},
 	{"cli/test"},
 	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "deployments/examples"},
@@ -23,7 +23,7 @@ var rows = [][]string{
 	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
 	{"cluster/peer"},
 	// The client needs the messages of the services that it finds nodes for.
-	{"cluster/client", "cdc/feed/feedpb", "cluster/peer/replaypb", "cluster/peer/problem"},
+	{"cdc/client", "cdc/feed/feedpb", "cdc/client/replaypb", "cdc/client/problem"},
 	{"cluster/resp"},
 	{"cluster/resp/pubsub"},
 	{"cluster/partition"},
@@ -45,8 +45,8 @@ var rows = [][]string{
 	{"cluster/command/rdb", "cluster/command/keyevent"},
 	{"cluster/partition/topkeys", "cluster/monitoring/writestats", "cluster/monitoring/tablestats"},
 	{"cluster/store/index"},
-	{"cluster/store/jsondoc", "cluster/library"},
-	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/monitoring/health", "cdc/changefeed/sinkuri", "cluster/auth/access", "cluster/database",
+	{"cluster/store/jsondoc", "cdc/event/library"},
+	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/monitoring/health", "cdc/changefeed/sinkuri", "cluster/auth/access", "cdc/base/database",
 		"cluster/auth/password", "cluster/auth/audit"},
 	{"cluster/monitoring/loglevel", "cluster/memory"},
 }
@@ -97,7 +97,7 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cluster/database", "cluster/monitoring/health", "cluster/store/index", "cluster/library", "cluster/auth/acl", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cdc/base/database", "cluster/monitoring/health", "cluster/store/index", "cdc/event/library", "cluster/auth/acl", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}

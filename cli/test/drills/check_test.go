@@ -6,10 +6,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // differences compares a cluster with the model. The standby keeps its unsent writes until the operator chooses.

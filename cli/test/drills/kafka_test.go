@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 )
 
 // bridge connects the network in memory to a real broker. The virtual clock stands still while the broker works

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // item is a key of a database, a library, or an index.

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 const namespace = "default"

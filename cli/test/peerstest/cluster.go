@@ -12,9 +12,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/peer/serve"
 	"github.com/zankv/zankv/conflict"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // crawl is a bandwidth at which the full sync of a large hash takes minutes.

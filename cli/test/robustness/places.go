@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // replicaPlaces returns, for each replica of a partition, what it knows of senders, peers and

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
 

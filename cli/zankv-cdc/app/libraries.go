@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 	"github.com/zankv/zankv/replay"
 )

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay"
 )
 

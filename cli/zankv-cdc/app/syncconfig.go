@@ -16,9 +16,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/textfile"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/client"
 	"github.com/zankv/zankv/replay/syncer"
 	"github.com/zankv/zankv/replay/viakafka"
 )

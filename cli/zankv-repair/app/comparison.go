@@ -6,13 +6,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // comparison is one run of diff over all databases of a namespace.

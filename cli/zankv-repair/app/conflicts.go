@@ -9,13 +9,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/peer/libraries"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // A definition doesn't reach those who can't use it, and holds up no library.

@@ -11,14 +11,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/textfile"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 

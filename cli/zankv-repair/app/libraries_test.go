@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/peer/libraries"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // libraryCode returns a library with one function of the same name, which returns version.

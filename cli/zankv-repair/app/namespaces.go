@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // nameOtherNamespaces names the namespaces that a command about one of them leaves out. A cluster may be nil.

@@ -11,12 +11,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 // watchEvery is the time between two looks of status --watch.

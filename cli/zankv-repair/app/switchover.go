@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
-	"github.com/zankv/zankv/cluster/client"
 )
 
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {

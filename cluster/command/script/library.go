@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // Library is a set of functions for FCALL. Its code registers them. The first call runs that code in

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/zankv/zankv/cluster/database"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/auth/password"
-	"github.com/zankv/zankv/cluster/database"
 	"github.com/zankv/zankv/cluster/meta"
 )
 

@@ -3,7 +3,7 @@ package intake
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 

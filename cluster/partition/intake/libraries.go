@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/cluster/store/index"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // The value of the row OwnRestored is one of these bytes. They are on disk: never renumber.

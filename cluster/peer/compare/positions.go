@@ -3,8 +3,8 @@ package compare
 import (
 	"context"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // Positions implements the service.

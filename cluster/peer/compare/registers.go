@@ -3,9 +3,9 @@ package compare
 import (
 	"context"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/store"
 )
 

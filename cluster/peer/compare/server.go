@@ -9,9 +9,9 @@ import (
 	"github.com/zeebo/xxh3"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // A node refuses what it can't answer, and says where the answer is.

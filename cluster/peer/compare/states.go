@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/store"
 )
 

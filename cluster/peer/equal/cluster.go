@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/problem"
 	"github.com/zankv/zankv/cluster/store"
 )
 

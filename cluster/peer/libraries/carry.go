@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // ErrOlder means that libraries differ, and that a node's release can't replicate them.

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cdc/client"
 )
 
 // Through returns a namespace that is reached through a client. Each call makes one attempt, which

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 

@@ -1,7 +1,7 @@
 // Package libraries carries a namespace's libraries of functions to another cluster. Definitions of
 // secondary indexes travel as libraries with the names of library.ForIndex.
 //
-// Every partition has all libraries, each with a version (cluster/library). A client's command gives
+// Every partition has all libraries, each with a version (cdc/event/library). A client's command gives
 // each partition another time. So a cluster's version of a library is the latest in any of its
 // partitions.
 //
@@ -25,10 +25,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // atOnce is how many partitions are called at the same time.

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // benchRange returns a range of 256 events with 16 mutations each.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
+	"github.com/zankv/zankv/cdc/client/problem"
 )
 
 // budget limits the memory of ranges and chunks, from their arrival until the replica has answered.

@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/conflict"
 )
 

@@ -3,9 +3,9 @@ package serve
 import (
 	"context"
 
-	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // OpenDatabase implements the service.

@@ -3,7 +3,7 @@
 //
 // Model. A Directory knows the cluster's topology, and a Target is this node's replica of a
 // partition. The server receives a call's data, checks and decodes it, and passes it to the leading
-// replica. It adds to each refusal the detail (cluster/peer/problem) that tells the caller how to react.
+// replica. It adds to each refusal the detail (cdc/client/problem) that tells the caller how to react.
 // The replica decides who leads, whether there is a gap, and how a change is applied.
 //
 // Invariants:

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Decoding any input fails or produces no more than was counted before. The server reserves its

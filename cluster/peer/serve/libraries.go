@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -3,8 +3,8 @@ package serve
 import (
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // Metrics are counters that start with the server.

@@ -3,8 +3,8 @@ package serve
 import (
 	"testing"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // TestEveryRefusalIsCounted refuses one call for each reason that the protocol has.

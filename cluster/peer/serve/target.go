@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/conflict"
 )

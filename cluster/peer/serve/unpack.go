@@ -6,7 +6,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
+	"github.com/zankv/zankv/cdc/client/problem"
 )
 
 // maxWindow limits zstd's window. Each concurrent decompression has one.

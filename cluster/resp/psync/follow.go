@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 // errAnew ends a connection whose client has to copy the namespace again.

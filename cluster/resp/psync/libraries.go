@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 

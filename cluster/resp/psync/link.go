@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/resp"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // Directory finds the partitions and the databases of namespaces.

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/resp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // Status describes an index in one replica.

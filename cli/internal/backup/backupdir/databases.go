@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // DatabasesFolder is the folder beside a manifest that has the backups of the namespace's further

@@ -12,12 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // FromOptions say what FromRDB takes from a file.

@@ -12,10 +12,10 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 // flushBytes is how much is collected before it is written.

@@ -38,12 +38,12 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Options say what to back up.

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedtest"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/processes"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 var today = time.Date(2026, 12, 23, 2, 0, 0, 0, time.UTC)

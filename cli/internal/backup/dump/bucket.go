@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // toBucket is Run for a location in a bucket. Objects can't grow, so the backup is made in a local

@@ -10,9 +10,9 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/private"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Database is a further database of the namespace. AtLeast and Archive are as in Options.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/private"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // Set has the manifests of one backup: that of database 0, and then those that it names.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // laterKinds are the kinds of data that not every format of events has.

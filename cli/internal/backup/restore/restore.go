@@ -33,11 +33,11 @@ import (
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
-	"github.com/zankv/zankv/cluster/library"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Options say what to restore, and where.

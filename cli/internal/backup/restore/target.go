@@ -7,9 +7,9 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Limits are the lowest limits of a cluster's nodes. A limit of 0 is unknown.

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/monitoring/health"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // topology implements only the Topology request.

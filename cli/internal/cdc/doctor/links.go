@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/replay/syncer"
 	"github.com/zankv/zankv/replay/viakafka"
 )

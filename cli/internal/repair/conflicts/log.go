@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Log is the conflict log of one database.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Logs are the conflict logs of a namespace's databases. Their methods do what those of Log do, in

@@ -3,7 +3,7 @@ package contents
 import (
 	"context"
 
-	"github.com/zankv/zankv/cluster/client"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -12,12 +12,12 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // Files has the stored databases of a namespace, by number.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // addOrigins notes up to which time each partition has the changes of each other cluster, whichever

@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 // LastSwitch stands for the last time that clients were let into, or shut out of, a cluster.

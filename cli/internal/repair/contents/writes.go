@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Made is a version that the cluster made.

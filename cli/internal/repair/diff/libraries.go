@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cluster/library"
 )
 
 // Library is a library of functions, or the definition of an index, that differs.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // Lost is a namespace of the lost cluster.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // This file handles writes for which the survivor has no position: those that the cluster got from a

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // giveUp is how long a partition's replicas are looked for.

@@ -3,7 +3,7 @@ package plan
 import (
 	"fmt"
 
-	"github.com/zankv/zankv/cluster/library"
+	"github.com/zankv/zankv/cdc/event/library"
 )
 
 // AddLibrary adds a line such as

@@ -37,9 +37,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
-	"github.com/zankv/zankv/cluster/database"
 )
 
 const first = "zankv-plan 1"

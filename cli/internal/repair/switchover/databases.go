@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/term"
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // WithDatabases returns the names and their databases that a cluster has, sorted.

@@ -10,10 +10,10 @@ import (
 	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
-	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // inDatabase creates a database if necessary, and returns the cluster with a client of it.

@@ -10,10 +10,10 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // scheme is the URI scheme of sinks that are clusters.

@@ -6,10 +6,10 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 	"github.com/zankv/zankv/cluster/store"
 )
 

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cluster/library"
 	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 

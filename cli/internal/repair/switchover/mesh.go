@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // This file has the parts of a Standing that need more than two clusters.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // This file has what a switch does about clusters besides From and To.

@@ -30,10 +30,10 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Step is one step of a switch.

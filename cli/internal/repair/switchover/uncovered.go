@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	clusterclient "github.com/zankv/zankv/cluster/client"
-	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/base/database"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // uncovered adds to a report the databases and namespaces of which To has nothing from From. Only

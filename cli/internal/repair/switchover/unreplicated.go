@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	clusterclient "github.com/zankv/zankv/cluster/client"
 )
 
 // Unreplicated is a namespace or database of which no other cluster has a complete copy.

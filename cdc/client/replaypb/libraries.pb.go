@@ -412,7 +412,7 @@ const file_libraries_proto_rawDesc = "" +
 	"\x16MergeLibrariesResponse2\xbc\x01\n" +
 	"\tLibraries\x12U\n" +
 	"\x04Read\x12%.zankv.replay.v1.ReadLibrariesRequest\x1a&.zankv.replay.v1.ReadLibrariesResponse\x12X\n" +
-	"\x05Merge\x12&.zankv.replay.v1.MergeLibrariesRequest\x1a'.zankv.replay.v1.MergeLibrariesResponseB.Z,github.com/zankv/zankv/cluster/peer/replaypbb\x06proto3"
+	"\x05Merge\x12&.zankv.replay.v1.MergeLibrariesRequest\x1a'.zankv.replay.v1.MergeLibrariesResponseB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
 
 var (
 	file_libraries_proto_rawDescOnce sync.Once

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/partition/intake"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
 )
 
 // Every kind in the proto file is known and arrives unchanged.

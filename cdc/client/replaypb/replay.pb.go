@@ -3289,7 +3289,7 @@ const file_replay_proto_rawDesc = "" +
 	"\x06Places\x12\x1e.zankv.replay.v1.PlacesRequest\x1a\x1f.zankv.replay.v1.PlacesResponse2\x9a\x01\n" +
 	"\tConflicts\x12E\n" +
 	"\x04List\x12\x1c.zankv.replay.v1.ListRequest\x1a\x1d.zankv.replay.v1.ListResponse0\x01\x12F\n" +
-	"\x05Purge\x12\x1d.zankv.replay.v1.PurgeRequest\x1a\x1e.zankv.replay.v1.PurgeResponseB.Z,github.com/zankv/zankv/cluster/peer/replaypbb\x06proto3"
+	"\x05Purge\x12\x1d.zankv.replay.v1.PurgeRequest\x1a\x1e.zankv.replay.v1.PurgeResponseB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
 
 var (
 	file_replay_proto_rawDescOnce sync.Once

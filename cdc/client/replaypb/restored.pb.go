@@ -154,7 +154,7 @@ const file_restored_proto_rawDesc = "" +
 	"\x04Read\x12 .zankv.replay.v1.RestoredRequest\x1a!.zankv.replay.v1.RestoredResponse\x12K\n" +
 	"\x04Mark\x12 .zankv.replay.v1.RestoredRequest\x1a!.zankv.replay.v1.RestoredResponse\x12N\n" +
 	"\aDiscard\x12 .zankv.replay.v1.RestoredRequest\x1a!.zankv.replay.v1.RestoredResponse\x12N\n" +
-	"\aRelease\x12 .zankv.replay.v1.RestoredRequest\x1a!.zankv.replay.v1.RestoredResponseB.Z,github.com/zankv/zankv/cluster/peer/replaypbb\x06proto3"
+	"\aRelease\x12 .zankv.replay.v1.RestoredRequest\x1a!.zankv.replay.v1.RestoredResponseB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
 
 var (
 	file_restored_proto_rawDescOnce sync.Once

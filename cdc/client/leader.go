@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/zankv/zankv/cluster/peer/problem"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // recent is the age up to which Recent returns a topology again.

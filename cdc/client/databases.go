@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/zankv/zankv/cluster/database"
-	"github.com/zankv/zankv/cluster/peer/replaypb"
+	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
 // createWithin bounds a node's answer to OpenDatabase. The node gives up earlier, and says why.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
-	"github.com/zankv/zankv/cluster/peer/problem"
 )
 
 // ErrNoLeader means that the topology names no leader for a partition.
