@@ -8,11 +8,11 @@ COMMIT ?= $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 LDFLAGS := -X github.com/zankv/zankv/cli/internal/program.commit=$(COMMIT)
 FUZZTIME ?= 10s
 
-export PATH := $(shell deployments/go/install.sh --path)
+export PATH := $(shell deployments/toolchain/go/install.sh --path)
 
 # Where the compiler finds RocksDB, and programs find it when they start. `make deps` installs it there. These are gcc's own variables, because with
 # Go's (CGO_CFLAGS, CGO_LDFLAGS) all that depends on the net package would be built anew for each other place.
-ROCKSDB := $(shell deployments/rocksdb/install.sh --home)
+ROCKSDB := $(shell deployments/toolchain/rocksdb/install.sh --home)
 export C_INCLUDE_PATH := $(ROCKSDB)/include
 export LIBRARY_PATH := $(ROCKSDB)/lib
 export LD_RUN_PATH := $(ROCKSDB)/lib
@@ -33,8 +33,8 @@ run: deps ## install what is missing, build, start a cluster on this machine
 	@nice $(MAKE) --no-print-directory build PROGRESS=end & exec bin/zankv local --partitions 1
 
 build: ## build every command into bin/
-	@deployments/rocksdb/install.sh
-	@deployments/build.sh bin -ldflags '$(LDFLAGS) -w'
+	@deployments/toolchain/rocksdb/install.sh
+	@deployments/toolchain/build.sh bin -ldflags '$(LDFLAGS) -w'
 
 dist: deps ## build an archive and a .deb for other machines, into dist/
 	@VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' deployments/packages/build.sh
@@ -85,29 +85,29 @@ proto: deps deps-test ## generate code from the .proto files anew
 	go generate ./...
 
 rocksdb: deps ## install RocksDB, and print the variables with which any go command finds it
-	@deployments/rocksdb/install.sh --env
+	@deployments/toolchain/rocksdb/install.sh --env
 
 kafka: ## run a Kafka broker on 127.0.0.1:9092, data under data/kafka, until Ctrl-C
-	@deployments/deps.sh kafka
-	@deployments/kafka/install.sh
+	@deployments/toolchain/deps.sh kafka
+	@deployments/toolchain/kafka/install.sh
 	@deployments/kafka/broker.sh
 
 s3: ## run an S3 server on 127.0.0.1:9000, data under data/s3, until Ctrl-C
-	@deployments/s3/install.sh
-	@deployments/s3/server.sh
+	@deployments/toolchain/s3/install.sh
+	@deployments/toolchain/s3/server.sh
 
 deps: ## install what building needs, if it is missing
-	@deployments/deps.sh build
-	@deployments/go/install.sh
-	@deployments/rocksdb/install.sh
+	@deployments/toolchain/deps.sh build
+	@deployments/toolchain/go/install.sh
+	@deployments/toolchain/rocksdb/install.sh
 
 deps-test: ## install what testing needs, if it is missing
-	@deployments/deps.sh test
-	@deployments/clients/install.sh
-	@deployments/linters/install.sh
-	@deployments/web/install.sh
-	@deployments/kafka/install.sh
-	@deployments/s3/install.sh
+	@deployments/toolchain/deps.sh test
+	@deployments/toolchain/clients/install.sh
+	@deployments/toolchain/linters/install.sh
+	@deployments/toolchain/web/install.sh
+	@deployments/toolchain/kafka/install.sh
+	@deployments/toolchain/s3/install.sh
 
 clean: ## remove what was built, and the local cluster's data
 	rm -rf bin dist data

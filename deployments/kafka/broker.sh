@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs one Kafka broker, its own controller, on 127.0.0.1, in the foreground. install.sh must have been run.
+# Runs one Kafka broker, its own controller, on 127.0.0.1, in the foreground. `make kafka` installs it.
 #
 #   deployments/kafka/broker.sh [option value]...
 #     --dir DIR              where it keeps everything (data/kafka)
@@ -12,7 +12,7 @@
 #     --scram M=[name=U,password=P]  a user of SCRAM-SHA-256 or SCRAM-SHA-512, made with new LOGS only; may be repeated
 #     --heap SIZE            Java's heap (512m)
 #     --lifetime L           long (default), or short: compiles less, for a broker that lives for a test
-#     --keep-classes FILE    at its end, keep there what Java loaded, so that later starts are quicker; install.sh does
+#     --keep-classes FILE    at its end, keep there what Java loaded, so that later starts are quicker; the installer does
 #
 # New LOGS are formatted first. SIGTERM ends it in order; they take kill -9 as well.
 set -euo pipefail
@@ -47,7 +47,7 @@ done
 
 case $lifetime in long | short) ;; *) usage ;; esac
 
-home=$("$here/install.sh" --where) || { echo "kafka: the broker isn't installed: \`make deps-test\` installs what tests need" >&2; exit 1; }
+home=$("$here/../toolchain/kafka/install.sh" --where) || { echo "kafka: the broker isn't installed: \`make deps-test\` installs what tests need" >&2; exit 1; }
 command -v java > /dev/null || { echo "kafka: no java: \`make deps-test\` installs it" >&2; exit 1; }
 
 umask 077 # passwords stand in the settings

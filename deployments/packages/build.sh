@@ -27,15 +27,15 @@ doc=$root/share/doc/zankv
 
 # etcd is its project's own server, at the version of go.mod. The other name keeps it apart from a distribution's.
 etcd=go.etcd.io/etcd/server/v3
-COMMANDS="$(deployments/build.sh --list) $etcd"
+COMMANDS="$(deployments/toolchain/build.sh --list) $etcd"
 export COMMANDS
 # shellcheck disable=SC2086 # a word for each command
 deployments/packages/licenses.sh "$doc/licenses" $COMMANDS
 install -m 644 "$doc/licenses/lua/copyright" "$doc/copyright.lua5.1"
 
-rocksdb=$(deployments/rocksdb/install.sh --home)
+rocksdb=$(deployments/toolchain/rocksdb/install.sh --home)
 # shellcheck disable=SC2016 # $ORIGIN is the loader's
-LD_RUN_PATH='$ORIGIN/../lib/zankv' deployments/build.sh "$root/bin" -ldflags "$LDFLAGS -s -w"
+LD_RUN_PATH='$ORIGIN/../lib/zankv' deployments/toolchain/build.sh "$root/bin" -ldflags "$LDFLAGS -s -w"
 mv "$root/bin/server" "$root/bin/zankv-etcd"
 cp "$rocksdb"/lib/librocksdb.so.* "$root/lib/zankv/"
 install -D -m 644 -t "$root/lib/systemd/system" deployments/packages/systemd/*
@@ -49,7 +49,7 @@ done
 # The documents keep their places in the source tree, so that the links between them work.
 find README.md deployments/{manual,examples,alerts,dashboards,schemas,rsync,docker,helm} -type f \
   -exec cp --parents --no-preserve=mode -t "$doc" {} +
-find backupfmt cdc cluster conflict replay wal deployments/{local,kafka,rocksdb} -name '*.md' \
+find backupfmt cdc cluster conflict replay wal deployments/{local,kafka,toolchain/rocksdb} -name '*.md' \
   -exec cp --parents --no-preserve=mode -t "$doc" {} +
 
 needs=$(objdump -T "$root"/bin/* "$root"/lib/zankv/* | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)

@@ -49,7 +49,7 @@ install -D -m 644 "$lua" "$out/lua/copyright"
 
 # RocksDB's artifact has no licence texts, so the repository keeps them. Another version may bundle other libraries.
 kept=deployments/packages/rocksdb-licenses
-version=$(sed -n 's|^ *<version>\([0-9.]*\.[0-9.]*\)</version>|\1|p' deployments/rocksdb/pom.xml)
+version=$(sed -n 's|^ *<version>\([0-9.]*\.[0-9.]*\)</version>|\1|p' deployments/toolchain/rocksdb/pom.xml)
 grep -qF "| RocksDB $version |" "$kept/README.md" || fail "$kept isn't for RocksDB $version: see its README.md"
 # shellcheck disable=SC2016 # the backquotes are Markdown's
 for file in $(grep '^|' "$kept/README.md" | cut -d'|' -f3 | grep -o '`[^`]*`' | tr -d '`') README.md; do

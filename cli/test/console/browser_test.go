@@ -49,7 +49,7 @@ func start(t *testing.T, tls bool) *local.Cluster {
 // browse runs scenes of testdata/browse.js, and returns what they print.
 func browse(t *testing.T, url, redisAddress string, scenes ...string) string {
 	t.Helper()
-	modules, err := exec.Command(filepath.Join("..", "..", "..", "deployments", "web", "install.sh"), "--where").Output()
+	modules, err := exec.Command(filepath.Join("..", "..", "..", "deployments", "toolchain", "web", "install.sh"), "--where").Output()
 	if err != nil {
 		t.Fatal("Playwright isn't installed: `make deps-test` does it")
 	}

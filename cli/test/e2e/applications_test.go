@@ -75,7 +75,7 @@ func TestApplications(t *testing.T) {
 // installedClients returns the folder with the clients and applications of other languages.
 func installedClients(t *testing.T) string {
 	t.Helper()
-	out, _, code := program(t, filepath.Join("..", "..", "..", "deployments", "clients", "install.sh"), "--where")
+	out, _, code := program(t, filepath.Join("..", "..", "..", "deployments", "toolchain", "clients", "install.sh"), "--where")
 	if code != 0 {
 		t.Fatal("the clients of other languages aren't installed: `make deps-test` does it")
 	}
@@ -87,7 +87,7 @@ func javaLine(home string) []string {
 	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
 }
 
-// hasRubyAndPHP reports whether deployments/deps.sh installs the libraries for Ruby and PHP. They are
+// hasRubyAndPHP reports whether deployments/toolchain/deps.sh installs the libraries for Ruby and PHP. They are
 // the system's packages, so it does that only where the programs are known to fit their versions.
 func hasRubyAndPHP() bool {
 	system, err := os.ReadFile("/etc/os-release")

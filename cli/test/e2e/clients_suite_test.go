@@ -39,7 +39,7 @@ type client struct {
 	env       string
 }
 
-// libraries returns go-redis and the clients that deployments/clients installs.
+// libraries returns go-redis and the clients that deployments/toolchain/clients installs.
 func libraries(t *testing.T) []client {
 	t.Helper()
 	home, suites := installedClients(t), filepath.Join("testdata", "clients")

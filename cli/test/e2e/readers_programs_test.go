@@ -19,7 +19,7 @@ import (
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-// javaReader starts a Java program with the libraries that deployments/clients installs for
+// javaReader starts a Java program with the libraries that deployments/toolchain/clients installs for
 // readers of topics.
 func javaReader(t *testing.T, home, name string, args ...string) {
 	t.Helper()

@@ -92,6 +92,9 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 	return k, nil
 }
 
+// kafkaInstaller is relative to the directory of broker.sh.
+const kafkaInstaller = "../toolchain/kafka/install.sh"
+
 // kafkaScript returns the path of deployments/kafka/broker.sh, or an error if no broker is
 // installed.
 func kafkaScript() (string, error) {
@@ -100,7 +103,7 @@ func kafkaScript() (string, error) {
 		return "", err
 	}
 	dir := filepath.Join(root, "deployments", "kafka")
-	if err := exec.Command(filepath.Join(dir, "install.sh"), "--where").Run(); err != nil {
+	if err := exec.Command(filepath.Join(dir, kafkaInstaller), "--where").Run(); err != nil {
 		return "", fmt.Errorf("processes: no Kafka broker is installed (%w): `make deps-test` installs what tests need", err)
 	}
 	return filepath.Join(dir, "broker.sh"), nil
@@ -112,7 +115,7 @@ func KafkaJars() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	where, err := exec.Command(filepath.Join(filepath.Dir(script), "install.sh"), "--where").Output()
+	where, err := exec.Command(filepath.Join(filepath.Dir(script), kafkaInstaller), "--where").Output()
 	if err != nil {
 		return "", fmt.Errorf("processes: where Kafka is installed: %w", err)
 	}

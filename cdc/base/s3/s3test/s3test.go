@@ -140,7 +140,7 @@ func program() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	install := filepath.Join(root, "deployments", "s3", "install.sh")
+	install := filepath.Join(root, "deployments", "toolchain", "s3", "install.sh")
 	where, err := exec.Command(install, "--where").Output()
 	if err != nil {
 		return "", fmt.Errorf("s3test: no S3 server is installed (%w): `make deps-test` installs what tests need", err)

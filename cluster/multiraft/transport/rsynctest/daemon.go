@@ -47,7 +47,7 @@ func serveAll(t testing.TB, text string) (port int, stop func()) {
 	t.Helper()
 	testkit.NeedsProcess(t)
 	if _, err := exec.LookPath("rsync"); err != nil {
-		t.Fatalf("%v: run deployments/deps.sh test", err)
+		t.Fatalf("%v: run deployments/toolchain/deps.sh test", err)
 	}
 	// Later lines win. Only root may change its root folder, and only to run as another user.
 	head := fmt.Sprintf("uid = %d\ngid = %d\n", os.Getuid(), os.Getgid())

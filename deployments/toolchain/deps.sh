@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing of the Debian packages that a purpose needs: build, test, kafka (a broker).
 #
-#   deployments/deps.sh build test
+#   deployments/toolchain/deps.sh build test
 #
 # Quick and silent when nothing is missing: it asks dpkg only. Needs root, or sudo.
 set -euo pipefail

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs an Apache Kafka broker, at the version that pom.xml pins, into a cache outside the tree.
 #
-#   deployments/kafka/install.sh          install if the cache lacks it
-#   deployments/kafka/install.sh --where  print the cache's folder if it is complete, else exit 1
+#   deployments/toolchain/kafka/install.sh          install if the cache lacks it
+#   deployments/toolchain/kafka/install.sh --where  print the cache's folder if it is complete, else exit 1
 #
 # In the folder: lib/ (the broker's jars, for the class path), classes.jsa (see archive). Every jar is checked against jars.sha256. The folder's name
 # carries a digest of the pins, so that a change of any installs anew. The work is done in a folder beside it that is renamed
@@ -47,7 +47,7 @@ archive() {
   local java port=$((32100 + 3 * (RANDOM % 200))) # above those of tests, below those of outgoing connections
   java=$(stat -L -c '%n %s %Y' "$(command -v java)") || return 0
   [ "$(cat "$home/classes.for" 2> /dev/null)" != "$java" ] || return 0
-  "$here/broker.sh" --dir "$work/once" --port $port --controller-port $((port + 1)) --internal-port $((port + 2)) \
+  "$here/../../kafka/broker.sh" --dir "$work/once" --port $port --controller-port $((port + 1)) --internal-port $((port + 2)) \
     --lifetime short --keep-classes "$work/classes.jsa" > "$work/log" 2>&1 &
   broker=$!
   for _ in {1..600}; do

@@ -2,9 +2,9 @@
 # Installs Go, at the version that requirements.txt pins, into a cache outside the tree, if this machine has none or one that is
 # older than go.mod asks for.
 #
-#   deployments/go/install.sh           install if it is needed and the cache lacks it
-#   deployments/go/install.sh --needed  exit 0 if there is something to install
-#   deployments/go/install.sh --path    print PATH, with the cache's Go in front if it is used
+#   deployments/toolchain/go/install.sh           install if it is needed and the cache lacks it
+#   deployments/toolchain/go/install.sh --needed  exit 0 if there is something to install
+#   deployments/toolchain/go/install.sh --path    print PATH, with the cache's Go in front if it is used
 #
 # The work is done in a folder beside it that is renamed at the end: a folder that exists is complete.
 set -euo pipefail
@@ -16,7 +16,7 @@ home=$cache/go-$(sha256sum < "$here/requirements.txt" | cut -c1-12)
 needed() {
   [ ! -d "$home" ] || return 1
   local least have
-  least=$(sed -n 's/^go //p' "$here/../../go.mod")
+  least=$(sed -n 's/^go //p' "$here/../../../go.mod")
   have=$(cd / && GOTOOLCHAIN=local go env GOVERSION 2> /dev/null) || return 0
   [ "$(printf '%s\n' "$least" "${have#go}" | sort -V | head -n 1)" != "$least" ]
 }

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Builds commands into a folder, and shows how far it is:
 #
-#   deployments/build.sh bin -ldflags '-s -w'                 what follows the folder is for go build
-#   COMMANDS=./cli/zankv deployments/build.sh bin             only this one; without COMMANDS, all
-#   PROGRESS=end deployments/build.sh bin                     a line at the end, if there was something to build
-#   deployments/build.sh --list                               print the commands' packages, and build nothing
+#   deployments/toolchain/build.sh bin -ldflags '-s -w'                 what follows the folder is for go build
+#   COMMANDS=./cli/zankv deployments/toolchain/build.sh bin             only this one; without COMMANDS, all
+#   PROGRESS=end deployments/toolchain/build.sh bin                     a line at the end, if there was something to build
+#   deployments/toolchain/build.sh --list                               print the commands' packages, and build nothing
 #
 # `make build` runs it, with the variables by which the compiler finds RocksDB.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 folder=$1
 shift

@@ -1,6 +1,6 @@
 // This module pins the S3 server that tests use. It is apart from ZanKV's own module, so that the
 // server's dependencies aren't ZanKV's.
-module github.com/zankv/zankv/deployments/s3
+module github.com/zankv/zankv/deployments/toolchain/s3
 
 go 1.26.0
 

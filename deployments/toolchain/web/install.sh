@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs the tools that check and test the console, at the versions that package-lock.json pins, into a cache outside the tree.
 #
-#   deployments/web/install.sh          install if the cache lacks them
-#   deployments/web/install.sh --where  print the cache's node_modules if it is complete, else exit 1
+#   deployments/toolchain/web/install.sh          install if the cache lacks them
+#   deployments/toolchain/web/install.sh --where  print the cache's node_modules if it is complete, else exit 1
 #
 # The work is done in a directory beside the cache's, which is renamed at the end: a directory that exists is complete.
 set -euo pipefail

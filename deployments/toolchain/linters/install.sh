@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs ruff and mypy, at the versions that requirements.txt pins, into a cache outside the tree.
 #
-#   deployments/linters/install.sh          install if the cache lacks them
-#   deployments/linters/install.sh --where  print the cache's folder if it is complete, else exit 1
+#   deployments/toolchain/linters/install.sh          install if the cache lacks them
+#   deployments/toolchain/linters/install.sh --where  print the cache's folder if it is complete, else exit 1
 #
 # The folder is for PYTHONPATH, and has bin/ruff. Its name carries a digest of the pins and of Python's version, because
 # mypy is compiled for one version. The work is done in a folder beside it that is renamed at the end: a folder that

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs RocksDB for building, at the version that pom.xml pins, into a cache outside the tree.
 #
-#   deployments/rocksdb/install.sh          install if the cache lacks it
-#   deployments/rocksdb/install.sh --home   print the cache's folder, whether it is there or not
-#   deployments/rocksdb/install.sh --env    install, and print the variables by which gcc, and so Go, finds it:
-#                                           eval "$(deployments/rocksdb/install.sh --env)"
+#   deployments/toolchain/rocksdb/install.sh          install if the cache lacks it
+#   deployments/toolchain/rocksdb/install.sh --home   print the cache's folder, whether it is there or not
+#   deployments/toolchain/rocksdb/install.sh --env    install, and print the variables by which gcc, and so Go, finds it:
+#                                           eval "$(deployments/toolchain/rocksdb/install.sh --env)"
 #
 # In the folder: lib/ (for the linker, and for the programs that it links) and include/rocksdb/c.h. The library is checked against
 # libraries.sha256. The folder's name carries a digest of the pins, so that a change of any installs anew. The work is done in a
@@ -14,7 +14,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=${ZANKV_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/zankv}
 PATH=$("$here/../go/install.sh" --path)
-bindings=$(sed -n 's|^\s*github.com/linxGnu/grocksdb ||p' "$here/../../go.mod")
+bindings=$(sed -n 's|^\s*github.com/linxGnu/grocksdb ||p' "$here/../../../go.mod")
 layout=1 # of the folder: a change of it installs anew, too
 digest=$( (cat "$here/pom.xml" "$here/libraries.sha256"; echo "$bindings $layout") | sha256sum | cut -c1-12)
 home=$cache/rocksdb-$digest
@@ -48,8 +48,8 @@ install() {
   for empty in stdc++ snappy lz4 zstd z; do
     printf '!<arch>\n' > "$work/home/lib/lib$empty.a"
   done
-  (cd "$here/../.." && go mod download github.com/linxGnu/grocksdb)
-  install_file "$(cd "$here/../.." && go list -m -f '{{.Dir}}' github.com/linxGnu/grocksdb)/c.h" "$work/home/include/rocksdb/c.h"
+  (cd "$here/../../.." && go mod download github.com/linxGnu/grocksdb)
+  install_file "$(cd "$here/../../.." && go list -m -f '{{.Dir}}' github.com/linxGnu/grocksdb)/c.h" "$work/home/include/rocksdb/c.h"
   [ -d "$home" ] || mv -T "$work/home" "$home"
 }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Builds the S3 server that tests use, Versity's gateway over a folder, into a cache outside the tree.
 #
-#   deployments/s3/install.sh          build if the cache lacks it
-#   deployments/s3/install.sh --where  print the path of the program if it is there, else exit 1
+#   deployments/toolchain/s3/install.sh          build if the cache lacks it
+#   deployments/toolchain/s3/install.sh --where  print the path of the program if it is there, else exit 1
 #
 # go.mod beside this file pins the server and all that it is made of, and go.sum has their digests. The program's folder carries
 # a digest of these files, so that a change of any builds anew. It is built in a folder beside it that is renamed at the end:

@@ -2,8 +2,8 @@
 # Installs the Redis clients, applications and readers of topics that tests run, at the versions that the files beside it pin, into
 # a cache outside the tree.
 #
-#   deployments/clients/install.sh          install if the cache lacks them
-#   deployments/clients/install.sh --where  print the cache's folder if it is complete, else exit 1
+#   deployments/toolchain/clients/install.sh          install if the cache lacks them
+#   deployments/toolchain/clients/install.sh --where  print the cache's folder if it is complete, else exit 1
 #
 # In the folder: python/ (for PYTHONPATH), node/node_modules/ (for NODE_PATH), java/ (jars for the class path), readers/ (jars
 # of software that reads a changefeed's topics) and connect/ (for Kafka Connect's plugin.path). Everything fetched is checked
