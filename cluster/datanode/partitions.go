@@ -15,9 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/keyevent"
-	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -292,6 +290,7 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 	}
 	voters := n.founders(ns, p)
 	id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
+	front := &replicaFront{n.front, id}
 	r, err := partition.Open(partition.Options{
 		Cluster: n.opts.ClusterID, Namespace: ns.meta.Name, Partition: uint32(number),
 		Cut:   store.Partitioning{Hash: ns.meta.PartitionHash, Partitions: uint32(len(ns.replicas))},
@@ -301,27 +300,14 @@ func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved b
 		OnDamage:     n.rebuilds.poke, Replaceable: func() bool { return n.replaceable(id) },
 		RecoverIn: recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
 		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed,
-		Wall: n.clock.Now, ClockChecked: n.clock.Checked,
+		Wall:   n.clock,
 		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
 		DiskFull: n.space.refusal, ExpiryBudget: &n.expiry, HomeRole: n.roles.homeRole(&ns.meta),
-		OnChange: func(keys [][]byte, writers []command.Writer) {
-			n.front.KeysChanged(id.Namespace, number, keys, writers)
-		},
-		OnRangeDeleted: func(start, end []byte) { n.optimizer.RangeDeleted(id.String(), start, end) },
-		OnLitter:       func(rows engine.Range) { n.optimizer.Littered(id.String(), rows) },
-		FlightBytes:    int(n.opts.Memory.Writes),
-		BuildPace:      &n.builds,
-		TopKeysOff:     n.surveys.topKeysOff(id.Namespace),
-		Tracked:        func() bool { return n.front.Tracks(id.Namespace, number) },
-		OnApplied: func(ev *event.Event, writers []command.Writer, told int64) {
-			n.front.Notify(id.Namespace, ev, writers, told)
-		},
-		Listened:    func() bool { return n.front.Listened(id.Namespace) },
+		Observer: front, ScriptHost: front, Compactor: replicaCompactor{n.optimizer, id.String()},
+		FlightBytes: int(n.opts.Memory.Writes),
+		BuildPace:   &n.builds,
+		TopKeysOff:  n.surveys.topKeysOff(id.Namespace),
 		NamesKeys:   func() bool { return n.namesKeys(id.Namespace) },
-		Subscribers: func(sharded bool, channel []byte) int64 { return n.front.Subscribers(id.Namespace, sharded, channel) },
-		AnswerScript: func(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply) {
-			n.front.AnswerScript(id.Namespace, mode, spec, args, reply)
-		},
 	})
 	if err != nil && n.awaitsCopy(ns, number, p, saved, err) {
 		return nil

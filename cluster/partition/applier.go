@@ -138,9 +138,6 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 }
 
 func (a *applier) noteChanges(ev *event.Event) {
-	if a.opts.OnChange == nil {
-		return
-	}
 	for i := range ev.Mutations {
 		a.changed = append(a.changed, ev.Mutations[i].Key)
 		a.emptied = a.emptied || ev.Mutations[i].Op == event.OpRange
@@ -154,9 +151,9 @@ func (a *applier) noteChanges(ev *event.Event) {
 func (a *applier) tellChanges() {
 	switch {
 	case a.emptied:
-		a.opts.OnChange(nil, nil)
+		a.opts.Observer.OnChange(nil, nil)
 	case len(a.changed) > 0:
-		a.opts.OnChange(a.changed, a.writers)
+		a.opts.Observer.OnChange(a.changed, a.writers)
 	}
 }
 
@@ -214,9 +211,7 @@ func (a *applier) use(e engine.Engine) error {
 	a.apply.LogOnly, a.apply.OnIndexDropped = a.logOnly, a.noteDropped
 	a.history.Store(uint64(s.State().History))
 	a.activity.top.Reset(s.State().Keys == 0)
-	if a.opts.OnChange != nil {
-		a.apply.OnExpired = func(key []byte) { a.changed = append(a.changed, bytes.Clone(key)) }
-	}
+	a.apply.OnExpired = func(key []byte) { a.changed = append(a.changed, bytes.Clone(key)) }
 	return nil
 }
 

@@ -6,13 +6,13 @@ import "time"
 // its clock. Then it serves anyway, because the nodes that could decide may be gone for good.
 const clockPatience = 5
 
-// NoteClock tells the replica that Options.ClockChecked may have changed.
+// NoteClock tells the replica that WallClock.Checked may have changed.
 func (r *Replica) NoteClock() { r.box.poke() }
 
 // awaitsClock reports whether this leader must not use its node's time yet. The nodes that have elected
 // it answer the question for their clocks as well, so it normally doesn't wait.
 func (r *Replica) awaitsClock() bool {
-	if r.opts.ClockChecked == nil || r.opts.ClockChecked() {
+	if r.opts.Wall.Checked() {
 		return false
 	}
 	if r.unchecked.term != r.leadership.Term {

@@ -35,7 +35,7 @@ func (c *compaction) interrupt() {
 
 // noteDeleted remembers the ranges that an event deletes, unless they are the whole partition.
 func (a *applier) noteDeleted(ev *event.Event) {
-	if a.opts.OnRangeDeleted == nil || a.logOnly {
+	if a.opts.Compactor == nil || a.logOnly {
 		return
 	}
 	for i := range ev.Mutations {
@@ -47,7 +47,7 @@ func (a *applier) noteDeleted(ev *event.Event) {
 
 // noteDropped remembers the rows of a secondary index that an event removes.
 func (a *applier) noteDropped(rows engine.Range) {
-	if a.opts.OnLitter != nil && !a.logOnly {
+	if a.opts.Compactor != nil && !a.logOnly {
 		a.compaction.dropped = append(a.compaction.dropped, rows)
 	}
 }
@@ -56,10 +56,10 @@ func (a *applier) noteDropped(rows engine.Range) {
 func (a *applier) tellDeleted() {
 	for _, d := range a.compaction.deleted {
 		a.compaction.flushDue = true
-		a.opts.OnRangeDeleted(d.start, d.end)
+		a.opts.Compactor.OnRangeDeleted(d.start, d.end)
 	}
 	for _, rows := range a.compaction.dropped {
-		a.opts.OnLitter(rows)
+		a.opts.Compactor.OnLitter(rows)
 	}
 	a.compaction.deleted, a.compaction.dropped = nil, nil
 }

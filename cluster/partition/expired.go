@@ -35,7 +35,7 @@ func (e *expirer) tellExpired(now time.Time) error {
 	if x.term != e.proposer.term {
 		*x = expired{told: max(x.told, until-toldAgain.Milliseconds()), term: e.proposer.term}
 	}
-	if !e.opts.Listened() {
+	if !e.opts.Observer.Listened() {
 		x.told, x.row = until, nil
 		return nil
 	}
@@ -47,7 +47,7 @@ func (e *expirer) tellExpired(now time.Time) error {
 		return fmt.Errorf("partition %s: expired keys: %w", e.name, err)
 	}
 	if len(ev.Mutations) > 0 {
-		e.opts.OnApplied(&ev, nil, x.told)
+		e.opts.Observer.OnApplied(&ev, nil, x.told)
 	}
 	if x.row = next; next == nil {
 		x.told = until

@@ -8,7 +8,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
@@ -25,8 +24,7 @@ func TestExpiredIsToldOnce(t *testing.T) {
 				c := newCluster(t, 1, func(o *Options) {
 					o.Clock = clock.now
 					classes, _ := keyevent.ParseClasses("Ex")
-					o.Listened = func() bool { return true }
-					o.OnApplied = func(ev *event.Event, _ []command.Writer, told int64) {
+					observe(o).onApplied = func(ev *event.Event, told int64) {
 						mu.Lock()
 						defer mu.Unlock()
 						classes.Notify(0, ev.Mutations, ev.Wall, told, func(_, key []byte) { heard = append(heard, string(key)) })

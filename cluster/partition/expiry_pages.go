@@ -142,12 +142,12 @@ func (e *expirer) proposePage(want store.Pick) (keys [][]byte, err error) {
 // pageApplied counts the keys of a page that this replica has proposed, and tells OnApplied of them.
 func (e *expirer) pageApplied(b *batch) {
 	e.figures.expired.Add(uint64(len(b.expired)))
-	if !e.opts.Listened() {
+	if !e.opts.Observer.Listened() {
 		return
 	}
 	ev := event.Event{Wall: b.ev.Wall, Mutations: make([]event.Mutation, len(b.expired))}
 	for i, key := range b.expired {
 		ev.Mutations[i] = event.Mutation{Op: event.OpExpire, Key: key}
 	}
-	e.opts.OnApplied(&ev, nil, e.expired.told)
+	e.opts.Observer.OnApplied(&ev, nil, e.expired.told)
 }

@@ -109,8 +109,8 @@ func TestPageAmongWrites(t *testing.T) {
 			clock.use()(o)
 			locally(o)
 			heard.collect(o)
-			o.Tracked, o.Listened = nil, func() bool { return true }
-			o.OnApplied = func(ev *event.Event, _ []command.Writer, _ int64) {
+			observe(o).tracked = false
+			observe(o).onApplied = func(ev *event.Event, _ int64) {
 				for i := range ev.Mutations {
 					told.Store(ev.Mutations[i].Op.String()+" "+string(ev.Mutations[i].Key), true)
 				}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/cluster/store/index"
 )
@@ -51,8 +52,12 @@ func (v *indexView) Elapsed() time.Duration { return time.Since(v.began) }
 
 // Search implements command.IndexView.
 func (v *indexView) Search(q *index.Query, share index.Share, now int64) (index.Answer, error) {
+	var onLitter func(engine.Range)
+	if c := v.applier.opts.Compactor; c != nil {
+		onLitter = c.OnLitter
+	}
 	return v.snap.Search(&store.Search{
-		Query: q, Share: share, Now: now, Elapsed: v.Elapsed, OnLitter: v.applier.opts.OnLitter,
+		Query: q, Share: share, Now: now, Elapsed: v.Elapsed, OnLitter: onLitter,
 		Stop: func() error {
 			if v.applier.replacing.Load() {
 				return errReplaced

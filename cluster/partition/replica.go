@@ -56,12 +56,8 @@ type Options struct {
 	Log        *wal.Log
 	Node       *multiraft.Node
 	Logger     *slog.Logger
-	// Clock measures ages and waits (default time.Now). Wall is the time for versions and expiry, which
-	// may jump (default Clock).
-	Clock, Wall func() time.Time
-	// ClockChecked reports whether Wall was compared with other nodes' clocks. A leader waits a while for
-	// that before it serves; call NoteClock when it changes. It must not block (default: yes).
-	ClockChecked func() bool
+	Clock      func() time.Time // measures ages and waits (default time.Now)
+	Wall       WallClock        // default: Clock, which counts as checked
 	// RecoverIn makes this replica the only one of a group that has lost its quorum, from this term on
 	// (see multiraft.Recovery). Repeating that changes nothing. 0: no.
 	RecoverIn uint64
@@ -79,37 +75,14 @@ type Options struct {
 	// Default: always "".
 	DiskFull func() string
 
-	// OnChange is called with the keys that a write changes: before the changes can be read, and again
-	// after that. Nil stands for all keys. A key is there once for each change, and writers has the changes whose
-	// client wants no word of them. All is borrowed, and OnChange must not block.
-	OnChange func(keys [][]byte, writers []command.Writer)
-	// OnRangeDeleted is called after this replica has deleted the keys in [start, end), unless those
-	// were all keys. An empty end is after all keys. It may keep both, and must not block.
-	OnRangeDeleted func(start, end []byte)
-	// OnLitter is called with rows of a secondary index that should be compacted, because many of them
-	// are deleted. Any goroutine may call it. It may keep the range, and must not block.
-	OnLitter func(rows engine.Range)
+	Observer   Observer   // may be nil
+	ScriptHost ScriptHost // nil: scripts can't ask about the node, and their messages count no subscribers
+	Compactor  Compactor  // may be nil
 	// BuildPace is shared by the replicas of a node. It may be nil.
 	BuildPace *BuildPace
-	// Tracked reports whether OnChange also wants the keys that have expired and aren't removed yet
-	// (default: no).
-	Tracked func() bool
 	// TopKeysOff stops the tracking of hot keys and large collections while it is true. Call
 	// ResetTopKeys after each change. nil: they are always tracked.
 	TopKeysOff *atomic.Bool
-	// Subscribers returns the number of clients that get a message for a channel (default: 0). Scripts
-	// that publish return it.
-	Subscribers func(sharded bool, channel []byte) int64
-	// AnswerScript appends the reply to a script's command about the node, such as INFO. It must not wait
-	// for any partition. Default: scripts can't call those commands.
-	AnswerScript func(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply)
-	// OnApplied is called with each event that this replica has proposed, when it is applied and before its
-	// clients get their answers. So of all replicas only one calls it for an event. The event is borrowed,
-	// and OnApplied must not block (default: nothing). told is a time in ms since 1970: OnApplied has already
-	// been told of keys that had expired by then (see expired.go). writers is as in OnChange. Listened reports whether it wants to be told
-	// (default: no).
-	OnApplied func(ev *event.Event, writers []command.Writer, told int64)
-	Listened  func() bool
 	// NamesKeys reports whether a reader of the feed needs the name of each key that is removed by prefix
 	// (default: no). It must not block.
 	NamesKeys func() bool
@@ -159,16 +132,10 @@ func (o *Options) setDefaults() {
 		o.Clock = time.Now
 	}
 	if o.Wall == nil {
-		o.Wall = o.Clock
+		o.Wall = trustedClock(o.Clock)
 	}
-	if o.Subscribers == nil {
-		o.Subscribers = func(bool, []byte) int64 { return 0 }
-	}
-	if o.OnApplied == nil {
-		o.OnApplied = func(*event.Event, []command.Writer, int64) {}
-	}
-	if o.Listened == nil {
-		o.Listened = func() bool { return false }
+	if o.Observer == nil {
+		o.Observer = noObserver{}
 	}
 	if o.LogOnly == nil {
 		o.LogOnly = func(uint64) bool { return false }
@@ -238,7 +205,7 @@ func newReplica(opts Options) *Replica {
 	r.published.Store(&multiraft.Leadership{})
 	r.Receiver, w.peers = intake.New(receiverCore{r}, intake.Options{
 		Cluster: opts.Cluster, Name: w.name, Partition: opts.Partition, Cut: opts.Cut,
-		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall, Fatal: w.opts.Fatal,
+		MaxEventBytes: opts.MaxEventBytes, Replication: opts.Replication, Clock: opts.Wall.Now, Fatal: w.opts.Fatal,
 		EventFormat: func() byte { return w.settings.Load().EventFormat },
 		IndexFormat: func() byte {
 			if opts.Database != 0 {

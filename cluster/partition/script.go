@@ -93,8 +93,8 @@ func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) error {
 	eval, b := s.eval, s.eval.proposer.open
 	switch {
-	case spec.Scope == command.ScopeConnection && eval.opts.AnswerScript != nil:
-		eval.opts.AnswerScript(s.req.Scripting.Mode, spec, args, reply)
+	case spec.Scope == command.ScopeConnection && eval.opts.ScriptHost != nil:
+		eval.opts.ScriptHost.AnswerScript(s.req.Scripting.Mode, spec, args, reply)
 		return nil
 	case spec.Run == nil:
 		reply.Error(fmt.Sprintf(notInScript, spec.Name))
@@ -156,7 +156,10 @@ func (s *scripts) Publish(m command.Publication) (receivers int64, err error) {
 		return 0, errPublished
 	}
 	s.req.Published = append(s.req.Published, command.Publication{Sharded: m.Sharded, Channel: bytes.Clone(m.Channel), Message: bytes.Clone(m.Message)})
-	return s.eval.opts.Subscribers(m.Sharded, m.Channel), nil
+	if s.eval.opts.ScriptHost == nil {
+		return 0, nil
+	}
+	return s.eval.opts.ScriptHost.Subscribers(m.Sharded, m.Channel), nil
 }
 
 // runAlone reverts what a request has changed. The request runs again when nothing is in flight.

@@ -244,7 +244,7 @@ func TestSlowScriptIsAnswered(t *testing.T) {
 		var ahead atomic.Int64
 		c := newCluster(t, 1, func(o *Options) {
 			o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-			o.Subscribers = func(bool, []byte) int64 { ahead.Add(int64(time.Minute)); return 0 }
+			o.ScriptHost = onPublish(func() { ahead.Add(int64(time.Minute)) })
 		})
 		reqs := []*command.Request{request("set", "a", "1"), eval("redis.call('publish', 'c', 'm') return redis.call('set', KEYS[1], 1)", "b")}
 		var dones []chan struct{}

@@ -72,7 +72,7 @@ type moveProgress struct {
 }
 
 // Now returns the node's time, by which writes are stamped.
-func (w *wiring) Now() time.Time { return w.opts.Wall() }
+func (w *wiring) Now() time.Time { return w.opts.Wall.Now() }
 
 // TimeStatus returns the state of the partition's time. It is zero unless this replica leads.
 func (r *Replica) TimeStatus() (s TimeStatus) {

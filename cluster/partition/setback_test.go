@@ -24,7 +24,7 @@ type wrongTime struct {
 func newWrongTime(t *testing.T, size int, tune func(*Options)) *wrongTime {
 	c := &wrongTime{}
 	c.cluster = newCluster(t, size, func(o *Options) {
-		if o.Wall = c.clock.now; tune != nil {
+		if o.Wall = trustedClock(c.clock.now); tune != nil {
 			tune(o)
 		}
 	})
@@ -195,7 +195,7 @@ func TestRepairTimeWithAnotherCluster(t *testing.T) {
 func TestLeaderAwaitsTheClock(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var checked atomic.Bool
-		c := newCluster(t, 1, func(o *Options) { o.ClockChecked = checked.Load })
+		c := newCluster(t, 1, func(o *Options) { o.Wall = checkedWhen{&checked} })
 		m := c.members[0]
 		pause((clockPatience - 1) * int(m.node.ElectionTimeout().Milliseconds()))
 		if !m.replica.Leadership().Leading || m.replica.Leading() {

@@ -8,7 +8,7 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// Clients cache values that they have read through this replica's node, and Options.OnChange
+// Clients cache values that they have read through this replica's node, and Observer.OnChange
 // invalidates them. This file has the changes that no applied event shows.
 
 // overdueAfter is how long after its expiry a key is reported if it is still there. The leader's
@@ -29,9 +29,7 @@ func (r *Replica) Progress() command.ReadPoint {
 
 // tellAllChanged reports that any key may change without an event: the state is replaced or closed.
 func (a *applier) tellAllChanged() {
-	if a.opts.OnChange != nil {
-		a.opts.OnChange(nil, nil)
-	}
+	a.opts.Observer.OnChange(nil, nil)
 }
 
 // tellOverdue reports the keys that have expired since the last call and aren't removed. A
@@ -39,7 +37,7 @@ func (a *applier) tellAllChanged() {
 func (a *applier) tellOverdue(now time.Time) error {
 	after, until := a.overdue, now.Add(-overdueAfter).UnixMilli()
 	a.overdue = until
-	if until <= after || a.opts.Tracked == nil || !a.opts.Tracked() {
+	if until <= after || !a.opts.Observer.Tracked() {
 		return nil
 	}
 	var keys [][]byte
@@ -52,7 +50,7 @@ func (a *applier) tellOverdue(now time.Time) error {
 	case more != nil:
 		a.tellAllChanged()
 	case keys != nil:
-		a.opts.OnChange(keys, nil)
+		a.opts.Observer.OnChange(keys, nil)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/command"
 )
 
 // changes collects the keys that OnChange reports.
@@ -19,8 +18,8 @@ type change struct {
 
 func (c *changes) collect(o *Options) {
 	replica := o.Replica
-	o.Tracked = func() bool { return true }
-	o.OnChange = func(keys [][]byte, _ []command.Writer) {
+	observe(o).tracked = true
+	observe(o).onChange = func(keys [][]byte) {
 		if keys == nil {
 			keys = [][]byte{nil}
 		}
