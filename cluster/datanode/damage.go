@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -121,7 +122,7 @@ func (n *Node) prepareDir(dir string, magic int64, id replicaID, reason error) e
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		return errors.Join(markDamaged(dir, reason), syncDir(n.opts.DataDir))
+		return errors.Join(markDamaged(dir, reason), durable.SyncDir(n.opts.DataDir))
 	}
 	err := mark()
 	if unreadable(err) && n.keep(dir, filepath.Base(dir), reason) == nil {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -102,29 +103,7 @@ func parseIdentity(path, text, cluster string) (meta.NodeID, error) {
 	return meta.NodeID(id), nil
 }
 
-// writeDurably writes a small file under a temporary name, syncs it and renames it.
+// writeDurably replaces a small file. Some of these files hold passwords.
 func writeDurably(dir, name, text string) error {
-	temp := filepath.Join(dir, name+".new")
-	// some of these files hold passwords
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(temp, filepath.Join(dir, name)); err != nil {
-		return err
-	}
-	return syncDir(dir)
-}
-
-// syncDir makes the creation, renaming and removal of a folder's files durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return durable.ReplacePrivate(filepath.Join(dir, name), ".new", durable.Content([]byte(text)))
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -63,7 +64,7 @@ func (n *Node) keep(path, name string, reason error) error {
 	}
 	_ = os.WriteFile(filepath.Join(dir, "reason"), []byte(reason.Error()+"\n"), 0o600) // the node's log has it, too
 	n.opts.Logger.Warn("damaged files are kept for inspection", "directory", dir)
-	return errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)), syncDir(n.opts.DataDir), syncDir(filepath.Dir(path)))
+	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(n.opts.DataDir), durable.SyncDir(filepath.Dir(path)))
 }
 
 // boundKept deletes the kept files that exceed the bounds, until ctx ends.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/partition"
@@ -242,7 +243,7 @@ func (n *Node) adopt(group uint64, dir string) bool {
 		return os.RemoveAll(old)
 	})
 	if err == nil {
-		err = errors.Join(os.Remove(filepath.Join(dir, damagedFile)), syncDir(dir))
+		err = errors.Join(os.Remove(filepath.Join(dir, damagedFile)), durable.SyncDir(dir))
 	}
 	if err != nil {
 		n.opts.Logger.Error("a copy can't replace a damaged store", "partition", b.id.String(), "error", err)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/wal"
@@ -134,5 +135,5 @@ func (n *Node) maybeRejoined() error {
 		return err
 	}
 	n.opts.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
-	return syncDir(n.opts.DataDir)
+	return durable.SyncDir(n.opts.DataDir)
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -126,7 +127,7 @@ func (n *Node) removeFolder(dir string, id replicaID) error {
 		}
 	}
 	removed := fmt.Sprintf("%s%s%d-%d", dir, removedMark, id.Raft, id.Group)
-	if err := errors.Join(os.Rename(dir, removed), syncDir(n.opts.DataDir)); err != nil {
+	if err := errors.Join(os.Rename(dir, removed), durable.SyncDir(n.opts.DataDir)); err != nil {
 		return err
 	}
 	return n.freeLog(removed, id)
@@ -151,7 +152,7 @@ func (n *Node) freeLog(removed string, id replicaID) error {
 		return err
 	}
 	n.removals.step4.RLock()
-	err := errors.Join(os.Remove(filepath.Join(removed, replicaFile)), syncDir(removed))
+	err := errors.Join(os.Remove(filepath.Join(removed, replicaFile)), durable.SyncDir(removed))
 	n.removals.step4.RUnlock()
 	if err != nil {
 		return err
