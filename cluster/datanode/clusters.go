@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/peer/serve"
 )
 
@@ -18,7 +19,7 @@ type clusters struct {
 	server    *serve.Server
 	table     *table
 	// sent returns the partitions that this node's changefeeds send to other clusters.
-	sent          func() []logSent
+	sent          func() []nodeapi.LogSent
 	address       string // of the node's gRPC port
 	dial          direct.Dial
 	clock         func() time.Time
@@ -28,7 +29,7 @@ type clusters struct {
 	normalInit initState
 }
 
-func newClusters(o *Options, t *table, sent func() []logSent,
+func newClusters(o *Options, t *table, sent func() []nodeapi.LogSent,
 	openDatabase func(context.Context, string, int) error) *clusters {
 	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: t, logOnly: o.SyncRole != nil}
 	server := serve.NewServer(directory, serve.Options{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // A node that knows newer metadata than the store has (newest.go) writes it back. All such nodes do
@@ -137,18 +138,11 @@ func (n *Node) staleMetadata(groups []multiraft.GroupState) []string {
 	return slices.Compact(stale)
 }
 
-// knownReply is what a node knows of a partition's metadata. A placement driver compares the store's
-// with it.
-type knownReply struct {
-	Settings  uint64         `json:"settings_version"`
-	Placement meta.Placement `json:"placement"`
-}
-
 // knownOf returns nil if the partition is unknown.
-func (n *Node) knownOf(namespace string, number int) *knownReply {
+func (n *Node) knownOf(namespace string, number int) *nodeapi.KnownMetadata {
 	ns := n.opts.Meta.View().Namespaces[namespace]
 	if ns == nil || number >= len(ns.Partitions) {
 		return nil
 	}
-	return &knownReply{Settings: ns.Version, Placement: ns.Partitions[number].Placement}
+	return &nodeapi.KnownMetadata{Settings: ns.Version, Placement: ns.Partitions[number].Placement}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
@@ -26,42 +27,22 @@ const (
 	rangeReportEvery = 500 * time.Millisecond
 )
 
-// rangeReply is the answer to /kv/delrange, and a line of its progress.
-type rangeReply struct {
-	// Message says why the request has failed. Done says that it has succeeded.
-	Message string `json:"message,omitempty"`
-	Done    bool   `json:"done"`
-	DryRun  bool   `json:"dryrun"`
-	// Keys have been removed, or would be. Counted are about to be removed.
-	Keys           int64           `json:"keys"`
-	Counted        int64           `json:"counted,omitempty"`
-	Partitions     int             `json:"partitions"`
-	PartitionsDone int             `json:"partitions_done"`
-	Databases      []rangeDatabase `json:"databases"`
-}
-
-// rangeDatabase has the keys of one database.
-type rangeDatabase struct {
-	Database int   `json:"database"`
-	Keys     int64 `json:"keys"`
-}
-
 // deleteRange answers POST /kv/delrange/<namespace>/<table>, for all partitions of the namespace
 // and its databases. It stops when the client disconnects, and can be repeated.
 func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	ns := n.table.lookup(name)
 	if ns == nil {
-		refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
+		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
 	}
 	switch err := n.access.MayWrite(req, n.guardedOf(ns)); {
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
-		refuse(w, http.StatusUnauthorized, err)
+		nodeapi.Refuse(w, http.StatusUnauthorized, err)
 		return
 	case ns.meta.Deleted():
-		refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))
+		nodeapi.Refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))
 		return
 	}
 	want, err := parseRangeRequest(req, &n.opts.Limits)
@@ -69,12 +50,12 @@ func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 		err = fmt.Errorf("namespace %s is a database, and has none of its own", name)
 	}
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	databases, err := n.currentDatabases(req.Context(), &ns.config, want.database)
 	if err != nil {
-		refuse(w, http.StatusServiceUnavailable, fmt.Errorf("nothing was removed: %w", err))
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("nothing was removed: %w", err))
 		return
 	}
 	out := rangeOutput{w: w, lines: want.progress}
@@ -83,14 +64,14 @@ func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 
 // deleteFromAll removes a range from one database after the other.
 func (n *Node) deleteFromAll(ctx context.Context, databases []*resp.Namespace, keys resp.Range,
-	report func(*rangeReply)) (*rangeReply, error) {
-	sum := &rangeReply{DryRun: keys.DryRun, Databases: []rangeDatabase{}}
+	report func(*nodeapi.RangeReply)) (*nodeapi.RangeReply, error) {
+	sum := &nodeapi.RangeReply{DryRun: keys.DryRun, Databases: []nodeapi.RangeDatabase{}}
 	for _, db := range databases {
 		sum.Partitions += db.Partitions
 	}
 	for i, db := range databases {
 		before := *sum
-		sum.Databases = append(sum.Databases, rangeDatabase{Database: db.Database})
+		sum.Databases = append(sum.Databases, nodeapi.RangeDatabase{Database: db.Database})
 		keys.Report = func(p resp.RangeProgress) {
 			sum.Keys, sum.Counted = before.Keys+p.Keys, p.Tallied
 			sum.PartitionsDone, sum.Databases[i].Keys = before.PartitionsDone+p.Partitions, p.Keys
@@ -152,21 +133,21 @@ type rangeOutput struct {
 	last  time.Time // of the last line; zero before the first
 }
 
-func (o *rangeOutput) report(sum *rangeReply) {
+func (o *rangeOutput) report(sum *nodeapi.RangeReply) {
 	if o.lines && sum.Keys+sum.Counted > 0 && time.Since(o.last) >= rangeReportEvery {
 		o.line(sum)
 	}
 }
 
 // line ignores errors: a client that has disconnected ends the request's context.
-func (o *rangeOutput) line(sum *rangeReply) {
+func (o *rangeOutput) line(sum *nodeapi.RangeReply) {
 	o.last = time.Now()
 	o.w.Header().Set("Content-Type", "application/x-ndjson")
 	_ = json.NewEncoder(o.w).Encode(sum)
 	_ = http.NewResponseController(o.w).Flush()
 }
 
-func (o *rangeOutput) end(sum *rangeReply, err error) {
+func (o *rangeOutput) end(sum *nodeapi.RangeReply, err error) {
 	status := http.StatusOK
 	switch sum.Done, sum.Counted = err == nil, 0; {
 	case err == nil:
@@ -183,7 +164,7 @@ func (o *rangeOutput) end(sum *rangeReply, err error) {
 		o.line(sum)
 		return
 	}
-	replyStatus(o.w, status, sum)
+	nodeapi.ReplyStatus(o.w, status, sum)
 }
 
 // namesKeys is partition.Options.NamesKeys. A reader that the node doesn't know of yet meets a range,

@@ -13,19 +13,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
 )
-
-// rangeBody is the body of /kv/delrange, as the original ZanKV has it. The bounds are keys without
-// their table, in base64.
-type rangeBody struct {
-	Table     string `json:"table"` // the path's counts
-	StartFrom []byte `json:"start_from"`
-	EndTo     []byte `json:"end_to"`
-	DeleteAll bool   `json:"delete_all"`
-	DryRun    bool   `json:"dryrun"`
-	NoReplay  bool   `json:"noreplay_to_remote_cluster"`
-}
 
 // rangeRequest is a request to /kv/delrange.
 type rangeRequest struct {
@@ -42,7 +32,7 @@ func parseRangeRequest(req *http.Request, limits *command.Limits) (want rangeReq
 	if want, err = parseRangeQuery(req.URL.RawQuery); err != nil {
 		return want, err
 	}
-	var body rangeBody
+	var body nodeapi.RangeRequest
 	d := json.NewDecoder(io.LimitReader(req.Body, 4*int64(limits.Key)+4096))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&body); err != nil {
@@ -51,7 +41,7 @@ func parseRangeRequest(req *http.Request, limits *command.Limits) (want rangeReq
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return want, errors.New("the body: want one JSON object")
 	}
-	want.keys, err = body.keys(req.PathValue("table"), limits)
+	want.keys, err = rangeOf(&body, req.PathValue("table"), limits)
 	return want, err
 }
 
@@ -78,8 +68,8 @@ func parseRangeQuery(text string) (want rangeRequest, err error) {
 	return want, nil
 }
 
-// keys returns the range that the body names within a table.
-func (b *rangeBody) keys(table string, limits *command.Limits) (resp.Range, error) {
+// rangeOf returns the range that the body names within a table.
+func rangeOf(b *nodeapi.RangeRequest, table string, limits *command.Limits) (resp.Range, error) {
 	r := resp.Range{Start: append([]byte(table+":"), b.StartFrom...), End: []byte(table + ";"), DryRun: b.DryRun}
 	if len(b.EndTo) > 0 {
 		r.End = append([]byte(table+":"), b.EndTo...)

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -34,12 +35,12 @@ type forgetReply struct {
 func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 	answer := forgetReply{Cluster: req.PathValue("cluster"), Namespace: req.URL.Query().Get("namespace")}
 	if err := errors.Join(meta.ValidateClusterID(answer.Cluster), meta.ValidateNamespaceName(answer.Namespace)); err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	if err := c.forgetCluster(req.Context(), &answer); err != nil {
 		answer.Message = fmt.Sprintf("not all partitions have forgotten it; repeat the request: %v", err)
-		replyStatus(w, initStatus(err), answer)
+		nodeapi.ReplyStatus(w, initStatus(err), answer)
 		return
 	}
 	if len(answer.FullSyncs) > 0 {
@@ -48,7 +49,7 @@ func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 	}
 	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace,
 		"senders", answer.Senders, "peers", answer.Peers, "full_syncs", answer.FullSyncs)
-	reply(w, answer)
+	nodeapi.Reply(w, answer)
 }
 
 func (c *clusters) forgetCluster(ctx context.Context, answer *forgetReply) (err error) {

@@ -3,9 +3,7 @@ package datanode
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -151,7 +150,7 @@ func (n *Node) healthy(w http.ResponseWriter, r *http.Request) {
 	if !report.Ready {
 		status = http.StatusServiceUnavailable
 	}
-	replyStatus(w, status, report)
+	nodeapi.ReplyStatus(w, status, report)
 }
 
 // ping answers GET /ping. The status is 200 as long as the process lives; the text says whether the
@@ -288,7 +287,7 @@ func lookAtCluster(p *health.Picture, view *meta.View) {
 	for id, up := range holders {
 		one := health.Node{ID: uint64(id), Up: up || uint64(id) == p.Node}
 		if node := view.Nodes[id]; node != nil {
-			one.Address = net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(node.HTTPPort))
+			one.Address = nodeapi.Address(&node.Node)
 		}
 		p.Nodes = append(p.Nodes, one)
 	}

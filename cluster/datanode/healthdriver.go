@@ -1,13 +1,13 @@
 package datanode
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // maxDriverMessage bounds a placement driver's message in bytes: a finding for each of 50,000
@@ -17,16 +17,16 @@ const maxDriverMessage = 32 << 20
 // hearDriver answers POST /health/driver, by which the elected placement driver tells its findings.
 func (n *Node) hearDriver(w http.ResponseWriter, r *http.Request) {
 	var m health.Message
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxDriverMessage)).Decode(&m)
+	err := nodeapi.ReadBody(w, r, maxDriverMessage, &m)
 	if err == nil {
 		err = m.Validate()
 	}
 	if err != nil {
-		refuse(w, http.StatusBadRequest, fmt.Errorf("the body is no message of a placement driver: %w", err))
+		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the body is no message of a placement driver: %w", err))
 		return
 	}
 	n.monitor.driver.Store(&health.Driver{Message: m, Heard: time.Now()})
-	reply(w, map[string]int{"findings": len(m.Findings)})
+	nodeapi.Reply(w, map[string]int{"findings": len(m.Findings)})
 }
 
 // lookAtPlacement compares the replicas with what the metadata wants: those on this node, and the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/wal"
 )
@@ -131,7 +132,7 @@ func (n *Node) unlessStuck(next http.Handler) http.Handler {
 		case "/ping", "/health", "/metrics", "/info":
 		default:
 			if n.pace.hung() && n.raft.Stuck() {
-				refuse(w, http.StatusServiceUnavailable, errStuck)
+				nodeapi.Refuse(w, http.StatusServiceUnavailable, errStuck)
 				return
 			}
 		}

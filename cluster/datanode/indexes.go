@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/store/index"
 )
@@ -30,7 +31,7 @@ func (n *Node) indexRoutes(mux *http.ServeMux) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
 			ns, status, err := n.indexedNamespace(req, req.PathValue("namespace"))
 			if err != nil {
-				refuse(w, status, err)
+				nodeapi.Refuse(w, status, err)
 				return
 			}
 			value, err := answer(req, ns)
@@ -38,7 +39,7 @@ func (n *Node) indexRoutes(mux *http.ServeMux) {
 				refuseIndex(w, err)
 				return
 			}
-			reply(w, value)
+			nodeapi.Reply(w, value)
 		})
 	}
 }
@@ -74,7 +75,7 @@ func refuseIndex(w http.ResponseWriter, err error) {
 	case err.Error() == command.ErrSyncerOnly:
 		status, text = http.StatusConflict, "only the syncer may write here: change the cluster that clients write to"
 	}
-	refuse(w, status, errors.New(text))
+	nodeapi.Refuse(w, status, errors.New(text))
 }
 
 func (n *Node) surveyIndexes(_ *http.Request, ns *namespace) (any, error) {
@@ -151,21 +152,21 @@ type tableSchemas struct {
 func (n *Node) tellSchemas(w http.ResponseWriter, req *http.Request) {
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	id, _ := meta.ParsePartitionID(r.Name()) // a replica's name is valid
 	ns, status, err := n.indexedNamespace(req, id.Namespace)
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	own, err := r.Indexes()
 	if err != nil {
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	reply(w, n.schemas(ns, own, req.PathValue("table")))
+	nodeapi.Reply(w, n.schemas(ns, own, req.PathValue("table")))
 }
 
 // schemas returns a replica's indexes of one table, or of all if only is "".

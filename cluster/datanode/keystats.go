@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // keyStatsRoutes adds the routes about tables, hot keys and large collections.
@@ -26,17 +27,17 @@ func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
 	q, err := tablestats.ParseQuery(params)
 	only, badOnly := partitionsParam(params.Get("partitions"))
 	if err = cmp.Or(err, badOnly); err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	s, status, err := n.scopeOf(req, params.Get("namespace"), only)
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	end := time.Now().Add(q.Timeout)
 	if err := n.surveys.turn(req.Context(), end); err != nil {
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	report := tablestats.NewReport()
@@ -58,7 +59,7 @@ func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
 	if q.Table != "" {
 		answer.Table = report.Of(q.Table)
 	}
-	reply(w, answer)
+	nodeapi.Reply(w, answer)
 }
 
 // partitionsParam reads names of partitions with commas between them. It returns nil for "".
@@ -77,16 +78,6 @@ func partitionsParam(text string) (map[meta.PartitionID]bool, error) {
 	return all, nil
 }
 
-// keyStats is the part of a partition's entry in /stats that shows keys.
-type keyStats struct {
-	*topLists
-	Tables []tablestats.Table `json:"table_stats,omitzero"`
-	// TablesCut says that the partition has more tables.
-	TablesCut bool `json:"table_stats_cut,omitempty"`
-	// Missing says why the other fields are left out.
-	Missing string `json:"key_stats_missing,omitempty"`
-}
-
 const (
 	// glanceTime is how long /stats searches for large collections. It takes no turn for that.
 	glanceTime = 100 * time.Millisecond
@@ -96,17 +87,17 @@ const (
 	leastDetailTables = 10
 )
 
-// keyStatsOf returns the keyStats of each replica for a request of /stats.
-func (n *Node) keyStatsOf(req *http.Request, replicas []held) []keyStats {
+// keyStatsOf returns the nodeapi.KeyStats of each replica for a request of /stats.
+func (n *Node) keyStatsOf(req *http.Request, replicas []held) []nodeapi.KeyStats {
 	ctx, refused := req.Context(), map[*namespace]error{}
 	for _, r := range replicas {
 		if _, known := refused[r.ns]; !known {
 			refused[r.ns] = n.mayRead(req, r.ns)
 		}
 	}
-	all := make([]keyStats, len(replicas))
+	all := make([]nodeapi.KeyStats, len(replicas))
 	// each runs a survey of the replicas that the sender may see.
-	each := func(end time.Time, look func(r held, into *keyStats, enough func() bool) error) {
+	each := func(end time.Time, look func(r held, into *nodeapi.KeyStats, enough func() bool) error) {
 		for i, err := range survey(ctx, replicas, end, func(i int, enough func() bool) error {
 			if err := refused[replicas[i].ns]; err != nil {
 				return err
@@ -119,8 +110,8 @@ func (n *Node) keyStatsOf(req *http.Request, replicas []held) []keyStats {
 		}
 	}
 	if req.URL.Query().Get("top_n") != "false" {
-		each(time.Now().Add(glanceTime), func(r held, into *keyStats, enough func() bool) (err error) {
-			into.topLists, err = topListsOf(r, enough)
+		each(time.Now().Add(glanceTime), func(r held, into *nodeapi.KeyStats, enough func() bool) (err error) {
+			into.TopLists, err = topListsOf(r, enough)
 			return err
 		})
 	}
@@ -133,7 +124,7 @@ func (n *Node) keyStatsOf(req *http.Request, replicas []held) []keyStats {
 		defer n.surveys.done()
 	}
 	q := tablestats.Query{Limit: max(detailTables/max(len(replicas), 1), leastDetailTables)}
-	each(end, func(r held, into *keyStats, enough func() bool) error {
+	each(end, func(r held, into *nodeapi.KeyStats, enough func() bool) error {
 		if busy != nil {
 			return busy
 		}

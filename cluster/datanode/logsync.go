@@ -6,75 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/serve"
 	"github.com/zankv/zankv/cluster/store"
 )
-
-// logPosition is a position in a partition's log, in ZanKV's format. Name is the partition in this
-// cluster; Timestamp is in ns since 1970.
-type logPosition struct {
-	Name      string `json:"name"`
-	Term      uint64 `json:"term"`
-	Index     uint64 `json:"index"`
-	Timestamp int64  `json:"timestamp"`
-	Leader    bool   `json:"is_leader"`
-}
-
-// logSynced is how far a partition here has applied a partition of another cluster. Term, Index and
-// Timestamp refer to the other partition's log.
-type logSynced struct {
-	logPosition
-	Cluster string `json:"cluster"`
-	Source  string `json:"source"` // the partition of the other cluster
-	Reached string `json:"reached"`
-	// LagSeconds is the age of the last applied change; -1 if there is none yet. ETASeconds is the
-	// time until there is no lag: 0 if there is none, and -1 if the lag doesn't shrink or the time
-	// isn't known. Only the leader that receives the changes knows it.
-	LagSeconds float64 `json:"lag_seconds"`
-	ETASeconds float64 `json:"eta_seconds"`
-	NeedsSync  bool    `json:"needs_sync"`
-	// Syncing means that a full sync is running. Through is the last key that it has copied.
-	Syncing bool   `json:"syncing"`
-	Through string `json:"through,omitempty"`
-}
-
-// logPeer is the time up to which another cluster has this partition's changes. Its syncer reports
-// that every 10 s.
-type logPeer struct {
-	Name       string  `json:"name"`
-	Leader     bool    `json:"is_leader"`
-	Cluster    string  `json:"cluster"`
-	Timestamp  int64   `json:"timestamp"`
-	LagSeconds float64 `json:"lag_seconds"` // -1: the peer has confirmed nothing yet
-}
-
-// logSent is the state of a partition that this node sends to another cluster, by a changefeed with
-// a zankv:// sink.
-type logSent struct {
-	logPosition
-	Changefeed string              `json:"changefeed"`
-	State      changefeed.State    `json:"state"`
-	Trouble    *changefeed.Trouble `json:"trouble,omitempty"`
-	LagEntries uint64              `json:"lag_entries"`
-	LagBytes   uint64              `json:"lag_bytes"`
-	LagSeconds float64             `json:"lag_seconds"`
-	ETASeconds float64             `json:"eta_seconds"`
-}
-
-type logSyncReply struct {
-	Net    writestats.Stats `json:"sync_net_latency"`
-	All    writestats.Stats `json:"sync_all_latency"`
-	Synced []logSynced      `json:"log_synced"`
-	Peers  []logPeer        `json:"log_confirmed"`
-	// Consumers are the registered readers that the log is kept for. Syncers' consumers are named
-	// sync-<namespace>-to-<cluster>.
-	Consumers []json.RawMessage `json:"log_consumers"`
-	Sent      []logSent         `json:"log_sent"`
-}
 
 // logSync answers GET /logsync/stats?cluster=<id>&leader_only=true|false. log_synced shows changes
 // received from other clusters. log_confirmed, log_consumers and log_sent show how far they have
@@ -83,19 +21,19 @@ func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	cluster := req.URL.Query().Get("cluster")
 	m := c.server.Metrics()
 	sizes := m.Sizes.Counts()
-	answer := logSyncReply{
+	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
-		Synced: []logSynced{}, Peers: []logPeer{}, Consumers: []json.RawMessage{}, Sent: c.sent(),
+		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.sent(),
 	}
 	active := c.activities()
 	c.table.each(func(ns *namespace, r *partition.Replica) bool {
-		if leaderOnly(req) && !r.Leading() {
+		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}
 		c.logPlaces(ns, r, cluster, active, &answer)
 		return true
 	})
-	reply(w, answer)
+	nodeapi.Reply(w, answer)
 }
 
 // activityKey identifies a sender in a partition here.
@@ -115,7 +53,8 @@ func (c *clusters) activities() map[activityKey]*serve.Activity {
 	return all
 }
 
-func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string, active map[activityKey]*serve.Activity, answer *logSyncReply) {
+func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string,
+	active map[activityKey]*serve.Activity, answer *nodeapi.LogSync) {
 	p, err := r.ReplicationStatus()
 	if err != nil {
 		return // the replica is being closed
@@ -134,7 +73,7 @@ func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string
 	}
 	for _, peer := range p.Peers {
 		if cluster == "" || peer.Cluster == cluster {
-			answer.Peers = append(answer.Peers, logPeer{
+			answer.Peers = append(answer.Peers, nodeapi.LogPeer{
 				Name: r.Name(), Leader: p.Leading, Cluster: peer.Cluster, Timestamp: peer.Confirmed, LagSeconds: lag(peer.Confirmed, now),
 			})
 		}
@@ -142,17 +81,21 @@ func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string
 	if h, err := r.Holding(); err == nil {
 		for _, one := range h.Consumers {
 			if cluster == "" || strings.HasSuffix(one.ID, "-to-"+cluster) {
-				answer.Consumers = append(answer.Consumers, consumerJSON(one, "name", r.Name(), "is_leader", p.Leading))
+				answer.Consumers = append(answer.Consumers,
+					nodeapi.ConsumerJSON(one, "name", r.Name(), "is_leader", p.Leading))
 			}
 		}
 	}
 }
 
-func syncedOf(r *partition.Replica, p *intake.ReplicationStatus, s *intake.SenderState, now time.Time) logSynced {
+func syncedOf(r *partition.Replica, p *intake.ReplicationStatus, s *intake.SenderState,
+	now time.Time) nodeapi.LogSynced {
 	at := s.Reached.Position
-	one := logSynced{
-		logPosition: logPosition{Name: r.Name(), Term: at.Term, Index: at.Index, Timestamp: s.Time, Leader: p.Leading},
-		Cluster:     s.ID.Cluster, Source: partitionName(s.ID.Namespace, s.ID.Partition), Reached: s.Reached.String(),
+	one := nodeapi.LogSynced{
+		LogPosition: nodeapi.LogPosition{
+			Name: r.Name(), Term: at.Term, Index: at.Index, Timestamp: s.Time, Leader: p.Leading,
+		},
+		Cluster: s.ID.Cluster, Source: partitionName(s.ID.Namespace, s.ID.Partition), Reached: s.Reached.String(),
 		LagSeconds: lag(s.Time, now), ETASeconds: -1, NeedsSync: needsSync(s, p.Watermark),
 	}
 	if s.Sync != nil {
@@ -182,16 +125,18 @@ func eta(a *serve.Activity) float64 {
 }
 
 // logSent returns the partitions that this node sends to other clusters.
-func (c *changefeeds) logSent() []logSent {
-	all := []logSent{}
+func (c *changefeeds) logSent() []nodeapi.LogSent {
+	all := []nodeapi.LogSent{}
 	for _, r := range c.running() {
 		if !c.toCluster(r.Feed) {
 			continue
 		}
 		g, f := &r.Progress, &r.Progress.Figures
-		all = append(all, logSent{
-			logPosition: logPosition{Name: partitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true},
-			Changefeed:  r.Feed, State: g.State, Trouble: g.Trouble,
+		all = append(all, nodeapi.LogSent{
+			LogPosition: nodeapi.LogPosition{
+				Name: partitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true,
+			},
+			Changefeed: r.Feed, State: g.State, Trouble: g.Trouble,
 			LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds,
 		})
 	}
@@ -245,7 +190,7 @@ func (c *clusters) runnings(w http.ResponseWriter, _ *http.Request) {
 		}
 		all = append(all, one)
 	}
-	reply(w, all)
+	nodeapi.Reply(w, all)
 }
 
 // refusedBy returns the name of the problem that a sender's last call ended with.

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -54,7 +55,7 @@ func TestLogSync(t *testing.T) {
 		if _, err := f.send(0, set("t:1", "theirs", time.Now().Add(time.Second).UnixNano()), set("t:7", "new", f.clock+1)); err != nil {
 			t.Fatal(err)
 		}
-		var got logSyncReply
+		var got nodeapi.LogSync
 		askJSON(t, leader, "GET", "/logsync/stats?cluster=dc-b", 200, &got)
 		if len(got.Synced) != 1 || len(got.Peers) != 1 {
 			t.Fatalf("%+v", got)
@@ -73,7 +74,7 @@ func TestLogSync(t *testing.T) {
 		if sum != 1 {
 			t.Errorf("latencies: %v", got.All)
 		}
-		var none logSyncReply
+		var none nodeapi.LogSync
 		askJSON(t, leader, "GET", "/logsync/stats?cluster=dc-x", 200, &none)
 		askJSON(t, follower, "GET", "/logsync/stats", 200, &none)
 		if len(none.Synced)+len(none.Peers) != 0 {

@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // lostNamespace is a namespace that has data on this node but is unknown to metadata, or whose name
@@ -153,7 +153,9 @@ func readMagic(dir string) (int64, error) {
 }
 
 // lostNamespaces answers GET /namespaces/lost.
-func (n *Node) lostNamespaces(w http.ResponseWriter, _ *http.Request) { reply(w, *n.known.lost.Load()) }
+func (n *Node) lostNamespaces(w http.ResponseWriter, _ *http.Request) {
+	nodeapi.Reply(w, *n.known.lost.Load())
+}
 
 // maxPlacements bounds the JSON of a namespace's placements.
 const maxPlacements = 4 << 20
@@ -166,27 +168,29 @@ func (n *Node) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 	lost := *n.known.lost.Load()
 	i := slices.IndexFunc(lost, func(l lostNamespace) bool { return l.Name == name })
 	if i < 0 || !lost[i].Restorable {
-		refuse(w, http.StatusNotFound, fmt.Errorf("this node knows of no lost namespace %.80q that could be restored", name))
+		nodeapi.Refuse(w, http.StatusNotFound,
+			fmt.Errorf("this node knows of no lost namespace %.80q that could be restored", name))
 		return
 	}
 	saved := &lost[i].saved
 	var others []meta.Placement
-	err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxPlacements)).Decode(&others)
+	err := nodeapi.ReadBody(w, req, maxPlacements, &others)
 	if err == nil && len(others) != len(saved.Placements) {
 		err = fmt.Errorf("%d placements for %d partitions", len(others), len(saved.Placements))
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
+		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
 		return
 	}
 	err = n.opts.Meta.RestoreNamespace(req.Context(), saved.Settings, admin.Newest(saved.Placements, others))
 	switch {
 	case errors.Is(err, meta.ErrExists), errors.Is(err, meta.ErrStale):
-		refuse(w, http.StatusConflict, err)
+		nodeapi.Refuse(w, http.StatusConflict, err)
 	case err != nil:
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 	default:
 		n.opts.Logger.Info("a lost namespace was restored", "namespace", name)
-		reply(w, map[string]any{"namespace": name, "partitions": saved.Settings.Partitions, "replicas": saved.Settings.Replicas})
+		nodeapi.Reply(w, map[string]any{"namespace": name, "partitions": saved.Settings.Partitions,
+			"replicas": saved.Settings.Replicas})
 	}
 }

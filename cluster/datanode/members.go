@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -34,45 +34,28 @@ func (n *Node) memberRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /node/allready", n.allReady)
 }
 
-// confReply is a raft group's configuration.
-type confReply struct {
-	Index    uint64   `json:"index"`
-	Voters   []uint64 `json:"voters"`
-	Learners []uint64 `json:"learners"`
-}
-
-// memberChange is the body of a request to change a raft group.
-type memberChange struct {
-	Partition string      `json:"group_name"`
-	Group     uint64      `json:"group_id"`
-	Node      meta.NodeID `json:"node_id"`
-	Replica   uint64      `json:"id"`
-	// Term and ConfIndex are those of the configuration for which the change was decided.
-	Term      uint64 `json:"term"`
-	ConfIndex uint64 `json:"conf_index"`
-}
-
 // changeMembers answers POST /cluster/node/addlearner, add and remove on a partition's leader.
 func (n *Node) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		var c memberChange
-		if err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxChange)).Decode(&c); err != nil {
-			refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
+		var c nodeapi.MemberChange
+		if err := nodeapi.ReadBody(w, req, maxChange, &c); err != nil {
+			nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
 			return
 		}
 		ctx, cancel := context.WithTimeout(req.Context(), changeWait)
 		defer cancel()
 		conf, err := n.changeGroup(ctx, kind, &c)
 		if err != nil {
-			refuse(w, changeStatus(err), err)
+			nodeapi.Refuse(w, changeStatus(err), err)
 			return
 		}
 		n.opts.Logger.Info("the members of a partition's raft group are", "partition", c.Partition, "voters", conf.Voters, "learners", conf.Learners)
-		reply(w, map[string]confReply{"conf": confReply(conf)})
+		nodeapi.Reply(w, map[string]nodeapi.RaftConf{"conf": nodeapi.RaftConf(conf)})
 	}
 }
 
-func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind, c *memberChange) (conf multiraft.Conf, err error) {
+func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
+	c *nodeapi.MemberChange) (conf multiraft.Conf, err error) {
 	r, status, err := n.table.replicaOf(c.Partition)
 	if err != nil {
 		if status == http.StatusNotFound && n.opts.Meta.View().Partition(partitionID(c.Partition)) != nil {
@@ -110,8 +93,8 @@ func partitionID(name string) meta.PartitionID {
 
 // awaitReplica waits until this node's metadata shows the replica that is to be added. Raft couldn't
 // reach it otherwise.
-func (n *Node) awaitReplica(ctx context.Context, c *memberChange) error {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+func (n *Node) awaitReplica(ctx context.Context, c *nodeapi.MemberChange) error {
+	ctx, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
 	defer cancel()
 	for view := range n.opts.Meta.Watch(ctx) {
 		if p := view.Partition(partitionID(c.Partition)); p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
@@ -138,12 +121,12 @@ func changeStatus(err error) int {
 func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
 	to, err := strconv.ParseUint(req.URL.Query().Get("to"), 10, 64)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, fmt.Errorf("to: %w: want the id of a node", err))
+		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("to: %w: want the id of a node", err))
 		return
 	}
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), transferWait)
@@ -155,10 +138,10 @@ func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	if err := r.HandOver(ctx, replica); err != nil {
-		refuse(w, http.StatusConflict, fmt.Errorf("node %d doesn't lead %s: %w", to, r.Name(), err))
+		nodeapi.Refuse(w, http.StatusConflict, fmt.Errorf("node %d doesn't lead %s: %w", to, r.Name(), err))
 		return
 	}
-	reply(w, map[string]any{"partition": r.Name(), "leader_node_id": to})
+	nodeapi.Reply(w, map[string]any{"partition": r.Name(), "leader_node_id": to})
 }
 
 // isSynced answers GET /cluster/israftsynced/<namespace>-<n>: 200 if this node's replica has applied
@@ -166,7 +149,7 @@ func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
 func (n *Node) isSynced(w http.ResponseWriter, req *http.Request) {
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	groups, err := surveyGroups(req.Context(), n.raft)

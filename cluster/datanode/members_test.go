@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // postJSON sends a request to change something, and returns the status and the body.
@@ -31,11 +32,11 @@ func postJSON(t *testing.T, n *testNode, path string, body any) (int, string) {
 }
 
 // raft returns what a partition's leader says about the raft group, and its node.
-func (c *testCluster) raft(id meta.PartitionID) (leader *testNode, group raftReply) {
+func (c *testCluster) raft(id meta.PartitionID) (leader *testNode, group nodeapi.RaftGroup) {
 	c.t.Helper()
 	testkit.Eventually(c.t, "the leader shows the raft group", func() bool {
 		leader, _ = c.leads(uint32(id.Number))
-		var all []raftReply
+		var all []nodeapi.RaftGroup
 		must(c.t, json.Unmarshal([]byte(get(c.t, leader, "/raft/stats?namespace="+id.Namespace)), &all))
 		for _, group = range all {
 			if group.Partition == id.String() {
@@ -53,7 +54,7 @@ func (c *testCluster) change(id meta.PartitionID, path string, node meta.NodeID,
 	testkit.Eventually(c.t, fmt.Sprintf("%s of replica %d", path, replica), func() bool {
 		leader, r := c.raft(id)
 		c.pace.hurry()
-		status, text := postJSON(c.t, leader, path, memberChange{
+		status, text := postJSON(c.t, leader, path, nodeapi.MemberChange{
 			Partition: id.String(), Group: r.GroupID, Node: node, Replica: replica, Term: r.Stat.Term, ConfIndex: r.Conf.Index,
 		})
 		if status == http.StatusBadRequest {
@@ -158,7 +159,7 @@ func (c *testCluster) sums(id meta.PartitionID, nodes ...*testNode) (all []strin
 		for _, n := range nodes {
 			status, text := c.fetch(n, fmt.Sprintf("/cluster/checksum/%s?at=%s", id, state.Applied))
 			if status == http.StatusOK {
-				var answer checksumReply
+				var answer nodeapi.Checksum
 				must(c.t, json.Unmarshal([]byte(text), &answer))
 				all = append(all, fmt.Sprint(answer.Checksum.Keys, answer.Checksum.Total))
 			}
@@ -329,18 +330,20 @@ func TestNonsenseAboutMembers(t *testing.T) {
 	})
 }
 
-func (c *testCluster) sendNonsense(leader *testNode, group *raftReply) {
+func (c *testCluster) sendNonsense(leader *testNode, group *nodeapi.RaftGroup) {
 	follower := c.nodes[0]
 	if follower == leader {
 		follower = c.nodes[1]
 	}
-	good := memberChange{Partition: group.Partition, Group: group.GroupID, Node: follower.id, Term: group.Stat.Term, ConfIndex: group.Conf.Index}
+	good := nodeapi.MemberChange{
+		Partition: group.Partition, Group: group.GroupID, Node: follower.id, Term: group.Stat.Term, ConfIndex: group.Conf.Index,
+	}
 	for _, m := range group.Members {
 		if m.Node == follower.id {
 			good.Replica = m.Replica
 		}
 	}
-	with := func(change func(*memberChange)) memberChange {
+	with := func(change func(*nodeapi.MemberChange)) nodeapi.MemberChange {
 		c := good
 		change(&c)
 		return c
@@ -351,18 +354,23 @@ func (c *testCluster) sendNonsense(leader *testNode, group *raftReply) {
 		body any
 		want int
 	}{
-		"no JSON object":       {leader, "node/remove", "x", http.StatusBadRequest},
-		"unknown partition":    {leader, "node/remove", with(func(c *memberChange) { c.Partition = "other-0" }), http.StatusBadRequest},
-		"no partition":         {leader, "node/remove", with(func(c *memberChange) { c.Partition = "" }), http.StatusBadRequest},
-		"another raft group":   {leader, "node/remove", with(func(c *memberChange) { c.Group++ }), http.StatusBadRequest},
-		"take a vote away":     {leader, "node/addlearner", good, http.StatusBadRequest},
-		"an old term":          {leader, "node/remove", with(func(c *memberChange) { c.Term-- }), http.StatusConflict},
-		"an old configuration": {leader, "node/remove", with(func(c *memberChange) { c.ConfIndex-- }), http.StatusConflict},
-		"not the leader":       {follower, "node/remove", good, http.StatusMisdirectedRequest},
-		"what holds already":   {leader, "node/add", with(func(c *memberChange) { c.ConfIndex-- }), http.StatusOK},
-		"to no number":         {leader, "leader/transfer/default-0?to=x", nil, http.StatusBadRequest},
-		"of no partition":      {leader, "leader/transfer/default-9?to=1", nil, http.StatusNotFound},
-		"to an unknown node":   {leader, "leader/transfer/default-0?to=999999", nil, http.StatusConflict},
+		"no JSON object": {leader, "node/remove", "x", http.StatusBadRequest},
+		"unknown partition": {leader, "node/remove",
+			with(func(c *nodeapi.MemberChange) { c.Partition = "other-0" }), http.StatusBadRequest},
+		"no partition": {leader, "node/remove", with(func(c *nodeapi.MemberChange) { c.Partition = "" }),
+			http.StatusBadRequest},
+		"another raft group": {leader, "node/remove", with(func(c *nodeapi.MemberChange) { c.Group++ }),
+			http.StatusBadRequest},
+		"take a vote away": {leader, "node/addlearner", good, http.StatusBadRequest},
+		"an old term": {leader, "node/remove", with(func(c *nodeapi.MemberChange) { c.Term-- }),
+			http.StatusConflict},
+		"an old configuration": {leader, "node/remove", with(func(c *nodeapi.MemberChange) { c.ConfIndex-- }),
+			http.StatusConflict},
+		"not the leader":     {follower, "node/remove", good, http.StatusMisdirectedRequest},
+		"what holds already": {leader, "node/add", with(func(c *nodeapi.MemberChange) { c.ConfIndex-- }), http.StatusOK},
+		"to no number":       {leader, "leader/transfer/default-0?to=x", nil, http.StatusBadRequest},
+		"of no partition":    {leader, "leader/transfer/default-9?to=1", nil, http.StatusNotFound},
+		"to an unknown node": {leader, "leader/transfer/default-0?to=999999", nil, http.StatusConflict},
 	} {
 		if status, text := postJSON(c.t, test.to, "/cluster/"+test.path, test.body); status != test.want {
 			c.t.Errorf("%s: %d, want %d: %s", name, status, test.want, text)

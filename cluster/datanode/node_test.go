@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 func must(t *testing.T, err error) {
@@ -214,7 +215,7 @@ func checkConsumerStats(t *testing.T, n *testNode, want event.Position) int {
 	t.Helper()
 	var reply struct {
 		Stats struct {
-			Partitions []partitionStats `json:"ns_stats"`
+			Partitions []nodeapi.PartitionStats `json:"ns_stats"`
 		}
 	}
 	must(t, json.Unmarshal([]byte(get(t, n, "/stats?leader_only=false")), &reply))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -35,7 +36,7 @@ type initReply struct {
 func (c *clusters) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
 	c.normalInit.Lock()
 	defer c.normalInit.Unlock()
-	reply(w, c.normalInit.last)
+	nodeapi.Reply(w, c.normalInit.last)
 }
 
 // begin records the start of a normal init. It returns false if another one is running.
@@ -92,11 +93,12 @@ func parseInit(req *http.Request) (r initRequest, err error) {
 func (c *clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	want, err := parseInit(req)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	if !c.normalInit.begin(strings.Join(want.source, ","), time.Now()) {
-		refuse(w, http.StatusConflict, errors.New("another normal init is running here: GET /syncer/normalinit tells"))
+		nodeapi.Refuse(w, http.StatusConflict,
+			errors.New("another normal init is running here: GET /syncer/normalinit tells"))
 		return
 	}
 	done, err := c.adopt(req, &want)
@@ -106,7 +108,7 @@ func (c *clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	} else {
 		c.logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
 	}
-	replyStatus(w, initStatus(err), answer)
+	nodeapi.ReplyStatus(w, initStatus(err), answer)
 }
 
 func initStatus(err error) int {
@@ -144,6 +146,7 @@ func (c *clusters) dialSelf() (*equal.Cluster, error) {
 // setIndex answers ZanKV's POST /syncer/setindex/<cluster> with an error. A position set by hand
 // could skip changes, or need entries that are gone.
 func setIndex(w http.ResponseWriter, req *http.Request) {
-	refuse(w, http.StatusNotImplemented, fmt.Errorf("a place of cluster %.80q can't be set by hand. If both clusters hold the same, "+
-		"POST /syncer/normalinit?source=HOST:GRPC&namespace=NAME takes over where it is; otherwise its syncer does a full sync by itself", req.PathValue("cluster")))
+	nodeapi.Refuse(w, http.StatusNotImplemented,
+		fmt.Errorf("a place of cluster %.80q can't be set by hand. If both clusters hold the same, "+
+			"POST /syncer/normalinit?source=HOST:GRPC&namespace=NAME takes over where it is; otherwise its syncer does a full sync by itself", req.PathValue("cluster")))
 }

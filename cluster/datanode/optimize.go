@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -58,26 +59,26 @@ func (n *Node) optimizeRoutes(mux *http.ServeMux) {
 		n.optimize(w, req, "expiries of ", store.ExpiryRows(), false)
 	})
 	mux.HandleFunc("GET /kv/optimize", func(w http.ResponseWriter, _ *http.Request) {
-		reply(w, struct {
+		nodeapi.Reply(w, struct {
 			optimize.Status
 			Note string `json:"note"`
 		}{n.optimizer.Status(), "GET starts nothing: POST /kv/optimize does"})
 	})
 	mux.HandleFunc("DELETE /kv/optimize", func(w http.ResponseWriter, req *http.Request) {
 		if n.optimizer.Cancel(req.Context()) == nil { // else the client has gone
-			reply(w, n.optimizer.Status())
+			nodeapi.Reply(w, n.optimizer.Status())
 		}
 	})
 	mux.HandleFunc("POST /kv/disable_optimize", func(w http.ResponseWriter, req *http.Request) {
 		n.opts.Logger.Info("optimising is switched off until the next start")
 		if n.optimizer.Disable(req.Context()) == nil {
-			reply(w, n.optimizer.Status())
+			nodeapi.Reply(w, n.optimizer.Status())
 		}
 	})
 	mux.HandleFunc("POST /kv/enable_optimize", func(w http.ResponseWriter, _ *http.Request) {
 		n.opts.Logger.Info("optimising is switched on")
 		n.optimizer.Enable()
-		reply(w, n.optimizer.Status())
+		nodeapi.Reply(w, n.optimizer.Status())
 	})
 }
 
@@ -88,7 +89,7 @@ func (n *Node) optimizeAll(w http.ResponseWriter, req *http.Request) {
 func (n *Node) optimizeTable(w http.ResponseWriter, req *http.Request) {
 	table := req.PathValue("table")
 	if strings.Contains(table, ":") {
-		refuse(w, http.StatusBadRequest,
+		nodeapi.Refuse(w, http.StatusBadRequest,
 			fmt.Errorf("table %.80q: a table is the part of a key before its first colon", table))
 		return
 	}
@@ -115,7 +116,7 @@ func (n *Node) optimizeRange(w http.ResponseWriter, req *http.Request) {
 		err = errors.New("start_from isn't below end_to")
 	}
 	if err != nil {
-		refuse(w, http.StatusBadRequest,
+		nodeapi.Refuse(w, http.StatusBadRequest,
 			fmt.Errorf(`the request's body: %w: want {"start_from": BASE64, "end_to": BASE64, "dryrun": false}`, err))
 		return
 	}
@@ -126,20 +127,21 @@ func (n *Node) optimizeRange(w http.ResponseWriter, req *http.Request) {
 // answers when the job has ended. part begins the description of the job.
 func (n *Node) optimize(w http.ResponseWriter, req *http.Request, part string, rows []engine.Range, dryRun bool) {
 	if req.URL.RawQuery != "" { // a filter or a dry run that was ignored would cost hours
-		refuse(w, http.StatusBadRequest, fmt.Errorf("parameters %.80q: this route takes none", req.URL.RawQuery))
+		nodeapi.Refuse(w, http.StatusBadRequest,
+			fmt.Errorf("parameters %.80q: this route takes none", req.URL.RawQuery))
 		return
 	}
 	select {
 	case <-n.placed:
 	default:
-		refuse(w, http.StatusServiceUnavailable, errors.New("the node hasn't opened its partitions yet"))
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("the node hasn't opened its partitions yet"))
 		return
 	}
 	name := req.PathValue("namespace")
 	job := optimize.Request{Scope: "all namespaces", Partitions: n.table.partitionsOf(name), Rows: rows}
 	if name != "" {
 		if n.table.lookup(name) == nil {
-			refuse(w, http.StatusNotFound, fmt.Errorf("there is no namespace %.80q", name))
+			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("there is no namespace %.80q", name))
 			return
 		}
 		job.Scope = part + "namespace " + name
@@ -153,15 +155,15 @@ func (n *Node) optimize(w http.ResponseWriter, req *http.Request, part string, r
 	}
 	switch {
 	case errors.Is(err, optimize.ErrOff), errors.Is(err, optimize.ErrRunning):
-		refuse(w, http.StatusConflict, err)
+		nodeapi.Refuse(w, http.StatusConflict, err)
 	case err != nil:
-		refuse(w, http.StatusInternalServerError, err)
+		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 	case last.State == optimize.Stopped:
-		replyStatus(w, http.StatusConflict, last)
+		nodeapi.ReplyStatus(w, http.StatusConflict, last)
 	case last.State == optimize.Failed:
-		replyStatus(w, http.StatusInternalServerError, last)
+		nodeapi.ReplyStatus(w, http.StatusInternalServerError, last)
 	default:
-		reply(w, last)
+		nodeapi.Reply(w, last)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -41,11 +42,11 @@ func (n *Node) originalRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/leader/{partition}", n.tellLeader)
 	mux.HandleFunc("GET /cluster/members/{partition}", n.tellMembers)
 	mux.HandleFunc("GET /db/stats", n.engineStats)
-	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) { reply(w, n.log.Stats()) })
+	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.log.Stats()) })
 	for instead, patterns := range replaced {
 		for _, pattern := range patterns {
 			mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
-				refuse(w, http.StatusNotImplemented, errors.New(instead))
+				nodeapi.Refuse(w, http.StatusNotImplemented, errors.New(instead))
 			})
 		}
 	}
@@ -76,41 +77,41 @@ func (n *Node) memberInfo(r *partition.Replica, id uint64) memberInfo {
 func (n *Node) tellLeader(w http.ResponseWriter, req *http.Request) {
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	leader := r.Leadership().Leader
 	if leader == 0 {
-		refuse(w, http.StatusServiceUnavailable, fmt.Errorf("this node knows no leader of %s", r.Name()))
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("this node knows no leader of %s", r.Name()))
 		return
 	}
-	reply(w, n.memberInfo(r, leader))
+	nodeapi.Reply(w, n.memberInfo(r, leader))
 }
 
 // tellMembers answers with the replicas that have a vote.
 func (n *Node) tellMembers(w http.ResponseWriter, req *http.Request) {
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	group, ok := r.Group().Status()
 	if !ok {
-		refuse(w, http.StatusServiceUnavailable, fmt.Errorf("the replica of %s is closed", r.Name()))
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("the replica of %s is closed", r.Name()))
 		return
 	}
 	members := []memberInfo{}
 	for _, id := range group.Conf().Voters {
 		members = append(members, n.memberInfo(r, id))
 	}
-	reply(w, members)
+	nodeapi.Reply(w, members)
 }
 
 // engineStats answers with the engine's figures of each replica that is led here, or of all.
 func (n *Node) engineStats(w http.ResponseWriter, req *http.Request) {
 	all := map[string]any{}
 	n.table.each(func(_ *namespace, r *partition.Replica) bool {
-		if leaderOnly(req) && !r.Leading() {
+		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}
 		if m, open := r.EngineMetrics(); open {
@@ -124,5 +125,5 @@ func (n *Node) engineStats(w http.ResponseWriter, req *http.Request) {
 		}
 		return true
 	})
-	reply(w, all)
+	nodeapi.Reply(w, all)
 }

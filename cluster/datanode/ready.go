@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // allReady answers GET /node/allready: 200 if the node has all that it should, else 406.
@@ -27,10 +28,10 @@ func (n *Node) allReady(w http.ResponseWriter, req *http.Request) {
 
 func answerReady(w http.ResponseWriter, err error) {
 	if err != nil {
-		refuse(w, http.StatusNotAcceptable, err)
+		nodeapi.Refuse(w, http.StatusNotAcceptable, err)
 		return
 	}
-	reply(w, map[string]bool{"ready": true})
+	nodeapi.Reply(w, map[string]bool{"ready": true})
 }
 
 // waitsFor returns an error that says what keeps the node from being ready, or nil.

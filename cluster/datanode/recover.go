@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -58,46 +59,28 @@ func (n *Node) noteRecovered(dir string, p *meta.Placement, group uint64) error 
 	return writeDurably(dir, replicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }
 
-// replicaEnd says how far a replica reaches. It is known even if the replica can't be opened.
-type replicaEnd struct {
-	Partition string      `json:"partition"`
-	Node      meta.NodeID `json:"node_id"`
-	Replica   uint64      `json:"raft_replica_id"` // 0: there is none
-	Term      uint64      `json:"term"`
-	// Last is the position of the last entry, and Time the time of the last event.
-	Last   string    `json:"last"`
-	Time   time.Time `json:"last_time"`
-	Commit uint64    `json:"commit"`
-	// Applied is the position up to which the state is. It is "" if the replica isn't open.
-	Applied     string `json:"applied,omitempty"`
-	IsLeader    bool   `json:"is_leader"`
-	LostHistory bool   `json:"lost_history"`
-	// Members are the raft ids in the replica's configuration.
-	Members []uint64 `json:"members,omitempty"`
-}
-
 // tellEnd answers GET /cluster/raft/end/<namespace>-<n>.
 func (n *Node) tellEnd(w http.ResponseWriter, req *http.Request) {
 	id, err := meta.ParsePartitionID(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	ns := n.table.lookup(id.Namespace)
 	if ns == nil || id.Number >= len(ns.replicas) {
-		refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
+		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
 		return
 	}
 	have, err := readReplica(n.replicaDir(id))
 	if err != nil {
-		refuse(w, http.StatusInternalServerError, err)
+		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 		return
 	}
 	log := n.log.Group(ns.meta.GroupID(id.Number))
-	end := replicaEnd{Partition: id.String(), Node: n.id, Replica: have.Raft, LostHistory: n.rejoin.asked}
+	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: n.id, Replica: have.Raft, LostHistory: n.rejoin.asked}
 	last, hard := event.Position{Index: log.LastIndex()}, log.HardState()
 	last.Term, _ = log.Term(last.Index) // 0 in an empty log
-	end.Last, end.Term, end.Commit, end.Time = last.String(), hard.Term, hard.Commit, lastTime(log)
+	end.Last, end.Term, end.Commit, end.Time = last, hard.Term, hard.Commit, lastTime(log)
 	if r := ns.replicas[id.Number].Load(); r != nil {
 		end.IsLeader, end.LostHistory = r.Leading(), r.Group().Rejoining()
 		if status, ok := r.Group().Status(); ok {
@@ -111,7 +94,7 @@ func (n *Node) tellEnd(w http.ResponseWriter, req *http.Request) {
 			}
 		}
 	}
-	reply(w, end)
+	nodeapi.Reply(w, end)
 }
 
 // lastTime returns the time of the last event in a log, or the zero time if there is none among the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/peer/serve"
@@ -139,46 +140,25 @@ func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderSta
 	}
 }
 
-// replicationStats holds a partition's replication figures in /stats.
-type replicationStats struct {
-	Replicates bool  `json:"replicates"`
-	Watermark  int64 `json:"watermark"` // ns since 1970
-	// Senders lists other clusters' partitions that send changes here. Peers lists the clusters
-	// that receive this partition's changes.
-	Senders       []senderStats `json:"senders,omitempty"`
-	Peers         []logPeer     `json:"peers,omitempty"`
-	ConflictRows  uint64        `json:"conflict_log_rows"`
-	ConflictBytes uint64        `json:"conflict_log_bytes"`
-	Diverged      uint64        `json:"diverged_keys"`
-	// by reason, since this replica leads
-	Conflicts map[string]uint64 `json:"conflicts,omitempty"`
-}
-
-type senderStats struct {
-	Sender    string `json:"sender"`
-	Reached   string `json:"reached"`
-	Time      int64  `json:"time"` // ns since 1970
-	Syncing   bool   `json:"syncing"`
-	NeedsSync bool   `json:"needs_sync"`
-}
-
 // replicationOf returns a partition's replication figures, or nil if it doesn't replicate.
-func replicationOf(r *partition.Replica, now time.Time) *replicationStats {
+func replicationOf(r *partition.Replica, now time.Time) *nodeapi.ReplicationStats {
 	p, err := r.ReplicationStatus()
 	if err != nil || !p.Replicates {
 		return nil
 	}
-	out := &replicationStats{
+	out := &nodeapi.ReplicationStats{
 		Replicates: true, Watermark: p.Watermark, ConflictRows: p.ConflictRows, ConflictBytes: p.ConflictBytes, Diverged: p.Diverged, Conflicts: p.Outcomes,
 	}
 	for i := range p.Senders {
 		s := &p.Senders[i]
-		out.Senders = append(out.Senders, senderStats{
+		out.Senders = append(out.Senders, nodeapi.SenderStats{
 			Sender: s.ID.String(), Reached: s.Reached.String(), Time: s.Time, Syncing: s.Sync != nil, NeedsSync: needsSync(s, p.Watermark),
 		})
 	}
 	for _, peer := range p.Peers {
-		out.Peers = append(out.Peers, logPeer{Name: r.Name(), Leader: p.Leading, Cluster: peer.Cluster, Timestamp: peer.Confirmed, LagSeconds: lag(peer.Confirmed, now)})
+		out.Peers = append(out.Peers, nodeapi.LogPeer{
+			Name: r.Name(), Leader: p.Leading, Cluster: peer.Cluster, Timestamp: peer.Confirmed, LagSeconds: lag(peer.Confirmed, now),
+		})
 	}
 	return out
 }

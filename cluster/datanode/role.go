@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -59,32 +60,6 @@ func (s *roles) routes(mux *http.ServeMux) {
 
 func (s *roles) close() { s.nodes.CloseIdleConnections() }
 
-// roleReply is one partition's role: who may write to it.
-type roleReply struct {
-	Partition       string `json:"partition"`
-	SyncerWriteOnly bool   `json:"syncer_write_only"`
-	// Position is the position of the entry that switched the role, which applies to everything
-	// after it. It is empty if there never was a switch.
-	Position string      `json:"position,omitempty"`
-	Leader   meta.NodeID `json:"leader_node_id,omitempty"`
-	// Databases has bit n set if the leader's node knows database n of the namespace. Only the answer
-	// for a single partition has it.
-	Databases uint16 `json:"database_bits,omitempty"`
-	// Error is the reason why the role isn't known. The other fields are empty then.
-	Error string `json:"error,omitempty"`
-}
-
-// rolesReply is the role of a cluster.
-type rolesReply struct {
-	// Message gives instructions if some partitions couldn't be asked. SyncerWriteOnly means that
-	// clients can't write to any partition. Complete means that all partitions were asked and have
-	// the same role.
-	Message         string      `json:"message,omitempty"`
-	SyncerWriteOnly bool        `json:"syncer_write_only"`
-	Complete        bool        `json:"complete"`
-	Partitions      []roleReply `json:"partitions"`
-}
-
 func since(role store.Role) string {
 	if role.Since.IsZero() {
 		return ""
@@ -118,12 +93,12 @@ func parseRole(req *http.Request) (want roleRequest, err error) {
 func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	ids, err := partitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
 	if err != nil {
-		refuse(w, http.StatusNotFound, err)
+		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
 	}
 	all := s.rolesOf(req.Context(), ids, want)
@@ -132,17 +107,17 @@ func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 		all[i].Databases = 0
 	}
 	if answer := summarize(all); answer.Message != "" {
-		replyStatus(w, http.StatusServiceUnavailable, answer)
+		nodeapi.ReplyStatus(w, http.StatusServiceUnavailable, answer)
 	} else {
-		reply(w, answer)
+		nodeapi.Reply(w, answer)
 	}
 }
 
 // rolesOf asks several partitions in parallel.
-func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []roleReply {
+func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []nodeapi.Role {
 	ctx, cancel := context.WithTimeout(ctx, roleWait)
 	defer cancel()
-	all := make([]roleReply, len(ids))
+	all := make([]nodeapi.Role, len(ids))
 	var group errgroup.Group
 	group.SetLimit(rolesAtOnce)
 	for i, id := range ids {
@@ -155,7 +130,7 @@ func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRe
 	return all
 }
 
-func summarize(all []roleReply) rolesReply {
+func summarize(all []nodeapi.Role) nodeapi.Roles {
 	var failed []string
 	closed := 0
 	for _, p := range all {
@@ -165,7 +140,7 @@ func summarize(all []roleReply) rolesReply {
 			closed++
 		}
 	}
-	r := rolesReply{Partitions: all, SyncerWriteOnly: closed > 0 && closed == len(all)}
+	r := nodeapi.Roles{Partitions: all, SyncerWriteOnly: closed > 0 && closed == len(all)}
 	r.Complete = len(failed) == 0 && (closed == 0 || closed == len(all))
 	if len(failed) > 0 {
 		r.Message = fmt.Sprintf("%d of %d partitions have no leader that answers, their role isn't known: %s. The others are as listed. "+
@@ -196,7 +171,7 @@ func partitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, err
 
 // roleOf asks a partition's leader, and tries again until ctx ends. The request can safely be
 // repeated.
-func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) roleReply {
+func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) nodeapi.Role {
 	for {
 		got, err := s.askLeader(ctx, id, want)
 		if err == nil {
@@ -204,29 +179,29 @@ func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleReques
 		}
 		select {
 		case <-ctx.Done():
-			return roleReply{Partition: id.String(), Error: err.Error()}
+			return nodeapi.Role{Partition: id.String(), Error: err.Error()}
 		case <-time.After(rolePause):
 		}
 	}
 }
 
-func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (roleReply, error) {
+func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (nodeapi.Role, error) {
 	view := s.meta.View()
 	ns := view.Namespaces[id.Namespace]
 	if ns == nil || id.Number >= len(ns.Partitions) {
-		return roleReply{}, fmt.Errorf("partition %s was removed, or this node's metadata is behind", id)
+		return nodeapi.Role{}, fmt.Errorf("partition %s was removed, or this node's metadata is behind", id)
 	}
 	leader := s.table.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
 	if leader == s.self {
 		r, _, err := s.table.replicaOf(id.String())
 		if err != nil {
-			return roleReply{}, err
+			return nodeapi.Role{}, err
 		}
 		return s.askReplica(ctx, r, want)
 	}
 	node := view.Nodes[leader]
 	if node == nil {
-		return roleReply{}, errors.New("it has no leader")
+		return nodeapi.Role{}, errors.New("it has no leader")
 	}
 	query := url.Values{}
 	method := http.MethodGet
@@ -234,24 +209,24 @@ func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 		method = http.MethodPost
 		query.Set("enable", strconv.FormatBool(want.syncerOnly))
 	}
-	var got roleReply
-	err := askPeer(ctx, s.nodes, method, node, "/synceronly/"+id.String(), query, &got)
+	var got nodeapi.Role
+	err := nodeapi.AskPeer(ctx, s.nodes, method, node, "/synceronly/"+id.String(), query, &got)
 	if err == nil && got.Partition != id.String() {
 		err = fmt.Errorf("node %d answered for %q", leader, got.Partition)
 	}
 	return got, err
 }
 
-func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (roleReply, error) {
+func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (nodeapi.Role, error) {
 	role := r.LeaderRole
 	if want.change {
 		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.syncerOnly) }
 	}
 	got, err := role(ctx)
 	if err != nil {
-		return roleReply{}, err
+		return nodeapi.Role{}, err
 	}
-	return roleReply{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: s.self}, nil
+	return nodeapi.Role{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: s.self}, nil
 }
 
 // roleHere answers /synceronly/<namespace>-<n> like role, for one partition that is led here. On
@@ -259,25 +234,25 @@ func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleR
 func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	r, status, err := s.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), roleWait)
 	defer cancel()
 	switch got, err := s.askReplica(ctx, r, want); {
 	case errors.Is(err, partition.ErrNotLeader):
-		refuse(w, http.StatusMisdirectedRequest, err)
+		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
 	case err != nil:
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 	default:
 		if id, err := meta.ParsePartitionID(got.Partition); err == nil {
 			got.Databases = databasesOf(s.meta.View(), id.Namespace)
 		}
-		reply(w, got)
+		nodeapi.Reply(w, got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -42,7 +43,7 @@ func databasesOf(view *meta.View, home string) (bits uint16) {
 //
 // This node's view may be behind. So a switch asks the metadata store. A switch must also work without
 // that store, and then relies on the views of the homes' leaders.
-func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []roleReply,
+func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []nodeapi.Role,
 	want roleRequest) (missed []meta.PartitionID) {
 	partitions, told := map[string]int{}, map[string]uint16{}
 	for i, id := range asked {
@@ -94,7 +95,7 @@ func (s *roles) ofHome(ctx context.Context, home string) (partition.HomeRole, er
 			return partition.HomeUnswitched, nil
 		}
 		id := meta.PartitionID{Namespace: home, Number: number % len(ns.Partitions)}
-		try, cancel := context.WithTimeout(ctx, peerTimeout)
+		try, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
 		got, err := s.askLeader(try, id, roleRequest{})
 		cancel()
 		switch {

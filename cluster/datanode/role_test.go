@@ -13,11 +13,12 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // synceronly sends a request to /synceronly, which returns the role of all partitions or switches
 // it.
-func (c *testCluster) synceronly(n *testNode, method, query string, wantStatus int) (got rolesReply) {
+func (c *testCluster) synceronly(n *testNode, method, query string, wantStatus int) (got nodeapi.Roles) {
 	c.t.Helper()
 	req, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+n.http+"/synceronly"+query, nil)
 	if err != nil {
@@ -49,7 +50,7 @@ func TestSyncerOnly(t *testing.T) {
 		if got := c.synceronly(c.nodes[2], "GET", "", 200); got.SyncerWriteOnly || !got.Complete || len(got.Partitions) != partitions {
 			t.Errorf("at first: %+v", got)
 		}
-		var first rolesReply
+		var first nodeapi.Roles
 		for i, n := range c.nodes {
 			got := c.synceronly(n, "POST", "?enable=true", 200)
 			if i == 0 {
@@ -122,7 +123,7 @@ func TestSyncerOnlyWithoutALeader(t *testing.T) {
 		gone, left := c.nodes[0], c.nodes[1]
 		gone.end(t)
 		want := roleRequest{change: true, syncerOnly: true}
-		var all []roleReply
+		var all []nodeapi.Role
 		for i := range partitions {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			all = append(all, left.roles.roleOf(ctx, meta.PartitionID{Namespace: "default", Number: i}, want))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -56,7 +56,7 @@ func (n *Node) openScrubber() *scrub.Scrubber {
 			if node == nil {
 				return ""
 			}
-			return net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(node.HTTPPort))
+			return nodeapi.Address(&node.Node)
 		},
 		Save: func(data []byte) error { return writeDurably(n.opts.DataDir, scrubFile, string(data)) },
 		Load: func() ([]byte, error) {
@@ -96,18 +96,18 @@ func (n *Node) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int,
 	return func(w http.ResponseWriter, req *http.Request) {
 		r, status, err := n.table.replicaOf(req.PathValue("partition"))
 		if err != nil {
-			refuse(w, status, err)
+			nodeapi.Refuse(w, status, err)
 			return
 		}
 		ns := n.table.lookup(partitionID(r.Name()).Namespace)
 		if ns == nil {
-			refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", r.Name()))
+			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", r.Name()))
 		} else if err := n.mayRead(req, ns); err != nil {
-			refuse(w, http.StatusForbidden, err)
+			nodeapi.Refuse(w, http.StatusForbidden, err)
 		} else if v, status, err := answer(req, scrubbed(ns, r)); err != nil {
-			refuse(w, status, err)
+			nodeapi.Refuse(w, status, err)
 		} else {
-			reply(w, v)
+			nodeapi.Reply(w, v)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (n *Node) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	slices.SortFunc(all, func(a, b scrub.Status) int {
 		return partitionID(a.Partition).Compare(partitionID(b.Partition))
 	})
-	reply(w, map[string]any{"background": !n.opts.Scrub.Off, "partitions": all})
+	nodeapi.Reply(w, map[string]any{"background": !n.opts.Scrub.Off, "partitions": all})
 }
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Snapshots configures how the files of partitions reach other nodes. The zero value uses the raft
@@ -49,11 +50,11 @@ func (n *Node) snapshotLimit(w http.ResponseWriter, req *http.Request) {
 			err = transport.CheckSnapshotLimit(v)
 		}
 		if err != nil {
-			refuse(w, http.StatusBadRequest, err)
+			nodeapi.Refuse(w, http.StatusBadRequest, err)
 			return
 		}
 		n.transport.SetSnapshotRate(v << 10)
 		n.opts.Logger.Info("limit for snapshots changed until the next start", "rsync_limit", v)
 	}
-	reply(w, map[string]int64{"rsync_limit": n.transport.SnapshotRate() >> 10})
+	nodeapi.Reply(w, map[string]int64{"rsync_limit": n.transport.SnapshotRate() >> 10})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -114,7 +115,7 @@ func (n *Node) scopeOf(req *http.Request, name string, only map[meta.PartitionID
 		return scope{}, http.StatusNotFound, err
 	}
 	s := scope{elsewhere: []string{}, missing: tablestats.Missing{}}
-	leadersOnly, left := leaderOnly(req), maps.Clone(only)
+	leadersOnly, left := nodeapi.LeaderOnly(req), maps.Clone(only)
 	var refusal error
 	admitted := false
 	for _, ns := range namespaces {

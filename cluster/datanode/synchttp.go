@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -16,7 +17,7 @@ func (l *learner) routes(mux *http.ServeMux, idle http.HandlerFunc) {
 	mux.HandleFunc("POST /syncer/normalinit", l.switchNormalInit)
 	mux.HandleFunc("GET /syncer/runnings", func(w http.ResponseWriter, req *http.Request) {
 		if s := l.current(); s != nil {
-			reply(w, s.Runnings())
+			nodeapi.Reply(w, s.Runnings())
 			return
 		}
 		idle(w, req)
@@ -32,19 +33,21 @@ func (l *learner) logSync(w http.ResponseWriter, req *http.Request) {
 	}
 	groups, err := surveyGroups(req.Context(), l.raft)
 	if err != nil {
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	view, leaders := l.meta.View(), map[string]raftStat{}
+	view, leaders := l.meta.View(), map[string]nodeapi.RaftStat{}
 	l.table.each(func(ns *namespace, r *partition.Replica) bool {
 		g := groups[ns.meta.GroupID(int(r.Partition()))]
 		if p := view.Partition(partitionID(r.Name())); g != nil && p != nil {
-			leaders[r.Name()] = raftStat{ID: g.Leader, Term: g.Term, Commit: g.LeaderCommit, Lead: g.Leader, Applied: r.Applied()}
+			leaders[r.Name()] = nodeapi.RaftStat{
+				ID: g.Leader, Term: g.Term, Commit: g.LeaderCommit, Lead: g.Leader, Applied: r.Applied(),
+			}
 		}
 		return true
 	})
 	answer["leader_raft_stats"] = leaders
-	reply(w, answer)
+	nodeapi.Reply(w, answer)
 }
 
 // roleInit describes how a node with a SyncRole begins: see SyncSource.NormalInit.
@@ -57,7 +60,7 @@ type roleInit struct {
 func (l *learner) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
 	on, _ := l.wanted()
 	_, active := l.learns(l.meta.View())
-	reply(w, roleInit{NormalInit: on, Active: active})
+	nodeapi.Reply(w, roleInit{NormalInit: on, Active: active})
 }
 
 // switchNormalInit answers POST /syncer/normalinit?enable=true|false on a node with a SyncRole. The
@@ -66,7 +69,8 @@ func (l *learner) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
 func (l *learner) switchNormalInit(w http.ResponseWriter, req *http.Request) {
 	on, err := strconv.ParseBool(req.URL.Query().Get("enable"))
 	if err != nil {
-		refuse(w, http.StatusBadRequest, errors.New("enable is missing: want true, if the other cluster has the same content already, or false"))
+		nodeapi.Refuse(w, http.StatusBadRequest,
+			errors.New("enable is missing: want true, if the other cluster has the same content already, or false"))
 		return
 	}
 	l.setNormalInit(on)

@@ -15,11 +15,12 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
 const (
-	// timeRepairTurn is how long a leader works on one request. It is well below peerTimeout.
+	// timeRepairTurn is how long a leader works on one request. It is well below nodeapi.PeerTimeout.
 	timeRepairTurn = 2 * time.Second
 	// timeRepairWait bounds a request for several partitions.
 	timeRepairWait = 20 * time.Second
@@ -30,25 +31,6 @@ var errClocksDiffer = errors.New("no majority of the nodes agrees on the time: c
 func (n *Node) timeRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /cluster/time/repair", n.repairTimes)
 	mux.HandleFunc("POST /cluster/time/repair/{partition}", n.repairTimeHere)
-}
-
-// timeReply is what one request has done to a partition. See partition.TimeRepair.
-type timeReply struct {
-	Partition     string  `json:"partition"`
-	Complete      bool    `json:"complete"`
-	SetBack       float64 `json:"set_back_seconds"`
-	Moved         int     `json:"deadlines_moved"`
-	Returned      bool    `json:"keys_returned"`
-	VersionsAhead float64 `json:"versions_ahead_seconds"`
-	// Error is the reason why the repair can't go on.
-	Error string `json:"error,omitempty"`
-}
-
-// timesReply is the answer for several partitions. Without Complete, the request has to be repeated.
-type timesReply struct {
-	Complete   bool        `json:"complete"`
-	Message    string      `json:"message,omitempty"`
-	Partitions []timeReply `json:"partitions"`
 }
 
 func keepsDeadlines(req *http.Request) (bool, error) {
@@ -70,17 +52,19 @@ func (n *Node) repairTimes(w http.ResponseWriter, req *http.Request) {
 		err = errors.New("namespace: want the name of a namespace")
 	}
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	ids, err := partitionsToRepair(n.opts.Meta.View(), query)
 	if err != nil {
-		refuse(w, http.StatusNotFound, err)
+		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), timeRepairWait)
 	defer cancel()
-	answer, status := timesReply{Complete: true, Partitions: make([]timeReply, len(ids))}, http.StatusOK
+	answer, status := nodeapi.TimeRepairs{
+		Complete: true, Partitions: make([]nodeapi.TimeRepair, len(ids)),
+	}, http.StatusOK
 	var group errgroup.Group
 	group.SetLimit(rolesAtOnce)
 	for i, id := range ids {
@@ -99,7 +83,7 @@ func (n *Node) repairTimes(w http.ResponseWriter, req *http.Request) {
 			answer.Complete, answer.Message, status = false, "there is more to do: repeat the request", http.StatusAccepted
 		}
 	}
-	replyStatus(w, status, answer)
+	nodeapi.ReplyStatus(w, status, answer)
 }
 
 func partitionsToRepair(view *meta.View, query url.Values) ([]meta.PartitionID, error) {
@@ -119,9 +103,9 @@ func partitionsToRepair(view *meta.View, query url.Values) ([]meta.PartitionID, 
 
 // repairTimeOf gives a partition's leader one turn. It waits a while for a leader. If ctx
 // has ended before, the partition is left to the next request.
-func (n *Node) repairTimeOf(ctx context.Context, id meta.PartitionID, keep bool) timeReply {
+func (n *Node) repairTimeOf(ctx context.Context, id meta.PartitionID, keep bool) nodeapi.TimeRepair {
 	if ctx.Err() != nil {
-		return timeReply{Partition: id.String()}
+		return nodeapi.TimeRepair{Partition: id.String()}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), roleWait/2)
 	defer cancel()
@@ -131,12 +115,13 @@ func (n *Node) repairTimeOf(ctx context.Context, id meta.PartitionID, keep bool)
 			return got
 		}
 		if wait.For(ctx, rolePause) != nil {
-			return timeReply{Partition: id.String(), Error: err.Error()}
+			return nodeapi.TimeRepair{Partition: id.String(), Error: err.Error()}
 		}
 	}
 }
 
-func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bool) (got timeReply, err error) {
+func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bool) (got nodeapi.TimeRepair,
+	err error) {
 	view := n.opts.Meta.View()
 	p := view.Partition(id)
 	if p == nil {
@@ -148,10 +133,10 @@ func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bo
 	}
 	if leader.EventFormat < event.SetBackFormat {
 		why := fmt.Sprintf("its leader, node %d, has to be upgraded", leader.ID)
-		return timeReply{Partition: id.String(), Error: why}, nil
+		return nodeapi.TimeRepair{Partition: id.String(), Error: why}, nil
 	}
 	query := url.Values{"keep_deadlines": {strconv.FormatBool(keep)}}
-	err = askPeer(ctx, n.roles.nodes, http.MethodPost, leader, "/cluster/time/repair/"+id.String(), query, &got)
+	err = nodeapi.AskPeer(ctx, n.roles.nodes, http.MethodPost, leader, "/cluster/time/repair/"+id.String(), query, &got)
 	return got, err
 }
 
@@ -160,12 +145,12 @@ func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bo
 func (n *Node) repairTimeHere(w http.ResponseWriter, req *http.Request) {
 	keep, err := keepsDeadlines(req)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	r, status, err := n.table.replicaOf(req.PathValue("partition"))
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	var done partition.TimeRepair
@@ -175,21 +160,21 @@ func (n *Node) repairTimeHere(w http.ResponseWriter, req *http.Request) {
 	if done.SetBack > 0 {
 		n.opts.Logger.Warn("a partition's time was set back", "partition", r.Name(), "by", done.SetBack.String())
 	}
-	got := timeReply{
+	got := nodeapi.TimeRepair{
 		Partition: r.Name(), Complete: done.Complete, SetBack: done.SetBack.Seconds(), Moved: done.Moved,
 		Returned: done.Returned, VersionsAhead: r.TimeStatus().VersionsAhead.Seconds(),
 	}
 	switch {
 	case err == nil:
-		reply(w, got)
+		nodeapi.Reply(w, got)
 	case errors.Is(err, partition.ErrOldFormat), errors.Is(err, errClocksDiffer):
 		got.Error = err.Error()
-		reply(w, got)
+		nodeapi.Reply(w, got)
 	case done != partition.TimeRepair{}: // report the progress; the next request finds the new leader
-		reply(w, got)
+		nodeapi.Reply(w, got)
 	case errors.Is(err, partition.ErrNotLeader):
-		refuse(w, http.StatusMisdirectedRequest, err)
+		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
 	default:
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 	}
 }

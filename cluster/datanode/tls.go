@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // tlsModes returns the modes of TLS that are in force on this node.
@@ -46,7 +47,7 @@ func (n *Node) openGate() (err error) {
 func (n *Node) Secure(below direct.Dial) direct.Dial { return n.gate.DialAny(below) }
 
 // tellTLS answers GET /tls.
-func (n *Node) tellTLS(w http.ResponseWriter, _ *http.Request) { reply(w, n.gate.Report()) }
+func (n *Node) tellTLS(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.gate.Report()) }
 
 var (
 	certificateEnd = desc("tls_certificate_expiry_timestamp_seconds", "When the node's TLS certificate expires")

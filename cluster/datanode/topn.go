@@ -9,46 +9,26 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/topkeys"
 )
 
-// topLists are the hot keys and the largest collections of one or more replicas.
-type topLists struct {
-	Hot   []topKey `json:"top_n_write_keys,omitzero"`
-	Large []topKey `json:"top_n_large_coll_keys,omitzero"`
-	// Enabled says that they are tracked, Complete that no other collection is larger.
-	Enabled  bool `json:"top_n_enabled"`
-	Complete bool `json:"top_n_complete"`
-}
-
-type topKey struct {
-	Name     string `json:"key"`
-	Encoding string `json:"enc,omitempty"`
-	// Length is that of the whole key, if Name is only its beginning.
-	Length    int    `json:"key_bytes,omitempty"`
-	Count     uint64 `json:"cnt"`
-	Type      string `json:"type,omitempty"`
-	Partition string `json:"partition"`
-
-	key topkeys.Key
-}
-
-func topListsOf(r held, enough func() bool) (*topLists, error) {
+func topListsOf(r held, enough func() bool) (*nodeapi.TopLists, error) {
 	top, err := r.TopKeys(enough)
 	if err != nil {
 		return nil, err
 	}
-	return &topLists{
+	return &nodeapi.TopLists{
 		Hot: shownKeys(top.Hot, r.Name()), Large: shownKeys(top.Large, r.Name()),
 		Enabled: r.TracksTopKeys(), Complete: top.Complete,
 	}, nil
 }
 
 // shownKeys returns keys as the HTTP API writes them: in base64 if they aren't UTF-8.
-func shownKeys(keys []topkeys.Key, partition string) []topKey {
-	all := make([]topKey, len(keys))
+func shownKeys(keys []topkeys.Key, partition string) []nodeapi.TopKey {
+	all := make([]nodeapi.TopKey, len(keys))
 	for i, k := range keys {
-		shown := topKey{Name: k.Name, Count: k.Count, Partition: partition, key: k}
+		shown := nodeapi.TopKey{Name: k.Name, Count: k.Count, Partition: partition, Tracked: k}
 		if len(k.Name) < k.Length {
 			shown.Name, shown.Length = wholeRunes(k.Name), k.Length
 		}
@@ -77,22 +57,24 @@ func wholeRunes(s string) string {
 func (n *Node) topKeys(w http.ResponseWriter, req *http.Request) {
 	timeout, err := tablestats.ParseTimeout(req.URL.Query())
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	name := req.PathValue("namespace")
 	s, status, err := n.scopeOf(req, name, nil)
 	if err != nil {
-		refuse(w, status, err)
+		nodeapi.Refuse(w, status, err)
 		return
 	}
 	end := time.Now().Add(timeout)
 	if err := n.surveys.turn(req.Context(), end); err != nil {
-		refuse(w, http.StatusServiceUnavailable, err)
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	sum := topLists{Hot: []topKey{}, Large: []topKey{}, Enabled: !n.surveys.topKeysOff(name).Load(), Complete: true}
-	key := func(k *topKey) *topkeys.Key { return &k.key }
+	sum := nodeapi.TopLists{
+		Hot: []nodeapi.TopKey{}, Large: []nodeapi.TopKey{}, Enabled: !n.surveys.topKeysOff(name).Load(), Complete: true,
+	}
+	key := func(k *nodeapi.TopKey) *topkeys.Key { return &k.Tracked }
 	s.noteErrors(survey(req.Context(), s.replicas, end, func(i int, enough func() bool) error {
 		one, err := topListsOf(s.replicas[i], enough)
 		if err != nil {
@@ -105,11 +87,7 @@ func (n *Node) topKeys(w http.ResponseWriter, req *http.Request) {
 	}))
 	n.surveys.done()
 	sum.Complete = sum.Complete && len(s.missing) == 0
-	reply(w, struct {
-		topLists
-		Missing   tablestats.Missing `json:"missing"`
-		Elsewhere []string           `json:"elsewhere"`
-	}{sum, s.missing, s.elsewhere})
+	nodeapi.Reply(w, nodeapi.TopKeys{TopLists: sum, Missing: s.missing, Elsewhere: s.elsewhere})
 }
 
 // switchTopKeys answers POST /topn/enable/<namespace> and /topn/disable/<namespace>. The switch also
@@ -119,7 +97,7 @@ func (n *Node) switchTopKeys(on bool) http.HandlerFunc {
 		name := req.PathValue("namespace")
 		namespaces, err := n.table.family(name)
 		if err != nil {
-			refuse(w, http.StatusNotFound, err)
+			nodeapi.Refuse(w, http.StatusNotFound, err)
 			return
 		}
 		changed := map[string]bool{}
@@ -131,7 +109,7 @@ func (n *Node) switchTopKeys(on bool) http.HandlerFunc {
 				ns.resetTopKeys()
 			}
 		}
-		reply(w, map[string]any{"namespace": name, "top_n_enabled": on})
+		nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": on})
 	}
 }
 
@@ -152,13 +130,13 @@ func (n *Node) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	namespaces, err := n.table.family(name)
 	if err != nil {
-		refuse(w, http.StatusNotFound, err)
+		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
 	}
 	for _, ns := range namespaces {
 		ns.resetTopKeys()
 	}
-	reply(w, map[string]any{"namespace": name, "top_n_enabled": !n.surveys.topKeysOff(name).Load()})
+	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !n.surveys.topKeysOff(name).Load()})
 }
 
 func (ns *namespace) resetTopKeys() {

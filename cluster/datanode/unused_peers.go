@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Without the metadata store, the other nodes tell whether a database exists. A node saves the
@@ -27,10 +28,10 @@ type databasesReply struct {
 func (n *Node) tellDatabases(w http.ResponseWriter, req *http.Request) {
 	view := n.opts.Meta.View()
 	if view.Revision == 0 {
-		refuse(w, http.StatusServiceUnavailable, errors.New("this node hasn't reached its metadata yet"))
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("this node hasn't reached its metadata yet"))
 		return
 	}
-	reply(w, databasesReply{databasesOf(view, req.PathValue("namespace"))})
+	nodeapi.Reply(w, databasesReply{databasesOf(view, req.PathValue("namespace"))})
 }
 
 // absentAtNodes reports whether no node knows a database. It returns an error if too many are silent.
@@ -48,7 +49,8 @@ func (u *unused) absentAtNodes(ctx context.Context, home *meta.Namespace, number
 		}
 		group.Go(func() {
 			var got databasesReply
-			err := askPeer(ctx, u.n.roles.nodes, http.MethodGet, node, "/cluster/databases/"+home.Name, nil, &got)
+			err := nodeapi.AskPeer(ctx, u.n.roles.nodes, http.MethodGet, node, "/cluster/databases/"+home.Name, nil,
+				&got)
 			mu.Lock()
 			defer mu.Unlock()
 			if known |= got.Databases; err != nil {

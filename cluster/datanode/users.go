@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
@@ -146,7 +147,7 @@ func (n *Node) settingsOf(name string) settingsReply {
 }
 
 func (n *Node) tellSettings(w http.ResponseWriter, req *http.Request) {
-	reply(w, n.settingsOf(req.PathValue("namespace")))
+	nodeapi.Reply(w, n.settingsOf(req.PathValue("namespace")))
 }
 
 // awaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
@@ -181,7 +182,7 @@ func (n *Node) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namesp
 		if node.ID == n.id {
 			return n.settingsOf(ns.Name), nil
 		}
-		err = askPeer(ctx, n.roles.nodes, http.MethodGet, node, "/cluster/settings/"+ns.Name, nil, &got)
+		err = nodeapi.AskPeer(ctx, n.roles.nodes, http.MethodGet, node, "/cluster/settings/"+ns.Name, nil, &got)
 		return got, err
 	}
 	if !node.Live {

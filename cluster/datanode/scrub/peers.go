@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -15,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -119,29 +119,22 @@ func (s *Scrubber) post(ctx context.Context, node meta.NodeID, name string, req 
 	if err != nil {
 		return err
 	}
-	url := "http://" + address + Path + "/" + name + "/replica"
-	post, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := s.client.Do(post)
-	if err != nil {
-		return fmt.Errorf("it doesn't answer: %w", errors.Unwrap(err))
-	}
-	defer resp.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(resp.Body, mostBytes)); err != nil {
-		return err
-	}
-	var refusal struct{ Message string }
+	resp, err := nodeapi.Client{HTTP: s.client, Limit: mostBytes}.Do(ctx, nodeapi.Request{
+		Method: http.MethodPost, Address: address, Target: Path + "/" + name + "/replica", Body: body,
+	})
 	switch {
+	case resp == nil:
+		return fmt.Errorf("it doesn't answer: %w", errors.Unwrap(err))
+	case err != nil:
+		return err
 	case resp.StatusCode == http.StatusOK:
-		return json.Unmarshal(body, answer)
+		return json.Unmarshal(resp.Body, answer)
 	case resp.StatusCode == http.StatusGone:
 		return partition.ErrPast
-	case json.Unmarshal(body, &refusal) != nil: // it has no such route
+	case resp.Message() == "": // it has no such route
 		return errRelease
 	}
-	return errors.New(refusal.Message)
+	return errors.New(resp.Message())
 }
 
 // Answer reads a leader's request to this node's replica, and returns the answer. An error comes

@@ -1,0 +1,29 @@
+package nodeapi
+
+import "github.com/zankv/zankv/cluster/meta"
+
+// Role is one partition's role: who may write to it.
+type Role struct {
+	Partition       string `json:"partition"`
+	SyncerWriteOnly bool   `json:"syncer_write_only"`
+	// Position is the position of the entry that switched the role, which applies to everything
+	// after it. It is empty if there never was a switch.
+	Position string      `json:"position,omitempty"`
+	Leader   meta.NodeID `json:"leader_node_id,omitempty"`
+	// Databases has bit n set if the leader's node knows database n of the namespace. Only the answer
+	// for a single partition has it.
+	Databases uint16 `json:"database_bits,omitempty"`
+	// Error is the reason why the role isn't known. The other fields are empty then.
+	Error string `json:"error,omitempty"`
+}
+
+// Roles is the role of a cluster.
+type Roles struct {
+	// Message gives instructions if some partitions couldn't be asked. SyncerWriteOnly means that
+	// clients can't write to any partition. Complete means that all partitions were asked and have
+	// the same role.
+	Message         string `json:"message,omitempty"`
+	SyncerWriteOnly bool   `json:"syncer_write_only"`
+	Complete        bool   `json:"complete"`
+	Partitions      []Role `json:"partitions"`
+}
