@@ -1,10 +1,16 @@
 package datanode
 
 import (
+	"context"
+	"io"
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/net/netutil"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // mostClients is the number of Redis connections that a node takes if the process has enough file
@@ -41,3 +47,42 @@ func (o *Options) connections() connections {
 
 // bounded returns a listener that leaves further connections waiting until an open one ends.
 func (c connections) bounded(l net.Listener) net.Listener { return netutil.LimitListener(l, c.other) }
+
+// refusedAtOnce bounds the connections that are being refused.
+const refusedAtOnce = 64
+
+// refuseClients answers the first command of each connection to a Redis port with an error, until
+// ctx ends.
+func refuseClients(ctx context.Context, group *errgroup.Group, ln net.Listener) {
+	group.Go(func() error {
+		<-ctx.Done()
+		return ignoreClosed(ln.Close())
+	})
+	group.Go(func() error {
+		var answers errgroup.Group
+		answers.SetLimit(refusedAtOnce)
+		defer func() { _ = answers.Wait() }() // none returns an error
+		for ctx.Err() == nil {
+			conn, err := ln.Accept()
+			if err != nil { // the port is closed, or the process is out of file descriptors
+				_ = wait.For(ctx, syncerPause)
+				continue
+			}
+			answers.Go(func() error { refuseClient(conn); return nil })
+		}
+		return nil
+	})
+}
+
+func refuseClient(conn net.Conn) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(time.Second)) // fails only if the connection is gone
+	if _, err := conn.Read(make([]byte, 512)); err != nil {
+		return
+	}
+	_, _ = io.WriteString(conn, "-ERR this node only sends the cluster's changes to another cluster: connect to a data node\r\n")
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
+	}
+	_, _ = io.Copy(io.Discard, conn) // closing before the client has sent all could lose the answer
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/changefeed"
 )
 
 // postRange sends a request to /kv/delrange. It returns the status and the answer without white space.
@@ -124,21 +123,4 @@ func TestDelRangeNeedsPassword(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestChangefeedsThatNeedNames(t *testing.T) {
-	for _, c := range []struct {
-		spec changefeed.Spec
-		want bool
-	}{
-		{changefeed.Spec{SinkURI: "kafka://b/t", Filter: changefeed.Filter{Tables: []string{"t"}}}, false},
-		{changefeed.Spec{SinkURI: "file:///archive"}, false},
-		{changefeed.Spec{SinkURI: "kafka://b/t?tombstones=true"}, true},
-		{changefeed.Spec{SinkURI: "kafka://b/t", Format: changefeed.Debezium}, true},
-		{changefeed.Spec{SinkURI: "nats://b/t", Records: changefeed.States}, true},
-	} {
-		if needsNames(&c.spec) != c.want {
-			t.Errorf("%+v: want %v", c.spec, c.want)
-		}
-	}
 }

@@ -5,15 +5,10 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
-
-// tlsModes returns the modes of TLS that are in force on this node.
-func (n *Node) tlsModes() secure.Modes { return n.known.tls.Load().Or(n.opts.TLSMode) }
 
 // openGate puts TLS below all listeners and below Dial.
 func (n *Node) openGate() (err error) {
@@ -48,19 +43,6 @@ func (n *Node) Secure(below direct.Dial) direct.Dial { return n.gate.DialAny(bel
 
 // tellTLS answers GET /tls.
 func (n *Node) tellTLS(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.gate.Report()) }
-
-var (
-	certificateEnd = desc("tls_certificate_expiry_timestamp_seconds", "When the node's TLS certificate expires")
-	authorityEnd   = desc("tls_authority_expiry_timestamp_seconds", "When the authority that signed it expires")
-)
-
-// certificateHealth exports the ends of a certificate, if the node has one.
-func certificateHealth(c *secure.Certificate, gauge func(*prometheus.Desc, float64, ...string)) {
-	if c != nil {
-		gauge(certificateEnd, float64(c.Expires.Unix()))
-		gauge(authorityEnd, float64(c.AuthorityExpires.Unix()))
-	}
-}
 
 // TLSOf returns Secure for the sinks and the syncer of a node, which are made before it. The caller sets
 // *node before it calls Run.

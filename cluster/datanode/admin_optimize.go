@@ -1,0 +1,159 @@
+package datanode
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/zankv/zankv/cluster/datanode/optimize"
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+func (n *Node) newOptimizer() *optimize.Optimizer {
+	return optimize.New(optimize.Options{
+		Replica: n.replicaNamed, Room: n.room, Logger: n.opts.Logger,
+		Work: n.work,
+	})
+}
+
+// work returns a number that changes whenever the node serves a command or logs an entry.
+func (n *Node) work() uint64 {
+	front := n.front.Stats()
+	return front.Commands + front.Served + n.log.Stats().Entries
+}
+
+// optimizeRoutes adds the routes that compact this node's stores.
+func (n *Node) optimizeRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("POST /kv/optimize", n.optimizeAll)
+	mux.HandleFunc("POST /kv/optimize/{namespace}", n.optimizeAll)
+	mux.HandleFunc("POST /kv/optimize/{namespace}/{table}", n.optimizeTable)
+	mux.HandleFunc("POST /kv/optimize_anyrange/{namespace}", n.optimizeRange)
+	mux.HandleFunc("POST /kv/optimize_expire/{namespace}", func(w http.ResponseWriter, req *http.Request) {
+		n.optimize(w, req, "expiries of ", store.ExpiryRows(), false)
+	})
+	mux.HandleFunc("GET /kv/optimize", func(w http.ResponseWriter, _ *http.Request) {
+		nodeapi.Reply(w, struct {
+			optimize.Status
+			Note string `json:"note"`
+		}{n.optimizer.Status(), "GET starts nothing: POST /kv/optimize does"})
+	})
+	mux.HandleFunc("DELETE /kv/optimize", func(w http.ResponseWriter, req *http.Request) {
+		if n.optimizer.Cancel(req.Context()) == nil { // else the client has gone
+			nodeapi.Reply(w, n.optimizer.Status())
+		}
+	})
+	mux.HandleFunc("POST /kv/disable_optimize", func(w http.ResponseWriter, req *http.Request) {
+		n.opts.Logger.Info("optimising is switched off until the next start")
+		if n.optimizer.Disable(req.Context()) == nil {
+			nodeapi.Reply(w, n.optimizer.Status())
+		}
+	})
+	mux.HandleFunc("POST /kv/enable_optimize", func(w http.ResponseWriter, _ *http.Request) {
+		n.opts.Logger.Info("optimising is switched on")
+		n.optimizer.Enable()
+		nodeapi.Reply(w, n.optimizer.Status())
+	})
+}
+
+func (n *Node) optimizeAll(w http.ResponseWriter, req *http.Request) {
+	n.optimize(w, req, "", store.AllRows(), false)
+}
+
+func (n *Node) optimizeTable(w http.ResponseWriter, req *http.Request) {
+	table := req.PathValue("table")
+	if strings.Contains(table, ":") {
+		nodeapi.Refuse(w, http.StatusBadRequest,
+			fmt.Errorf("table %.80q: a table is the part of a key before its first colon", table))
+		return
+	}
+	rows := store.KeyRows([]byte(table+":"), []byte(table+";"))
+	n.optimize(w, req, "a table of ", rows, false)
+}
+
+// maxRangeBody bounds the body of a request with two keys.
+const maxRangeBody = 1 << 20
+
+func (n *Node) optimizeRange(w http.ResponseWriter, req *http.Request) {
+	var body struct {
+		Start  []byte `json:"start_from"`
+		End    []byte `json:"end_to"`
+		DryRun bool   `json:"dryrun"`
+	}
+	d := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxRangeBody))
+	d.DisallowUnknownFields()
+	err := d.Decode(&body)
+	if err == nil && d.Decode(new(any)) != io.EOF {
+		err = errors.New("more follows the JSON object")
+	}
+	if err == nil && len(body.End) > 0 && bytes.Compare(body.Start, body.End) >= 0 {
+		err = errors.New("start_from isn't below end_to")
+	}
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusBadRequest,
+			fmt.Errorf(`the request's body: %w: want {"start_from": BASE64, "end_to": BASE64, "dryrun": false}`, err))
+		return
+	}
+	n.optimize(w, req, "a range of ", store.KeyRows(body.Start, body.End), body.DryRun)
+}
+
+// optimize compacts rows of the namespace in the request's path, or else of all namespaces. It
+// answers when the job has ended. part begins the description of the job.
+func (n *Node) optimize(w http.ResponseWriter, req *http.Request, part string, rows []engine.Range, dryRun bool) {
+	if req.URL.RawQuery != "" { // a filter or a dry run that was ignored would cost hours
+		nodeapi.Refuse(w, http.StatusBadRequest,
+			fmt.Errorf("parameters %.80q: this route takes none", req.URL.RawQuery))
+		return
+	}
+	select {
+	case <-n.placed:
+	default:
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("the node hasn't opened its partitions yet"))
+		return
+	}
+	name := req.PathValue("namespace")
+	job := optimize.Request{Scope: "all namespaces", Partitions: n.table.partitionsOf(name), Rows: rows}
+	if name != "" {
+		if n.table.lookup(name) == nil {
+			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("there is no namespace %.80q", name))
+			return
+		}
+		job.Scope = part + "namespace " + name
+	}
+	var last optimize.Progress
+	var err error
+	if dryRun {
+		last, err = n.optimizer.Plan(job)
+	} else {
+		last, err = n.optimizer.Do(req.Context(), job)
+	}
+	switch {
+	case errors.Is(err, optimize.ErrOff), errors.Is(err, optimize.ErrRunning):
+		nodeapi.Refuse(w, http.StatusConflict, err)
+	case err != nil:
+		nodeapi.Refuse(w, http.StatusInternalServerError, err)
+	case last.State == optimize.Stopped:
+		nodeapi.ReplyStatus(w, http.StatusConflict, last)
+	case last.State == optimize.Failed:
+		nodeapi.ReplyStatus(w, http.StatusInternalServerError, last)
+	default:
+		nodeapi.Reply(w, last)
+	}
+}
+
+// replicaCompactor is the optimizer as one replica's partition.Compactor.
+type replicaCompactor struct {
+	optimizer *optimize.Optimizer
+	partition string
+}
+
+func (c replicaCompactor) OnRangeDeleted(start, end []byte) {
+	c.optimizer.RangeDeleted(c.partition, start, end)
+}
+
+func (c replicaCompactor) OnLitter(rows engine.Range) { c.optimizer.Littered(c.partition, rows) }

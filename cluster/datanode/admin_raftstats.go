@@ -1,0 +1,55 @@
+package datanode
+
+import (
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition"
+)
+
+func (n *Node) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
+	var replicas []held
+	var groups []*multiraft.Group
+	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+		if (only == "" || ns.config.Name == only) && (!leadersOnly || r.Leading()) {
+			replicas, groups = append(replicas, held{ns, r}), append(groups, r.Group())
+		}
+		return true
+	})
+	all, statuses := []nodeapi.RaftGroup{}, n.raft.Statuses(groups)
+	for i, r := range replicas {
+		status, ok := statuses[groups[i]]
+		if !ok {
+			continue
+		}
+		nodes, conf := r.Members(), status.Conf()
+		all = append(all, nodeapi.RaftGroup{
+			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
+			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
+			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
+			Known: n.knownOf(r.ns.config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
+		})
+	}
+	return all
+}
+
+func raftMembers(ids []uint64, nodes map[uint64]transport.NodeID) (all []nodeapi.RaftMember) {
+	for _, id := range ids {
+		all = append(all, nodeapi.RaftMember{Replica: id, Node: meta.NodeID(nodes[id])})
+	}
+	return all
+}
+
+func statOf(s *multiraft.Status) nodeapi.RaftStat {
+	stat := nodeapi.RaftStat{
+		ID: s.ID, Term: s.Term, Vote: s.Vote, Commit: s.Commit, Lead: s.Lead, RaftState: s.RaftState.String(),
+		Applied: s.Applied, Transfer: s.LeadTransferee, Progress: map[uint64]nodeapi.Follower{},
+	}
+	for id, p := range s.Progress {
+		stat.Progress[id] = nodeapi.Follower{
+			Match: p.Match, Next: p.Next, State: p.State.String(), Active: p.RecentActive, Unfit: s.Unfit[id],
+		}
+	}
+	return stat
+}

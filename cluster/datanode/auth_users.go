@@ -1,0 +1,175 @@
+package datanode
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/auth/acl"
+	"github.com/zankv/zankv/cluster/auth/password"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/resp"
+)
+
+const (
+	// usersWait is how long a change of users waits for the store, and then for the nodes.
+	usersWait = 5 * time.Second
+	// absentWait is how long a node that isn't live has to answer. It may be cut off from etcd alone, and
+	// still serve clients.
+	absentWait = 500 * time.Millisecond
+)
+
+// changeUsers is resp.Options.ChangeUsers.
+func (n *Node) changeUsers(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
+	here := n.table.lookup(name)
+	if here == nil {
+		return nil, fmt.Errorf("namespace %s: %w", name, meta.ErrNotFound)
+	}
+	storing, cancel := context.WithTimeout(ctx, usersWait)
+	defer cancel()
+	unknown := sync.OnceValue(func() string { return password.Hash(rand.Text()) })
+	var refusal error
+	var switched bool
+	stored, err := n.opts.Meta.Update(storing, name, func(ns *meta.Namespace) error {
+		wasOff := ns.DefaultOff()
+		refusal = changeStoredUsers(ns, &here.meta, change, unknown)
+		switched = ns.DefaultOff() != wasOff
+		return refusal
+	})
+	switch {
+	case refusal != nil:
+		return nil, refusal
+	case err != nil:
+		return nil, fmt.Errorf("etcd didn't confirm the change, which may or may not take effect: %w", err)
+	}
+	return func() error {
+		var err error
+		if switched {
+			err = switchDatabases(ctx, n.opts.Meta, &stored)
+		}
+		return errors.Join(err, n.awaitSettings(ctx, &stored))
+	}, nil
+}
+
+// changeStoredUsers changes the users of ns, which comes from the store. known is this node's copy.
+func changeStoredUsers(ns, known *meta.Namespace, change func(*acl.Directory) error, unknown func() string) error {
+	// A change of older settings would bring deleted users back, or be undone by the nodes' correction.
+	if ns.MagicCode != known.MagicCode || ns.Version < known.Version {
+		return fmt.Errorf("etcd and this node disagree about namespace %s: try again", ns.Name)
+	}
+	d := acl.Directory{Users: map[string]acl.Record{}, DefaultOff: ns.DefaultOff(), HasPassword: ns.OwnPassword() != ""}
+	for name, u := range ns.Users {
+		d.Users[name] = acl.Record(u)
+	}
+	if err := change(&d); err != nil {
+		return err
+	}
+	if d.DefaultOff != ns.DefaultOff() {
+		ns.SwitchDefault(d.DefaultOff, unknown())
+	}
+	users := make(map[string]meta.User, len(d.Users))
+	for name, u := range d.Users {
+		users[name] = meta.User(u)
+	}
+	return ns.SetUsers(users)
+}
+
+// switchDatabases switches the own users of a namespace's databases like that of the namespace. Clients can
+// log in to a database by its name.
+func switchDatabases(ctx context.Context, store meta.Catalog, home *meta.Namespace) error {
+	ctx, cancel := context.WithTimeout(ctx, usersWait)
+	defer cancel()
+	_, err := admin.Update(ctx, store, home.Name, func(ns *meta.Namespace) error {
+		if ns.Database != 0 {
+			ns.SwitchDefault(home.DefaultOff(), home.Password)
+		}
+		return nil
+	})
+	return err
+}
+
+// usersRefusal is resp.Options.UsersRefusal.
+func (n *Node) usersRefusal() error {
+	if older := n.opts.Meta.View().WithoutSecurity(); len(older) > 0 {
+		return fmt.Errorf("nodes %v run an earlier release, which knows no users: upgrade or remove them", older)
+	}
+	return nil
+}
+
+// settingsReply is the answer of GET /cluster/settings/{namespace}. It is zero if the node doesn't serve the
+// namespace.
+type settingsReply struct {
+	MagicCode int64  `json:"magic_code"`
+	Version   uint64 `json:"settings_version"`
+}
+
+func (n *Node) settingsOf(name string) settingsReply {
+	if ns := n.table.lookup(name); ns != nil {
+		return settingsReply{ns.meta.MagicCode, ns.meta.Version}
+	}
+	return settingsReply{}
+}
+
+func (n *Node) tellSettings(w http.ResponseWriter, req *http.Request) {
+	nodeapi.Reply(w, n.settingsOf(req.PathValue("namespace")))
+}
+
+// awaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
+// Otherwise the error names the others.
+func (n *Node) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
+	ctx, cancel := context.WithTimeout(ctx, usersWait)
+	defer cancel()
+	nodes := n.opts.Meta.View().Nodes
+	ids := slices.Sorted(maps.Keys(nodes))
+	applies := make([]bool, len(ids))
+	var group sync.WaitGroup
+	for i, id := range ids {
+		group.Go(func() { applies[i] = n.applies(ctx, nodes[id], ns) })
+	}
+	group.Wait()
+	var behind []meta.NodeID
+	for i, id := range ids {
+		if !applies[i] {
+			behind = append(behind, id)
+		}
+	}
+	if len(behind) > 0 {
+		return fmt.Errorf("nodes %v haven't confirmed it within %s", behind, usersWait)
+	}
+	return nil
+}
+
+// applies waits until a node applies the given settings or later ones. It is also true for a node that neither
+// is live nor answers: such a node reads the store when it starts.
+func (n *Node) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namespace) bool {
+	ask := func(ctx context.Context) (got settingsReply, err error) {
+		if node.ID == n.id {
+			return n.settingsOf(ns.Name), nil
+		}
+		err = nodeapi.AskPeer(ctx, n.roles.nodes, http.MethodGet, node, "/cluster/settings/"+ns.Name, nil, &got)
+		return got, err
+	}
+	if !node.Live {
+		brief, cancel := context.WithTimeout(ctx, absentWait)
+		defer cancel()
+		if _, err := ask(brief); err != nil {
+			return true
+		}
+	}
+	return wait.Until(ctx, func(ctx context.Context) error {
+		got, err := ask(ctx)
+		if err == nil && (got.MagicCode != ns.MagicCode || got.Version < ns.Version) {
+			return meta.ErrStale
+		}
+		return err
+	}) == nil
+}

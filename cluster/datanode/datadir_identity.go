@@ -1,0 +1,92 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+// lockDir locks the data folder for this process. The lock ends when the file is closed or the
+// process ends.
+func lockDir(dir string) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("lock of the data folder: %w", err)
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return nil, errors.Join(fmt.Errorf("data folder %s is in use by another process: %w", dir, err), f.Close())
+	}
+	return f, nil
+}
+
+// identify returns the node's id from the data folder. For a new folder it allocates an id, and
+// waits for metadata as long as necessary. It fails if the folder belongs to another cluster.
+//
+// The file myid holds "<id> <cluster id>\n".
+func identify(ctx context.Context, dir, cluster string, registry meta.Store, logger *slog.Logger) (meta.NodeID, error) {
+	path := filepath.Join(dir, "myid")
+	data, err := textfile.Read(path)
+	switch {
+	case err == nil:
+		return parseIdentity(path, string(data), cluster)
+	case !errors.Is(err, os.ErrNotExist):
+		return 0, fmt.Errorf("node id: %w", err)
+	}
+	var id meta.NodeID
+	err = persist(ctx, logger, "a new node needs an id from etcd", func() (err error) {
+		id, err = registry.AllocateNodeID(ctx)
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("allocate a node id: %w", err)
+	}
+	if err := writeDurably(dir, guardedFile, ""); err != nil {
+		return 0, fmt.Errorf("node id: %w", err)
+	}
+	if err := writeDurably(dir, "myid", fmt.Sprintf("%d %s\n", id, cluster)); err != nil {
+		return 0, fmt.Errorf("node id: %w", err)
+	}
+	return id, nil
+}
+
+func parseIdentity(path, text, cluster string) (meta.NodeID, error) {
+	number, of, _ := strings.Cut(strings.TrimSpace(text), " ")
+	id, err := strconv.ParseUint(number, 10, 64)
+	if err != nil || id == 0 {
+		return 0, fmt.Errorf("node id in %s: %q is no id", path, text)
+	}
+	if of == "" {
+		return 0, fmt.Errorf("%s names no cluster, so the data is the original ZanKV's, which can't be opened: "+
+			"choose an empty data_dir, and move the keys with backup and restore", path)
+	}
+	if of != cluster {
+		return 0, fmt.Errorf("%s belongs to a node of cluster %q, not of %q", filepath.Dir(path), of, cluster)
+	}
+	return meta.NodeID(id), nil
+}
+
+// checkRole refuses a data folder of a node with another role: one has keys, and the other
+// doesn't.
+func checkRole(dir, role string) error {
+	b, err := textfile.Read(filepath.Join(dir, roleFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	_, err = os.Stat(filepath.Join(dir, "myid"))
+	if errors.Is(err, os.ErrNotExist) && role != "" {
+		return writeDurably(dir, roleFile, role+"\n")
+	}
+	if have := strings.TrimSpace(string(b)); have != role {
+		return fmt.Errorf("data folder %s belongs to a node with learner_role %q, not %q: give this node a folder of its own", dir, have, role)
+	}
+	return nil
+}

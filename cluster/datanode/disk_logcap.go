@@ -1,0 +1,105 @@
+package datanode
+
+import (
+	"math/bits"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/wal"
+)
+
+// The log's cap follows the disk. It is the configured one, or less if the log would otherwise use the
+// space that writes need. The replicas truncate to it as to any cap (partition's retain.go): never
+// beyond what their stores have durably, and readers behind the cut are told that they lost their place.
+const (
+	// Without a configured cap, the log takes 1/logShare of the disk, at most mostLogBytes.
+	logShare     = 4
+	mostLogBytes = 16 << 30
+	// A segment is about 1/segmentShare of the disk, within these bounds. The log has up to spareSegments
+	// files besides its segments, and its cap is at least leastSegments.
+	segmentShare                        = 64
+	leastSegmentBytes, mostSegmentBytes = 1 << 20, 64 << 20
+	spareSegments, leastSegments        = 3, 2
+
+	reclaimEvery = 500 * time.Millisecond
+	// cutShown is how long a cut for lack of space is reported.
+	cutShown = time.Minute
+	// While the disk is full, changed stores are compacted every compactEvery. The rows of a deleted
+	// collection are removed some time after its key, so a store counts as changed for compactAfter.
+	compactEvery = 10 * time.Second
+	compactAfter = 30 * time.Second
+)
+
+// segmentBytesFor returns the size of the log's files on a disk. It is a power of two, so that it rarely
+// changes between starts.
+func segmentBytesFor(diskSize uint64) int64 {
+	if diskSize == 0 {
+		return mostSegmentBytes
+	}
+	return 1 << (bits.Len64(min(max(diskSize/segmentShare, leastSegmentBytes), mostSegmentBytes)) - 1)
+}
+
+// logCap is the log's cap on disk space.
+type logCap struct {
+	bytes atomic.Int64
+	cut   atomic.Pointer[logCut] // the latest one
+
+	// rooms has the space for the log at the last looks of watchSpace, which owns it. The largest counts:
+	// a file that is being removed is neither the log's nor free for a moment.
+	rooms [10]int64
+	looks int
+}
+
+// logCut is a moment at which the log was over a cap that the free space had lowered.
+type logCut struct {
+	at time.Time
+	to int64
+}
+
+// next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
+// The log leaves half as much again as writes need.
+func (c *logCap) next(o *Options, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
+	wanted := o.LogDiskBytes
+	if wanted == 0 {
+		wanted = mostLogBytes
+	}
+	if d.Size == 0 {
+		return wanted, false
+	}
+	least := leastSegments * o.LogSegmentBytes
+	if o.LogDiskBytes == 0 {
+		wanted = min(wanted, max(int64(d.Size/logShare), least))
+	}
+	room := log.DiskBytes + log.SpareBytes + int64(d.Free) - int64(d.Full()+d.Full()/2) - spareSegments*o.LogSegmentBytes
+	c.rooms[c.looks%len(c.rooms)] = room
+	c.looks++
+	room = max(slices.Max(c.rooms[:]), least)
+	return min(wanted, room), room < wanted
+}
+
+// cutTo returns the cap if the free space has cut the log lately, or else 0.
+func (c *logCap) cutTo() uint64 {
+	if cut := c.cut.Load(); cut != nil && time.Since(cut.at) < cutShown {
+		return uint64(cut.to)
+	}
+	return 0
+}
+
+// fitLog gives the log its cap.
+func (n *Node) fitLog(d *health.Disk) {
+	log := n.log.Stats()
+	bytes, lowered := n.logCap.next(&n.opts, d, &log)
+	n.logCap.bytes.Store(bytes)
+	n.log.SetMaxDiskBytes(bytes)
+	if !lowered || log.DiskBytes <= bytes {
+		return
+	}
+	known := n.logCap.cutTo() != 0
+	n.logCap.cut.Store(&logCut{at: time.Now(), to: bytes})
+	if !known {
+		n.opts.Logger.Warn("the disk is short of space: the log keeps less than configured, even for consumers",
+			"folder", d.Folder, "free_bytes", d.Free, "log_bytes", bytes)
+	}
+}

@@ -1,0 +1,193 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/partition"
+)
+
+// directory gives the feed's server this node's replicas.
+type directory struct{ n *Node }
+
+// Source implements feed.Directory.
+func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
+	ns := d.n.table.lookup(namespace)
+	if ns == nil || int64(number) >= int64(len(ns.replicas)) {
+		return nil, feed.ErrUnknown
+	}
+	if ns.meta.Deleted() {
+		return nil, deletedFeed(&ns.meta)
+	}
+	r := ns.replica(int(number))
+	if r == nil || d.n.replacement(ns, int(number)) != 0 {
+		return nil, feed.ErrNotHere
+	}
+	return source{r, d.n}, nil
+}
+
+// Partitions implements feed.Directory.
+func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Partition, error) {
+	view := d.n.opts.Meta.View()
+	ns := view.Namespaces[namespace]
+	if ns == nil {
+		return nil, feed.ErrUnknown
+	}
+	if ns.Deleted() {
+		return nil, deletedFeed(&ns.Namespace)
+	}
+	parts := make([]feed.Partition, len(ns.Partitions))
+	for i := range ns.Partitions {
+		p := &ns.Partitions[i]
+		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.n.table.leaderOf(namespace, i, p))}
+		for _, id := range p.Placement.Nodes {
+			if addr := grpcAddress(view, id); addr != "" {
+				parts[i].Replicas = append(parts[i].Replicas, addr)
+			}
+		}
+	}
+	return parts, nil
+}
+
+// deletedFeed returns the error for readers of a deleted namespace. Every replica gives it, so it
+// ends them.
+func deletedFeed(m *meta.Namespace) error {
+	return &feed.Error{Kind: feed.Unknown, What: "feed: " + m.WhyDeleted()}
+}
+
+// source gives the feed's server one replica.
+type source struct {
+	*partition.Replica
+	n *Node
+}
+
+// ClusterID implements feed.Source.
+func (s source) ClusterID() string { return s.n.opts.ClusterID }
+
+// Led implements feed.LedSource. While the disk hangs, the replica may miss entries and elections.
+func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.n.pace.hung() }
+
+// State implements feed.Source.
+func (s source) State() (feed.State, error) {
+	state, ok := s.Replica.State()
+	if !ok {
+		return feed.State{}, partition.ErrClosed
+	}
+	oldest, err := s.oldest()
+	if err != nil {
+		return feed.State{}, err
+	}
+	return feed.State{
+		Applied: state.Applied, Names: state.Clusters, Oldest: oldest, History: state.History,
+		Head: feed.Mark{Index: state.Applied.Index, LastEvent: state.LastEvent, Chain: state.Chain},
+	}, nil
+}
+
+// oldest returns the mark at the log's beginning. A truncation between the two calls can outdate
+// the first answer, so it tries again.
+func (s source) oldest() (feed.Mark, error) {
+	for range 3 {
+		base := s.FirstIndex() - 1
+		m, ok, err := s.Mark(base)
+		if err != nil {
+			return feed.Mark{}, err
+		}
+		if ok && m.Index == base {
+			return m, nil
+		}
+	}
+	return feed.Mark{}, fmt.Errorf("partition %s: no chain mark where the log begins, before index %d", s.Name(), s.FirstIndex())
+}
+
+// Mark implements feed.Source.
+func (s source) Mark(index uint64) (feed.Mark, bool, error) {
+	m, ok, err := s.Replica.Mark(index)
+	return feed.Mark(m), ok, err
+}
+
+// roomPatience is how long a reader of the feed waits for the memory to read a large event.
+const roomPatience = 3 * time.Second
+
+// NewLogReader implements feed.Source. Each reader holds its own copy of an event, so it waits for
+// room before it reads a large one.
+func (s source) NewLogReader(from uint64) feed.LogReader {
+	r := s.Replica.NewLogReader(from)
+	r.AllocateWith(func(n int) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), roomPatience)
+		defer cancel()
+		buf, err := s.n.opts.Guard.Allocate(ctx, n)
+		if err != nil {
+			return nil, fmt.Errorf("the node has no memory for an event of %d bytes; try again later", n)
+		}
+		return buf, nil
+	})
+	return r
+}
+
+// WaitApplied implements feed.Source. It ends the readers of a deleted namespace.
+func (s source) WaitApplied(ctx context.Context, above uint64) (uint64, error) {
+	if ns := s.n.table.lookup(partitionID(s.Name()).Namespace); ns != nil && ns.meta.Deleted() {
+		return 0, deletedFeed(&ns.meta)
+	}
+	err := s.Replica.WaitApplied(ctx, above)
+	return s.Applied(), err
+}
+
+// OpenState implements feed.StateSource.
+func (s source) OpenState(afterKey []byte, full bool) (feed.StateReader, error) {
+	r, err := s.Replica.OpenState(afterKey, full)
+	if errors.Is(err, partition.ErrLogOnly) {
+		return nil, fmt.Errorf("%w: %w", feed.ErrNotHere, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return stateReader{r}, nil
+}
+
+// stateReader gives the feed's server a replica's snapshot.
+type stateReader struct{ *partition.StateReader }
+
+// Cut implements feed.StateReader.
+func (r stateReader) Cut() feed.Cut {
+	s := r.State()
+	return feed.Cut{
+		Applied: s.Applied, LastEvent: s.LastEvent, Chain: s.Chain, Names: s.Clusters, Wall: s.Wall, Time: s.Clock, Keys: uint64(max(s.Keys, 0)),
+		Horizons: r.Horizons(), Gaps: r.Gaps(), History: s.History, Born: s.Born,
+	}
+}
+
+// Holding implements feed.ConsumerSource.
+func (s source) Holding() (feed.Holding, error) {
+	h, err := s.Replica.Holding()
+	if err != nil {
+		return feed.Holding{}, err
+	}
+	return feed.Holding{First: h.First, Bytes: h.Bytes, LimitBytes: h.LimitBytes, LimitAge: h.LimitAge, Consumers: h.Consumers}, nil
+}
+
+// MoveConsumer implements feed.ConsumerSource.
+func (s source) MoveConsumer(ctx context.Context, id string, position event.Position, back bool) error {
+	move := s.Replica.MoveConsumer
+	if back {
+		move = s.SetConsumer
+	}
+	err := move(ctx, id, position)
+	switch {
+	case errors.Is(err, partition.ErrNotLeader):
+		return fmt.Errorf("%w: %w", feed.ErrNotLeader, err)
+	case errors.Is(err, partition.ErrAhead):
+		return &feed.Error{Kind: feed.Ahead, Applied: s.Applied(), What: err.Error()}
+	case errors.Is(err, partition.ErrConsumers):
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	return err
+}

@@ -1,0 +1,34 @@
+package datanode
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+)
+
+// namesKeys is partition.Options.NamesKeys. A reader that the node doesn't know of yet meets a range,
+// and takes the whole state again.
+func (n *Node) namesKeys(namespace string) bool {
+	if ns := n.table.lookup(namespace); ns != nil && n.front.Followed(&ns.config) {
+		return true
+	}
+	if registry := n.opts.Changefeeds.Registry; registry != nil {
+		for _, f := range registry.View().Feeds {
+			if f.Spec.Namespace == namespace && needsNames(&f.Spec) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// needsNames reports whether a changefeed's readers expect a record for each key that is removed.
+// Either they keep a table by key, or a filter by op may hide ranges from them. Changes in a
+// compacted topic always have such a filter.
+func needsNames(s *changefeed.Spec) bool {
+	_, options, _ := strings.Cut(s.SinkURI, "?")
+	query, _ := url.ParseQuery(options) // the sink has checked them
+	return s.Records == changefeed.States || s.Format == changefeed.Debezium || len(s.Filter.Ops) > 0 ||
+		s.Keyed() && query.Has("tombstones")
+}

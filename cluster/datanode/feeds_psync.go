@@ -1,0 +1,9 @@
+package datanode
+
+// Databases implements psync.Directory.
+func (d directory) Databases(namespace string) []int {
+	return append([]int{0}, d.n.furtherDatabases(namespace)...)
+}
+
+// LocalDeletion implements psync.Directory.
+func (d directory) LocalDeletion(namespace string) bool { return d.n.deletesLocally(namespace) }

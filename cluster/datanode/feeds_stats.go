@@ -1,0 +1,160 @@
+package datanode
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/metrics"
+	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/resp"
+)
+
+// Every node exports the same figures about a whole changefeed, as they are in etcd. So take the
+// maximum over the nodes.
+var (
+	feedPartitions = desc("changefeed_partitions", "Partitions of a changefeed by state, as etcd shows them", "changefeed", "state")
+	feedUnowned    = desc("changefeed_partitions_unowned", "Partitions of a changefeed that should run and have no owner", "changefeed")
+)
+
+func (c collector) changefeeds(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
+	if c.n.cdc.source == nil {
+		return
+	}
+	for id, s := range c.n.standings() {
+		for _, state := range metrics.States {
+			gauge(feedPartitions, float64(s.states[state]), id, string(state))
+		}
+		gauge(feedUnowned, float64(s.unowned), id)
+	}
+	metrics.Memory(out, c.n.cdc.budget)
+	for _, r := range c.n.cdc.running() {
+		metrics.Running(out, &r)
+	}
+}
+
+// standing summarises a changefeed's state in etcd.
+type standing struct {
+	states  map[changefeed.State]int
+	unowned int
+}
+
+func (n *Node) standings() map[string]standing {
+	all := map[string]standing{}
+	now := time.Now()
+	for id, f := range n.opts.Changefeeds.Registry.View().Feeds {
+		s := standing{states: map[changefeed.State]int{}}
+		partitions, _ := n.partitionsOf(f.Spec.Namespace)
+		for number := range f.Spec.Partitions(partitions) {
+			state, trouble := worker.Standing(f, number, now)
+			s.states[state]++
+			if trouble != nil && trouble.Code == changefeed.CodeNoOwner {
+				s.unowned++
+			}
+		}
+		all[id] = s
+	}
+	return all
+}
+
+// cdcInfo returns INFO's section: the figures of the feed's server, and a line for each partition
+// that this node runs. If c isn't nil, only its namespace counts.
+func (n *Node) cdcInfo(c *resp.Namespace) []resp.InfoField {
+	m := n.feed.Metrics()
+	fields := []resp.InfoField{
+		{Name: "feed_streams", Value: strconv.FormatInt(m.Streams.Load(), 10)},
+		{Name: "feed_events_sent", Value: strconv.FormatUint(m.Events.Load(), 10)},
+		{Name: "feed_bytes_sent", Value: strconv.FormatUint(m.Bytes.Load(), 10)},
+	}
+	if n.cdc.source == nil {
+		return fields
+	}
+	defined := 0
+	for _, f := range n.opts.Changefeeds.Registry.View().Feeds {
+		if c == nil || f.Spec.Namespace == c.Name {
+			defined++
+		}
+	}
+	var lines []resp.InfoField
+	for _, r := range n.cdc.running() {
+		if c == nil || r.Namespace == c.Name {
+			lines = append(lines, infoOf(&r))
+		}
+	}
+	fields = append(fields, resp.InfoField{Name: "changefeeds", Value: strconv.Itoa(defined)},
+		resp.InfoField{Name: "changefeed_partitions_run", Value: strconv.Itoa(len(lines))})
+	if b := n.cdc.budget; b != nil {
+		fields = append(fields, resp.InfoField{Name: "changefeed_memory_used", Value: strconv.FormatInt(b.Used(), 10)},
+			resp.InfoField{Name: "changefeed_memory_max", Value: strconv.FormatInt(b.Total(), 10)})
+	}
+	return append(fields, lines...)
+}
+
+func infoOf(r *worker.Running) resp.InfoField {
+	p, f := &r.Progress, &r.Progress.Figures
+	text := fmt.Sprintf("state=%s,position=%s,epoch=%d,lag_seconds=%.3f,lag_entries=%d,lag_bytes=%d,eta_seconds=%.1f,events=%d,bytes=%d,events_per_sec=%.1f,retries=%d,buffered_bytes=%d",
+		p.State, p.Position, r.Epoch, f.LagSeconds, f.LagEntries, f.LagBytes, f.ETASeconds, r.Meter.Events.Load(), r.Meter.Bytes.Load(), f.EventsPerSecond,
+		r.Meter.Retries.Load(), r.Meter.Buffered.Load())
+	if t := p.Trouble; t != nil {
+		text += fmt.Sprintf(",stage=%s,code=%s", t.Stage, t.Code)
+	}
+	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + partitionName(r.Namespace, r.Partition), Value: text}
+}
+
+func (n *Node) cdcStats() any {
+	m := n.feed.Metrics()
+	running := []metrics.Stats{}
+	for _, r := range n.cdc.running() {
+		running = append(running, metrics.StatsOf(&r))
+	}
+	stats := map[string]any{
+		"feed":        map[string]any{"streams": m.Streams.Load(), "events": m.Events.Load(), "bytes": m.Bytes.Load()},
+		"changefeeds": running,
+	}
+	if b := n.cdc.budget; b != nil {
+		stats["memory_used"], stats["memory_max"] = b.Used(), b.Total()
+	}
+	return stats
+}
+
+// logSent returns the partitions that this node sends to other clusters.
+func (c *changefeeds) logSent() []nodeapi.LogSent {
+	all := []nodeapi.LogSent{}
+	for _, r := range c.running() {
+		if !c.toCluster(r.Feed) {
+			continue
+		}
+		g, f := &r.Progress, &r.Progress.Figures
+		all = append(all, nodeapi.LogSent{
+			LogPosition: nodeapi.LogPosition{
+				Name: partitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true,
+			},
+			Changefeed: r.Feed, State: g.State, Trouble: g.Trouble,
+			LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds,
+		})
+	}
+	return all
+}
+
+// toCluster reports whether a changefeed's sink is another cluster.
+func (c *changefeeds) toCluster(id string) bool {
+	f := c.registry.View().Feeds[id]
+	return f != nil && strings.HasPrefix(f.Spec.SinkURI, "zankv://")
+}
+
+func (c collector) feed(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
+	m := c.n.feed.Metrics()
+	gauge(feedStreams, float64(m.Streams.Load()))
+	gauge(feedSnapshots, float64(m.Snapshots.Load()))
+	counter := func(d *prometheus.Desc, v uint64) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v))
+	}
+	counter(feedEvents, m.Events.Load())
+	counter(feedBytes, m.Bytes.Load())
+	counter(feedRows, m.Rows.Load())
+}

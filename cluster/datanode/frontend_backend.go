@@ -1,0 +1,146 @@
+package datanode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"maps"
+
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/resp"
+)
+
+// backend implements resp.Backend for the node's Redis front end.
+type backend struct{ n *Node }
+
+// Namespace implements resp.Backend.
+func (b backend) Namespace(name string) (*resp.Namespace, bool) {
+	ns := b.n.table.lookup(name)
+	if ns == nil {
+		return nil, false
+	}
+	return &ns.config, true
+}
+
+// Namespaces implements resp.Backend.
+func (b backend) Namespaces() iter.Seq[*resp.Namespace] {
+	return maps.Keys(b.n.table.current.Load().byConfig)
+}
+
+// Executor implements resp.Backend.
+func (b backend) Executor(c *resp.Namespace, number int) resp.Executor {
+	ns := b.n.table.current.Load().byConfig[c]
+	if ns == nil { // the configuration has changed since the front end looked it up
+		ns = b.n.table.lookup(c.Name)
+		// A later namespace of the name may have the key in another partition.
+		if ns == nil || ns.config.Partitions != c.Partitions || ns.config.Hash != c.Hash ||
+			ns.config.Database != c.Database {
+			return nil
+		}
+	}
+	if r := ns.replica(number); r != nil && b.n.replacement(ns, number) == 0 {
+		return r
+	}
+	return nil
+}
+
+// Leader implements resp.Backend.
+func (b backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
+	view := b.n.opts.Meta.View()
+	ns, ok := view.Namespaces[c.Name]
+	// The view may already have a later namespace of the name.
+	if !ok || c.Partitions != len(ns.Partitions) || c.Hash != ns.PartitionHash {
+		return resp.Node{}, false
+	}
+	leader := b.n.table.leaderOf(c.Name, number, &ns.Partitions[number])
+	if b.n.pace.hung() {
+		if here := b.n.table.lookup(c.Name); here != nil && number < len(here.replicas) {
+			leader = cmp.Or(b.n.replacement(here, number), leader)
+		}
+	}
+	return b.node(view, leader, c.Name)
+}
+
+func (b backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
+	node, ok := view.Nodes[id]
+	if !ok {
+		return resp.Node{}, false
+	}
+	return resp.Node{
+		ID: uint64(id), Host: node.BroadcastAddr, RedisPort: node.RedisPort, HTTPPort: node.HTTPPort, GRPCPort: node.GRPCPort,
+		NamespacePort: node.NamespacePorts[namespace], ClusterPort: node.ClusterPorts[namespace], Lines: node.Lines,
+	}, true
+}
+
+// openLine is resp.Options.OpenLine.
+func (n *Node) openLine(ctx context.Context, to uint64) (resp.Line, error) {
+	line, err := n.transport.OpenLine(ctx, transport.NodeID(to))
+	if err != nil {
+		return nil, err
+	}
+	return line, nil
+}
+
+// Replicas implements resp.Backend.
+func (b backend) Replicas(c *resp.Namespace, number int) []resp.Node {
+	view := b.n.opts.Meta.View()
+	ns, ok := view.Namespaces[c.Name]
+	if !ok || number >= len(ns.Partitions) {
+		return nil
+	}
+	var nodes []resp.Node
+	for _, id := range ns.Partitions[number].Placement.Nodes {
+		if node, ok := b.node(view, id, c.Name); ok {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+var errSaveStopped = errors.New("the node stops, and the save is incomplete")
+
+// save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
+// store that isn't open yet has applied nothing since the start.
+func (n *Node) save(stop <-chan struct{}) (err error) {
+	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+		select {
+		case <-stop:
+			err = errSaveStopped
+		default:
+			if !r.Late() {
+				err = r.Flush()
+			}
+		}
+		return err == nil
+	})
+	return err
+}
+
+// olderNodes is resp.Options.OlderNodes.
+func (n *Node) olderNodes() bool {
+	for _, node := range n.opts.Meta.View().Nodes {
+		if !node.SharesLibraries {
+			return true
+		}
+	}
+	return false
+}
+
+// setNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.
+// The other nodes learn it at the same time, by the same way.
+func (n *Node) setNotify(ctx context.Context, namespace, classes string) error {
+	_, err := n.opts.Meta.Update(ctx, namespace, func(ns *meta.Namespace) error {
+		ns.NotifyEvents = classes
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return n.table.await(ctx, func() bool {
+		ns := n.table.lookup(namespace)
+		return ns == nil || ns.meta.NotifyEvents == classes
+	})
+}

@@ -1,0 +1,169 @@
+package datanode
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/partition/intake"
+	"github.com/zankv/zankv/cluster/peer/serve"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// replayDirectory describes this cluster to other clusters' senders.
+type replayDirectory struct {
+	cluster string
+	meta    meta.Watcher
+	table   *table
+	logOnly bool // the node's replicas have no keys
+}
+
+// Cluster implements serve.Directory.
+func (d replayDirectory) Cluster() string { return d.cluster }
+
+// Target implements serve.Directory.
+func (d replayDirectory) Target(name string, number uint32) (serve.Target, string, error) {
+	view := d.meta.View()
+	ns := view.Namespaces[name]
+	if ns == nil || int64(number) >= int64(len(ns.Partitions)) {
+		return nil, "", serve.ErrUnknown
+	}
+	if ns.Deleted() {
+		return nil, "", deletedTarget(&ns.Namespace)
+	}
+	leader := grpcAddress(view, d.table.leaderOf(name, int(number), &ns.Partitions[number]))
+	here := d.table.lookup(name)
+	if here == nil || here.meta.MagicCode != ns.MagicCode {
+		return nil, leader, nil
+	}
+	r := here.replicas[number].Load()
+	if r == nil || d.logOnly {
+		return nil, leader, nil
+	}
+	return target{r, number, store.Partitioning{Hash: here.meta.PartitionHash, Partitions: uint32(len(here.replicas))}}, leader, nil
+}
+
+// Topology implements serve.Directory.
+func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.TopologyResponse, error) {
+	view := d.meta.View()
+	if view.Revision == 0 {
+		return nil, status.Errorf(codes.Unavailable, "replay: this node of cluster %s hasn't reached its metadata yet", d.cluster)
+	}
+	resp := &replaypb.TopologyResponse{Cluster: d.cluster, Namespaces: existing(view), NamesDatabases: true}
+	resp.Databases = map[string]uint32{}
+	for _, name := range resp.Namespaces {
+		if number := view.Namespaces[name].Database; number != 0 {
+			resp.Databases[name] = uint32(number)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(view.Nodes)) {
+		if node := view.Nodes[id]; node.Role == "" {
+			resp.Nodes = append(resp.Nodes, nodePB(node))
+		}
+	}
+	if name == "" {
+		return resp, nil
+	}
+	ns := view.Namespaces[name]
+	if ns == nil {
+		return nil, serve.ErrUnknown
+	}
+	if ns.Deleted() {
+		return nil, deletedTarget(&ns.Namespace)
+	}
+	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
+	for i := range ns.Partitions {
+		p := &ns.Partitions[i]
+		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.table.leaderOf(name, i, p))}
+		for _, id := range p.Placement.Nodes {
+			if addr := grpcAddress(view, id); addr != "" {
+				one.Replicas = append(one.Replicas, addr)
+			}
+		}
+		resp.Partitions = append(resp.Partitions, one)
+	}
+	return resp, nil
+}
+
+// deletedTarget returns the error for other clusters that send changes for a deleted namespace.
+func deletedTarget(m *meta.Namespace) error {
+	return problem.New(problem.Unknown, "replay: %s", m.WhyDeleted())
+}
+
+// existing returns the names of the namespaces that aren't deleted, in order.
+func existing(view *meta.View) (names []string) {
+	for name, ns := range view.Namespaces {
+		if !ns.Deleted() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func nodePB(node *meta.NodeView) *replaypb.Node {
+	at := func(port int) string { return net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(port)) }
+	pb := &replaypb.Node{
+		Id: uint64(node.ID), Grpc: at(node.GRPCPort), Http: at(node.HTTPPort), Redis: at(node.RedisPort), Alive: node.Live,
+		NamespacePorts: map[string]int32{},
+	}
+	for ns, port := range node.NamespacePorts {
+		pb.NamespacePorts[ns] = int32(port)
+	}
+	return pb
+}
+
+// target is a replica that refuses keys of other partitions.
+type target struct {
+	*partition.Replica
+	number uint32
+	cut    store.Partitioning
+}
+
+// owns checks that mutations are for keys of this partition. A sender may still use the partition
+// count of an earlier namespace of the same name, and would put keys where no client looks for
+// them.
+func (t target) owns(ms []event.Mutation) error {
+	for i := range ms {
+		if key := ms[i].Key; ms[i].Op != event.OpRange && t.cut.PartitionOf(key) != t.number {
+			return fmt.Errorf("%w: key %.64q is partition %d's, of %d by %s here: ask how the namespace is cut", intake.ErrMalformed, key, t.cut.PartitionOf(key), t.cut.Partitions, t.cut.Hash)
+		}
+	}
+	return nil
+}
+
+// Replay implements serve.Target.
+func (t target) Replay(ctx context.Context, r *intake.Range) (intake.Replayed, error) {
+	for i := range r.Slices {
+		if err := t.owns(r.Slices[i].Event.Mutations); err != nil {
+			return intake.Replayed{}, err
+		}
+	}
+	return t.Replica.Replay(ctx, r)
+}
+
+// ReplayChunk implements serve.Target.
+func (t target) ReplayChunk(ctx context.Context, c *intake.Chunk) (intake.Replayed, error) {
+	if err := t.owns(c.Rows); err != nil {
+		return intake.Replayed{}, err
+	}
+	return t.Replica.ReplayChunk(ctx, c)
+}
+
+func policyName(m *meta.Namespace) string {
+	if m.ConflictPolicy == "" {
+		return meta.ConflictDefault
+	}
+	return m.ConflictPolicy
+}

@@ -1,0 +1,237 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+const (
+	// roleWait bounds a request for all partitions. Partitions without a leader by then are listed
+	// in the answer.
+	roleWait = 10 * time.Second
+	// rolesAtOnce bounds the partitions that are asked in parallel.
+	rolesAtOnce = 32
+	// rolePause is the pause before a partition's leader is asked again.
+	rolePause = 50 * time.Millisecond
+)
+
+// roles shows and switches who may write to the cluster's partitions: clients, or only the syncer.
+// Each partition keeps its role in its log, so roles asks the leaders.
+type roles struct {
+	self  meta.NodeID
+	meta  meta.Store
+	table *table
+	nodes *http.Client // for the other nodes' HTTP APIs
+	mu    struct {
+		sync.Mutex
+		homes map[int64]partition.HomeRole // by a database's magic code
+	}
+}
+
+func newRoles(self meta.NodeID, m meta.Store, t *table, dial direct.Dial) *roles {
+	s := &roles{self: self, meta: m, table: t, nodes: direct.HTTP(rolesAtOnce, dial)}
+	s.mu.homes = map[int64]partition.HomeRole{}
+	return s
+}
+
+func (s *roles) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /synceronly", s.role)
+	mux.HandleFunc("POST /synceronly", s.role)
+	mux.HandleFunc("GET /synceronly/{partition}", s.roleHere)
+	mux.HandleFunc("POST /synceronly/{partition}", s.roleHere)
+}
+
+func (s *roles) close() { s.nodes.CloseIdleConnections() }
+
+func since(role store.Role) string {
+	if role.Since.IsZero() {
+		return ""
+	}
+	return role.Since.String()
+}
+
+// roleRequest is a request to /synceronly. change is true for a switch, and syncerOnly is the new
+// role.
+type roleRequest struct{ change, syncerOnly bool }
+
+func parseRole(req *http.Request) (want roleRequest, err error) {
+	if req.Method == http.MethodGet {
+		return want, nil
+	}
+	want.change = true
+	switch enable := req.URL.Query().Get("enable"); enable {
+	case "true":
+		want.syncerOnly = true
+	case "false":
+	default:
+		err = fmt.Errorf("enable=%.40q: want true, so that only the syncer may write, or false, so that clients may", enable)
+	}
+	return want, err
+}
+
+// role answers /synceronly[?namespace=<name>] for every partition of the cluster, or of a namespace
+// and its databases. POST with enable=true|false switches who may write; GET returns the current
+// role. A repeated request changes nothing, and any node can be asked. Status 503 means that some
+// partitions couldn't be reached; the others have been switched.
+func (s *roles) role(w http.ResponseWriter, req *http.Request) {
+	want, err := parseRole(req)
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	ids, err := partitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusNotFound, err)
+		return
+	}
+	all := s.rolesOf(req.Context(), ids, want)
+	all = append(all, s.rolesOf(req.Context(), s.missedDatabases(req.Context(), ids, all, want), want)...)
+	for i := range all {
+		all[i].Databases = 0
+	}
+	if answer := summarize(all); answer.Message != "" {
+		nodeapi.ReplyStatus(w, http.StatusServiceUnavailable, answer)
+	} else {
+		nodeapi.Reply(w, answer)
+	}
+}
+
+// rolesOf asks several partitions in parallel.
+func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []nodeapi.Role {
+	ctx, cancel := context.WithTimeout(ctx, roleWait)
+	defer cancel()
+	all := make([]nodeapi.Role, len(ids))
+	var group errgroup.Group
+	group.SetLimit(rolesAtOnce)
+	for i, id := range ids {
+		group.Go(func() error {
+			all[i] = s.roleOf(ctx, id, want)
+			return nil
+		})
+	}
+	_ = group.Wait() // each reply carries its own error
+	return all
+}
+
+func summarize(all []nodeapi.Role) nodeapi.Roles {
+	var failed []string
+	closed := 0
+	for _, p := range all {
+		if p.Error != "" {
+			failed = append(failed, p.Partition)
+		} else if p.SyncerWriteOnly {
+			closed++
+		}
+	}
+	r := nodeapi.Roles{Partitions: all, SyncerWriteOnly: closed > 0 && closed == len(all)}
+	r.Complete = len(failed) == 0 && (closed == 0 || closed == len(all))
+	if len(failed) > 0 {
+		r.Message = fmt.Sprintf("%d of %d partitions have no leader that answers, their role isn't known: %s. The others are as listed. "+
+			"See that a majority of each one's nodes runs (/raft/stats?leader_only=false), and repeat the request: what is done isn't done twice",
+			len(failed), len(all), strings.Join(failed, ", "))
+	}
+	return r
+}
+
+// roleOf asks a partition's leader, and tries again until ctx ends. The request can safely be
+// repeated.
+func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) nodeapi.Role {
+	for {
+		got, err := s.askLeader(ctx, id, want)
+		if err == nil {
+			return got
+		}
+		select {
+		case <-ctx.Done():
+			return nodeapi.Role{Partition: id.String(), Error: err.Error()}
+		case <-time.After(rolePause):
+		}
+	}
+}
+
+func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (nodeapi.Role, error) {
+	view := s.meta.View()
+	ns := view.Namespaces[id.Namespace]
+	if ns == nil || id.Number >= len(ns.Partitions) {
+		return nodeapi.Role{}, fmt.Errorf("partition %s was removed, or this node's metadata is behind", id)
+	}
+	leader := s.table.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
+	if leader == s.self {
+		r, _, err := s.table.replicaOf(id.String())
+		if err != nil {
+			return nodeapi.Role{}, err
+		}
+		return s.askReplica(ctx, r, want)
+	}
+	node := view.Nodes[leader]
+	if node == nil {
+		return nodeapi.Role{}, errors.New("it has no leader")
+	}
+	query := url.Values{}
+	method := http.MethodGet
+	if want.change {
+		method = http.MethodPost
+		query.Set("enable", strconv.FormatBool(want.syncerOnly))
+	}
+	var got nodeapi.Role
+	err := nodeapi.AskPeer(ctx, s.nodes, method, node, "/synceronly/"+id.String(), query, &got)
+	if err == nil && got.Partition != id.String() {
+		err = fmt.Errorf("node %d answered for %q", leader, got.Partition)
+	}
+	return got, err
+}
+
+func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (nodeapi.Role, error) {
+	role := r.LeaderRole
+	if want.change {
+		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.syncerOnly) }
+	}
+	got, err := role(ctx)
+	if err != nil {
+		return nodeapi.Role{}, err
+	}
+	return nodeapi.Role{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: s.self}, nil
+}
+
+// roleHere answers /synceronly/<namespace>-<n> like role, for one partition that is led here. On
+// any other node the status is 421.
+func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
+	want, err := parseRole(req)
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	r, status, err := s.table.replicaOf(req.PathValue("partition"))
+	if err != nil {
+		nodeapi.Refuse(w, status, err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(req.Context(), roleWait)
+	defer cancel()
+	switch got, err := s.askReplica(ctx, r, want); {
+	case errors.Is(err, partition.ErrNotLeader):
+		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
+	case err != nil:
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
+	default:
+		if id, err := meta.ParsePartitionID(got.Partition); err == nil {
+			got.Databases = databasesOf(s.meta.View(), id.Namespace)
+		}
+		nodeapi.Reply(w, got)
+	}
+}

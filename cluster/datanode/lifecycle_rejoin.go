@@ -1,0 +1,120 @@
+package datanode
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/wal"
+)
+
+// rejoin is the node's state after it has lost a part of its folder.
+type rejoin struct {
+	asked bool // rejoinFile existed at the start
+	mu    sync.Mutex
+}
+
+// openLogOnce opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
+func (n *Node) openLogOnce() error {
+	dir := n.opts.DataDir
+	partitions, err := hasPartitions(dir)
+	if err != nil {
+		return fmt.Errorf("data folder: %w", err)
+	}
+	n.rejoin.asked, err = exists(filepath.Join(dir, rejoinFile))
+	if err != nil {
+		return fmt.Errorf("data folder: %w", err)
+	}
+	bound := filepath.Join(dir, boundFile)
+	if n.rejoin.asked {
+		n.opts.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
+			"file", filepath.Join(dir, rejoinFile))
+		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("log: %w", err)
+		}
+	}
+	n.log, err = wal.Open(wal.Options{
+		Dir: filepath.Join(dir, logFolder), Bound: bound, Existing: partitions && !n.rejoin.asked,
+		SegmentBytes: n.opts.LogSegmentBytes, CacheBytes: n.opts.Memory.LogCache, IndexBytes: n.opts.Memory.LogIndex,
+		Logger: n.opts.Logger, FS: n.opts.LogFS,
+	})
+	if err != nil {
+		return fmt.Errorf("log: %w", err)
+	}
+	return nil
+}
+
+// withRemedy adds instructions for the operator to an error about a lost or damaged part of the
+// folder.
+func (n *Node) withRemedy(err error) error {
+	marker := filepath.Join(n.opts.DataDir, rejoinFile)
+	const take = "the node takes what it lost from the other replicas. Writes of partitions that have no other replica are lost"
+	damaged, _ := errors.AsType[*wal.CorruptError](err)
+	switch {
+	case damaged != nil && damaged.File == filepath.Join(n.opts.DataDir, boundFile):
+		return fmt.Errorf("%w. If nothing in this folder was lost or restored from a copy, remove the file and start again", err)
+	case errors.Is(err, wal.ErrLost), errors.Is(err, multiraft.ErrLogLost), errors.Is(err, multiraft.ErrStateLost):
+		return fmt.Errorf("%w. Put back what is missing, as it was when the node stopped. If that is lost for good, create the file %s and start again: %s", err, marker, take)
+	case damaged != nil:
+		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(n.opts.DataDir, logFolder), marker, take)
+	}
+	return err
+}
+
+// hasPartitions reports whether the data folder has replicas. They need a log.
+func hasPartitions(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return false, err
+	}
+	for _, e := range entries {
+		if _, err := meta.ParsePartitionID(e.Name()); err != nil || !e.IsDir() {
+			continue
+		}
+		if has, err := exists(filepath.Join(dir, e.Name(), "store")); has || unreadable(err) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// noteLostHistory creates rejoinFile, so that the replicas also rejoin at the next start. The raft
+// loop calls it.
+func (n *Node) noteLostHistory() error {
+	n.rejoin.mu.Lock()
+	defer n.rejoin.mu.Unlock()
+	return writeDurably(n.opts.DataDir, rejoinFile, "another node remembers more of this node's log than there was\n")
+}
+
+// maybeRejoined removes rejoinFile when every replica placed here has caught up. This can't hide a
+// loss found meanwhile: noteLostHistory is called after the replicas are marked, and it waits for
+// the lock before it writes the file.
+func (n *Node) maybeRejoined() error {
+	select {
+	case <-n.placed:
+	default:
+		return nil
+	}
+	n.rejoin.mu.Lock()
+	defer n.rejoin.mu.Unlock()
+	if n.raft.Rejoining() || n.rebuilds.any() { // a replica that is rebuilt is out of its group at times
+		return nil
+	}
+	path := filepath.Join(n.opts.DataDir, rejoinFile)
+	if has, err := exists(path); !has || err != nil {
+		return err
+	}
+	n.raft.Rejoined()
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	n.opts.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
+	return durable.SyncDir(n.opts.DataDir)
+}
