@@ -2,16 +2,93 @@ package datanode
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strconv"
+	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/optimize"
+	"github.com/zankv/zankv/cluster/datanode/scrub"
+	"github.com/zankv/zankv/cluster/datanode/wallclock"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/loglevel"
+	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/wal"
 )
+
+// adminOptions configures an API.
+type adminOptions struct {
+	ID        meta.NodeID
+	ClusterID string
+	DataDir   string
+	Meta      *knownMeta
+	Table     *table
+	Log       *wal.Log
+	Raft      *multiraft.Node
+	Transport *transport.Transport
+	Space     *space
+	Front     *resp.Server
+	Clock     *wallclock.Guard
+	Now       func() time.Time // the wall clock
+	Limits    *command.Limits
+	Peers     *http.Client // for the other nodes' HTTP APIs
+	Dial      direct.Dial
+	Logger    *slog.Logger
+	LogLevel  *slog.LevelVar // may be nil
+	Auth      *guard
+	Databases *catalog
+	Scrub     scrub.Settings
+}
+
+// adminAPI holds the node's operations. Each kind has its own type and file.
+type adminAPI struct {
+	o         *adminOptions
+	optimizer *optimize.Optimizer
+	scrubs    *scrubs
+	surveys   *surveys
+}
+
+// openAdmin reads the progress of comparing replicas, and starts nothing.
+func openAdmin(o adminOptions) *adminAPI {
+	a := &adminAPI{o: &o, scrubs: &scrubs{o: &o, scrubber: openScrubber(&o)}}
+	a.surveys = &surveys{o: &o, running: make(chan struct{}, surveysAtOnce)}
+	a.optimizer = optimize.New(optimize.Options{
+		Replica: o.Table.replicaNamed, Room: o.Space.room, Logger: o.Logger, Work: a.work,
+	})
+	return a
+}
+
+// work returns a number that changes whenever the node serves a command or logs an entry.
+func (a *adminAPI) work() uint64 {
+	front := a.o.Front.Stats()
+	return front.Commands + front.Served + a.o.Log.Stats().Entries
+}
+
+// routes adds the routes of all operations.
+func (a *adminAPI) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/checksum/{partition}", a.checksum)
+	mux.HandleFunc("GET /rsynclimit", a.snapshotLimit)
+	mux.HandleFunc("POST /rsynclimit", a.snapshotLimit)
+	mux.Handle("GET /loglevel", loglevel.Handler(a.o.LogLevel, a.o.Logger))
+	mux.Handle("POST /loglevel/set", loglevel.Handler(a.o.LogLevel, a.o.Logger))
+	mux.HandleFunc("POST /kv/delrange/{namespace}/{table}", ranges{a.o}.deleteRange)
+	a.surveys.routes(mux)
+	a.scrubs.routes(mux)
+	compactions{a.o, a.optimizer}.routes(mux)
+	indexes{a.o}.routes(mux)
+	raftGroups{a.o}.routes(mux)
+	compat{a.o}.routes(mux)
+	timeRepairs{a.o}.routes(mux)
+}
 
 // snapshotLimit answers /rsynclimit. POST with ?limit=<KiB/s> changes the limit until the node
 // restarts.
-func (n *Node) snapshotLimit(w http.ResponseWriter, req *http.Request) {
+func (a *adminAPI) snapshotLimit(w http.ResponseWriter, req *http.Request) {
 	if req.Method == http.MethodPost {
 		text := req.URL.Query().Get("limit")
 		v, err := strconv.ParseInt(text, 10, 64)
@@ -24,8 +101,8 @@ func (n *Node) snapshotLimit(w http.ResponseWriter, req *http.Request) {
 			nodeapi.Refuse(w, http.StatusBadRequest, err)
 			return
 		}
-		n.transport.SetSnapshotRate(v << 10)
-		n.opts.Logger.Info("limit for snapshots changed until the next start", "rsync_limit", v)
+		a.o.Transport.SetSnapshotRate(v << 10)
+		a.o.Logger.Info("limit for snapshots changed until the next start", "rsync_limit", v)
 	}
-	nodeapi.Reply(w, map[string]int64{"rsync_limit": n.transport.SnapshotRate() >> 10})
+	nodeapi.Reply(w, map[string]int64{"rsync_limit": a.o.Transport.SnapshotRate() >> 10})
 }

@@ -20,8 +20,8 @@ const checksumWait = 30 * time.Second
 // checksum answers GET /cluster/checksum/<namespace>-<n>?at=<term-index>. Without at, it is the
 // checksum of the current state. watermark (ns) and wall (ms) can be given so that the checksums of
 // two clusters use the same ones.
-func (n *Node) checksum(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (a *adminAPI) checksum(w http.ResponseWriter, req *http.Request) {
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -32,7 +32,7 @@ func (n *Node) checksum(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	answer := nodeapi.Checksum{
-		Partition: r.Name(), Cluster: n.opts.ClusterID, IsLeader: r.Leading(), Now: n.opts.clock()().UnixNano(),
+		Partition: r.Name(), Cluster: a.o.ClusterID, IsLeader: r.Leading(), Now: a.o.Now().UnixNano(),
 	}
 	if s, ok := r.State(); ok {
 		answer.LastEvent, answer.Clock = s.LastEvent.String(), s.Clock

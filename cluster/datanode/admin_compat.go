@@ -37,12 +37,15 @@ var replaced = map[string][]string{
 	"set rocksdb_opts in the node's configuration file, and restart the node":        {"POST /db/options/set"},
 }
 
-// originalRoutes adds the routes that exist only because operators know them from the original ZanKV.
-func (n *Node) originalRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /cluster/leader/{partition}", n.tellLeader)
-	mux.HandleFunc("GET /cluster/members/{partition}", n.tellMembers)
-	mux.HandleFunc("GET /db/stats", n.engineStats)
-	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.log.Stats()) })
+// compat answers the original ZanKV's routes.
+type compat struct{ o *adminOptions }
+
+// routes adds the routes that exist only because operators know them from the original ZanKV.
+func (a compat) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/leader/{partition}", a.tellLeader)
+	mux.HandleFunc("GET /cluster/members/{partition}", a.tellMembers)
+	mux.HandleFunc("GET /db/stats", a.engineStats)
+	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, a.o.Log.Stats()) })
 	for instead, patterns := range replaced {
 		for _, pattern := range patterns {
 			mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
@@ -64,9 +67,9 @@ type memberInfo struct {
 	HTTPPort  int         `json:"http_port"`
 }
 
-func (n *Node) memberInfo(r *partition.Replica, id uint64) memberInfo {
-	m := memberInfo{Replica: id, Node: meta.NodeID(r.Members()[id]), Partition: r.Name(), Group: n.groupID(r)}
-	if node := n.opts.Meta.View().Nodes[m.Node]; node != nil {
+func (a compat) memberInfo(r *partition.Replica, id uint64) memberInfo {
+	m := memberInfo{Replica: id, Node: meta.NodeID(r.Members()[id]), Partition: r.Name(), Group: a.o.Table.groupID(r)}
+	if node := a.o.Meta.View().Nodes[m.Node]; node != nil {
 		m.Peers = []string{"http://" + node.RaftAddr}
 		m.Address, m.RedisPort, m.HTTPPort = node.BroadcastAddr, node.RedisPort, node.HTTPPort
 	}
@@ -74,8 +77,8 @@ func (n *Node) memberInfo(r *partition.Replica, id uint64) memberInfo {
 }
 
 // tellLeader answers with the leader that this node's replica knows.
-func (n *Node) tellLeader(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (a compat) tellLeader(w http.ResponseWriter, req *http.Request) {
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -85,12 +88,12 @@ func (n *Node) tellLeader(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("this node knows no leader of %s", r.Name()))
 		return
 	}
-	nodeapi.Reply(w, n.memberInfo(r, leader))
+	nodeapi.Reply(w, a.memberInfo(r, leader))
 }
 
 // tellMembers answers with the replicas that have a vote.
-func (n *Node) tellMembers(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (a compat) tellMembers(w http.ResponseWriter, req *http.Request) {
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -102,15 +105,15 @@ func (n *Node) tellMembers(w http.ResponseWriter, req *http.Request) {
 	}
 	members := []memberInfo{}
 	for _, id := range group.Conf().Voters {
-		members = append(members, n.memberInfo(r, id))
+		members = append(members, a.memberInfo(r, id))
 	}
 	nodeapi.Reply(w, members)
 }
 
 // engineStats answers with the engine's figures of each replica that is led here, or of all.
-func (n *Node) engineStats(w http.ResponseWriter, req *http.Request) {
+func (a compat) engineStats(w http.ResponseWriter, req *http.Request) {
 	all := map[string]any{}
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+	a.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}

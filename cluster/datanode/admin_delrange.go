@@ -25,16 +25,19 @@ const (
 	rangeReportEvery = 500 * time.Millisecond
 )
 
+// ranges removes ranges of keys.
+type ranges struct{ o *adminOptions }
+
 // deleteRange answers POST /kv/delrange/<namespace>/<table>, for all partitions of the namespace
 // and its databases. It stops when the client disconnects, and can be repeated.
-func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
+func (a ranges) deleteRange(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
-	ns := n.table.lookup(name)
+	ns := a.o.Table.lookup(name)
 	if ns == nil {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
 	}
-	switch err := n.access.MayWrite(req, n.guardedOf(ns)); {
+	switch err := a.o.Auth.mayWrite(req, ns); {
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
 		nodeapi.Refuse(w, http.StatusUnauthorized, err)
@@ -43,7 +46,7 @@ func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))
 		return
 	}
-	want, err := parseRangeRequest(req, &n.opts.Limits)
+	want, err := parseRangeRequest(req, a.o.Limits)
 	if err == nil && want.database != allDatabases && ns.config.Database != 0 {
 		err = fmt.Errorf("namespace %s is a database, and has none of its own", name)
 	}
@@ -51,17 +54,17 @@ func (n *Node) deleteRange(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	databases, err := n.currentDatabases(req.Context(), &ns.config, want.database)
+	databases, err := a.currentDatabases(req.Context(), &ns.config, want.database)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("nothing was removed: %w", err))
 		return
 	}
 	out := rangeOutput{w: w, lines: want.progress}
-	out.end(n.deleteFromAll(req.Context(), databases, want.keys, out.report))
+	out.end(a.deleteFromAll(req.Context(), databases, want.keys, out.report))
 }
 
 // deleteFromAll removes a range from one database after the other.
-func (n *Node) deleteFromAll(ctx context.Context, databases []*resp.Namespace, keys resp.Range,
+func (a ranges) deleteFromAll(ctx context.Context, databases []*resp.Namespace, keys resp.Range,
 	report func(*nodeapi.RangeReply)) (*nodeapi.RangeReply, error) {
 	sum := &nodeapi.RangeReply{DryRun: keys.DryRun, Databases: []nodeapi.RangeDatabase{}}
 	for _, db := range databases {
@@ -75,9 +78,9 @@ func (n *Node) deleteFromAll(ctx context.Context, databases []*resp.Namespace, k
 			sum.PartitionsDone, sum.Databases[i].Keys = before.PartitionsDone+p.Partitions, p.Keys
 			report(sum)
 		}
-		removed, err := n.front.DeleteRange(ctx, db, keys)
+		removed, err := a.o.Front.DeleteRange(ctx, db, keys)
 		if removed > 0 && !keys.DryRun {
-			n.opts.Logger.Info("removed a range of keys", "namespace", db.Name, "keys", removed, "complete", err == nil,
+			a.o.Logger.Info("removed a range of keys", "namespace", db.Name, "keys", removed, "complete", err == nil,
 				"start", fmt.Sprintf("%.80q", keys.Start), "end", fmt.Sprintf("%.80q", keys.End))
 		}
 		if err != nil {
@@ -89,7 +92,7 @@ func (n *Node) deleteFromAll(ctx context.Context, databases []*resp.Namespace, k
 
 // currentDatabases returns a namespace and its databases, or the one with a number if it exists. This
 // node's view may lack a database that already has keys, so it asks about each that it doesn't know.
-func (n *Node) currentDatabases(ctx context.Context, home *resp.Namespace, only int) ([]*resp.Namespace, error) {
+func (a ranges) currentDatabases(ctx context.Context, home *resp.Namespace, only int) ([]*resp.Namespace, error) {
 	if home.Database != 0 || only == 0 {
 		return []*resp.Namespace{home}, nil
 	}
@@ -100,7 +103,7 @@ func (n *Node) currentDatabases(ctx context.Context, home *resp.Namespace, only 
 		all[0] = home
 	}
 	var group errgroup.Group
-	unused := newUnused(n)
+	unused := a.o.Databases.newUnused()
 	for number := 1; number < database.Count; number++ {
 		if only != allDatabases && only != number {
 			continue
@@ -113,7 +116,7 @@ func (n *Node) currentDatabases(ctx context.Context, home *resp.Namespace, only 
 			if err != nil {
 				return fmt.Errorf("database %d of %s can't be found: %w", number, home.Name, err)
 			}
-			db := n.table.lookup(database.Name(home.Name, number))
+			db := a.o.Table.lookup(database.Name(home.Name, number))
 			if db != nil && db.config.Database == number && !db.meta.Deleted() {
 				all[number] = &db.config
 			}

@@ -17,19 +17,22 @@ import (
 	"github.com/zankv/zankv/cluster/store/index"
 )
 
-// indexRoutes adds the routes about secondary indexes. Those under /cluster are for placement drivers.
-func (n *Node) indexRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /schema/indexes/{partition}", n.tellSchemas)
-	mux.HandleFunc("GET /schema/indexes/{partition}/{table}", n.tellSchemas)
+// indexes shows and changes secondary indexes.
+type indexes struct{ o *adminOptions }
+
+// routes adds the routes about secondary indexes. Those under /cluster are for placement drivers.
+func (a indexes) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /schema/indexes/{partition}", a.tellSchemas)
+	mux.HandleFunc("GET /schema/indexes/{partition}/{table}", a.tellSchemas)
 	for pattern, answer := range map[string]func(*http.Request, *namespace) (any, error){
-		"GET /cluster/indexes/{namespace}":           n.surveyIndexes,
+		"GET /cluster/indexes/{namespace}":           a.surveyIndexes,
 		"GET /cluster/indexes/{namespace}/replicas":  indexBuilds,
-		"POST /cluster/indexes/{namespace}":          n.createIndex,
-		"DELETE /cluster/indexes/{namespace}":        n.dropIndex,
-		"POST /cluster/indexes/{namespace}/complete": n.completeIndexes,
+		"POST /cluster/indexes/{namespace}":          a.createIndex,
+		"DELETE /cluster/indexes/{namespace}":        a.dropIndex,
+		"POST /cluster/indexes/{namespace}/complete": a.completeIndexes,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-			ns, status, err := n.indexedNamespace(req, req.PathValue("namespace"))
+			ns, status, err := a.indexedNamespace(req, req.PathValue("namespace"))
 			if err != nil {
 				nodeapi.Refuse(w, status, err)
 				return
@@ -46,15 +49,15 @@ func (n *Node) indexRoutes(mux *http.ServeMux) {
 
 // indexedNamespace returns a namespace if the sender of a request may use it. An error comes with its
 // HTTP status.
-func (n *Node) indexedNamespace(req *http.Request, name string) (*namespace, int, error) {
-	ns := n.table.lookup(name)
+func (a indexes) indexedNamespace(req *http.Request, name string) (*namespace, int, error) {
+	ns := a.o.Table.lookup(name)
 	switch {
 	case ns == nil: // another node may know it already
 		return nil, http.StatusMisdirectedRequest, fmt.Errorf("this node knows no namespace %.80q", name)
 	case ns.meta.Deleted():
 		return nil, http.StatusConflict, errors.New(ns.meta.WhyDeleted())
 	}
-	return ns, http.StatusForbidden, n.mayRead(req, ns)
+	return ns, http.StatusForbidden, a.o.Auth.mayRead(req, ns)
 }
 
 // errIndexRequest marks a mistake in a request.
@@ -78,8 +81,8 @@ func refuseIndex(w http.ResponseWriter, err error) {
 	nodeapi.Refuse(w, status, errors.New(text))
 }
 
-func (n *Node) surveyIndexes(_ *http.Request, ns *namespace) (any, error) {
-	all, err := n.front.SurveyIndexes(&ns.config)
+func (a indexes) surveyIndexes(_ *http.Request, ns *namespace) (any, error) {
+	all, err := a.o.Front.SurveyIndexes(&ns.config)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +110,7 @@ func indexBuilds(_ *http.Request, ns *namespace) (any, error) {
 func repeated(req *http.Request) bool { return req.URL.Query().Get("repeated") == "true" }
 
 // createIndex takes the code of a definition in the body.
-func (n *Node) createIndex(req *http.Request, ns *namespace) (any, error) {
+func (a indexes) createIndex(req *http.Request, ns *namespace) (any, error) {
 	code, err := io.ReadAll(io.LimitReader(req.Body, index.MaxCodeBytes))
 	if err != nil {
 		return nil, err
@@ -116,29 +119,29 @@ func (n *Node) createIndex(req *http.Request, ns *namespace) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: the body isn't the definition of an index", errIndexRequest)
 	}
-	err = n.front.CreateIndex(&ns.config, d)
+	err = a.o.Front.CreateIndex(&ns.config, d)
 	if errors.Is(err, resp.ErrIndexExists) && repeated(req) {
-		if x, failed := n.front.DescribeIndex(&ns.config, d.Name); failed != nil || bytes.Equal(x.Code(), code) {
+		if x, failed := a.o.Front.DescribeIndex(&ns.config, d.Name); failed != nil || bytes.Equal(x.Code(), code) {
 			err = failed
 		}
 	}
 	return map[string]string{"index": d.Name}, err
 }
 
-func (n *Node) dropIndex(req *http.Request, ns *namespace) (any, error) {
+func (a indexes) dropIndex(req *http.Request, ns *namespace) (any, error) {
 	name := req.URL.Query().Get("name")
 	if name == "" {
 		return nil, fmt.Errorf("%w: parameter name is missing", errIndexRequest)
 	}
-	err := n.front.DropIndex(&ns.config, name)
+	err := a.o.Front.DropIndex(&ns.config, name)
 	if errors.Is(err, index.ErrUnknown) && repeated(req) {
 		err = nil
 	}
 	return map[string]string{"index": name}, err
 }
 
-func (n *Node) completeIndexes(_ *http.Request, ns *namespace) (any, error) {
-	names, err := n.front.CompleteIndexes(&ns.config)
+func (a indexes) completeIndexes(_ *http.Request, ns *namespace) (any, error) {
+	names, err := a.o.Front.CompleteIndexes(&ns.config)
 	return map[string][]string{"completed": append([]string{}, names...)}, err
 }
 
@@ -149,14 +152,14 @@ type tableSchemas struct {
 }
 
 // tellSchemas answers with the indexes of tables that this node's replica has.
-func (n *Node) tellSchemas(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (a indexes) tellSchemas(w http.ResponseWriter, req *http.Request) {
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
 	id, _ := meta.ParsePartitionID(r.Name()) // a replica's name is valid
-	ns, status, err := n.indexedNamespace(req, id.Namespace)
+	ns, status, err := a.indexedNamespace(req, id.Namespace)
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -166,16 +169,16 @@ func (n *Node) tellSchemas(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	nodeapi.Reply(w, n.schemas(ns, own, req.PathValue("table")))
+	nodeapi.Reply(w, a.schemas(ns, own, req.PathValue("table")))
 }
 
 // schemas returns a replica's indexes of one table, or of all if only is "".
-func (n *Node) schemas(ns *namespace, own []index.Status, only string) map[string]tableSchemas {
+func (a indexes) schemas(ns *namespace, own []index.Status, only string) map[string]tableSchemas {
 	tables := map[string]tableSchemas{}
 	if only != "" {
 		tables[only] = tableSchemas{Hashes: []index.Schema{}}
 	}
-	leaders := sync.OnceValues(func() ([]index.Summary, error) { return n.front.SurveyIndexes(&ns.config) })
+	leaders := sync.OnceValues(func() ([]index.Summary, error) { return a.o.Front.SurveyIndexes(&ns.config) })
 	for i := range own {
 		d, _ := index.Decode(own[i].Code) // the store has decoded it before
 		table, schema, ok := d.Schema()

@@ -12,17 +12,17 @@ import (
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
-// keyStatsRoutes adds the routes about tables, hot keys and large collections.
-func (n *Node) keyStatsRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /tablestats", n.tableStats)
-	mux.HandleFunc("GET /topn/{namespace}", n.topKeys)
-	mux.HandleFunc("POST /topn/enable/{namespace}", n.switchTopKeys(true))
-	mux.HandleFunc("POST /topn/disable/{namespace}", n.switchTopKeys(false))
-	mux.HandleFunc("POST /topn/clear/{namespace}", n.clearTopKeys)
+// routes adds the routes about tables, hot keys and large collections.
+func (sv *surveys) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /tablestats", sv.tableStats)
+	mux.HandleFunc("GET /topn/{namespace}", sv.topKeys)
+	mux.HandleFunc("POST /topn/enable/{namespace}", sv.switchTopKeys(true))
+	mux.HandleFunc("POST /topn/disable/{namespace}", sv.switchTopKeys(false))
+	mux.HandleFunc("POST /topn/clear/{namespace}", sv.clearTopKeys)
 }
 
 // tableStats answers GET /tablestats. A placement driver names the partitions that it wants.
-func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
+func (sv *surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 	params := req.URL.Query()
 	q, err := tablestats.ParseQuery(params)
 	only, badOnly := partitionsParam(params.Get("partitions"))
@@ -30,13 +30,13 @@ func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	s, status, err := n.scopeOf(req, params.Get("namespace"), only)
+	s, status, err := sv.scopeOf(req, params.Get("namespace"), only)
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
 	end := time.Now().Add(q.Timeout)
-	if err := n.surveys.turn(req.Context(), end); err != nil {
+	if err := sv.turn(req.Context(), end); err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
@@ -49,7 +49,7 @@ func (n *Node) tableStats(w http.ResponseWriter, req *http.Request) {
 		}
 		return err
 	}))
-	n.surveys.done()
+	sv.done()
 	report.Missing = s.missing
 	answer := struct {
 		Table map[string]tablestats.Table `json:"table_stats,omitzero"`
@@ -88,21 +88,21 @@ const (
 )
 
 // keyStatsOf returns the nodeapi.KeyStats of each replica for a request of /stats.
-func (n *Node) keyStatsOf(req *http.Request, replicas []held) []nodeapi.KeyStats {
+func (sv *surveys) keyStatsOf(req *http.Request, local []held) []nodeapi.KeyStats {
 	ctx, refused := req.Context(), map[*namespace]error{}
-	for _, r := range replicas {
+	for _, r := range local {
 		if _, known := refused[r.ns]; !known {
-			refused[r.ns] = n.mayRead(req, r.ns)
+			refused[r.ns] = sv.o.Auth.mayRead(req, r.ns)
 		}
 	}
-	all := make([]nodeapi.KeyStats, len(replicas))
+	all := make([]nodeapi.KeyStats, len(local))
 	// each runs a survey of the replicas that the sender may see.
 	each := func(end time.Time, look func(r held, into *nodeapi.KeyStats, enough func() bool) error) {
-		for i, err := range survey(ctx, replicas, end, func(i int, enough func() bool) error {
-			if err := refused[replicas[i].ns]; err != nil {
+		for i, err := range survey(ctx, local, end, func(i int, enough func() bool) error {
+			if err := refused[local[i].ns]; err != nil {
 				return err
 			}
-			return look(replicas[i], &all[i], enough)
+			return look(local[i], &all[i], enough)
 		}) {
 			if err != nil {
 				all[i].Missing = err.Error()
@@ -119,11 +119,11 @@ func (n *Node) keyStatsOf(req *http.Request, replicas []held) []nodeapi.KeyStats
 		return all
 	}
 	end := time.Now().Add(tablestats.DefaultTimeout)
-	busy := n.surveys.turn(ctx, end)
+	busy := sv.turn(ctx, end)
 	if busy == nil {
-		defer n.surveys.done()
+		defer sv.done()
 	}
-	q := tablestats.Query{Limit: max(detailTables/max(len(replicas), 1), leastDetailTables)}
+	q := tablestats.Query{Limit: max(detailTables/max(len(local), 1), leastDetailTables)}
 	each(end, func(r held, into *nodeapi.KeyStats, enough func() bool) error {
 		if busy != nil {
 			return busy

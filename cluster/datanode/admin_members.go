@@ -21,19 +21,22 @@ const (
 	maxChange = 64 << 10
 )
 
-// memberRoutes adds the routes by which a placement driver moves replicas.
-func (n *Node) memberRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("POST /cluster/node/addlearner", n.changeMembers(multiraft.AddLearner))
-	mux.HandleFunc("POST /cluster/node/add", n.changeMembers(multiraft.AddVoter))
-	mux.HandleFunc("POST /cluster/node/remove", n.changeMembers(multiraft.Remove))
-	mux.HandleFunc("POST /cluster/leader/transfer/{partition}", n.transferLeader)
-	mux.HandleFunc("GET /cluster/israftsynced/{partition}", n.isSynced)
-	mux.HandleFunc("GET /cluster/raft/end/{partition}", n.tellEnd)
-	mux.HandleFunc("GET /node/allready", n.allReady)
+// raftGroups shows and changes the members and leaders of raft groups.
+type raftGroups struct{ o *adminOptions }
+
+// routes adds the routes by which a placement driver moves replicas.
+func (a raftGroups) routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST /cluster/node/addlearner", a.changeMembers(multiraft.AddLearner))
+	mux.HandleFunc("POST /cluster/node/add", a.changeMembers(multiraft.AddVoter))
+	mux.HandleFunc("POST /cluster/node/remove", a.changeMembers(multiraft.Remove))
+	mux.HandleFunc("POST /cluster/leader/transfer/{partition}", a.transferLeader)
+	mux.HandleFunc("GET /raft/stats", func(w http.ResponseWriter, r *http.Request) {
+		nodeapi.Reply(w, a.raftStats(r.URL.Query().Get("namespace"), nodeapi.LeaderOnly(r)))
+	})
 }
 
 // changeMembers answers POST /cluster/node/addlearner, add and remove on a partition's leader.
-func (n *Node) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
+func (a raftGroups) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		var c nodeapi.MemberChange
 		if err := nodeapi.ReadBody(w, req, maxChange, &c); err != nil {
@@ -42,33 +45,33 @@ func (n *Node) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(req.Context(), changeWait)
 		defer cancel()
-		conf, err := n.changeGroup(ctx, kind, &c)
+		conf, err := a.changeGroup(ctx, kind, &c)
 		if err != nil {
 			nodeapi.Refuse(w, changeStatus(err), err)
 			return
 		}
-		n.opts.Logger.Info("the members of a partition's raft group are", "partition", c.Partition, "voters", conf.Voters, "learners", conf.Learners)
+		a.o.Logger.Info("the members of a partition's raft group are", "partition", c.Partition, "voters", conf.Voters, "learners", conf.Learners)
 		nodeapi.Reply(w, map[string]nodeapi.RaftConf{"conf": nodeapi.RaftConf(conf)})
 	}
 }
 
-func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
+func (a raftGroups) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
 	c *nodeapi.MemberChange) (conf multiraft.Conf, err error) {
-	r, status, err := n.table.replicaOf(c.Partition)
+	r, status, err := a.o.Table.replicaOf(c.Partition)
 	if err != nil {
-		if status == http.StatusNotFound && n.opts.Meta.View().Partition(partitionID(c.Partition)) != nil {
+		if status == http.StatusNotFound && a.o.Meta.View().Partition(partitionID(c.Partition)) != nil {
 			return conf, fmt.Errorf("%w: %w", multiraft.ErrNotLeader, err)
 		}
 		return conf, fmt.Errorf("%w: %w", multiraft.ErrInvalid, err)
 	}
-	if n.groupID(r) != c.Group {
+	if a.o.Table.groupID(r) != c.Group {
 		return conf, fmt.Errorf("%w: %s isn't raft group %d", multiraft.ErrInvalid, c.Partition, c.Group)
 	}
-	if err := n.known.refuseStale(partitionID(c.Partition).Namespace); err != nil {
+	if err := a.o.Meta.refuseStale(partitionID(c.Partition).Namespace); err != nil {
 		return conf, err
 	}
 	if kind != multiraft.Remove && r.Leading() {
-		if err := n.awaitReplica(ctx, c); err != nil {
+		if err := a.awaitReplica(ctx, c); err != nil {
 			return conf, err
 		}
 	}
@@ -77,10 +80,10 @@ func (n *Node) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
 
 // awaitReplica waits until this node's metadata shows the replica that is to be added. Raft couldn't
 // reach it otherwise.
-func (n *Node) awaitReplica(ctx context.Context, c *nodeapi.MemberChange) error {
+func (a raftGroups) awaitReplica(ctx context.Context, c *nodeapi.MemberChange) error {
 	ctx, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
 	defer cancel()
-	for view := range n.opts.Meta.Watch(ctx) {
+	for view := range a.o.Meta.Watch(ctx) {
 		if p := view.Partition(partitionID(c.Partition)); p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
 			return nil
 		}
@@ -102,13 +105,13 @@ func changeStatus(err error) int {
 
 // transferLeader answers POST /cluster/leader/transfer/<namespace>-<n>?to=<node> on the partition's
 // leader.
-func (n *Node) transferLeader(w http.ResponseWriter, req *http.Request) {
+func (a raftGroups) transferLeader(w http.ResponseWriter, req *http.Request) {
 	to, err := strconv.ParseUint(req.URL.Query().Get("to"), 10, 64)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("to: %w: want the id of a node", err))
 		return
 	}
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

@@ -15,57 +15,50 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-func (n *Node) newOptimizer() *optimize.Optimizer {
-	return optimize.New(optimize.Options{
-		Replica: n.replicaNamed, Room: n.room, Logger: n.opts.Logger,
-		Work: n.work,
-	})
+// compactions compacts stores on request.
+type compactions struct {
+	o         *adminOptions
+	optimizer *optimize.Optimizer
 }
 
-// work returns a number that changes whenever the node serves a command or logs an entry.
-func (n *Node) work() uint64 {
-	front := n.front.Stats()
-	return front.Commands + front.Served + n.log.Stats().Entries
-}
-
-// optimizeRoutes adds the routes that compact this node's stores.
-func (n *Node) optimizeRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("POST /kv/optimize", n.optimizeAll)
-	mux.HandleFunc("POST /kv/optimize/{namespace}", n.optimizeAll)
-	mux.HandleFunc("POST /kv/optimize/{namespace}/{table}", n.optimizeTable)
-	mux.HandleFunc("POST /kv/optimize_anyrange/{namespace}", n.optimizeRange)
+// routes adds the routes that compact this node's stores.
+func (a compactions) routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST /kv/optimize", a.optimizeAll)
+	mux.HandleFunc("POST /kv/optimize/{namespace}", a.optimizeAll)
+	mux.HandleFunc("POST /kv/optimize/{namespace}/{table}", a.optimizeTable)
+	mux.HandleFunc("POST /kv/optimize_anyrange/{namespace}", a.optimizeRange)
 	mux.HandleFunc("POST /kv/optimize_expire/{namespace}", func(w http.ResponseWriter, req *http.Request) {
-		n.optimize(w, req, "expiries of ", store.ExpiryRows(), false)
+		a.optimize(w, req, "expiries of ", store.ExpiryRows(), false)
 	})
 	mux.HandleFunc("GET /kv/optimize", func(w http.ResponseWriter, _ *http.Request) {
 		nodeapi.Reply(w, struct {
 			optimize.Status
 			Note string `json:"note"`
-		}{n.optimizer.Status(), "GET starts nothing: POST /kv/optimize does"})
+		}{a.optimizer.Status(), "GET starts nothing: POST /kv/optimize does"})
 	})
 	mux.HandleFunc("DELETE /kv/optimize", func(w http.ResponseWriter, req *http.Request) {
-		if n.optimizer.Cancel(req.Context()) == nil { // else the client has gone
-			nodeapi.Reply(w, n.optimizer.Status())
+		if a.optimizer.Cancel(req.Context()) == nil { // else the client has gone
+			nodeapi.Reply(w, a.optimizer.Status())
 		}
 	})
 	mux.HandleFunc("POST /kv/disable_optimize", func(w http.ResponseWriter, req *http.Request) {
-		n.opts.Logger.Info("optimising is switched off until the next start")
-		if n.optimizer.Disable(req.Context()) == nil {
-			nodeapi.Reply(w, n.optimizer.Status())
+		a.o.Logger.Info("optimising is switched off until the next start")
+		if a.optimizer.Disable(req.Context()) == nil {
+			nodeapi.Reply(w, a.optimizer.Status())
 		}
 	})
 	mux.HandleFunc("POST /kv/enable_optimize", func(w http.ResponseWriter, _ *http.Request) {
-		n.opts.Logger.Info("optimising is switched on")
-		n.optimizer.Enable()
-		nodeapi.Reply(w, n.optimizer.Status())
+		a.o.Logger.Info("optimising is switched on")
+		a.optimizer.Enable()
+		nodeapi.Reply(w, a.optimizer.Status())
 	})
 }
 
-func (n *Node) optimizeAll(w http.ResponseWriter, req *http.Request) {
-	n.optimize(w, req, "", store.AllRows(), false)
+func (a compactions) optimizeAll(w http.ResponseWriter, req *http.Request) {
+	a.optimize(w, req, "", store.AllRows(), false)
 }
 
-func (n *Node) optimizeTable(w http.ResponseWriter, req *http.Request) {
+func (a compactions) optimizeTable(w http.ResponseWriter, req *http.Request) {
 	table := req.PathValue("table")
 	if strings.Contains(table, ":") {
 		nodeapi.Refuse(w, http.StatusBadRequest,
@@ -73,13 +66,13 @@ func (n *Node) optimizeTable(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	rows := store.KeyRows([]byte(table+":"), []byte(table+";"))
-	n.optimize(w, req, "a table of ", rows, false)
+	a.optimize(w, req, "a table of ", rows, false)
 }
 
 // maxRangeBody bounds the body of a request with two keys.
 const maxRangeBody = 1 << 20
 
-func (n *Node) optimizeRange(w http.ResponseWriter, req *http.Request) {
+func (a compactions) optimizeRange(w http.ResponseWriter, req *http.Request) {
 	var body struct {
 		Start  []byte `json:"start_from"`
 		End    []byte `json:"end_to"`
@@ -99,27 +92,25 @@ func (n *Node) optimizeRange(w http.ResponseWriter, req *http.Request) {
 			fmt.Errorf(`the request's body: %w: want {"start_from": BASE64, "end_to": BASE64, "dryrun": false}`, err))
 		return
 	}
-	n.optimize(w, req, "a range of ", store.KeyRows(body.Start, body.End), body.DryRun)
+	a.optimize(w, req, "a range of ", store.KeyRows(body.Start, body.End), body.DryRun)
 }
 
 // optimize compacts rows of the namespace in the request's path, or else of all namespaces. It
 // answers when the job has ended. part begins the description of the job.
-func (n *Node) optimize(w http.ResponseWriter, req *http.Request, part string, rows []engine.Range, dryRun bool) {
+func (a compactions) optimize(w http.ResponseWriter, req *http.Request, part string, rows []engine.Range, dryRun bool) {
 	if req.URL.RawQuery != "" { // a filter or a dry run that was ignored would cost hours
 		nodeapi.Refuse(w, http.StatusBadRequest,
 			fmt.Errorf("parameters %.80q: this route takes none", req.URL.RawQuery))
 		return
 	}
-	select {
-	case <-n.placed:
-	default:
+	if a.o.Table.opening() {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("the node hasn't opened its partitions yet"))
 		return
 	}
 	name := req.PathValue("namespace")
-	job := optimize.Request{Scope: "all namespaces", Partitions: n.table.partitionsOf(name), Rows: rows}
+	job := optimize.Request{Scope: "all namespaces", Partitions: a.o.Table.partitionsOf(name), Rows: rows}
 	if name != "" {
-		if n.table.lookup(name) == nil {
+		if a.o.Table.lookup(name) == nil {
 			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("there is no namespace %.80q", name))
 			return
 		}
@@ -128,9 +119,9 @@ func (n *Node) optimize(w http.ResponseWriter, req *http.Request, part string, r
 	var last optimize.Progress
 	var err error
 	if dryRun {
-		last, err = n.optimizer.Plan(job)
+		last, err = a.optimizer.Plan(job)
 	} else {
-		last, err = n.optimizer.Do(req.Context(), job)
+		last, err = a.optimizer.Do(req.Context(), job)
 	}
 	switch {
 	case errors.Is(err, optimize.ErrOff), errors.Is(err, optimize.ErrRunning):

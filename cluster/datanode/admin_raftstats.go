@@ -8,17 +8,17 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-func (n *Node) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
-	var replicas []held
+func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
+	var local []held
 	var groups []*multiraft.Group
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if (only == "" || ns.config.Name == only) && (!leadersOnly || r.Leading()) {
-			replicas, groups = append(replicas, held{ns, r}), append(groups, r.Group())
+			local, groups = append(local, held{ns, r}), append(groups, r.Group())
 		}
 		return true
 	})
-	all, statuses := []nodeapi.RaftGroup{}, n.raft.Statuses(groups)
-	for i, r := range replicas {
+	all, statuses := []nodeapi.RaftGroup{}, a.o.Raft.Statuses(groups)
+	for i, r := range local {
 		status, ok := statuses[groups[i]]
 		if !ok {
 			continue
@@ -28,7 +28,7 @@ func (n *Node) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
 			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
-			Known: n.knownOf(r.ns.config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
+			Known: a.o.Meta.knownOf(r.ns.config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
 		})
 	}
 	return all

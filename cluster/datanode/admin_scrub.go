@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,8 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -21,46 +19,39 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-const (
-	// scrubFile holds the progress and the results of comparing replicas.
-	scrubFile = "scrub.json"
-	// copyFile, in a replica's directory, has a random name for the last snapshot that has arrived.
-	copyFile = "copy"
-)
+// scrubFile holds the progress and the results of comparing replicas.
+const scrubFile = "scrub.json"
 
-// nameCopy is called before a snapshot is installed in a replica's directory.
-func nameCopy(dir string) error { return writeDurably(dir, copyFile, rand.Text()) }
-
-// copyName is scrub.Options.Copy. A name that can't be read equals no earlier one.
-func (n *Node) copyName(r scrub.Replica) string {
-	name, err := os.ReadFile(filepath.Join(n.replicaDir(partitionID(r.Name())), copyFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return rand.Text()
-	}
-	return string(name)
+// scrubs connects the comparison of replicas to routes, metrics and the node's health.
+type scrubs struct {
+	o        *adminOptions
+	scrubber *scrub.Scrubber
 }
 
-func (n *Node) openScrubber() *scrub.Scrubber {
+func openScrubber(o *adminOptions) *scrub.Scrubber {
 	return scrub.Open(scrub.Options{
-		Settings: n.opts.Scrub, Node: n.id, Rebuild: n.rebuild, Dial: n.opts.Dial, Logger: n.opts.Logger,
-		Copy: n.copyName,
+		Settings: o.Scrub, Node: o.ID, Dial: o.Dial, Logger: o.Logger,
+		Rebuild: func(r *partition.Replica, reason error) { r.NoteDamage(reason) },
+		Copy: func(r scrub.Replica) string {
+			return copyName(replicaDir(o.DataDir, partitionID(r.Name())))
+		},
 		Replicas: func() (all []scrub.Replica) {
-			n.table.each(func(ns *namespace, r *partition.Replica) bool {
+			o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 				all = append(all, scrubbed(ns, r))
 				return true
 			})
 			return all
 		},
 		Address: func(id meta.NodeID) string {
-			node := n.opts.Meta.View().Nodes[id]
+			node := o.Meta.View().Nodes[id]
 			if node == nil {
 				return ""
 			}
 			return nodeapi.Address(&node.Node)
 		},
-		Save: func(data []byte) error { return writeDurably(n.opts.DataDir, scrubFile, string(data)) },
+		Save: func(data []byte) error { return writeDurably(o.DataDir, scrubFile, string(data)) },
 		Load: func() ([]byte, error) {
-			data, err := os.ReadFile(filepath.Join(n.opts.DataDir, scrubFile))
+			data, err := os.ReadFile(filepath.Join(o.DataDir, scrubFile))
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil, nil
 			}
@@ -74,35 +65,35 @@ func scrubbed(ns *namespace, r *partition.Replica) scrub.Replica {
 }
 
 // runScrubber compares replicas until ctx ends.
-func (n *Node) runScrubber(ctx context.Context) error {
+func (a *scrubs) runScrubber(ctx context.Context) error {
 	select {
-	case <-n.placed:
-		n.scrubber.Run(ctx)
+	case <-a.o.Table.placed:
+		a.scrubber.Run(ctx)
 	case <-ctx.Done():
 	}
 	return nil
 }
 
-// scrubRoutes adds the routes that compare replicas.
-func (n *Node) scrubRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /cluster/scrub", n.tellScrubs)
-	mux.HandleFunc("POST /cluster/scrub/{partition}", n.withScrubbed(n.askScrub))
-	mux.HandleFunc("POST /cluster/scrub/{partition}/replica", n.withScrubbed(n.answerScrub))
+// routes adds the routes that compare replicas.
+func (a *scrubs) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/scrub", a.tellScrubs)
+	mux.HandleFunc("POST /cluster/scrub/{partition}", a.withScrubbed(a.askScrub))
+	mux.HandleFunc("POST /cluster/scrub/{partition}/replica", a.withScrubbed(a.answerScrub))
 }
 
 // withScrubbed makes the handler of a route whose answers can hold keys of the partition in its
 // path.
-func (n *Node) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int, error)) http.HandlerFunc {
+func (a *scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		r, status, err := n.table.replicaOf(req.PathValue("partition"))
+		r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 		if err != nil {
 			nodeapi.Refuse(w, status, err)
 			return
 		}
-		ns := n.table.lookup(partitionID(r.Name()).Namespace)
+		ns := a.o.Table.lookup(partitionID(r.Name()).Namespace)
 		if ns == nil {
 			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", r.Name()))
-		} else if err := n.mayRead(req, ns); err != nil {
+		} else if err := a.o.Auth.mayRead(req, ns); err != nil {
 			nodeapi.Refuse(w, http.StatusForbidden, err)
 		} else if v, status, err := answer(req, scrubbed(ns, r)); err != nil {
 			nodeapi.Refuse(w, status, err)
@@ -112,31 +103,31 @@ func (n *Node) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int,
 	}
 }
 
-func (n *Node) answerScrub(req *http.Request, r scrub.Replica) (any, int, error) {
-	return n.scrubber.Answer(req.Context(), r, req.Body)
+func (a *scrubs) answerScrub(req *http.Request, r scrub.Replica) (any, int, error) {
+	return a.scrubber.Answer(req.Context(), r, req.Body)
 }
 
 // askScrub answers POST /cluster/scrub/<namespace>-<n>?keep=<node> on the partition's leader.
-func (n *Node) askScrub(req *http.Request, r scrub.Replica) (any, int, error) {
+func (a *scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) {
 	query := req.URL.Query()
 	keep, err := strconv.ParseUint(query.Get("keep"), 10, 64)
 	if req.URL.RawQuery != "" && (err != nil || keep == 0 || len(query) > 1 || len(query["keep"]) > 1) {
 		return nil, http.StatusBadRequest, fmt.Errorf("parameters %.80q: want none, or keep=NODE", req.URL.RawQuery)
 	}
-	switch err := n.scrubber.Ask(req.Context(), r, meta.NodeID(keep)); {
+	switch err := a.scrubber.Ask(req.Context(), r, meta.NodeID(keep)); {
 	case errors.Is(err, scrub.ErrNoVoter):
 		return nil, http.StatusNotFound, err
 	case err != nil:
 		return nil, http.StatusMisdirectedRequest, err
 	}
-	return n.scrubber.Status(r), 0, nil
+	return a.scrubber.Status(r), 0, nil
 }
 
 // tellScrubs answers GET /cluster/scrub with the partitions that this node leads.
-func (n *Node) tellScrubs(w http.ResponseWriter, req *http.Request) {
+func (a *scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	all := []scrub.Status{}
-	n.eachScrub(func(ns *namespace, s *scrub.Status) {
-		if n.mayRead(req, ns) != nil {
+	a.eachScrub(func(ns *namespace, s *scrub.Status) {
+		if a.o.Auth.mayRead(req, ns) != nil {
 			s.HideKeys()
 		}
 		all = append(all, *s)
@@ -144,14 +135,14 @@ func (n *Node) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	slices.SortFunc(all, func(a, b scrub.Status) int {
 		return partitionID(a.Partition).Compare(partitionID(b.Partition))
 	})
-	nodeapi.Reply(w, map[string]any{"background": !n.opts.Scrub.Off, "partitions": all})
+	nodeapi.Reply(w, map[string]any{"background": !a.o.Scrub.Off, "partitions": all})
 }
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.
-func (n *Node) eachScrub(visit func(*namespace, *scrub.Status)) {
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+func (a *scrubs) eachScrub(visit func(*namespace, *scrub.Status)) {
+	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if r.Leading() {
-			s := n.scrubber.Status(scrubbed(ns, r))
+			s := a.scrubber.Status(scrubbed(ns, r))
 			visit(ns, &s)
 		}
 		return true
@@ -159,14 +150,14 @@ func (n *Node) eachScrub(visit func(*namespace, *scrub.Status)) {
 }
 
 // lookAtScrubs adds the comparisons that have something to report. A follower reports only itself.
-func (n *Node) lookAtScrubs(p *health.Picture) {
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
-		if !r.Leading() && n.scrubber.Odd(scrubbed(ns, r)) {
+func (a *scrubs) lookAtScrubs(p *health.Picture) {
+	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+		if !r.Leading() && a.scrubber.Odd(scrubbed(ns, r)) {
 			p.Comparisons = append(p.Comparisons, health.Comparison{Partition: r.Name(), Odd: []uint64{p.Node}})
 		}
 		return true
 	})
-	n.eachScrub(func(_ *namespace, s *scrub.Status) {
+	a.eachScrub(func(_ *namespace, s *scrub.Status) {
 		if !s.Overdue && len(s.Differences) == 0 {
 			return
 		}
@@ -186,18 +177,18 @@ func (n *Node) lookAtScrubs(p *health.Picture) {
 }
 
 var (
-	scrubCompared = desc("scrub_compared_timestamp_seconds",
+	scrubCompared = metric.Desc("scrub_compared_timestamp_seconds",
 		"When all replicas of a partition that this node leads were last compared; 0 for never", "partition")
-	scrubBytes       = desc("scrub_bytes_total", "Bytes of rows that this node has read to compare replicas")
-	scrubDifferences = desc("scrub_differences_total", "Differences between replicas that this node has found")
+	scrubBytes       = metric.Desc("scrub_bytes_total", "Bytes of rows that this node has read to compare replicas")
+	scrubDifferences = metric.Desc("scrub_differences_total", "Differences between replicas that this node has found")
 )
 
-// scrub exports the figures of comparing replicas.
-func (c collector) scrub(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
-	bytes, differences := c.n.scrubber.Totals()
-	out <- prometheus.MustNewConstMetric(scrubBytes, prometheus.CounterValue, float64(bytes))
-	out <- prometheus.MustNewConstMetric(scrubDifferences, prometheus.CounterValue, float64(differences))
-	c.n.eachScrub(func(_ *namespace, s *scrub.Status) {
-		gauge(scrubCompared, float64(max(s.Compared.Unix(), 0)), s.Partition)
+// collectScrubs exports the figures of comparing replicas.
+func (a *scrubs) collectScrubs(out metric.Scrape) {
+	bytes, differences := a.scrubber.Totals()
+	out.Counter(scrubBytes, uint64(bytes))
+	out.Counter(scrubDifferences, uint64(differences))
+	a.eachScrub(func(_ *namespace, s *scrub.Status) {
+		out.Gauge(scrubCompared, float64(max(s.Compared.Unix(), 0)), s.Partition)
 	})
 }

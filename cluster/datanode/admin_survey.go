@@ -35,48 +35,47 @@ var (
 
 // surveys is the state that a node's surveys share.
 type surveys struct {
+	o       *adminOptions
 	running chan struct{} // holds a token for each survey with a turn
 	topOff  sync.Map      // *atomic.Bool by namespace
 }
 
-func (s *surveys) init() { s.running = make(chan struct{}, surveysAtOnce) }
-
-// topKeysOff returns a namespace's partition.Options.TopKeysOff.
-func (s *surveys) topKeysOff(namespace string) *atomic.Bool {
-	off, _ := s.topOff.LoadOrStore(namespace, new(atomic.Bool))
+// topKeysOff returns a namespace'sv partition.Options.TopKeysOff.
+func (sv *surveys) topKeysOff(namespace string) *atomic.Bool {
+	off, _ := sv.topOff.LoadOrStore(namespace, new(atomic.Bool))
 	return off.(*atomic.Bool)
 }
 
 // turn waits for a turn until end. After nil the caller must call done.
-func (s *surveys) turn(ctx context.Context, end time.Time) error {
+func (sv *surveys) turn(ctx context.Context, end time.Time) error {
 	select {
-	case s.running <- struct{}{}:
+	case sv.running <- struct{}{}:
 		return nil
 	default:
 	}
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	select {
-	case s.running <- struct{}{}:
+	case sv.running <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return errSurveys
 	}
 }
 
-func (s *surveys) done() { <-s.running }
+func (sv *surveys) done() { <-sv.running }
 
 // survey calls look for each replica, with a function that tells when the replica's share of the time
 // until end is used up. The shares follow the numbers of keys. It returns each replica's error.
-func survey(ctx context.Context, replicas []held, end time.Time, look func(i int, enough func() bool) error) []error {
-	weights, left := make([]float64, len(replicas)), 0.0
-	for i, r := range replicas {
+func survey(ctx context.Context, local []held, end time.Time, look func(i int, enough func() bool) error) []error {
+	weights, left := make([]float64, len(local)), 0.0
+	for i, r := range local {
 		keys, _, _ := r.Size()
 		weights[i] = float64(keys + emptyWeight)
 		left += weights[i]
 	}
-	errs := make([]error, len(replicas))
-	for i := range replicas {
+	errs := make([]error, len(local))
+	for i := range local {
 		now := time.Now()
 		if ctx.Err() != nil || now.Sub(end) > overtime {
 			errs[i] = errOvertime
@@ -100,8 +99,8 @@ type scope struct {
 // scopeOf returns the replicas of a namespace and its databases, or of all namespaces if name is "".
 // If only isn't nil, it selects partitions, and those that this node can't answer for are missing.
 // An error comes with its HTTP status.
-func (n *Node) scopeOf(req *http.Request, name string, only map[meta.PartitionID]bool) (scope, int, error) {
-	namespaces, err := n.table.family(name)
+func (sv *surveys) scopeOf(req *http.Request, name string, only map[meta.PartitionID]bool) (scope, int, error) {
+	namespaces, err := sv.o.Table.family(name)
 	if err != nil {
 		return scope{}, http.StatusNotFound, err
 	}
@@ -110,7 +109,7 @@ func (n *Node) scopeOf(req *http.Request, name string, only map[meta.PartitionID
 	var refusal error
 	admitted := false
 	for _, ns := range namespaces {
-		refused := n.mayRead(req, ns)
+		refused := sv.o.Auth.mayRead(req, ns)
 		for number := range ns.replicas {
 			id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
 			if only != nil && !only[id] {

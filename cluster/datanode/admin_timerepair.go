@@ -24,13 +24,20 @@ const (
 	timeRepairTurn = 2 * time.Second
 	// timeRepairWait bounds a request for several partitions.
 	timeRepairWait = 20 * time.Second
+	// timeRepairsAtOnce bounds the partitions that are asked in parallel.
+	timeRepairsAtOnce = 32
+	// A partition's leader is asked again after leaderPause, for up to leaderWait.
+	leaderPause, leaderWait = 50 * time.Millisecond, 5 * time.Second
 )
 
 var errClocksDiffer = errors.New("no majority of the nodes agrees on the time: correct their clocks first")
 
-func (n *Node) timeRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("POST /cluster/time/repair", n.repairTimes)
-	mux.HandleFunc("POST /cluster/time/repair/{partition}", n.repairTimeHere)
+// timeRepairs sets partitions' clocks back.
+type timeRepairs struct{ o *adminOptions }
+
+func (a timeRepairs) routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST /cluster/time/repair", a.repairTimes)
+	mux.HandleFunc("POST /cluster/time/repair/{partition}", a.repairTimeHere)
 }
 
 func keepsDeadlines(req *http.Request) (bool, error) {
@@ -45,7 +52,7 @@ func keepsDeadlines(req *http.Request) (bool, error) {
 // repairTimes answers POST /cluster/time/repair?namespace=<name>[&partition=<n>][&keep_deadlines=true]
 // on any node. It has the leaders repair a namespace and its databases, or one partition. The status is
 // 200 if all are complete, 503 if one has an error, and else 202.
-func (n *Node) repairTimes(w http.ResponseWriter, req *http.Request) {
+func (a timeRepairs) repairTimes(w http.ResponseWriter, req *http.Request) {
 	keep, err := keepsDeadlines(req)
 	query := req.URL.Query()
 	if query.Get("namespace") == "" {
@@ -55,7 +62,7 @@ func (n *Node) repairTimes(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ids, err := partitionsToRepair(n.opts.Meta.View(), query)
+	ids, err := partitionsToRepair(a.o.Meta.View(), query)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
@@ -66,10 +73,10 @@ func (n *Node) repairTimes(w http.ResponseWriter, req *http.Request) {
 		Complete: true, Partitions: make([]nodeapi.TimeRepair, len(ids)),
 	}, http.StatusOK
 	var group errgroup.Group
-	group.SetLimit(rolesAtOnce)
+	group.SetLimit(timeRepairsAtOnce)
 	for i, id := range ids {
 		group.Go(func() error {
-			answer.Partitions[i] = n.repairTimeOf(ctx, id, keep)
+			answer.Partitions[i] = a.repairTimeOf(ctx, id, keep)
 			return nil
 		})
 	}
@@ -103,31 +110,31 @@ func partitionsToRepair(view *meta.View, query url.Values) ([]meta.PartitionID, 
 
 // repairTimeOf gives a partition's leader one turn. It waits a while for a leader. If ctx
 // has ended before, the partition is left to the next request.
-func (n *Node) repairTimeOf(ctx context.Context, id meta.PartitionID, keep bool) nodeapi.TimeRepair {
+func (a timeRepairs) repairTimeOf(ctx context.Context, id meta.PartitionID, keep bool) nodeapi.TimeRepair {
 	if ctx.Err() != nil {
 		return nodeapi.TimeRepair{Partition: id.String()}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), roleWait/2)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaderWait)
 	defer cancel()
 	for {
-		got, err := n.askToRepairTime(ctx, id, keep)
+		got, err := a.askToRepairTime(ctx, id, keep)
 		if err == nil {
 			return got
 		}
-		if wait.For(ctx, rolePause) != nil {
+		if wait.For(ctx, leaderPause) != nil {
 			return nodeapi.TimeRepair{Partition: id.String(), Error: err.Error()}
 		}
 	}
 }
 
-func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bool) (got nodeapi.TimeRepair,
+func (a timeRepairs) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bool) (got nodeapi.TimeRepair,
 	err error) {
-	view := n.opts.Meta.View()
+	view := a.o.Meta.View()
 	p := view.Partition(id)
 	if p == nil {
 		return got, errors.New("it was removed")
 	}
-	leader := view.Nodes[n.table.leaderOf(id.Namespace, id.Number, p)]
+	leader := view.Nodes[a.o.Table.leaderOf(id.Namespace, id.Number, p)]
 	if leader == nil {
 		return got, errors.New("it has no leader")
 	}
@@ -136,29 +143,29 @@ func (n *Node) askToRepairTime(ctx context.Context, id meta.PartitionID, keep bo
 		return nodeapi.TimeRepair{Partition: id.String(), Error: why}, nil
 	}
 	query := url.Values{"keep_deadlines": {strconv.FormatBool(keep)}}
-	err = nodeapi.AskPeer(ctx, n.roles.nodes, http.MethodPost, leader, "/cluster/time/repair/"+id.String(), query, &got)
+	err = nodeapi.AskPeer(ctx, a.o.Peers, http.MethodPost, leader, "/cluster/time/repair/"+id.String(), query, &got)
 	return got, err
 }
 
 // repairTimeHere answers POST /cluster/time/repair/<namespace>-<n> for a partition that is led here. On
 // any other node the status is 421. A refusal that another attempt wouldn't change is in the reply.
-func (n *Node) repairTimeHere(w http.ResponseWriter, req *http.Request) {
+func (a timeRepairs) repairTimeHere(w http.ResponseWriter, req *http.Request) {
 	keep, err := keepsDeadlines(req)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
 	var done partition.TimeRepair
-	if err = errClocksDiffer; !n.clock.Status().Disputed {
+	if err = errClocksDiffer; !a.o.Clock.Status().Disputed {
 		done, err = r.RepairTime(req.Context(), keep, timeRepairTurn)
 	}
 	if done.SetBack > 0 {
-		n.opts.Logger.Warn("a partition's time was set back", "partition", r.Name(), "by", done.SetBack.String())
+		a.o.Logger.Warn("a partition's time was set back", "partition", r.Name(), "by", done.SetBack.String())
 	}
 	got := nodeapi.TimeRepair{
 		Partition: r.Name(), Complete: done.Complete, SetBack: done.SetBack.Seconds(), Moved: done.Moved,

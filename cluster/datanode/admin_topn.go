@@ -54,25 +54,25 @@ func wholeRunes(s string) string {
 }
 
 // topKeys answers GET /topn/<namespace> with one pair of lists for all its replicas here.
-func (n *Node) topKeys(w http.ResponseWriter, req *http.Request) {
+func (sv *surveys) topKeys(w http.ResponseWriter, req *http.Request) {
 	timeout, err := tablestats.ParseTimeout(req.URL.Query())
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	name := req.PathValue("namespace")
-	s, status, err := n.scopeOf(req, name, nil)
+	s, status, err := sv.scopeOf(req, name, nil)
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
 	end := time.Now().Add(timeout)
-	if err := n.surveys.turn(req.Context(), end); err != nil {
+	if err := sv.turn(req.Context(), end); err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	sum := nodeapi.TopLists{
-		Hot: []nodeapi.TopKey{}, Large: []nodeapi.TopKey{}, Enabled: !n.surveys.topKeysOff(name).Load(), Complete: true,
+		Hot: []nodeapi.TopKey{}, Large: []nodeapi.TopKey{}, Enabled: !sv.topKeysOff(name).Load(), Complete: true,
 	}
 	key := func(k *nodeapi.TopKey) *topkeys.Key { return &k.Tracked }
 	s.noteErrors(survey(req.Context(), s.replicas, end, func(i int, enough func() bool) error {
@@ -85,24 +85,24 @@ func (n *Node) topKeys(w http.ResponseWriter, req *http.Request) {
 		sum.Complete = sum.Complete && one.Complete
 		return nil
 	}))
-	n.surveys.done()
+	sv.done()
 	sum.Complete = sum.Complete && len(s.missing) == 0
 	nodeapi.Reply(w, nodeapi.TopKeys{TopLists: sum, Missing: s.missing, Elsewhere: s.elsewhere})
 }
 
 // switchTopKeys answers POST /topn/enable/<namespace> and /topn/disable/<namespace>. The switch also
 // holds for replicas and databases that come later.
-func (n *Node) switchTopKeys(on bool) http.HandlerFunc {
+func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("namespace")
-		namespaces, err := n.table.family(name)
+		namespaces, err := sv.o.Table.family(name)
 		if err != nil {
 			nodeapi.Refuse(w, http.StatusNotFound, err)
 			return
 		}
 		changed := map[string]bool{}
-		for _, one := range n.withDatabases(namespaces[0]) {
-			changed[one] = n.surveys.topKeysOff(one).Swap(!on) == on
+		for _, one := range sv.withDatabases(namespaces[0]) {
+			changed[one] = sv.topKeysOff(one).Swap(!on) == on
 		}
 		for _, ns := range namespaces {
 			if changed[ns.meta.Name] {
@@ -114,11 +114,11 @@ func (n *Node) switchTopKeys(on bool) http.HandlerFunc {
 }
 
 // withDatabases returns the names of a namespace and of all databases that it has or may get.
-func (n *Node) withDatabases(ns *namespace) []string {
+func (sv *surveys) withDatabases(ns *namespace) []string {
 	names := []string{ns.meta.Name}
 	for number := 1; number < database.Count && ns.config.Database == 0; number++ {
 		name := database.Name(ns.meta.Name, number)
-		if other := n.table.lookup(name); other == nil || other.config.Database == number {
+		if other := sv.o.Table.lookup(name); other == nil || other.config.Database == number {
 			names = append(names, name)
 		}
 	}
@@ -126,9 +126,9 @@ func (n *Node) withDatabases(ns *namespace) []string {
 }
 
 // clearTopKeys answers POST /topn/clear/<namespace>.
-func (n *Node) clearTopKeys(w http.ResponseWriter, req *http.Request) {
+func (sv *surveys) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
-	namespaces, err := n.table.family(name)
+	namespaces, err := sv.o.Table.family(name)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
@@ -136,7 +136,7 @@ func (n *Node) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	for _, ns := range namespaces {
 		ns.resetTopKeys()
 	}
-	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !n.surveys.topKeysOff(name).Load()})
+	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !sv.topKeysOff(name).Load()})
 }
 
 func (ns *namespace) resetTopKeys() {

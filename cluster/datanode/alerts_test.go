@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"gopkg.in/yaml.v2"
 
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
@@ -39,9 +40,7 @@ type alertRule struct {
 }
 
 // worst exports one running partition with every optional metric.
-type worst struct{ collector }
-
-func (w worst) Collect(out chan<- prometheus.Metric) {
+func worst(out metric.Scrape) {
 	r := worker.Running{Feed: "troubled", Namespace: "default", Meter: &changefeed.Meter{}, Since: time.Now(), Progress: changefeed.Progress{
 		Position: event.Position{Term: 2, Index: 7}, State: changefeed.Warning,
 		Trouble: &changefeed.Trouble{Stage: changefeed.StageCompaction, Code: changefeed.CodePlaceAtRisk},
@@ -54,7 +53,7 @@ func (w worst) Collect(out chan<- prometheus.Metric) {
 func exported(t *testing.T, n *testNode) map[string][]string {
 	t.Helper()
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{n.Node}, worst{collector{n.Node}})
+	r.MustRegister(metric.Collectors{n.stats.Collect, worst})
 	families, err := r.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +82,7 @@ func TestAlerts(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.fill(n, 0, 3)
-		if err := n.cdc.source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
+		if err := n.feeds.source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
 			t.Fatal(err)
 		}
 		seen := checkAlerts(t, alertFile, exported(t, n))

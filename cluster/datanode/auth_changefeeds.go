@@ -25,13 +25,13 @@ func isLink(s changefeed.Spec) bool {
 }
 
 // isForSyncers is false for a message that changes or claims a changefeed that is no link, or won't be one.
-func (n *Node) isForSyncers(m any) bool {
+func (g *guard) isForSyncers(m any) bool {
 	switch m := m.(type) {
 	case *adminpb.CreateRequest:
 		s := m.GetSpec()
 		return isLink(changefeed.Spec{SinkURI: s.GetSinkUri(), Runner: s.GetRunner(), Archive: s.GetArchive()})
 	case *adminpb.UpdateRequest:
-		was := n.definitionOf(m.GetId())
+		was := g.definitionOf(m.GetId())
 		next := was
 		given := map[*string]*string{&next.SinkURI: m.SinkUri, &next.Runner: m.Runner, &next.Archive: m.Archive}
 		for field, value := range given {
@@ -41,15 +41,15 @@ func (n *Node) isForSyncers(m any) bool {
 		}
 		return isLink(was) && isLink(next)
 	case *adminpb.PauseRequest:
-		return isLink(n.definitionOf(m.GetId()))
+		return isLink(g.definitionOf(m.GetId()))
 	case *adminpb.ResumeRequest:
-		return isLink(n.definitionOf(m.GetId()))
+		return isLink(g.definitionOf(m.GetId()))
 	case *remotepb.ClientMessage:
 		switch what := m.GetRequest().GetWhat().(type) {
 		case nil, *remotepb.Request_Save, *remotepb.Request_Release: // about claims that it has
 			return true
 		case *remotepb.Request_Claim:
-			s := n.definitionOf(what.Claim.GetChangefeed())
+			s := g.definitionOf(what.Claim.GetChangefeed())
 			return s.ID == "" || isLink(s) // it may just have been removed
 		}
 		return false // syncers define through the service Changefeeds
@@ -58,8 +58,8 @@ func (n *Node) isForSyncers(m any) bool {
 }
 
 // definitionOf returns a changefeed's definition, or the zero Spec.
-func (n *Node) definitionOf(id string) changefeed.Spec {
-	if r := n.opts.Changefeeds.Registry; r != nil {
+func (g *guard) definitionOf(id string) changefeed.Spec {
+	if r := g.o.Registry; r != nil {
 		if f := r.View().Feeds[id]; f != nil {
 			return f.Spec
 		}
@@ -68,18 +68,18 @@ func (n *Node) definitionOf(id string) changefeed.Spec {
 }
 
 // subjectOf returns the definition that a request of a session brings or is about, or the zero Spec.
-func (n *Node) subjectOf(req *remotepb.Request) (s changefeed.Spec) {
+func (g *guard) subjectOf(req *remotepb.Request) (s changefeed.Spec) {
 	switch what := req.GetWhat().(type) {
 	case *remotepb.Request_Create:
 		_ = json.Unmarshal(what.Create, &s) // the registry refuses what isn't a definition
 	case *remotepb.Request_Update:
 		_ = json.Unmarshal(what.Update, &s)
 	case *remotepb.Request_Remove:
-		s = n.definitionOf(what.Remove)
+		s = g.definitionOf(what.Remove)
 	case *remotepb.Request_Claim:
-		s = n.definitionOf(what.Claim.GetChangefeed())
+		s = g.definitionOf(what.Claim.GetChangefeed())
 	case *remotepb.Request_SetProgress:
-		s = n.definitionOf(what.SetProgress.GetChangefeed())
+		s = g.definitionOf(what.SetProgress.GetChangefeed())
 	}
 	return s
 }
@@ -94,19 +94,22 @@ func (c *grpcCall) keepVisible(list *adminpb.ListResponse) {
 }
 
 // isOperator reports whether a gRPC call comes from the operator.
-func (n *Node) isOperator(ctx context.Context) bool { return n.access.OfCall(ctx).Has(access.Operate) }
+func (g *guard) isOperator(ctx context.Context) bool { return g.rules.OfCall(ctx).Has(access.Operate) }
+
+// sessions returns the registry for processes outside the cluster.
+func (g *guard) sessions() changefeed.Registry { return sessionRegistry{g.o.Registry, g} }
 
 // sessionRegistry is the registry behind the sessions of processes outside the cluster. Its methods get
 // a session's context.
 type sessionRegistry struct {
 	changefeed.Registry
-	n *Node
+	guard *guard
 }
 
 // Watch shows a syncer only links. Other definitions have secrets: a webhook's path, the key of masks.
 func (r sessionRegistry) Watch(ctx context.Context) <-chan *changefeed.View {
 	all := r.Registry.Watch(ctx)
-	if r.n.isOperator(ctx) {
+	if r.guard.isOperator(ctx) {
 		return all
 	}
 	links := make(chan *changefeed.View, 1)
@@ -148,7 +151,7 @@ func (r sessionRegistry) SetProgress(ctx context.Context, id string, partition u
 
 // record writes a change to the audit log, and returns its error.
 func (r sessionRegistry) record(ctx context.Context, what string, s changefeed.Spec, err error) error {
-	c := r.n.access.OfCall(ctx)
+	c := r.guard.rules.OfCall(ctx)
 	e := audit.Entry{Who: c.Who, From: c.From, What: "Registry/" + what, Details: map[string]string{"id": s.ID}}
 	if s.SinkURI != "" {
 		e.Details["sink_uri"] = s.SinkURI
@@ -156,6 +159,6 @@ func (r sessionRegistry) record(ctx context.Context, what string, s changefeed.S
 	if err != nil {
 		e.Error = err.Error()
 	}
-	r.n.audit.Record(e)
+	r.guard.o.Audit.Record(e)
 	return err
 }

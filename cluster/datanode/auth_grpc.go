@@ -23,31 +23,31 @@ import (
 )
 
 // guardGRPC returns the options that hold each call of the gRPC server against grpcRules.
-func (n *Node) guardGRPC() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.UnaryInterceptor(n.guardCall), grpc.StreamInterceptor(n.guardStream)}
+func (g *guard) guardGRPC() []grpc.ServerOption {
+	return []grpc.ServerOption{grpc.UnaryInterceptor(g.guardCall), grpc.StreamInterceptor(g.guardStream)}
 }
 
 // grpcCall is a call whose sender has the rights that its method needs.
 type grpcCall struct {
-	n      *Node
+	guard  *guard
 	ctx    context.Context // has the caller
 	method string
 	caller access.Caller
 	rule   access.Rule
 }
 
-func (n *Node) beginCall(ctx context.Context, method string) (*grpcCall, error) {
-	caller := n.access.OfCall(ctx)
-	rule, err := n.access.Admit(caller, grpcRules, method)
+func (g *guard) beginCall(ctx context.Context, method string) (*grpcCall, error) {
+	caller := g.rules.OfCall(ctx)
+	rule, err := g.rules.Admit(caller, grpcRules, method)
 	if err != nil {
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
-	return &grpcCall{n: n, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
+	return &grpcCall{guard: g, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
 }
 
-func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
+func (g *guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	handle grpc.UnaryHandler) (any, error) {
-	call, err := n.beginCall(ctx, info.FullMethod)
+	call, err := g.beginCall(ctx, info.FullMethod)
 	if err == nil {
 		err = call.admit(req)
 	}
@@ -64,9 +64,9 @@ func (n *Node) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInf
 	return answer, err
 }
 
-func (n *Node) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
+func (g *guard) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
 	handle grpc.StreamHandler) error {
-	call, err := n.beginCall(stream.Context(), info.FullMethod)
+	call, err := g.beginCall(stream.Context(), info.FullMethod)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (s *guardedStream) RecvMsg(m any) error {
 	}
 	s.begun = true
 	if s.call.rule.Use != 0 {
-		name := s.call.n.namespaceOf(m)
+		name := s.call.guard.namespaceOf(m)
 		s.namespace.Store(&name)
 	}
 	return s.call.admit(m)
@@ -116,7 +116,7 @@ func (s *guardedStream) stillAdmitted() error {
 	if name == nil {
 		return nil
 	}
-	if ns := s.call.n.table.lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.config.DefaultOff {
+	if ns := s.call.guard.o.Table.lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.config.DefaultOff {
 		return nil
 	}
 	return s.call.mayUse(*name)
@@ -127,15 +127,15 @@ func (c *grpcCall) admit(m any) error {
 	if c.rule.Use == 0 {
 		return nil
 	}
-	if !c.caller.Has(access.Operate) && !c.n.isForSyncers(m) {
+	if !c.caller.Has(access.Operate) && !c.guard.isForSyncers(m) {
 		return status.Error(codes.PermissionDenied, "a syncer may use only the changefeeds of syncers; "+
-			c.n.access.NoOperator().Error())
+			c.guard.rules.NoOperator().Error())
 	}
-	return c.mayUse(c.n.namespaceOf(m))
+	return c.mayUse(c.guard.namespaceOf(m))
 }
 
 func (c *grpcCall) mayUse(name string) error {
-	switch err := c.n.access.MayUse(c.ctx, c.caller, c.n.guarded(name), c.rule); {
+	switch err := c.guard.rules.MayUse(c.ctx, c.caller, c.guard.guarded(name), c.rule); {
 	case err == nil:
 		return nil
 	case errors.Is(err, access.ErrPassword):
@@ -146,14 +146,14 @@ func (c *grpcCall) mayUse(name string) error {
 		return status.Errorf(codes.Unauthenticated, "namespace %s: %v: see the environment variables %s and %s",
 			name, err, direct.UserEnv, direct.PasswordEnv)
 	case errors.Is(err, access.ErrAddress):
-		return status.Error(codes.PermissionDenied, c.n.access.Refusal(c.caller))
+		return status.Error(codes.PermissionDenied, c.guard.rules.Refusal(c.caller))
 	default:
 		return status.Error(codes.PermissionDenied, err.Error())
 	}
 }
 
 // namespaceOf returns the namespace that a message is about, or "".
-func (n *Node) namespaceOf(m any) string {
+func (g *guard) namespaceOf(m any) string {
 	switch m := m.(type) {
 	case interface{ GetNamespace() string }:
 		return m.GetNamespace()
@@ -164,9 +164,9 @@ func (n *Node) namespaceOf(m any) string {
 	case *adminpb.CreateRequest:
 		return m.GetSpec().GetNamespace()
 	case interface{ GetId() string }: // the other requests about a changefeed
-		return n.definitionOf(m.GetId()).Namespace
+		return g.definitionOf(m.GetId()).Namespace
 	case *remotepb.ClientMessage:
-		return n.subjectOf(m.GetRequest()).Namespace
+		return g.subjectOf(m.GetRequest()).Namespace
 	}
 	return ""
 }
@@ -181,7 +181,7 @@ func (c *grpcCall) record(req any, err error) {
 	if err != nil {
 		e.Error = status.Code(err).String() // the text may repeat the request
 	}
-	c.n.audit.Record(e)
+	c.guard.o.Audit.Record(e)
 }
 
 // addDetails adds a request's plain fields, and those of a definition in it. Bytes and lists may be data.

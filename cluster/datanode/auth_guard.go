@@ -2,40 +2,68 @@ package datanode
 
 import (
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
+// authOptions configures a Guard.
+type authOptions struct {
+	Meta     *knownMeta
+	Table    *table
+	Logger   *slog.Logger
+	Audit    *audit.Log
+	Registry changefeed.Registry // may be nil
+	// datanode.Options describes the rest.
+	ClusterID, DataDir, Advertise, OperatorToken string
+	Allow                                        []netip.Prefix
+}
+
+// guard decides who may use the node's routes, gRPC methods and namespaces.
+type guard struct {
+	o     authOptions
+	rules *access.Rules
+}
+
 // openAccess reads from the data folder what applies if the options don't say who is allowed.
-func (n *Node) openAccess() error {
+func openAccess(o authOptions) (*guard, error) {
+	g := &guard{o: o}
 	unguarded := false
-	if n.opts.Allow == nil {
-		_, err := os.Stat(filepath.Join(n.opts.DataDir, guardedFile))
+	if o.Allow == nil {
+		_, err := os.Stat(filepath.Join(o.DataDir, guardedFile))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
+			return nil, err
 		}
 		if unguarded = err != nil; unguarded {
-			n.opts.Logger.Warn(`anybody who reaches this node's ports can read and write without a password, as before the upgrade: ` +
+			o.Logger.Warn(`anybody who reaches this node's ports can read and write without a password, as before the upgrade: ` +
 				`add the networks of your clients to the configuration, as in "allow": ["10.1.0.0/16"], or "allow": "all" if it is to stay so`)
 		}
 	}
-	n.access = access.New(access.Options{
-		Mode:    func() secure.Mode { return n.tlsModes().Nodes },
-		Cluster: n.opts.ClusterID, Hosts: n.hosts, Allow: n.opts.Allow, Unguarded: unguarded, Log: n.opts.Logger.Warn,
-		Token: n.opts.OperatorToken, Passwords: n.passwords, Audit: n.audit,
+	g.rules = access.New(access.Options{
+		Mode:    func() secure.Mode { return o.Meta.tlsModes().Nodes },
+		Cluster: o.ClusterID, Hosts: g.hosts, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
+		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit,
 	})
-	return nil
+	return g, nil
+}
+
+// HTTP returns a handler that holds each request against httpRules.
+func (g *guard) HTTP(mux *http.ServeMux) http.Handler {
+	return g.rules.HTTP(g.o.Advertise, httpRules, mux)
 }
 
 // hosts returns the addresses under which the cluster's nodes registered.
-func (n *Node) hosts() (all []string) {
-	for _, node := range n.opts.Meta.View().Nodes {
+func (g *guard) hosts() (all []string) {
+	for _, node := range g.o.Meta.View().Nodes {
 		all = append(all, node.BroadcastAddr)
 		if raft, _, _ := net.SplitHostPort(node.RaftAddr); raft != node.BroadcastAddr {
 			all = append(all, raft)
@@ -45,17 +73,17 @@ func (n *Node) hosts() (all []string) {
 }
 
 // guarded returns what the rules need to know of a namespace, which may not exist.
-func (n *Node) guarded(name string) access.Namespace {
-	if ns := n.table.lookup(name); ns != nil {
-		return n.guardedOf(ns)
+func (g *guard) guarded(name string) access.Namespace {
+	if ns := g.o.Table.lookup(name); ns != nil {
+		return g.guardedOf(ns)
 	}
 	return access.Namespace{Name: name}
 }
 
-func (n *Node) guardedOf(ns *namespace) access.Namespace {
+func (g *guard) guardedOf(ns *namespace) access.Namespace {
 	home := database.Home(ns.config.Name, ns.config.Database)
 	user := func(name string) access.User {
-		if of := n.table.lookup(home); of != nil && of.config.Users[name] != nil {
+		if of := g.o.Table.lookup(home); of != nil && of.config.Users[name] != nil {
 			return of.config.Users[name]
 		}
 		return nil
@@ -63,9 +91,14 @@ func (n *Node) guardedOf(ns *namespace) access.Namespace {
 	return access.Namespace{Name: ns.config.Name, Password: ns.config.Password, Home: home, User: user}
 }
 
-func (n *Node) passwords() []string { return n.opts.Meta.View().Passwords() }
+func (g *guard) passwords() []string { return g.o.Meta.View().Passwords() }
 
 // mayRead returns an error if the sender of a request may not see a namespace's keys.
-func (n *Node) mayRead(req *http.Request, ns *namespace) error {
-	return n.access.MayRead(n.opts.Advertise, req, n.guardedOf(ns))
+func (g *guard) mayRead(req *http.Request, ns *namespace) error {
+	return g.rules.MayRead(g.o.Advertise, req, g.guardedOf(ns))
+}
+
+// mayWrite returns an error if the sender of a request may not change a namespace's keys.
+func (g *guard) mayWrite(req *http.Request, ns *namespace) error {
+	return g.rules.MayWrite(req, g.guardedOf(ns))
 }

@@ -28,9 +28,22 @@ const (
 	absentWait = 500 * time.Millisecond
 )
 
+// userChanges changes the users of namespaces, and waits until all nodes apply the change.
+type userChanges struct {
+	ID    meta.NodeID
+	Table *table
+	Peers *http.Client // for the other nodes' HTTP APIs
+	Meta  meta.Store
+}
+
+// routes adds the route by which other nodes await a change.
+func (us *userChanges) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/settings/{namespace}", us.tellSettings)
+}
+
 // changeUsers is resp.Options.ChangeUsers.
-func (n *Node) changeUsers(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
-	here := n.table.lookup(name)
+func (us *userChanges) changeUsers(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
+	here := us.Table.lookup(name)
 	if here == nil {
 		return nil, fmt.Errorf("namespace %s: %w", name, meta.ErrNotFound)
 	}
@@ -39,7 +52,7 @@ func (n *Node) changeUsers(ctx context.Context, name string, change func(*acl.Di
 	unknown := sync.OnceValue(func() string { return password.Hash(rand.Text()) })
 	var refusal error
 	var switched bool
-	stored, err := n.opts.Meta.Update(storing, name, func(ns *meta.Namespace) error {
+	stored, err := us.Meta.Update(storing, name, func(ns *meta.Namespace) error {
 		wasOff := ns.DefaultOff()
 		refusal = changeStoredUsers(ns, &here.meta, change, unknown)
 		switched = ns.DefaultOff() != wasOff
@@ -54,9 +67,9 @@ func (n *Node) changeUsers(ctx context.Context, name string, change func(*acl.Di
 	return func() error {
 		var err error
 		if switched {
-			err = switchDatabases(ctx, n.opts.Meta, &stored)
+			err = switchDatabases(ctx, us.Meta, &stored)
 		}
-		return errors.Join(err, n.awaitSettings(ctx, &stored))
+		return errors.Join(err, us.awaitSettings(ctx, &stored))
 	}, nil
 }
 
@@ -98,8 +111,8 @@ func switchDatabases(ctx context.Context, store meta.Catalog, home *meta.Namespa
 }
 
 // usersRefusal is resp.Options.UsersRefusal.
-func (n *Node) usersRefusal() error {
-	if older := n.opts.Meta.View().WithoutSecurity(); len(older) > 0 {
+func (us *userChanges) usersRefusal() error {
+	if older := us.Meta.View().WithoutSecurity(); len(older) > 0 {
 		return fmt.Errorf("nodes %v run an earlier release, which knows no users: upgrade or remove them", older)
 	}
 	return nil
@@ -112,28 +125,28 @@ type settingsReply struct {
 	Version   uint64 `json:"settings_version"`
 }
 
-func (n *Node) settingsOf(name string) settingsReply {
-	if ns := n.table.lookup(name); ns != nil {
+func (us *userChanges) settingsOf(name string) settingsReply {
+	if ns := us.Table.lookup(name); ns != nil {
 		return settingsReply{ns.meta.MagicCode, ns.meta.Version}
 	}
 	return settingsReply{}
 }
 
-func (n *Node) tellSettings(w http.ResponseWriter, req *http.Request) {
-	nodeapi.Reply(w, n.settingsOf(req.PathValue("namespace")))
+func (us *userChanges) tellSettings(w http.ResponseWriter, req *http.Request) {
+	nodeapi.Reply(w, us.settingsOf(req.PathValue("namespace")))
 }
 
 // awaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
 // Otherwise the error names the others.
-func (n *Node) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
+func (us *userChanges) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
 	ctx, cancel := context.WithTimeout(ctx, usersWait)
 	defer cancel()
-	nodes := n.opts.Meta.View().Nodes
+	nodes := us.Meta.View().Nodes
 	ids := slices.Sorted(maps.Keys(nodes))
 	applies := make([]bool, len(ids))
 	var group sync.WaitGroup
 	for i, id := range ids {
-		group.Go(func() { applies[i] = n.applies(ctx, nodes[id], ns) })
+		group.Go(func() { applies[i] = us.applies(ctx, nodes[id], ns) })
 	}
 	group.Wait()
 	var behind []meta.NodeID
@@ -150,12 +163,12 @@ func (n *Node) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
 
 // applies waits until a node applies the given settings or later ones. It is also true for a node that neither
 // is live nor answers: such a node reads the store when it starts.
-func (n *Node) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namespace) bool {
+func (us *userChanges) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namespace) bool {
 	ask := func(ctx context.Context) (got settingsReply, err error) {
-		if node.ID == n.id {
-			return n.settingsOf(ns.Name), nil
+		if node.ID == us.ID {
+			return us.settingsOf(ns.Name), nil
 		}
-		err = nodeapi.AskPeer(ctx, n.roles.nodes, http.MethodGet, node, "/cluster/settings/"+ns.Name, nil, &got)
+		err = nodeapi.AskPeer(ctx, us.Peers, http.MethodGet, node, "/cluster/settings/"+ns.Name, nil, &got)
 		return got, err
 	}
 	if !node.Live {

@@ -190,7 +190,7 @@ func TestChangefeedsOff(t *testing.T) {
 		if err != nil || s.Partitions != 1 {
 			t.Fatalf("got %+v, %v", s, err)
 		}
-		if c.nodes[0].cdc.manager != nil {
+		if c.nodes[0].feeds.manager != nil {
 			t.Fatal("it has a manager")
 		}
 		_, err = client.Create(t.Context(), changefeed.Spec{ID: "g", Namespace: "default", SinkURI: "ftp://h"})
@@ -233,6 +233,9 @@ func next(t *testing.T, s changefeed.Stream) event.Stamp {
 	}
 }
 
+// localStream is a changefeed's stream that can read the node's own replica.
+type localStream interface{ Local() bool }
+
 // TestNearStreamFallsBack checks that a stream on this node's replica continues on another node,
 // with the next event, when the replica is gone.
 func TestNearStreamFallsBack(t *testing.T) {
@@ -245,13 +248,13 @@ func TestNearStreamFallsBack(t *testing.T) {
 		if err := follower.replica("default", 0).WaitApplied(t.Context(), last.Index-1); err != nil {
 			t.Fatal(err)
 		}
-		s, err := follower.cdc.source.Open(t.Context(), "default", 0, changefeed.Place{From: "earliest"})
+		s, err := follower.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{From: "earliest"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		near, ok := s.(*nearStream)
-		if !ok || near.local == nil {
+		near, ok := s.(localStream)
+		if !ok || !near.Local() {
 			t.Fatalf("the stream is a %T: want one of this node's replica", s)
 		}
 		var got []event.Stamp
@@ -267,7 +270,7 @@ func TestNearStreamFallsBack(t *testing.T) {
 			got = append(got, next(t, s))
 		}
 		gapless(t, recorded{events: got})
-		if near.local != nil || near.far == nil {
+		if near.Local() {
 			t.Fatal("it still reads the replica that is closed")
 		}
 	})
@@ -281,8 +284,7 @@ func TestNearStreamAhead(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 1)
 		n := c.nodes[0]
 		c.fill(n, 0, 3)
-		n.cdc.source.patience = 10 * time.Millisecond
-		s, err := n.cdc.source.Open(t.Context(), "default", 0, changefeed.Place{After: event.Position{Term: 2, Index: 999}})
+		s, err := n.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{After: event.Position{Term: 2, Index: 999}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -305,11 +307,10 @@ func TestNearStreamLeaderless(t *testing.T) {
 		c := startCluster(t, 3, 1, 3, 3)
 		c.fill(c.nodes[0], 0, 3)
 		_, follower := c.leads(0)
-		follower.cdc.source.patience = 100 * time.Millisecond
 		if err := follower.replica("default", 0).WaitApplied(t.Context(), c.applied(0).Index-1); err != nil {
 			t.Fatal(err)
 		}
-		s, err := follower.cdc.source.Open(t.Context(), "default", 0, changefeed.Place{From: "latest"})
+		s, err := follower.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{From: "latest"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -322,17 +323,17 @@ func TestNearStreamLeaderless(t *testing.T) {
 				n.end(t)
 			}
 		}
-		near := s.(*nearStream)
+		near := s.(localStream)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		for near.local != nil {
+		for near.Local() {
 			if item, err := s.Next(ctx); err != nil {
 				break // there is no other node
 			} else if item.Event != nil {
 				t.Fatalf("got %+v", item)
 			}
 		}
-		if near.local != nil {
+		if near.Local() {
 			t.Fatal("a replica without a leader is still read")
 		}
 	})
@@ -349,7 +350,7 @@ func TestNearStreamBookmarks(t *testing.T) {
 		last := c.applied(0)
 		open := func(at changefeed.Place) changefeed.Stream {
 			t.Helper()
-			s, err := n.cdc.source.Open(t.Context(), "default", 0, at)
+			s, err := n.feeds.source.Open(t.Context(), "default", 0, at)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -365,7 +366,7 @@ func TestNearStreamBookmarks(t *testing.T) {
 		if item, err = s.Next(t.Context()); err != nil || item.Event != nil || item.Position != at {
 			t.Fatalf("still at the end: %+v, %v", item, err)
 		}
-		if err := n.cdc.source.Hold(t.Context(), "default", 0, "somebody", last); err != nil {
+		if err := n.feeds.source.Hold(t.Context(), "default", 0, "somebody", last); err != nil {
 			t.Fatal(err)
 		}
 		if item, err = s.Next(t.Context()); err != nil || item.Event != nil || item.Position.Compare(at) <= 0 || item.Position.Term == 0 {
@@ -407,7 +408,7 @@ func TestHeadAndHold(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		for _, n := range c.nodes {
-			if err := n.cdc.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{Term: last.Term, Index: last.Index - 3}); err != nil {
+			if err := n.feeds.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{Term: last.Term, Index: last.Index - 3}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -416,7 +417,7 @@ func TestHeadAndHold(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range c.nodes {
-			h, err := n.cdc.source.Head(ctx, "default", 0)
+			h, err := n.feeds.source.Head(ctx, "default", 0)
 			if err != nil || h.Applied.Index < last.Index || h.BytesPerEntry <= 0 || len(h.Headroom) != 3 {
 				t.Fatalf("got %+v, %v", h, err)
 			}
@@ -427,16 +428,16 @@ func TestHeadAndHold(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
-			if err := n.cdc.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{}); err != nil {
+			if err := n.feeds.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if h, err := leader.cdc.source.Head(ctx, "default", 0); err != nil || len(h.Headroom) != 0 {
+		if h, err := leader.feeds.source.Head(ctx, "default", 0); err != nil || len(h.Headroom) != 0 {
 			t.Fatalf("still held: %+v, %v", h, err)
 		}
 		delays := map[*testNode]time.Duration{}
 		for _, n := range c.nodes {
-			delays[n] = n.cdc.source.Preference("default", 0)
+			delays[n] = n.feeds.source.Preference("default", 0)
 		}
 		if delays[follower] != 0 || delays[leader] != leaderDelay {
 			t.Fatalf("delays %v", delays)
@@ -446,10 +447,10 @@ func TestHeadAndHold(t *testing.T) {
 				t.Fatalf("a node without a replica waits %s", d)
 			}
 		}
-		if n, err := leader.cdc.source.Partitions(ctx, "default"); n != 1 || err != nil {
+		if n, err := leader.feeds.source.Partitions(ctx, "default"); n != 1 || err != nil {
 			t.Fatalf("%d partitions, %v", n, err)
 		}
-		if _, err := leader.cdc.source.Partitions(ctx, "none"); !errors.Is(err, feed.ErrUnknown) {
+		if _, err := leader.feeds.source.Partitions(ctx, "none"); !errors.Is(err, feed.ErrUnknown) {
 			t.Fatalf("got %v, want %v", err, feed.ErrUnknown)
 		}
 	})

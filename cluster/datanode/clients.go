@@ -51,6 +51,9 @@ func (c connections) bounded(l net.Listener) net.Listener { return netutil.Limit
 // refusedAtOnce bounds the connections that are being refused.
 const refusedAtOnce = 64
 
+// acceptPause is the pause after a port couldn't accept a connection.
+const acceptPause = 2 * time.Second
+
 // refuseClients answers the first command of each connection to a Redis port with an error, until
 // ctx ends.
 func refuseClients(ctx context.Context, group *errgroup.Group, ln net.Listener) {
@@ -65,7 +68,7 @@ func refuseClients(ctx context.Context, group *errgroup.Group, ln net.Listener) 
 		for ctx.Err() == nil {
 			conn, err := ln.Accept()
 			if err != nil { // the port is closed, or the process is out of file descriptors
-				_ = wait.For(ctx, syncerPause)
+				_ = wait.For(ctx, acceptPause)
 				continue
 			}
 			answers.Go(func() error { refuseClient(conn); return nil })

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 )
@@ -15,28 +19,43 @@ import (
 // peerDatabaseWait bounds the creation of a database for another cluster.
 const peerDatabaseWait = 20 * time.Second
 
+// catalog creates databases.
+type catalog struct {
+	ID         meta.NodeID
+	ClusterID  string
+	Table      *table
+	Peers      *http.Client // for the other nodes' HTTP APIs
+	Clock      *wallclock.Guard
+	Limits     *command.Limits
+	Meta       meta.Store
+	Roles      *roles
+	SyncerOnly bool // the role of partitions that were never switched
+
+	creating sync.Mutex
+}
+
 // openDatabase creates a database of a namespace, unless it exists. It returns when this node serves it.
-func (n *Node) openDatabase(ctx context.Context, namespace string, number int) error {
-	n.databases.Lock()
-	defer n.databases.Unlock()
-	home := n.table.lookup(namespace)
+func (d *catalog) openDatabase(ctx context.Context, namespace string, number int) error {
+	d.creating.Lock()
+	defer d.creating.Unlock()
+	home := d.Table.lookup(namespace)
 	if home == nil {
 		return fmt.Errorf("namespace %s: %w", namespace, meta.ErrNotFound)
 	}
-	if err := admin.CreateDatabase(ctx, n.opts.Meta, home.meta, number); err != nil {
+	if err := admin.CreateDatabase(ctx, d.Meta, home.meta, number); err != nil {
 		return err
 	}
-	return n.Serves(ctx, database.Name(namespace, number))
+	return d.Table.serves(ctx, database.Name(namespace, number))
 }
 
 // openDatabaseForPeer is serve.Options.OpenDatabase.
-func (n *Node) openDatabaseForPeer(ctx context.Context, namespace string, number int) error {
-	view, name := n.opts.Meta.View(), database.Name(namespace, number)
+func (d *catalog) openDatabaseForPeer(ctx context.Context, namespace string, number int) error {
+	view, name := d.Meta.View(), database.Name(namespace, number)
 	switch home, db := view.Namespaces[namespace], view.Namespaces[name]; {
 	case view.Revision == 0:
 		return problem.New(problem.Overload, "replay: this node hasn't reached its metadata yet")
 	case home == nil:
-		return problem.New(problem.Unknown, "replay: cluster %s has no namespace %.80q", n.opts.ClusterID, namespace)
+		return problem.New(problem.Unknown, "replay: cluster %s has no namespace %.80q", d.ClusterID, namespace)
 	case home.Deleted():
 		return deletedTarget(&home.Namespace)
 	case home.Database != 0:
@@ -48,7 +67,7 @@ func (n *Node) openDatabaseForPeer(ctx context.Context, namespace string, number
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerDatabaseWait)
 	defer cancel()
-	err := n.openDatabase(ctx, namespace, number)
+	err := d.openDatabase(ctx, namespace, number)
 	if err == nil {
 		return nil
 	}
@@ -57,5 +76,5 @@ func (n *Node) openDatabaseForPeer(ctx context.Context, namespace string, number
 		kind = problem.Refused
 	}
 	return problem.New(kind, "replay: cluster %s can't create database %d of %s: %v",
-		n.opts.ClusterID, number, namespace, err)
+		d.ClusterID, number, namespace, err)
 }

@@ -25,8 +25,13 @@ type databasesReply struct {
 	Databases uint16 `json:"database_bits"`
 }
 
-func (n *Node) tellDatabases(w http.ResponseWriter, req *http.Request) {
-	view := n.opts.Meta.View()
+// routes adds the route by which other nodes ask for databases.
+func (d *catalog) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/databases/{namespace}", d.tellDatabases)
+}
+
+func (d *catalog) tellDatabases(w http.ResponseWriter, req *http.Request) {
+	view := d.Meta.View()
 	if view.Revision == 0 {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("this node hasn't reached its metadata yet"))
 		return
@@ -38,18 +43,18 @@ func (n *Node) tellDatabases(w http.ResponseWriter, req *http.Request) {
 func (u *unused) absentAtNodes(ctx context.Context, home *meta.Namespace, number int) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, absenceWait)
 	defer cancel()
-	view := u.n.opts.Meta.View()
+	view := u.catalog.Meta.View()
 	known := databasesOf(view, home.Name)
 	var silent []error
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for id, node := range view.Nodes {
-		if id == u.n.id || node.Role != "" {
+		if id == u.catalog.ID || node.Role != "" {
 			continue
 		}
 		group.Go(func() {
 			var got databasesReply
-			err := nodeapi.AskPeer(ctx, u.n.roles.nodes, http.MethodGet, node, "/cluster/databases/"+home.Name, nil,
+			err := nodeapi.AskPeer(ctx, u.catalog.Peers, http.MethodGet, node, "/cluster/databases/"+home.Name, nil,
 				&got)
 			mu.Lock()
 			defer mu.Unlock()

@@ -19,14 +19,15 @@ import (
 
 // unused implements resp.Unused.
 type unused struct {
-	n        *Node
+	catalog  *catalog
 	empty    partition.Empty
 	absences sync.Map // *absence by the database's name
 }
 
-func newUnused(n *Node) *unused {
-	u := &unused{n: n}
-	u.empty.Limits = &n.opts.Limits
+// newUnused returns a resp.Unused with no memory of earlier questions.
+func (d *catalog) newUnused() resp.Unused {
+	u := &unused{catalog: d}
+	u.empty.Limits = d.Limits
 	return u
 }
 
@@ -47,7 +48,7 @@ const awayFor = 10 * time.Second
 // Absent implements resp.Unused. The node's view may be behind, so it asks the metadata store, or
 // the other nodes if the store is away.
 func (u *unused) Absent(ctx context.Context, home string, number int) (bool, error) {
-	name, view := database.Name(home, number), u.n.opts.Meta.View()
+	name, view := database.Name(home, number), u.catalog.Meta.View()
 	ns := view.Namespaces[home]
 	if ns == nil || ns.Deleted() || view.Namespaces[name] != nil || isLost(view, name) {
 		return false, nil
@@ -75,7 +76,7 @@ func (u *unused) Absent(ctx context.Context, home string, number int) (bool, err
 // ask asks one question. If the nodes can't tell, the store gets all of ctx's time.
 func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, number int) (absent bool, err error) {
 	inStore := func(ctx context.Context) (bool, error) {
-		_, err := storedNamespace(ctx, u.n.opts.Meta, database.Name(home.Name, number))
+		_, err := storedNamespace(ctx, u.catalog.Meta, database.Name(home.Name, number))
 		if errors.Is(err, meta.ErrNotFound) {
 			return true, nil
 		}
@@ -102,7 +103,7 @@ func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, numb
 
 // Await implements resp.Unused.
 func (u *unused) Await(ctx context.Context, home string, number int) error {
-	name, t := database.Name(home, number), &u.n.table
+	name, t := database.Name(home, number), u.catalog.Table
 	return t.await(ctx, func() bool {
 		ns := t.lookup(home)
 		return ns == nil || ns.meta.Deleted() || t.lookup(name) != nil
@@ -121,8 +122,8 @@ func isLost(view *meta.View, name string) bool {
 
 // Closed implements resp.Unused.
 func (u *unused) Closed(ctx context.Context, home string) (bool, error) {
-	role, err := u.n.roles.ofHome(ctx, home)
-	return role == partition.HomeClosed || role == partition.HomeUnswitched && u.n.opts.SyncerOnly, err
+	role, err := u.catalog.Roles.ofHome(ctx, home)
+	return role == partition.HomeClosed || role == partition.HomeUnswitched && u.catalog.SyncerOnly, err
 }
 
 // Answer implements resp.Unused.
@@ -131,5 +132,5 @@ func (u *unused) Answer(ns *resp.Namespace, number int, req *command.Request) bo
 		Namespace: ns.Name, Database: ns.Database, Number: uint32(number),
 		Cut: store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)},
 	}
-	return u.empty.Answer(at, req, u.n.clock.Now().UnixMilli())
+	return u.empty.Answer(at, req, u.catalog.Clock.Now().UnixMilli())
 }

@@ -1,10 +1,8 @@
 package datanode
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,11 +26,11 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// identify returns the node's id from the data folder. For a new folder it allocates an id, and
-// waits for metadata as long as necessary. It fails if the folder belongs to another cluster.
+// identify returns the node's id from the data folder. For a new folder it allocates an id. It
+// fails if the folder belongs to another cluster.
 //
 // The file myid holds "<id> <cluster id>\n".
-func identify(ctx context.Context, dir, cluster string, registry meta.Store, logger *slog.Logger) (meta.NodeID, error) {
+func identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.NodeID, error) {
 	path := filepath.Join(dir, "myid")
 	data, err := textfile.Read(path)
 	switch {
@@ -41,11 +39,7 @@ func identify(ctx context.Context, dir, cluster string, registry meta.Store, log
 	case !errors.Is(err, os.ErrNotExist):
 		return 0, fmt.Errorf("node id: %w", err)
 	}
-	var id meta.NodeID
-	err = persist(ctx, logger, "a new node needs an id from etcd", func() (err error) {
-		id, err = registry.AllocateNodeID(ctx)
-		return err
-	})
+	id, err := allocate()
 	if err != nil {
 		return 0, fmt.Errorf("allocate a node id: %w", err)
 	}

@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,11 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 )
+
+// replicaDir returns the directory of a partition's replica.
+func replicaDir(dataDir string, id meta.PartitionID) string {
+	return filepath.Join(dataDir, id.String())
+}
 
 // replicaFile is a file in a partition's folder. It names the replica that the folder belongs to,
 // as "<raft id> <raft group>\n". Folders of older releases get it when they are opened.
@@ -98,4 +104,19 @@ func readMagic(dir string) (int64, error) {
 		return 0, fmt.Errorf("%s %w: %w: it holds the magic code of the namespace, as etcd has it in NamespaceMeta", path, errGarbled, err)
 	}
 	return code, nil
+}
+
+// copyFile, in a replica's directory, has a random name for the last snapshot that has arrived.
+const copyFile = "copy"
+
+// nameCopy is called before a snapshot is installed in a replica's directory.
+func nameCopy(dir string) error { return writeDurably(dir, copyFile, rand.Text()) }
+
+// copyName returns the name that nameCopy gave last. A name that can't be read equals no earlier one.
+func copyName(dir string) string {
+	name, err := os.ReadFile(filepath.Join(dir, copyFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return rand.Text()
+	}
+	return string(name)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -174,7 +175,12 @@ func TestPurgedNamespace(t *testing.T) {
 func TestPurgedNamespaceInABackup(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		c := startCluster(t, 2, 1, 2, 0)
+		c := startTuned(t, 2, 1, 2, 0, func(o *Options) {
+			log, err := os.Create(o.DataDir + ".log")
+			must(t, err)
+			t.Cleanup(func() { must(t, log.Close()) })
+			o.Logger = slog.New(slog.NewTextHandler(log, nil))
+		})
 		c.fill(c.nodes[0], 0, 3)
 		before := c.store.View().Namespaces["default"]
 		purge := func() {
@@ -190,8 +196,9 @@ func TestPurgedNamespaceInABackup(t *testing.T) {
 		must(t, c.store.RestoreNamespace(t.Context(), before.Namespace, []meta.Placement{before.Partitions[0].Placement}))
 		for _, n := range c.nodes {
 			testkit.Eventually(t, "the node has refused it", func() bool {
-				_, refused := n.refused.Load("default")
-				return refused
+				log, err := os.ReadFile(n.opts.DataDir + ".log")
+				must(t, err)
+				return strings.Contains(string(log), `partition=default err="this node deleted the namespace's data`)
 			})
 			if _, err := os.Stat(filepath.Join(n.opts.DataDir, "default-0")); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the node has a replica again: %v", err)

@@ -265,7 +265,7 @@ func TestDelPrefixInEarlierFormat(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 1)
 		n := c.nodes[0]
-		settings := n.settings(&n.table.lookup("default").meta)
+		settings := replicaHost{n.Node}.Settings(&n.table.lookup("default").meta)
 		settings.EventFormat = event.FieldExpiryFormat
 		n.replica("default", 0).Configure(settings)
 		setMany(t, c.client(), "t:", manyKeys, "v")

@@ -29,28 +29,28 @@ const (
 
 // probeDisk writes probeFile until ctx ends. It ignores errors: those end at once, and the log reports
 // its own.
-func (n *Node) probeDisk(ctx context.Context) error {
-	if !n.opts.ProbeDisk {
+func (lt *diskPace) probeDisk(ctx context.Context) error {
+	if !lt.o.ProbeDisk {
 		return nil
 	}
-	fs := n.opts.LogFS
+	fs := lt.o.LogFS
 	if fs == nil {
 		fs = wal.OS
 	}
 	var file wal.File
 	write := func() {
 		if file == nil {
-			file, _ = fs.Create(filepath.Join(n.opts.DataDir, probeFile))
+			file, _ = fs.Create(filepath.Join(lt.o.DataDir, probeFile))
 		}
 		if file != nil {
 			_, _ = file.WriteAt([]byte("\n"), 0)
 			_ = file.Sync()
 		}
 	}
-	ticker := time.NewTicker(n.hangLimit() / probeTicks)
+	ticker := time.NewTicker(lt.hangLimit() / probeTicks)
 	defer ticker.Stop()
 	for quiet := 0; ; {
-		synced := n.log.Extent().Synced
+		synced := lt.o.Log.Extent().Synced
 		select {
 		case <-ctx.Done():
 			if file != nil {
@@ -59,20 +59,32 @@ func (n *Node) probeDisk(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		if quiet++; n.log.Extent().Synced != synced {
+		if quiet++; lt.o.Log.Extent().Synced != synced {
 			quiet = 0
 		} else if quiet == quietTicks {
 			quiet = 0
-			n.pace.probe.do(write)
+			lt.probe.do(write)
 		}
 	}
 }
 
 // hungLong reports whether the disk has hung for so long that nothing which reads it should be waited
 // for.
-func (n *Node) hungLong() bool {
-	p := n.pace.now()
-	return p.Hung != "" && time.Since(p.Since) > longHang*n.hangLimit()
+func (lt *diskPace) hungLong() bool {
+	p := lt.now()
+	return p.Hung != "" && time.Since(p.Since) > longHang*lt.hangLimit()
+}
+
+// eachReadable visits the replicas whose stores are open, for a scrape. It stops if the disk has hung for
+// long: reading a store would keep the findings from Prometheus.
+func (lt *diskPace) eachReadable(visit func(*namespace, *partition.Replica)) {
+	lt.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+		hung := lt.hungLong()
+		if !hung && !r.Late() {
+			visit(ns, r)
+		}
+		return !hung
+	})
 }
 
 // replacement returns the node that leads a partition instead of this one while the disk hangs, or 0.
@@ -80,11 +92,11 @@ func (n *Node) hungLong() bool {
 // The replica here may not have heard of the election. The node's own view may be old, too, because
 // it is saved before it is used. So the store's view is asked. Like any news of a leader it is only a
 // hint: the node that gets a command decides whether it may answer.
-func (n *Node) replacement(ns *namespace, number int) meta.NodeID {
-	if !n.pace.hung() {
+func (lt *diskPace) replacement(ns *namespace, number int) meta.NodeID {
+	if !lt.hung() {
 		return 0
 	}
-	r, shown := ns.replica(number), n.known.Store.View().Namespaces[ns.meta.Name]
+	r, shown := ns.replica(number), lt.o.Meta.Store.View().Namespaces[ns.meta.Name]
 	if r == nil {
 		return 0
 	}
@@ -95,17 +107,17 @@ func (n *Node) replacement(ns *namespace, number int) meta.NodeID {
 			leader = l.Node
 		}
 	}
-	if leader == n.id {
+	if leader == lt.o.ID {
 		return 0
 	}
 	return leader
 }
 
 // tellReplicas tells the replicas that the disk still hangs, or that it has answered.
-func (n *Node) tellReplicas(hung bool) {
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+func (lt *diskPace) tellReplicas(hung bool) {
+	lt.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if hung {
-			r.DiskHangs(n.replacement(ns, int(r.Partition())) != 0)
+			r.DiskHangs(lt.replacement(ns, int(r.Partition())) != 0)
 		} else {
 			r.DiskWorks()
 		}
@@ -115,8 +127,8 @@ func (n *Node) tellReplicas(hung bool) {
 
 // dismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
 // ends in an error. The node can't end before its clients have their answers.
-func (n *Node) dismissClients() {
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+func (lt *diskPace) dismissClients() {
+	lt.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		r.DiskHangs(true)
 		return true
 	})
@@ -126,12 +138,12 @@ var errStuck = errors.New("this node waits for its disk: see GET /health")
 
 // unlessStuck refuses requests while the raft loop is stuck, except those of monitoring. Most others ask
 // the loop or a store, and would pile up until the disk answers.
-func (n *Node) unlessStuck(next http.Handler) http.Handler {
+func (lt *diskPace) unlessStuck(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/ping", "/health", "/metrics", "/info":
 		default:
-			if n.pace.hung() && n.raft.Stuck() {
+			if lt.hung() && lt.o.Raft.Stuck() {
 				nodeapi.Refuse(w, http.StatusServiceUnavailable, errStuck)
 				return
 			}

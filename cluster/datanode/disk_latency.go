@@ -3,12 +3,15 @@ package datanode
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/wal"
 )
 
 // One goroutine looks at the operations that wait for the disk, and judges it by the oldest. It never
@@ -141,73 +144,92 @@ func (j *paceJudge) noteHang() {
 	j.hangs++
 }
 
-// diskPace is the state of the data folder's disk, as it decides who leads and serves.
-type diskPace struct {
-	last          atomic.Pointer[health.Pace] // nil while the disk is well
-	probe, statfs calls
+// latencyOptions configures a Latency.
+type latencyOptions struct {
+	ID      meta.NodeID
+	DataDir string
+	Meta    *knownMeta
+	Table   *table
+	Log     *wal.Log
+	Raft    *multiraft.Node
+	Space   *space
+	Logger  *slog.Logger
+	// datanode.Options describes the rest.
+	ProbeDisk bool
+	LogFS     wal.FS
 }
 
-func (p *diskPace) now() health.Pace {
-	if last := p.last.Load(); last != nil {
+// diskPace is the state of the data folder's disk, as it decides who leads and serves.
+type diskPace struct {
+	o     latencyOptions
+	last  atomic.Pointer[health.Pace] // nil while the disk is well
+	probe calls
+}
+
+// newLatency returns a Latency that takes the disk for healthy until Run finds otherwise.
+func newLatency(o latencyOptions) *diskPace { return &diskPace{o: o} }
+
+func (lt *diskPace) now() health.Pace {
+	if last := lt.last.Load(); last != nil {
 		return *last
 	}
 	return health.Pace{}
 }
 
 // hung reports whether an operation is overdue at this moment.
-func (p *diskPace) hung() bool {
-	last := p.last.Load()
+func (lt *diskPace) hung() bool {
+	last := lt.last.Load()
 	return last != nil && last.Hung != ""
 }
 
 // hangLimit returns the age at which an operation hangs.
-func (n *Node) hangLimit() time.Duration { return max(leastHang, 2*n.raft.ElectionTimeout()) }
+func (lt *diskPace) hangLimit() time.Duration { return max(leastHang, 2*lt.o.Raft.ElectionTimeout()) }
 
 // watchPace judges the disk until ctx ends, which it does together with the raft loop.
-func (n *Node) watchPace(ctx context.Context) error {
+func (lt *diskPace) watchPace(ctx context.Context) error {
 	ticker := time.NewTicker(paceEvery)
 	defer ticker.Stop()
-	judge := paceJudge{limit: n.hangLimit()}
+	judge := paceJudge{limit: lt.hangLimit()}
 	var was verdict
 	for {
 		select {
 		case <-ctx.Done():
-			n.dismissClients()
+			lt.dismissClients()
 			return nil
 		case <-ticker.C:
 		}
-		now := judge.judge(n.operations())
+		now := judge.judge(lt.operations())
 		if now.Hung != "" {
 			if now.Since = was.Since; was.Hung == "" {
 				now.Since = time.Now().Add(-judge.limit)
 			}
 		}
 		if now != was {
-			n.actOn(now)
+			lt.actOn(now)
 		}
 		if now.Hung != "" || was.Hung != "" {
-			n.tellReplicas(now.Hung != "")
+			lt.tellReplicas(now.Hung != "")
 		}
-		n.logPace(&was, &now)
+		lt.logPace(&was, &now)
 		was = now
 	}
 }
 
 // operations returns the operations that wait for the disk, and the size of the write to the log.
-func (n *Node) operations() (all []operation, logBytes int64) {
+func (lt *diskPace) operations() (all []operation, logBytes int64) {
 	add := func(op operation) {
 		if op.number != 0 {
 			all = append(all, op)
 		}
 	}
-	write, bytes := n.raft.Writing()
+	write, bytes := lt.o.Raft.Writing()
 	if write != 0 {
 		logBytes = bytes
 	}
 	add(operation{what: "a write to the log", number: write})
-	add(operation{what: "a write to the file " + probeFile, number: n.pace.probe.running()})
-	add(operation{what: "the query for free space", number: n.pace.statfs.running()})
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+	add(operation{what: "a write to the file " + probeFile, number: lt.probe.running()})
+	add(operation{what: "the query for free space", number: lt.o.Space.statfs.running()})
+	lt.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		write, flush := r.StoreCalls()
 		add(operation{what: "a write", partition: r.Name(), number: write})
 		add(operation{what: "a flush", partition: r.Name(), number: flush, flush: true})
@@ -216,18 +238,18 @@ func (n *Node) operations() (all []operation, logBytes int64) {
 	return all, logBytes
 }
 
-func (n *Node) actOn(v verdict) {
-	n.raft.SetStrained(v.strained)
-	n.raft.SetUnfit(multiraft.UnfitDisk, v.unfit)
+func (lt *diskPace) actOn(v verdict) {
+	lt.o.Raft.SetStrained(v.strained)
+	lt.o.Raft.SetUnfit(multiraft.UnfitDisk, v.unfit)
 	if v.Pace == (health.Pace{}) {
-		n.pace.last.Store(nil)
+		lt.last.Store(nil)
 		return
 	}
-	n.pace.last.Store(&v.Pace)
+	lt.last.Store(&v.Pace)
 }
 
-func (n *Node) logPace(was, now *verdict) {
-	switch log := n.opts.Logger; {
+func (lt *diskPace) logPace(was, now *verdict) {
+	switch log := lt.o.Logger; {
 	case now.Hung != "" && was.Hung == "":
 		log.Error("the disk doesn't answer: this node gives up the leaderships that others can take", "operation", now.Hung)
 	case now.Hung == "" && was.Hung != "":

@@ -60,7 +60,7 @@ type logCut struct {
 
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
 // The log leaves half as much again as writes need.
-func (c *logCap) next(o *Options, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
+func (c *logCap) next(o *spaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
 	wanted := o.LogDiskBytes
 	if wanted == 0 {
 		wanted = mostLogBytes
@@ -79,27 +79,27 @@ func (c *logCap) next(o *Options, d *health.Disk, log *wal.Stats) (bytes int64, 
 	return min(wanted, room), room < wanted
 }
 
-// cutTo returns the cap if the free space has cut the log lately, or else 0.
-func (c *logCap) cutTo() uint64 {
-	if cut := c.cut.Load(); cut != nil && time.Since(cut.at) < cutShown {
+// logCutTo returns the cap if the free space has cut the log lately, or else 0.
+func (s *space) logCutTo() uint64 {
+	if cut := s.logCap.cut.Load(); cut != nil && time.Since(cut.at) < cutShown {
 		return uint64(cut.to)
 	}
 	return 0
 }
 
 // fitLog gives the log its cap.
-func (n *Node) fitLog(d *health.Disk) {
-	log := n.log.Stats()
-	bytes, lowered := n.logCap.next(&n.opts, d, &log)
-	n.logCap.bytes.Store(bytes)
-	n.log.SetMaxDiskBytes(bytes)
+func (s *space) fitLog(d *health.Disk) {
+	log := s.o.Log.Stats()
+	bytes, lowered := s.logCap.next(&s.o, d, &log)
+	s.logCap.bytes.Store(bytes)
+	s.o.Log.SetMaxDiskBytes(bytes)
 	if !lowered || log.DiskBytes <= bytes {
 		return
 	}
-	known := n.logCap.cutTo() != 0
-	n.logCap.cut.Store(&logCut{at: time.Now(), to: bytes})
+	known := s.logCutTo() != 0
+	s.logCap.cut.Store(&logCut{at: time.Now(), to: bytes})
 	if !known {
-		n.opts.Logger.Warn("the disk is short of space: the log keeps less than configured, even for consumers",
+		s.o.Logger.Warn("the disk is short of space: the log keeps less than configured, even for consumers",
 			"folder", d.Folder, "free_bytes", d.Free, "log_bytes", bytes)
 	}
 }

@@ -21,10 +21,28 @@ const (
 	farShare = 4
 )
 
+// Repairs are the node's replicas that are rebuilt or rejoin their groups.
+type Repairs interface {
+	// ReleaseDamaged drops the entries that a damaged replica can do without.
+	ReleaseDamaged(group uint64)
+	// MaybeRejoined ends the rejoining if all replicas have caught up.
+	MaybeRejoined() error
+}
+
+// reclaimer frees the disk space that the log and the stores don't need.
+type reclaimer struct {
+	Table   *table
+	Log     *wal.Log
+	Space   *space
+	Repairs Repairs
+	// RangeDeleted has a range of a partition's store compacted.
+	RangeDeleted func(partition string, start, end []byte)
+}
+
 // keepLog stops quiet partitions from keeping old segments of the log. It flushes their stores, so
 // that their old entries aren't needed, and rewrites their few remaining records at the log's head.
 // It also notices when the replicas have rejoined.
-func (n *Node) keepLog(ctx context.Context) error {
+func (c *reclaimer) keepLog(ctx context.Context) error {
 	ticker := time.NewTicker(pinEvery)
 	defer ticker.Stop()
 	for {
@@ -33,30 +51,30 @@ func (n *Node) keepLog(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		if err := errors.Join(n.unpin(), n.maybeRejoined()); err != nil {
+		if err := errors.Join(c.unpin(), c.Repairs.MaybeRejoined()); err != nil {
 			return err
 		}
 	}
 }
 
-func (n *Node) unpin() error {
-	for _, pin := range n.log.Pinning() {
-		if pin.Behind < pinSegments*n.opts.LogSegmentBytes {
+func (c *reclaimer) unpin() error {
+	for _, pin := range c.Log.Pinning() {
+		if pin.Behind < pinSegments*c.Space.o.LogSegmentBytes {
 			return nil // the list is sorted, the furthest behind first
 		}
-		if r := n.replicaOfGroup(pin.Group); r != nil {
+		if r := c.Table.replicaOfGroup(pin.Group); r != nil {
 			if err := r.Flush(); err != nil && !partition.IsDamage(err) { // the replica notices damage itself
 				return err
 			}
-			r.Release(pin.Behind >= n.logCap.bytes.Load()/farShare)
-		} else if pin.Behind >= n.logCap.bytes.Load()/farShare {
-			n.releaseDamaged(pin.Group)
+			r.Release(pin.Behind >= c.Space.logCap.bytes.Load()/farShare)
+		} else if pin.Behind >= c.Space.logCap.bytes.Load()/farShare {
+			c.Repairs.ReleaseDamaged(pin.Group)
 		}
 		if !pin.Rewritable {
 			continue
 		}
 		// the partition isn't quiet any more
-		if err := n.log.Rewrite(pin.Group); err != nil && !errors.Is(err, wal.ErrTooLarge) {
+		if err := c.Log.Rewrite(pin.Group); err != nil && !errors.Is(err, wal.ErrTooLarge) {
 			return err
 		}
 	}
@@ -64,7 +82,7 @@ func (n *Node) unpin() error {
 }
 
 // reclaimLog frees the segments above the cap until ctx ends. No write may come that would do it.
-func (n *Node) reclaimLog(ctx context.Context) error {
+func (c *reclaimer) reclaimLog(ctx context.Context) error {
 	ticker := time.NewTicker(reclaimEvery)
 	defer ticker.Stop()
 	for {
@@ -73,10 +91,10 @@ func (n *Node) reclaimLog(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		if n.log.Stats().OverCap == 0 {
+		if c.Log.Stats().OverCap == 0 {
 			continue
 		}
-		if err := n.log.Reclaim(); err != nil {
+		if err := c.Log.Reclaim(); err != nil {
 			return err
 		}
 	}
@@ -84,7 +102,7 @@ func (n *Node) reclaimLog(ctx context.Context) error {
 
 // reclaimStores has the stores compacted while the disk is full, until ctx ends: each of them at first,
 // and then those that change. RocksDB frees deleted rows only in the course of further writes.
-func (n *Node) reclaimStores(ctx context.Context) error {
+func (c *reclaimer) reclaimStores(ctx context.Context) error {
 	type change struct {
 		index uint64
 		at    time.Time
@@ -99,11 +117,11 @@ func (n *Node) reclaimStores(ctx context.Context) error {
 		case <-ticker.C:
 		}
 		before := changes
-		if changes = nil; n.space.now() == multiraft.SpaceEnough {
+		if changes = nil; c.Space.now() == multiraft.SpaceEnough {
 			continue
 		}
 		changes = map[string]change{}
-		n.table.each(func(_ *namespace, r *partition.Replica) bool {
+		c.Table.each(func(_ *namespace, r *partition.Replica) bool {
 			if r.Late() {
 				return true
 			}
@@ -115,7 +133,7 @@ func (n *Node) reclaimStores(ctx context.Context) error {
 				last = change{index: state.LastEvent.Index, at: time.Now()}
 			}
 			if changes[r.Name()] = last; !known || time.Since(last.at) < compactAfter {
-				n.optimizer.RangeDeleted(r.Name(), nil, nil)
+				c.RangeDeleted(r.Name(), nil, nil)
 			}
 			return true
 		})

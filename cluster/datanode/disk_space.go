@@ -3,6 +3,7 @@ package datanode
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"sync/atomic"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/wal"
 )
 
 const (
@@ -21,8 +23,30 @@ const (
 	lastBytes = 256 << 20
 )
 
+// spaceOptions configures a Space.
+type spaceOptions struct {
+	DataDir string
+	Log     *wal.Log
+	Logger  *slog.Logger
+	// datanode.Options describes the rest.
+	DiskSpace                                       func(dir string) (free, size uint64)
+	DiskReserveBytes, LogDiskBytes, LogSegmentBytes int64
+}
+
 // space is the state of the data folder's disk, as it decides what may be written.
-type space struct{ last atomic.Pointer[spaceState] }
+type space struct {
+	o      spaceOptions
+	last   atomic.Pointer[spaceState]
+	logCap logCap
+	statfs calls
+}
+
+// openSpace reads the free space, and gives the log its cap.
+func openSpace(o spaceOptions) *space {
+	s := &space{o: o}
+	s.lookAtSpace()
+	return s
+}
 
 type spaceState struct {
 	disk    health.Disk
@@ -37,15 +61,15 @@ func (s *space) refusal() string { return s.last.Load().refusal }
 
 // disk returns the latest state of the data folder's file system; zero if it can't be read. It never
 // waits.
-func (n *Node) disk() health.Disk { return n.space.last.Load().disk }
+func (s *space) disk() health.Disk { return s.last.Load().disk }
 
-func (n *Node) askDisk() health.Disk {
+func (s *space) askDisk() health.Disk {
 	var free, size uint64
-	n.pace.statfs.do(func() { free, size = n.opts.DiskSpace(n.opts.DataDir) })
+	s.statfs.do(func() { free, size = s.o.DiskSpace(s.o.DataDir) })
 	if size == 0 {
 		return health.Disk{Unreadable: true}
 	}
-	return health.Disk{Folder: n.opts.DataDir, Free: free, Size: size, Reserve: uint64(n.opts.DiskReserveBytes)}
+	return health.Disk{Folder: s.o.DataDir, Free: free, Size: size, Reserve: uint64(s.o.DiskReserveBytes)}
 }
 
 // statfs is the default of Options.DiskSpace.
@@ -58,7 +82,7 @@ func statfs(dir string) (free, size uint64) {
 }
 
 // watchSpace reads the free space until ctx ends.
-func (n *Node) watchSpace(ctx context.Context) error {
+func (s *space) watchSpace(ctx context.Context) error {
 	ticker := time.NewTicker(spaceEvery)
 	defer ticker.Stop()
 	for {
@@ -66,14 +90,14 @@ func (n *Node) watchSpace(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-			n.lookAtSpace()
+			s.lookAtSpace()
 		}
 	}
 }
 
-func (n *Node) lookAtSpace() {
-	disk, was := n.askDisk(), n.space.last.Load()
-	n.fitLog(&disk)
+func (s *space) lookAtSpace() {
+	disk, was := s.askDisk(), s.last.Load()
+	s.fitLog(&disk)
 	before := multiraft.SpaceEnough
 	if was != nil {
 		before = was.space
@@ -83,13 +107,13 @@ func (n *Node) lookAtSpace() {
 		now.refusal = fmt.Sprintf("MISCONF the disk of %s is full: %d MiB are free, and writes need %d MiB (see disk_reserve_bytes)",
 			disk.Folder, disk.Free>>20, disk.Full()>>20)
 	}
-	n.space.last.Store(now)
+	s.last.Store(now)
 	switch {
 	case now.space == before:
 	case now.space == multiraft.SpaceEnough:
-		n.opts.Logger.Info("the disk has space again: clients can write", "folder", disk.Folder, "free_bytes", disk.Free)
+		s.o.Logger.Info("the disk has space again: clients can write", "folder", disk.Folder, "free_bytes", disk.Free)
 	default:
-		n.opts.Logger.Error("the disk is full: writes are refused until there is space", "folder", disk.Folder, "free_bytes", disk.Free,
+		s.o.Logger.Error("the disk is full: writes are refused until there is space", "folder", disk.Folder, "free_bytes", disk.Free,
 			"needed_bytes", disk.Full(), "deletes", now.space == multiraft.SpaceLow)
 	}
 }
@@ -116,15 +140,15 @@ func spaceOf(d *health.Disk, before multiraft.Space) multiraft.Space {
 
 // hasRoom reports whether the data folder's disk is far from full, so that a file that isn't needed for
 // long may grow.
-func (n *Node) hasRoom() bool {
-	d := n.disk()
+func (s *space) hasRoom() bool {
+	d := s.disk()
 	return d.Free > 2*d.Full()
 }
 
 // room returns the free bytes above those that deletes need. So a node that refuses writes can still
 // compact what its clients delete.
-func (n *Node) room() uint64 {
-	disk := n.disk()
+func (s *space) room() uint64 {
+	disk := s.disk()
 	if disk.Size == 0 {
 		return math.MaxUint64
 	}

@@ -12,11 +12,11 @@ const childrenRetry = 5 * time.Second
 
 // keepChildFeeds gives each database a child of each changefeed that covers all databases of its
 // namespace. Every node does this, so it depends on none.
-func (n *Node) keepChildFeeds(ctx context.Context) error {
-	if n.cdc.admin == nil {
+func (sv *changefeeds) keepChildFeeds(ctx context.Context) error {
+	if sv.admin == nil {
 		return nil
 	}
-	feeds, namespaces := n.cdc.registry.Watch(ctx), n.opts.Meta.Watch(ctx)
+	feeds, namespaces := sv.o.Registry.Watch(ctx), sv.o.Meta.Watch(ctx)
 	var retry <-chan time.Time
 	for {
 		open, late := true, false
@@ -29,15 +29,15 @@ func (n *Node) keepChildFeeds(ctx context.Context) error {
 		if !open {
 			return nil
 		}
-		if done := n.cdc.admin.KeepChildren(ctx, late); !done && retry == nil {
+		if done := sv.admin.KeepChildren(ctx, late); !done && retry == nil {
 			retry = time.After(childrenRetry)
 		}
 	}
 }
 
 // furtherDatabases returns the numbers of a namespace's databases that exist, without 0.
-func (n *Node) furtherDatabases(namespace string) (numbers []int) {
-	all := n.opts.Meta.View().Namespaces
+func (sv *changefeeds) furtherDatabases(namespace string) (numbers []int) {
+	all := sv.o.Meta.View().Namespaces
 	for number := 1; number < database.Count; number++ {
 		ns := all[database.Name(namespace, number)]
 		if ns != nil && ns.Database == number && !ns.Deleted() {

@@ -6,8 +6,7 @@ import (
 	"net/http"
 	"unicode/utf8"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -16,12 +15,17 @@ import (
 // maxConsumerID bounds a consumer's name in bytes.
 const maxConsumerID = 255
 
+// routes adds the route that registers consumers.
+func (sv *changefeeds) routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST /cdc/consumer/{partition}", sv.setConsumer)
+}
+
 // setConsumer answers POST
 // /cdc/consumer/<namespace>-<n>?id=<name>&position=<term-index>[@<history>] on the partition's
 // leader. The log then keeps all events after the position for that consumer. Without a position
 // the consumer is removed.
-func (n *Node) setConsumer(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (sv *changefeeds) setConsumer(w http.ResponseWriter, req *http.Request) {
+	r, status, err := sv.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -56,32 +60,46 @@ func (n *Node) setConsumer(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// consumers exports the consumers of a partition that is led here. A follower's log may hold a
+var (
+	partitionOldest  = metric.Desc("partition_oldest_retained_index", "Index of the event before the oldest one left in the log", "partition")
+	partitionAge     = metric.Desc("partition_oldest_retained_timestamp_seconds", "When about the oldest entry left in the log was written", "partition")
+	consumerLimit    = metric.Desc("cdc_consumer_limit_bytes", "How much of the log consumers can hold back", "partition")
+	consumerLimitAge = metric.Desc("cdc_consumer_limit_seconds", "How old what they hold back can grow", "partition")
+	consumerEntries  = metric.Desc("cdc_consumer_lag_entries", "Entries that a registered consumer hasn't read", "partition", "consumer")
+	consumerBytes    = metric.Desc("cdc_consumer_lag_bytes", "Bytes of these", "partition", "consumer")
+	consumerLag      = metric.Desc("cdc_consumer_lag_seconds", "Age of the oldest of these", "partition", "consumer")
+	consumerLeft     = metric.Desc("cdc_consumer_headroom_bytes", "Bytes that may be written to the partition before the consumer's place is lost", "partition", "consumer")
+	consumerLeftDisk = metric.Desc("cdc_consumer_headroom_disk_bytes", "Bytes that may be written to the node's log before the consumer's place is lost", "partition", "consumer")
+	consumerLeftTime = metric.Desc("cdc_consumer_headroom_seconds", "Time before the consumer's place is lost", "partition", "consumer")
+	consumerLost     = metric.Desc("cdc_consumer_lost", "1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
+)
+
+// collectConsumers exports the consumers of a partition that is led here. A follower's log may hold a
 // little more or less for them.
-func (c collector) consumers(r *partition.Replica, gauge func(*prometheus.Desc, float64, ...string)) {
+func collectConsumers(r *partition.Replica, out metric.Scrape) {
 	h, err := r.Holding()
 	if err != nil {
 		return
 	}
 	name := r.Name()
-	gauge(partitionOldest, float64(h.Oldest.Index), name)
+	out.Gauge(partitionOldest, float64(h.Oldest.Index), name)
 	if !h.OldestTime.IsZero() {
-		gauge(partitionAge, float64(h.OldestTime.Unix()), name)
+		out.Gauge(partitionAge, float64(h.OldestTime.Unix()), name)
 	}
-	gauge(consumerLimit, float64(h.LimitBytes), name)
-	gauge(consumerLimitAge, h.LimitAge.Seconds(), name)
+	out.Gauge(consumerLimit, float64(h.LimitBytes), name)
+	out.Gauge(consumerLimitAge, h.LimitAge.Seconds(), name)
 	if !r.Leading() {
 		return
 	}
 	for _, one := range h.Consumers {
-		gauge(consumerEntries, float64(one.LagEntries), name, one.ID)
-		gauge(consumerBytes, float64(one.LagBytes), name, one.ID)
-		gauge(consumerLag, one.Lag.Seconds(), name, one.ID)
-		gauge(consumerLeft, float64(one.HeadroomBytes), name, one.ID)
-		gauge(consumerLeftTime, one.Headroom.Seconds(), name, one.ID)
+		out.Gauge(consumerEntries, float64(one.LagEntries), name, one.ID)
+		out.Gauge(consumerBytes, float64(one.LagBytes), name, one.ID)
+		out.Gauge(consumerLag, one.Lag.Seconds(), name, one.ID)
+		out.Gauge(consumerLeft, float64(one.HeadroomBytes), name, one.ID)
+		out.Gauge(consumerLeftTime, one.Headroom.Seconds(), name, one.ID)
 		if one.HeadroomDisk >= 0 {
-			gauge(consumerLeftDisk, float64(one.HeadroomDisk), name, one.ID)
+			out.Gauge(consumerLeftDisk, float64(one.HeadroomDisk), name, one.ID)
 		}
-		gauge(consumerLost, number(one.Lost), name, one.ID)
+		out.Gauge(consumerLost, metric.Bool(one.Lost), name, one.ID)
 	}
 }

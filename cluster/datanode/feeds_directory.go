@@ -16,11 +16,11 @@ import (
 )
 
 // directory gives the feed's server this node's replicas.
-type directory struct{ n *Node }
+type directory struct{ feeds *changefeeds }
 
 // Source implements feed.Directory.
 func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
-	ns := d.n.table.lookup(namespace)
+	ns := d.feeds.o.Table.lookup(namespace)
 	if ns == nil || int64(number) >= int64(len(ns.replicas)) {
 		return nil, feed.ErrUnknown
 	}
@@ -28,15 +28,15 @@ func (d directory) Source(namespace string, number uint32) (feed.Source, error) 
 		return nil, deletedFeed(&ns.meta)
 	}
 	r := ns.replica(int(number))
-	if r == nil || d.n.replacement(ns, int(number)) != 0 {
+	if r == nil || d.feeds.o.Latency.replacement(ns, int(number)) != 0 {
 		return nil, feed.ErrNotHere
 	}
-	return source{r, d.n}, nil
+	return source{r, d.feeds}, nil
 }
 
 // Partitions implements feed.Directory.
 func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Partition, error) {
-	view := d.n.opts.Meta.View()
+	view := d.feeds.o.Meta.View()
 	ns := view.Namespaces[namespace]
 	if ns == nil {
 		return nil, feed.ErrUnknown
@@ -47,7 +47,7 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	parts := make([]feed.Partition, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.n.table.leaderOf(namespace, i, p))}
+		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.feeds.o.Table.leaderOf(namespace, i, p))}
 		for _, id := range p.Placement.Nodes {
 			if addr := grpcAddress(view, id); addr != "" {
 				parts[i].Replicas = append(parts[i].Replicas, addr)
@@ -66,14 +66,14 @@ func deletedFeed(m *meta.Namespace) error {
 // source gives the feed's server one replica.
 type source struct {
 	*partition.Replica
-	n *Node
+	feeds *changefeeds
 }
 
 // ClusterID implements feed.Source.
-func (s source) ClusterID() string { return s.n.opts.ClusterID }
+func (s source) ClusterID() string { return s.feeds.o.ClusterID }
 
 // Led implements feed.LedSource. While the disk hangs, the replica may miss entries and elections.
-func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.n.pace.hung() }
+func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.feeds.o.Latency.hung() }
 
 // State implements feed.Source.
 func (s source) State() (feed.State, error) {
@@ -123,7 +123,7 @@ func (s source) NewLogReader(from uint64) feed.LogReader {
 	r.AllocateWith(func(n int) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), roomPatience)
 		defer cancel()
-		buf, err := s.n.opts.Guard.Allocate(ctx, n)
+		buf, err := s.feeds.o.Guard.Allocate(ctx, n)
 		if err != nil {
 			return nil, fmt.Errorf("the node has no memory for an event of %d bytes; try again later", n)
 		}
@@ -134,7 +134,7 @@ func (s source) NewLogReader(from uint64) feed.LogReader {
 
 // WaitApplied implements feed.Source. It ends the readers of a deleted namespace.
 func (s source) WaitApplied(ctx context.Context, above uint64) (uint64, error) {
-	if ns := s.n.table.lookup(partitionID(s.Name()).Namespace); ns != nil && ns.meta.Deleted() {
+	if ns := s.feeds.o.Table.lookup(partitionID(s.Name()).Namespace); ns != nil && ns.meta.Deleted() {
 		return 0, deletedFeed(&ns.meta)
 	}
 	err := s.Replica.WaitApplied(ctx, above)

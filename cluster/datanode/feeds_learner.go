@@ -9,22 +9,32 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
+// standbyDelay is how long a node leaves a partition to the node before it in the placement.
+// An active node claims its partitions in less time, however many they are.
+const standbyDelay = 3 * time.Second
+
 // learnerFeed is how a node with a SyncRole reads its cluster. It reads the node's own log
 // whenever that has the next change.
 type learnerFeed struct {
 	*feedSource
-	learner *learner
+	self meta.NodeID
+	role string
+}
+
+// forLearner returns the source for the syncer of a node with a learner role.
+func (sv *changefeeds) forLearner(self meta.NodeID, role string) changefeed.Source {
+	return learnerFeed{sv.source, self, role}
 }
 
 // Preference implements changefeed.Source. It leaves partitions to the active node as long as that
 // claims them.
 func (f learnerFeed) Preference(namespace string, number uint32) time.Duration {
-	p := f.learner.meta.View().Partition(meta.PartitionID{Namespace: namespace, Number: int(number)})
+	p := f.feeds.o.Meta.View().Partition(meta.PartitionID{Namespace: namespace, Number: int(number)})
 	if p == nil {
 		return standbyDelay
 	}
-	learners := p.Placement.Learners[f.learner.role.Name]
-	at := slices.Index(learners, f.learner.self)
+	learners := p.Placement.Learners[f.role]
+	at := slices.Index(learners, f.self)
 	if at < 0 {
 		at = len(learners)
 	}
@@ -78,11 +88,17 @@ func (s *learnerStream) Next(ctx context.Context) (*changefeed.Item, error) {
 	return item, err
 }
 
+// Local reports whether the stream reads this node's log at present.
+func (s *learnerStream) Local() bool {
+	near, ok := s.Stream.(*nearStream)
+	return ok && near.Local()
+}
+
 func (s *learnerStream) maybeReturn(ctx context.Context) {
-	if near, ok := s.Stream.(*nearStream); ok && near.local != nil || s.at.After.IsZero() {
+	if s.Local() || s.at.After.IsZero() {
 		return
 	}
-	r := s.source.n.table.replica(s.namespace, s.number)
+	r := s.source.feeds.o.Table.replica(s.namespace, s.number)
 	if r == nil || r.Applied() < s.at.After.Index || r.FirstIndex() > s.at.After.Index+1 {
 		return
 	}

@@ -7,13 +7,10 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// namesKeys is partition.Options.NamesKeys. A reader that the node doesn't know of yet meets a range,
-// and takes the whole state again.
-func (n *Node) namesKeys(namespace string) bool {
-	if ns := n.table.lookup(namespace); ns != nil && n.front.Followed(&ns.config) {
-		return true
-	}
-	if registry := n.opts.Changefeeds.Registry; registry != nil {
+// namesKeys reports whether a changefeed of a namespace needs each removed key by name. A reader that the
+// node doesn't know of yet meets a range, and takes the whole state again.
+func (sv *changefeeds) namesKeys(namespace string) bool {
+	if registry := sv.o.Registry; registry != nil {
 		for _, f := range registry.View().Feeds {
 			if f.Spec.Namespace == namespace && needsNames(&f.Spec) {
 				return true

@@ -2,8 +2,8 @@ package datanode
 
 // Databases implements psync.Directory.
 func (d directory) Databases(namespace string) []int {
-	return append([]int{0}, d.n.furtherDatabases(namespace)...)
+	return append([]int{0}, d.feeds.furtherDatabases(namespace)...)
 }
 
 // LocalDeletion implements psync.Directory.
-func (d directory) LocalDeletion(namespace string) bool { return d.n.deletesLocally(namespace) }
+func (d directory) LocalDeletion(namespace string) bool { return d.feeds.deletesLocally(namespace) }

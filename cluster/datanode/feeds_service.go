@@ -2,11 +2,19 @@ package datanode
 
 import (
 	"context"
+	"log/slog"
 
+	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/memory"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/remote"
+	"github.com/zankv/zankv/cluster/resp/psync"
 )
 
 // Changefeeds configures the node's part in changefeeds. Without a Registry it has none.
@@ -24,75 +32,130 @@ type Changefeeds struct {
 	Off bool
 }
 
-// changefeeds holds the node's changefeed services. Without a Registry all are nil; manager is nil
-// if this node runs no partitions.
+// feedsOptions configures a Service.
+type feedsOptions struct {
+	ClusterID string
+	DataDir   string
+	Address   string // of the node's gRPC port
+	LogOnly   bool   // the node keeps logs and no keys
+	Table     *table
+	Space     *space
+	Latency   *diskPace
+	Guard     *memory.Guard
+	Dial      direct.Dial
+	Logger    *slog.Logger
+	Meta      meta.Watcher
+	Changefeeds
+	MemoryBytes int64 // for all changefeeds that this node runs
+	// Sessions is the Registry as processes outside the cluster see it.
+	Sessions changefeed.Registry
+	// IsOperator reports whether a gRPC call comes from the operator.
+	IsOperator func(context.Context) bool
+}
+
+// changefeeds serves a node's change stream.
 type changefeeds struct {
-	registry changefeed.Registry
-	source   *feedSource
-	admin    *admin.Server
-	remote   *remote.Server
-	manager  *worker.Manager
-	budget   *changefeed.Budget
+	o      feedsOptions
+	server *feed.Server
+	copies *psync.Source
+	// Without a Registry the rest is nil. manager and budget are nil if this node runs no partitions.
+	source  *feedSource
+	admin   *admin.Server
+	remote  *remote.Server
+	manager *worker.Manager
+	budget  *changefeed.Budget
+}
+
+// newFeeds returns a Service. The caller must close it, also after an error.
+func newFeeds(o feedsOptions) (*changefeeds, error) {
+	sv := &changefeeds{o: o}
+	sv.server = feed.NewServer(directory{sv}, feed.Options{PeerDial: []grpc.DialOption{o.Dial.Option()}})
+	sv.copies = psync.New(directory{sv}, o.DataDir, o.Space.hasRoom, o.Logger, o.Dial.Option())
+	return sv, sv.openChangefeeds()
+}
+
+// register adds the gRPC services.
+func (sv *changefeeds) register(s *grpc.Server) {
+	sv.server.Register(s)
+	if sv.admin != nil {
+		sv.admin.Register(s)
+		sv.remote.Register(s)
+	}
+}
+
+// endSessions ends the sessions of processes outside the cluster. Call it before the gRPC server stops, so
+// that their last messages go out.
+func (sv *changefeeds) endSessions() {
+	if sv.remote != nil {
+		sv.remote.Close()
+	}
+}
+
+// Close ends the sessions and the connections to other nodes.
+func (sv *changefeeds) Close() error {
+	if sv.endSessions(); sv.source == nil {
+		return nil
+	}
+	return sv.source.far.Close()
 }
 
 // openChangefeeds creates the manager for runChangefeeds and the services for the gRPC port.
-func (n *Node) openChangefeeds() error {
-	o := &n.opts.Changefeeds
+func (sv *changefeeds) openChangefeeds() error {
+	o := &sv.o
 	if o.Registry == nil {
 		return nil
 	}
-	address := n.opts.grpcAddress()
+	address := o.Address
 	far, err := worker.NewFeedSource(worker.FeedSourceOptions{
-		Cluster: n.opts.ClusterID, Nodes: []string{address}, Dial: n.opts.dialOptions(), Logger: n.opts.Logger,
+		Cluster: o.ClusterID, Nodes: []string{address}, Dial: []grpc.DialOption{o.Dial.Option()}, Logger: o.Logger,
 	})
 	if err != nil {
 		return err
 	}
-	n.cdc.registry = o.Registry
-	n.cdc.source = &feedSource{n: n, far: far, patience: patience}
-	n.cdc.admin = admin.NewServer(admin.Options{
-		Registry: o.Registry, Source: n.cdc.source, Partitions: n.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: n.opts.Logger,
-		Databases: n.furtherDatabases, LocalDeletion: n.deletesLocally, MayTry: n.isOperator,
+	sv.source = &feedSource{feeds: sv, far: far}
+	sv.admin = admin.NewServer(admin.Options{
+		Registry: o.Registry, Source: sv.source, Partitions: sv.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
+		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
 	})
-	n.cdc.remote = remote.NewServer(remote.ServerOptions{
-		Registry: sessionRegistry{o.Registry, n}, Cluster: n.opts.ClusterID, Logger: n.opts.Logger,
-		Nodes: func() []string { return grpcAddresses(n.opts.Meta.View()) },
+	sv.remote = remote.NewServer(remote.ServerOptions{
+		Registry: o.Sessions, Cluster: o.ClusterID, Logger: o.Logger,
+		Nodes: func() []string { return grpcAddresses(o.Meta.View()) },
 	})
-	if o.Off || n.opts.SyncRole != nil {
+	if o.Off || o.LogOnly {
 		return nil
 	}
-	n.cdc.budget = changefeed.NewBudget(n.opts.Memory.Changefeeds)
-	n.cdc.manager, err = worker.New(worker.Options{
-		Registry: o.Registry, Source: n.cdc.source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
-		Budget: n.cdc.budget, Logger: n.opts.Logger,
+	sv.budget = changefeed.NewBudget(o.MemoryBytes)
+	sv.manager, err = worker.New(worker.Options{
+		Registry: o.Registry, Source: sv.source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
+		Budget: sv.budget, Logger: o.Logger,
 	})
 	return err
 }
 
 // runChangefeeds runs the partitions that this node claims, once its own replicas are open. Before
 // it returns, they are flushed, saved and released.
-func (n *Node) runChangefeeds(ctx context.Context) error {
-	if n.cdc.manager == nil {
+func (sv *changefeeds) runChangefeeds(ctx context.Context) error {
+	if sv.manager == nil {
 		return nil
 	}
 	select {
-	case <-n.placed:
-		return n.cdc.manager.Run(ctx)
+	case <-sv.o.Table.placed:
+		return sv.manager.Run(ctx)
 	case <-ctx.Done():
 		return nil
 	}
 }
 
 // running returns the changefeeds' partitions that this node runs.
-func (c *changefeeds) running() []worker.Running {
-	if c.manager == nil {
+func (sv *changefeeds) running() []worker.Running {
+	if sv.manager == nil {
 		return nil
 	}
-	return c.manager.Feeds()
+	return sv.manager.Feeds()
 }
 
-func (n *Node) partitionsOf(namespace string) (uint32, bool) {
-	ns := n.opts.Meta.View().Namespaces[namespace]
+func (sv *changefeeds) partitionsOf(namespace string) (uint32, bool) {
+	ns := sv.o.Meta.View().Namespaces[namespace]
 	if ns == nil || ns.Deleted() {
 		return 0, false
 	}
@@ -100,7 +163,7 @@ func (n *Node) partitionsOf(namespace string) (uint32, bool) {
 }
 
 // deletesLocally reports whether a namespace's feed lacks the removals of expired keys.
-func (n *Node) deletesLocally(namespace string) bool {
-	ns := n.opts.Meta.View().Namespaces[namespace]
+func (sv *changefeeds) deletesLocally(namespace string) bool {
+	ns := sv.o.Meta.View().Namespaces[namespace]
 	return ns != nil && ns.LocalDeletion()
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -18,24 +17,21 @@ import (
 // read from that replica. That costs a third of a gRPC stream, because there is no gRPC, no second
 // decoding and no check of the chain. All others are read over gRPC.
 type feedSource struct {
-	n   *Node
-	far *worker.FeedSource
-	// patience bounds how long a local replica may know no leader, or be behind the start position,
-	// before the stream switches to another node.
-	patience time.Duration
+	feeds *changefeeds
+	far   *worker.FeedSource
 }
 
 var _ changefeed.Source = (*feedSource)(nil)
 
 // Cluster implements changefeed.Source.
-func (s *feedSource) Cluster() string { return s.n.opts.ClusterID }
+func (s *feedSource) Cluster() string { return s.feeds.o.ClusterID }
 
 // Partitions implements changefeed.Source.
 func (s *feedSource) Partitions(_ context.Context, namespace string) (uint32, error) {
-	if ns := s.n.opts.Meta.View().Namespaces[namespace]; ns != nil && ns.Deleted() {
+	if ns := s.feeds.o.Meta.View().Namespaces[namespace]; ns != nil && ns.Deleted() {
 		return 0, deletedFeed(&ns.Namespace)
 	}
-	n, ok := s.n.partitionsOf(namespace)
+	n, ok := s.feeds.partitionsOf(namespace)
 	if !ok {
 		return 0, feed.ErrUnknown
 	}
@@ -52,7 +48,7 @@ const (
 
 // Preference implements changefeed.Source.
 func (s *feedSource) Preference(namespace string, number uint32) time.Duration {
-	r := s.n.table.replica(namespace, number)
+	r := s.feeds.o.Table.replica(namespace, number)
 	switch {
 	case r == nil:
 		return noReplicaDelay
@@ -68,11 +64,11 @@ func (s *feedSource) Open(ctx context.Context, namespace string, number uint32, 
 	if err != nil {
 		return nil, err
 	}
-	r := s.n.table.replica(namespace, number)
+	r := s.feeds.o.Table.replica(namespace, number)
 	if r == nil {
 		return s.far.Open(ctx, namespace, number, at)
 	}
-	local, err := s.n.feed.Local(namespace, number, from)
+	local, err := s.feeds.server.Local(namespace, number, from)
 	if err != nil {
 		return s.far.Open(ctx, namespace, number, at)
 	}
@@ -94,7 +90,7 @@ func (s *feedSource) Snapshot(ctx context.Context, namespace string, number uint
 // Head implements changefeed.Source. If this node has a replica, it answers without gRPC, and for
 // the replica that is read from.
 func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
-	r := s.n.table.replica(namespace, number)
+	r := s.feeds.o.Table.replica(namespace, number)
 	if r == nil {
 		return s.far.Head(ctx, namespace, number)
 	}
@@ -118,7 +114,7 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
 func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
-	if r := s.n.table.replica(namespace, number); r != nil && r.Leading() && !s.n.pace.hung() {
+	if r := s.feeds.o.Table.replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.hung() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err
@@ -130,7 +126,8 @@ func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, 
 const (
 	// bookmarkEvery is how often an idle replica reports its position, as the feed does.
 	bookmarkEvery = time.Second
-	// patience is the value for feedSource.patience.
+	// patience bounds how long a local replica may know no leader, or be behind the start position,
+	// before the stream switches to another node.
 	patience = 5 * time.Second
 )
 
@@ -152,6 +149,9 @@ type nearStream struct {
 	opened time.Time
 }
 
+// Local reports whether the stream still reads this node's replica.
+func (s *nearStream) Local() bool { return s.local != nil }
+
 // Buffered implements changefeed.Stream.
 func (s *nearStream) Buffered() bool {
 	if s.local == nil {
@@ -167,7 +167,7 @@ func (s *nearStream) Next(ctx context.Context) (*changefeed.Item, error) {
 		if err == nil || ctx.Err() != nil || final(err) {
 			return item, err
 		}
-		s.source.n.opts.Logger.Info("a changefeed goes on at another replica", "partition", s.replica.Name(), "after", s.at.After.String(), "reason", err)
+		s.source.feeds.o.Logger.Info("a changefeed goes on at another replica", "partition", s.replica.Name(), "after", s.at.After.String(), "reason", err)
 		s.local.Close()
 		s.local = nil
 	}
@@ -213,10 +213,10 @@ func (s *nearStream) near(ctx context.Context) (*changefeed.Item, error) {
 		if b := s.bookmark(); idle && b != nil {
 			return s.give(b), nil
 		}
-		if time.Since(s.led) > s.source.patience {
+		if time.Since(s.led) > patience {
 			return nil, errLeaderless
 		}
-		if s.local.Bookmark() == nil && time.Since(s.opened) > s.source.patience {
+		if s.local.Bookmark() == nil && time.Since(s.opened) > patience {
 			return nil, errBehind
 		}
 	}
@@ -225,7 +225,7 @@ func (s *nearStream) near(ctx context.Context) (*changefeed.Item, error) {
 // bookmark returns the replica's position. It returns nil while the replica knows no leader,
 // because other replicas may be further.
 func (s *nearStream) bookmark() *feed.Item {
-	if !(source{s.replica, s.source.n}).Led() {
+	if !(source{s.replica, s.source.feeds}).Led() {
 		return nil
 	}
 	s.led = time.Now()
@@ -279,9 +279,4 @@ func (s *nearStream) Close() error {
 		return s.far.Close()
 	}
 	return nil
-}
-
-// partitionName returns a partition's name in metrics and INFO.
-func partitionName(namespace string, number uint32) string {
-	return meta.PartitionID{Namespace: namespace, Number: int(number)}.String()
 }

@@ -6,34 +6,49 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
 // Every node exports the same figures about a whole changefeed, as they are in etcd. So take the
 // maximum over the nodes.
 var (
-	feedPartitions = desc("changefeed_partitions", "Partitions of a changefeed by state, as etcd shows them", "changefeed", "state")
-	feedUnowned    = desc("changefeed_partitions_unowned", "Partitions of a changefeed that should run and have no owner", "changefeed")
+	feedPartitions = metric.Desc("changefeed_partitions", "Partitions of a changefeed by state, as etcd shows them", "changefeed", "state")
+	feedUnowned    = metric.Desc("changefeed_partitions_unowned", "Partitions of a changefeed that should run and have no owner", "changefeed")
 )
 
-func (c collector) changefeeds(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
-	if c.n.cdc.source == nil {
+// Collect exports the figures of the feed, its consumers and the changefeeds.
+func (sv *changefeeds) Collect(out metric.Scrape) {
+	sv.collectFeed(out)
+	sv.collectChangefeeds(out)
+	sv.o.Latency.eachReadable(func(_ *namespace, r *partition.Replica) { collectConsumers(r, out) })
+}
+
+// memoryUsed returns the bytes that this node's changefeeds hold.
+func (sv *changefeeds) memoryUsed() int64 {
+	if sv.budget == nil {
+		return 0
+	}
+	return sv.budget.Used()
+}
+
+func (sv *changefeeds) collectChangefeeds(out metric.Scrape) {
+	if sv.source == nil {
 		return
 	}
-	for id, s := range c.n.standings() {
+	for id, s := range sv.standings() {
 		for _, state := range metrics.States {
-			gauge(feedPartitions, float64(s.states[state]), id, string(state))
+			out.Gauge(feedPartitions, float64(s.states[state]), id, string(state))
 		}
-		gauge(feedUnowned, float64(s.unowned), id)
+		out.Gauge(feedUnowned, float64(s.unowned), id)
 	}
-	metrics.Memory(out, c.n.cdc.budget)
-	for _, r := range c.n.cdc.running() {
+	metrics.Memory(out, sv.budget)
+	for _, r := range sv.running() {
 		metrics.Running(out, &r)
 	}
 }
@@ -44,12 +59,12 @@ type standing struct {
 	unowned int
 }
 
-func (n *Node) standings() map[string]standing {
+func (sv *changefeeds) standings() map[string]standing {
 	all := map[string]standing{}
 	now := time.Now()
-	for id, f := range n.opts.Changefeeds.Registry.View().Feeds {
+	for id, f := range sv.o.Registry.View().Feeds {
 		s := standing{states: map[changefeed.State]int{}}
-		partitions, _ := n.partitionsOf(f.Spec.Namespace)
+		partitions, _ := sv.partitionsOf(f.Spec.Namespace)
 		for number := range f.Spec.Partitions(partitions) {
 			state, trouble := worker.Standing(f, number, now)
 			s.states[state]++
@@ -64,31 +79,31 @@ func (n *Node) standings() map[string]standing {
 
 // cdcInfo returns INFO's section: the figures of the feed's server, and a line for each partition
 // that this node runs. If c isn't nil, only its namespace counts.
-func (n *Node) cdcInfo(c *resp.Namespace) []resp.InfoField {
-	m := n.feed.Metrics()
+func (sv *changefeeds) cdcInfo(c *resp.Namespace) []resp.InfoField {
+	m := sv.server.Metrics()
 	fields := []resp.InfoField{
 		{Name: "feed_streams", Value: strconv.FormatInt(m.Streams.Load(), 10)},
 		{Name: "feed_events_sent", Value: strconv.FormatUint(m.Events.Load(), 10)},
 		{Name: "feed_bytes_sent", Value: strconv.FormatUint(m.Bytes.Load(), 10)},
 	}
-	if n.cdc.source == nil {
+	if sv.source == nil {
 		return fields
 	}
 	defined := 0
-	for _, f := range n.opts.Changefeeds.Registry.View().Feeds {
+	for _, f := range sv.o.Registry.View().Feeds {
 		if c == nil || f.Spec.Namespace == c.Name {
 			defined++
 		}
 	}
 	var lines []resp.InfoField
-	for _, r := range n.cdc.running() {
+	for _, r := range sv.running() {
 		if c == nil || r.Namespace == c.Name {
 			lines = append(lines, infoOf(&r))
 		}
 	}
 	fields = append(fields, resp.InfoField{Name: "changefeeds", Value: strconv.Itoa(defined)},
 		resp.InfoField{Name: "changefeed_partitions_run", Value: strconv.Itoa(len(lines))})
-	if b := n.cdc.budget; b != nil {
+	if b := sv.budget; b != nil {
 		fields = append(fields, resp.InfoField{Name: "changefeed_memory_used", Value: strconv.FormatInt(b.Used(), 10)},
 			resp.InfoField{Name: "changefeed_memory_max", Value: strconv.FormatInt(b.Total(), 10)})
 	}
@@ -103,36 +118,36 @@ func infoOf(r *worker.Running) resp.InfoField {
 	if t := p.Trouble; t != nil {
 		text += fmt.Sprintf(",stage=%s,code=%s", t.Stage, t.Code)
 	}
-	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + partitionName(r.Namespace, r.Partition), Value: text}
+	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text}
 }
 
-func (n *Node) cdcStats() any {
-	m := n.feed.Metrics()
+func (sv *changefeeds) cdcStats() any {
+	m := sv.server.Metrics()
 	running := []metrics.Stats{}
-	for _, r := range n.cdc.running() {
+	for _, r := range sv.running() {
 		running = append(running, metrics.StatsOf(&r))
 	}
 	stats := map[string]any{
 		"feed":        map[string]any{"streams": m.Streams.Load(), "events": m.Events.Load(), "bytes": m.Bytes.Load()},
 		"changefeeds": running,
 	}
-	if b := n.cdc.budget; b != nil {
+	if b := sv.budget; b != nil {
 		stats["memory_used"], stats["memory_max"] = b.Used(), b.Total()
 	}
 	return stats
 }
 
 // logSent returns the partitions that this node sends to other clusters.
-func (c *changefeeds) logSent() []nodeapi.LogSent {
+func (sv *changefeeds) logSent() []nodeapi.LogSent {
 	all := []nodeapi.LogSent{}
-	for _, r := range c.running() {
-		if !c.toCluster(r.Feed) {
+	for _, r := range sv.running() {
+		if !sv.toCluster(r.Feed) {
 			continue
 		}
 		g, f := &r.Progress, &r.Progress.Figures
 		all = append(all, nodeapi.LogSent{
 			LogPosition: nodeapi.LogPosition{
-				Name: partitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true,
+				Name: metrics.PartitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true,
 			},
 			Changefeed: r.Feed, State: g.State, Trouble: g.Trouble,
 			LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds,
@@ -142,19 +157,24 @@ func (c *changefeeds) logSent() []nodeapi.LogSent {
 }
 
 // toCluster reports whether a changefeed's sink is another cluster.
-func (c *changefeeds) toCluster(id string) bool {
-	f := c.registry.View().Feeds[id]
+func (sv *changefeeds) toCluster(id string) bool {
+	f := sv.o.Registry.View().Feeds[id]
 	return f != nil && strings.HasPrefix(f.Spec.SinkURI, "zankv://")
 }
 
-func (c collector) feed(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
-	m := c.n.feed.Metrics()
-	gauge(feedStreams, float64(m.Streams.Load()))
-	gauge(feedSnapshots, float64(m.Snapshots.Load()))
-	counter := func(d *prometheus.Desc, v uint64) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v))
-	}
-	counter(feedEvents, m.Events.Load())
-	counter(feedBytes, m.Bytes.Load())
-	counter(feedRows, m.Rows.Load())
+var (
+	feedStreams   = metric.Desc("feed_streams", "Subscriptions to the feed that are served")
+	feedSnapshots = metric.Desc("feed_snapshots", "Snapshots of a partition's state that are being read")
+	feedEvents    = metric.Desc("feed_events_total", "Events sent to subscribers")
+	feedBytes     = metric.Desc("feed_bytes_total", "Bytes of these")
+	feedRows      = metric.Desc("feed_snapshot_rows_total", "Rows of snapshots sent")
+)
+
+func (sv *changefeeds) collectFeed(out metric.Scrape) {
+	m := sv.server.Metrics()
+	out.Gauge(feedStreams, float64(m.Streams.Load()))
+	out.Gauge(feedSnapshots, float64(m.Snapshots.Load()))
+	out.Counter(feedEvents, m.Events.Load())
+	out.Counter(feedBytes, m.Bytes.Load())
+	out.Counter(feedRows, m.Rows.Load())
 }

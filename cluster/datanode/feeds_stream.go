@@ -6,6 +6,8 @@ import (
 	"io"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp"
@@ -14,18 +16,15 @@ import (
 // feedPatience bounds the search for a node that has a partition's events.
 const feedPatience = 5 * time.Second
 
-// streams implements resp.Feed.
-type streams struct{ n *Node }
-
 // OpenFeed implements resp.Feed.
-func (s streams) OpenFeed(ctx context.Context, namespace string, partition int, from command.FeedFrom) resp.FeedReader {
-	return &stream{n: s.n, ctx: ctx, namespace: namespace, partition: uint32(partition), from: feedFrom(from)}
+func (sv *changefeeds) OpenFeed(ctx context.Context, namespace string, partition int, from command.FeedFrom) resp.FeedReader {
+	return &stream{feeds: sv, ctx: ctx, namespace: namespace, partition: uint32(partition), from: feedFrom(from)}
 }
 
 // FeedEnds implements resp.Feed. It asks the partition's leader.
-func (s streams) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
-	own := s.n.opts.grpcAddress()
-	asked := feed.NewConsumers([]string{own}, s.n.opts.Dial.Option())
+func (sv *changefeeds) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
+	own := sv.o.Address
+	asked := feed.NewConsumers([]string{own}, sv.o.Dial.Option())
 	defer asked.Close()
 	log, err := asked.Retained(ctx, namespace, uint32(partition))
 	if err != nil {
@@ -49,7 +48,7 @@ func feedFrom(f command.FeedFrom) feed.From {
 // stream implements resp.FeedReader. It reads a partition's events from this node's replica as long
 // as that has them, and then from other nodes.
 type stream struct {
-	n         *Node
+	feeds     *changefeeds
 	ctx       context.Context
 	namespace string
 	partition uint32
@@ -113,11 +112,11 @@ func (s *stream) next() (*feed.Item, error) {
 
 // open starts at this node's replica, or finds the nodes that have one.
 func (s *stream) open() (err error) {
-	s.local, err = s.n.feed.Local(s.namespace, s.partition, s.from)
+	s.local, err = s.feeds.server.Local(s.namespace, s.partition, s.from)
 	if !errors.Is(err, feed.ErrNotHere) {
 		return err
 	}
-	parts, err := directory{s.n}.Partitions(s.ctx, s.namespace)
+	parts, err := directory{s.feeds}.Partitions(s.ctx, s.namespace)
 	if err != nil {
 		return err
 	}
@@ -172,8 +171,8 @@ func (s *stream) connect(follow bool) (err error) {
 	ctx, stop := context.WithCancel(s.ctx)
 	s.stop = stop
 	s.far, err = feed.Open(ctx, feed.Config{
-		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition, From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.n.opts.Logger,
-		Dial: s.n.opts.dialOptions(),
+		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition, From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
+		Dial: []grpc.DialOption{s.feeds.o.Dial.Option()},
 	})
 	if err != nil {
 		stop()

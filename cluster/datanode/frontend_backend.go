@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"maps"
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -14,11 +13,19 @@ import (
 )
 
 // backend implements resp.Backend for the node's Redis front end.
-type backend struct{ n *Node }
+type backend struct {
+	ID        meta.NodeID
+	Table     *table
+	Latency   *diskPace
+	Transport *transport.Transport
+	Meta      meta.Store
+	Stats     *nodeStats
+	scanner   scanner
+}
 
 // Namespace implements resp.Backend.
-func (b backend) Namespace(name string) (*resp.Namespace, bool) {
-	ns := b.n.table.lookup(name)
+func (b *backend) Namespace(name string) (*resp.Namespace, bool) {
+	ns := b.Table.lookup(name)
 	if ns == nil {
 		return nil, false
 	}
@@ -26,45 +33,45 @@ func (b backend) Namespace(name string) (*resp.Namespace, bool) {
 }
 
 // Namespaces implements resp.Backend.
-func (b backend) Namespaces() iter.Seq[*resp.Namespace] {
-	return maps.Keys(b.n.table.current.Load().byConfig)
+func (b *backend) Namespaces() iter.Seq[*resp.Namespace] {
+	return b.Table.configs()
 }
 
 // Executor implements resp.Backend.
-func (b backend) Executor(c *resp.Namespace, number int) resp.Executor {
-	ns := b.n.table.current.Load().byConfig[c]
+func (b *backend) Executor(c *resp.Namespace, number int) resp.Executor {
+	ns := b.Table.withConfig(c)
 	if ns == nil { // the configuration has changed since the front end looked it up
-		ns = b.n.table.lookup(c.Name)
+		ns = b.Table.lookup(c.Name)
 		// A later namespace of the name may have the key in another partition.
 		if ns == nil || ns.config.Partitions != c.Partitions || ns.config.Hash != c.Hash ||
 			ns.config.Database != c.Database {
 			return nil
 		}
 	}
-	if r := ns.replica(number); r != nil && b.n.replacement(ns, number) == 0 {
+	if r := ns.replica(number); r != nil && b.Latency.replacement(ns, number) == 0 {
 		return r
 	}
 	return nil
 }
 
 // Leader implements resp.Backend.
-func (b backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
-	view := b.n.opts.Meta.View()
+func (b *backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
+	view := b.Meta.View()
 	ns, ok := view.Namespaces[c.Name]
 	// The view may already have a later namespace of the name.
 	if !ok || c.Partitions != len(ns.Partitions) || c.Hash != ns.PartitionHash {
 		return resp.Node{}, false
 	}
-	leader := b.n.table.leaderOf(c.Name, number, &ns.Partitions[number])
-	if b.n.pace.hung() {
-		if here := b.n.table.lookup(c.Name); here != nil && number < len(here.replicas) {
-			leader = cmp.Or(b.n.replacement(here, number), leader)
+	leader := b.Table.leaderOf(c.Name, number, &ns.Partitions[number])
+	if b.Latency.hung() {
+		if here := b.Table.lookup(c.Name); here != nil && number < len(here.replicas) {
+			leader = cmp.Or(b.Latency.replacement(here, number), leader)
 		}
 	}
 	return b.node(view, leader, c.Name)
 }
 
-func (b backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
+func (b *backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
 	node, ok := view.Nodes[id]
 	if !ok {
 		return resp.Node{}, false
@@ -76,8 +83,8 @@ func (b backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.N
 }
 
 // openLine is resp.Options.OpenLine.
-func (n *Node) openLine(ctx context.Context, to uint64) (resp.Line, error) {
-	line, err := n.transport.OpenLine(ctx, transport.NodeID(to))
+func (b *backend) openLine(ctx context.Context, to uint64) (resp.Line, error) {
+	line, err := b.Transport.OpenLine(ctx, transport.NodeID(to))
 	if err != nil {
 		return nil, err
 	}
@@ -85,8 +92,8 @@ func (n *Node) openLine(ctx context.Context, to uint64) (resp.Line, error) {
 }
 
 // Replicas implements resp.Backend.
-func (b backend) Replicas(c *resp.Namespace, number int) []resp.Node {
-	view := b.n.opts.Meta.View()
+func (b *backend) Replicas(c *resp.Namespace, number int) []resp.Node {
+	view := b.Meta.View()
 	ns, ok := view.Namespaces[c.Name]
 	if !ok || number >= len(ns.Partitions) {
 		return nil
@@ -100,12 +107,17 @@ func (b backend) Replicas(c *resp.Namespace, number int) []resp.Node {
 	return nodes
 }
 
+// Info implements resp.Backend.
+func (b *backend) Info(c *resp.Namespace, section string) []resp.InfoField {
+	return b.Stats.infoSection(c, section)
+}
+
 var errSaveStopped = errors.New("the node stops, and the save is incomplete")
 
 // save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
 // store that isn't open yet has applied nothing since the start.
-func (n *Node) save(stop <-chan struct{}) (err error) {
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+func (b *backend) save(stop <-chan struct{}) (err error) {
+	b.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		select {
 		case <-stop:
 			err = errSaveStopped
@@ -120,8 +132,8 @@ func (n *Node) save(stop <-chan struct{}) (err error) {
 }
 
 // olderNodes is resp.Options.OlderNodes.
-func (n *Node) olderNodes() bool {
-	for _, node := range n.opts.Meta.View().Nodes {
+func (b *backend) olderNodes() bool {
+	for _, node := range b.Meta.View().Nodes {
 		if !node.SharesLibraries {
 			return true
 		}
@@ -131,16 +143,16 @@ func (n *Node) olderNodes() bool {
 
 // setNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.
 // The other nodes learn it at the same time, by the same way.
-func (n *Node) setNotify(ctx context.Context, namespace, classes string) error {
-	_, err := n.opts.Meta.Update(ctx, namespace, func(ns *meta.Namespace) error {
+func (b *backend) setNotify(ctx context.Context, namespace, classes string) error {
+	_, err := b.Meta.Update(ctx, namespace, func(ns *meta.Namespace) error {
 		ns.NotifyEvents = classes
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return n.table.await(ctx, func() bool {
-		ns := n.table.lookup(namespace)
+	return b.Table.await(ctx, func() bool {
+		ns := b.Table.lookup(namespace)
 		return ns == nil || ns.meta.NotifyEvents == classes
 	})
 }

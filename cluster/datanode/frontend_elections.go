@@ -6,24 +6,17 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
-// noteElection is called by a replica when its leader changes. It doesn't block.
-func (n *Node) noteElection(id meta.PartitionID, l multiraft.Leadership) {
-	if l.Leader != 0 {
-		n.front.LeaderChanged(id.Namespace, id.Number)
-	}
-}
-
 // watchLeaders tells the front end which nodes the cluster has and which leaders were announced, until
 // ctx ends. The leaders matter for the partitions without a replica here.
-func (n *Node) watchLeaders(ctx context.Context) error {
+func (b *backend) watchLeaders(ctx context.Context, front *resp.Server) error {
 	before := &meta.View{}
-	for view := range n.opts.Meta.Watch(ctx) {
-		n.front.SetNodes(nodesOf(view))
-		n.scanner.follow(view, n.id)
+	for view := range b.Meta.Watch(ctx) {
+		front.SetNodes(nodesOf(view))
+		b.scanner.follow(view, b.ID)
 		for name, ns := range view.Namespaces {
 			was := before.Namespaces[name]
 			if was == ns {
@@ -31,7 +24,7 @@ func (n *Node) watchLeaders(ctx context.Context) error {
 			}
 			for i := range ns.Partitions {
 				if was == nil || i >= len(was.Partitions) || was.Partitions[i].Leader != ns.Partitions[i].Leader {
-					n.front.LeaderChanged(name, i)
+					front.LeaderChanged(name, i)
 				}
 			}
 		}

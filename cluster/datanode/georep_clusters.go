@@ -6,48 +6,76 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/peer/serve"
 )
 
+// georepOptions configures Clusters.
+type georepOptions struct {
+	ID        meta.NodeID
+	ClusterID string
+	Address   string // of the node's gRPC port
+	Table     *table
+	Raft      *multiraft.Node
+	Latency   *diskPace
+	Now       func() time.Time // the wall clock
+	Logger    *slog.Logger
+	Meta      meta.Watcher
+	Feeds     *changefeeds
+	SyncRole  *SyncRole   // nil on a node that holds data
+	Dial      direct.Dial // connects to the nodes of any cluster
+	// ConflictBytes bounds a partition's conflict log.
+	ConflictBytes int64
+	// Serve configures the service that receives changes.
+	Serve serve.Options
+}
+
 // clusters is the node's part in replication with other clusters. It receives their changes
-// (replay.go), reports the progress in both directions (logsync.go, replaystats.go), and begins and
+// (replay.go), reports the progress in both directions (logsync.go, stats.go), and begins and
 // ends the replication from one of them (normalinit.go, forget.go).
 type clusters struct {
-	directory replayDirectory
-	server    *serve.Server
-	table     *table
-	// sent returns the partitions that this node's changefeeds send to other clusters.
-	sent          func() []nodeapi.LogSent
-	address       string // of the node's gRPC port
-	dial          direct.Dial
-	clock         func() time.Time
-	conflictLimit float64 // in bytes
-	logger        *slog.Logger
-
+	o          georepOptions
+	directory  replayDirectory
+	server     *serve.Server
+	learner    *learner // nil without a SyncRole
 	normalInit initState
 }
 
-func newClusters(o *Options, t *table, sent func() []nodeapi.LogSent,
-	openDatabase func(context.Context, string, int) error) *clusters {
-	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: t, logOnly: o.SyncRole != nil}
-	server := serve.NewServer(directory, serve.Options{
-		MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
-		OpenDatabase: openDatabase,
-	})
-	return &clusters{
-		directory: directory, server: server, table: t, sent: sent, address: o.grpcAddress(),
-		clock: o.clock(), conflictLimit: float64(o.Replication.ConflictBytes), logger: o.Logger,
+// newClusters returns a node's Clusters.
+func newClusters(o georepOptions) *clusters {
+	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: o.Table, logOnly: o.SyncRole != nil}
+	c := &clusters{o: o, directory: directory, server: serve.NewServer(directory, o.Serve)}
+	if o.SyncRole != nil {
+		c.learner = newLearner(&c.o)
 	}
+	return c
 }
 
-// routes adds the routes about other clusters. learner is nil on a node that holds data.
-func (c *clusters) routes(mux *http.ServeMux, learner *learner) {
+// run runs the syncer of a node with a SyncRole until ctx ends. On other nodes it returns at once.
+func (c *clusters) run(ctx context.Context) error {
+	if c.learner == nil {
+		return nil
+	}
+	return c.learner.run(ctx, c.o.Table.placed)
+}
+
+// register adds the gRPC services.
+func (c *clusters) register(s *grpc.Server) {
+	c.server.Register(s)
+	compare.NewServer(compareDirectory(c.directory)).Register(s)
+}
+
+// routes adds the routes about other clusters.
+func (c *clusters) routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /syncer/forget/{cluster}", c.forget)
 	mux.HandleFunc("POST /syncer/setindex/{cluster}", setIndex)
-	if learner != nil {
-		learner.routes(mux, c.runnings)
+	if c.learner != nil {
+		c.learner.routes(mux, c.runnings)
 		return
 	}
 	mux.HandleFunc("GET /logsync/stats", c.logSync)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/meta"
@@ -47,7 +48,7 @@ func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 		answer.Message = fmt.Sprintf("writes of %s are missing here; they come with a full sync from %s: "+
 			"keep those syncers running", answer.Cluster, strings.Join(answer.FullSyncs, " and "))
 	}
-	c.logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace,
+	c.o.Logger.Info("a cluster was forgotten", "cluster", answer.Cluster, "namespace", answer.Namespace,
 		"senders", answer.Senders, "peers", answer.Peers, "full_syncs", answer.FullSyncs)
 	nodeapi.Reply(w, answer)
 }
@@ -79,7 +80,7 @@ func (a *forgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespa
 	}
 	for number, p := range places {
 		if err := a.forgetAt(ctx, here, namespace, uint32(number), p); err != nil {
-			return fmt.Errorf("partition %s: %w", partitionName(namespace, uint32(number)), err)
+			return fmt.Errorf("partition %s: %w", metrics.PartitionName(namespace, uint32(number)), err)
 		}
 	}
 	if places, err = here.Places(ctx, namespace); err != nil {

@@ -3,7 +3,6 @@ package datanode
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/multiraft"
 )
 
 const (
@@ -20,22 +18,11 @@ const (
 	// the time until the next attempt.
 	syncerReach = 30 * time.Second
 	syncerPause = 2 * time.Second
-	// standbyDelay is how long a node leaves a partition to the node before it in the placement.
-	// An active node claims its partitions in less time, however many they are.
-	standbyDelay = 3 * time.Second
 )
 
 // learner runs the syncer of a node with a SyncRole.
 type learner struct {
-	role    *SyncRole
-	self    meta.NodeID
-	address string // of the node's gRPC port
-	meta    meta.Watcher
-	table   *table
-	raft    *multiraft.Node
-	source  *feedSource
-	logger  *slog.Logger
-
+	o  *georepOptions
 	mu struct {
 		sync.Mutex
 		running    Syncer // nil while there is none
@@ -44,11 +31,8 @@ type learner struct {
 	}
 }
 
-func newLearner(o *Options, self meta.NodeID, t *table, raft *multiraft.Node, source *feedSource) *learner {
-	l := &learner{
-		role: o.SyncRole, self: self, address: o.grpcAddress(), meta: o.Meta, table: t, raft: raft, source: source,
-		logger: o.Logger,
-	}
+func newLearner(o *georepOptions) *learner {
+	l := &learner{o: o}
 	l.mu.normalInit, l.mu.changed = o.SyncRole.NormalInit, make(chan struct{})
 	return l
 }
@@ -94,7 +78,7 @@ func (l *learner) Collect(out chan<- prometheus.Metric) {
 func (l *learner) learns(v *meta.View) (all, active int) {
 	for _, ns := range v.Namespaces {
 		for i := range ns.Partitions {
-			if at := slices.Index(ns.Partitions[i].Placement.Learners[l.role.Name], l.self); at >= 0 {
+			if at := slices.Index(ns.Partitions[i].Placement.Learners[l.o.SyncRole.Name], l.o.ID); at >= 0 {
 				if all++; at == 0 {
 					active++
 				}
@@ -135,7 +119,7 @@ func (l *learner) run(ctx context.Context, placed <-chan struct{}) error {
 		}
 		if err.Error() != said {
 			said = err.Error()
-			l.logger.Warn("no changes are sent to the other cluster; it is tried again and again", "err", err)
+			l.o.Logger.Warn("no changes are sent to the other cluster; it is tried again and again", "err", err)
 		}
 		_ = wait.For(ctx, syncerPause) // the loop looks at ctx
 	}
@@ -146,7 +130,7 @@ func (l *learner) run(ctx context.Context, placed <-chan struct{}) error {
 func (l *learner) awaitView(ctx context.Context, changed <-chan struct{}, ok func(*meta.View) bool) bool {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	views := l.meta.Watch(ctx)
+	views := l.o.Meta.Watch(ctx)
 	for {
 		select {
 		case v, open := <-views:
@@ -169,12 +153,12 @@ func (l *learner) syncOnce(ctx context.Context, normalInit bool) (err error) {
 	defer cancel()
 	// This node isn't among them, because the claims of a process that dies are free at once if
 	// another node holds them.
-	nodes := grpcAddresses(l.meta.View())
+	nodes := grpcAddresses(l.o.Meta.View())
 	if len(nodes) == 0 {
 		return errors.New("no data node of the cluster is up")
 	}
-	s, err := l.role.Open(reach, SyncSource{
-		Process: l.address, Nodes: nodes, Feed: learnerFeed{l.source, l}, NormalInit: normalInit,
+	s, err := l.o.SyncRole.Open(reach, SyncSource{
+		Process: l.o.Address, Nodes: nodes, Feed: l.o.Feeds.forLearner(l.o.ID, l.o.SyncRole.Name), NormalInit: normalInit,
 	})
 	if err != nil {
 		return err

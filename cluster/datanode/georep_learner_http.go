@@ -31,13 +31,13 @@ func (l *learner) logSync(w http.ResponseWriter, req *http.Request) {
 	if s := l.current(); s != nil {
 		answer = s.LogSync(req.URL.Query().Get("cluster"))
 	}
-	groups, err := surveyGroups(req.Context(), l.raft)
+	groups, err := surveyGroups(req.Context(), l.o.Raft)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	view, leaders := l.meta.View(), map[string]nodeapi.RaftStat{}
-	l.table.each(func(ns *namespace, r *partition.Replica) bool {
+	view, leaders := l.o.Meta.View(), map[string]nodeapi.RaftStat{}
+	l.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		g := groups[ns.meta.GroupID(int(r.Partition()))]
 		if p := view.Partition(partitionID(r.Name())); g != nil && p != nil {
 			leaders[r.Name()] = nodeapi.RaftStat{
@@ -59,7 +59,7 @@ type roleInit struct {
 
 func (l *learner) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
 	on, _ := l.wanted()
-	_, active := l.learns(l.meta.View())
+	_, active := l.learns(l.o.Meta.View())
 	nodeapi.Reply(w, roleInit{NormalInit: on, Active: active})
 }
 

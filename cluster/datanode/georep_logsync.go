@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -23,10 +24,10 @@ func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	sizes := m.Sizes.Counts()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
-		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.sent(),
+		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.logSent(),
 	}
 	active := c.activities()
-	c.table.each(func(ns *namespace, r *partition.Replica) bool {
+	c.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}
@@ -59,7 +60,7 @@ func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string
 	if err != nil {
 		return // the replica is being closed
 	}
-	now := c.clock()
+	now := c.o.Now()
 	for i := range p.Senders {
 		s := &p.Senders[i]
 		if cluster != "" && s.ID.Cluster != cluster {
@@ -95,7 +96,7 @@ func syncedOf(r *partition.Replica, p *intake.ReplicationStatus, s *intake.Sende
 		LogPosition: nodeapi.LogPosition{
 			Name: r.Name(), Term: at.Term, Index: at.Index, Timestamp: s.Time, Leader: p.Leading,
 		},
-		Cluster: s.ID.Cluster, Source: partitionName(s.ID.Namespace, s.ID.Partition), Reached: s.Reached.String(),
+		Cluster: s.ID.Cluster, Source: metrics.PartitionName(s.ID.Namespace, s.ID.Partition), Reached: s.Reached.String(),
 		LagSeconds: lag(s.Time, now), ETASeconds: -1, NeedsSync: needsSync(s, p.Watermark),
 	}
 	if s.Sync != nil {
@@ -150,13 +151,13 @@ type runningSender struct {
 // partitions.
 func (c *clusters) runnings(w http.ResponseWriter, _ *http.Request) {
 	all := []runningSender{}
-	now := c.clock()
+	now := c.o.Now()
 	for _, a := range c.server.Senders() {
 		if now.Sub(a.Last) > serve.Running {
 			continue
 		}
 		one := runningSender{
-			Name: partitionName(a.Namespace, a.Partition), Cluster: a.Sender.Cluster, Source: partitionName(a.Sender.Namespace, a.Sender.Partition),
+			Name: metrics.PartitionName(a.Namespace, a.Partition), Cluster: a.Sender.Cluster, Source: metrics.PartitionName(a.Sender.Namespace, a.Sender.Partition),
 			From: a.From, Since: a.Since, Last: a.Last, Calls: a.Calls, Applied: a.Applied, Skipped: a.Skipped, Conflicts: a.Conflicts,
 			Syncing: a.Syncing, LagSeconds: lag(a.Time, now), ETASeconds: eta(&a),
 		}

@@ -104,9 +104,9 @@ func (c *clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	done, err := c.adopt(req, &want)
 	answer := c.normalInit.end(done, err, time.Now())
 	if err != nil {
-		c.logger.Warn("normal init failed", "source", want.source, "namespace", want.namespace, "error", err)
+		c.o.Logger.Warn("normal init failed", "source", want.source, "namespace", want.namespace, "error", err)
 	} else {
-		c.logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
+		c.o.Logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
 	}
 	nodeapi.ReplyStatus(w, initStatus(err), answer)
 }
@@ -125,7 +125,7 @@ func initStatus(err error) int {
 }
 
 func (c *clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
-	source, err := equal.DialWith(c.dial, want.source)
+	source, err := equal.DialWith(c.o.Dial, want.source)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (c *clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted
 
 // dialSelf connects to this cluster in the same way as another cluster does.
 func (c *clusters) dialSelf() (*equal.Cluster, error) {
-	return equal.DialWith(c.dial, []string{c.address})
+	return equal.DialWith(c.o.Dial, []string{c.o.Address})
 }
 
 // setIndex answers ZanKV's POST /syncer/setindex/<cluster> with an error. A position set by hand

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -43,8 +42,8 @@ type roles struct {
 	}
 }
 
-func newRoles(self meta.NodeID, m meta.Store, t *table, dial direct.Dial) *roles {
-	s := &roles{self: self, meta: m, table: t, nodes: direct.HTTP(rolesAtOnce, dial)}
+func newRoles(self meta.NodeID, m meta.Store, t *table, nodes *http.Client) *roles {
+	s := &roles{self: self, meta: m, table: t, nodes: nodes}
 	s.mu.homes = map[int64]partition.HomeRole{}
 	return s
 }
@@ -55,8 +54,6 @@ func (s *roles) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /synceronly/{partition}", s.roleHere)
 	mux.HandleFunc("POST /synceronly/{partition}", s.roleHere)
 }
-
-func (s *roles) close() { s.nodes.CloseIdleConnections() }
 
 func since(role store.Role) string {
 	if role.Since.IsZero() {

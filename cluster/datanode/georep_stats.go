@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -22,56 +23,58 @@ import (
 // A partition's leader exports these. The label sender is cluster/namespace-n, a partition of
 // another cluster.
 var (
-	replayIndex     = desc("replay_place_index", "Index in the sender's log up to which its changes are here", "partition", "sender")
-	replayTime      = desc("replay_place_timestamp_seconds", "When the sender wrote the last of what is here", "partition", "sender")
-	replayLag       = desc("replay_lag_seconds", "Age of that", "partition", "sender")
-	replaySyncing   = desc("replay_syncing", "1 while a full sync from the sender is under way", "partition", "sender")
-	replayNeeds     = desc("replay_needs_sync", "1 if the sender needs a full sync that isn't under way", "partition", "sender")
-	replayETA       = desc("replay_catchup_eta_seconds", "When the sender will have caught up; 0: it has, -1: the lag doesn't shrink, or that isn't known", "partition", "sender")
-	replayRefused   = desc("replay_refused", "1 for the problem that the sender's last call ended with", "partition", "sender", "kind")
-	replayOffset    = desc("replay_clock_offset_seconds", "By how much a version of the sender is ahead of the clock, while that stops it", "partition", "sender")
-	peerTime        = desc("replay_peer_confirmed_timestamp_seconds", "Up to when the peer has what was written here; 0: nothing yet", "partition", "peer")
-	peerLag         = desc("replay_peer_lag_seconds", "Age of that", "partition", "peer")
-	replayWatermark = desc("replay_watermark_timestamp_seconds", "Up to when deletions are forgotten", "partition")
-	conflictRows    = desc("conflict_log_rows", "Conflicts in the log", "partition")
-	conflictBytes   = desc("conflict_log_bytes", "Bytes of the conflict log", "partition")
-	conflictLimit   = desc("conflict_log_limit_bytes", "How much of the conflict log is kept", "partition")
-	divergedKeys    = desc("diverged_keys", "Keys that are known to differ between this cluster and another, and wait for repair", "partition")
-	conflictsTotal  = desc("conflicts_total", "Conflicts since the node leads the partition, by their reason", "partition", "reason")
+	replayIndex     = metric.Desc("replay_place_index", "Index in the sender's log up to which its changes are here", "partition", "sender")
+	replayTime      = metric.Desc("replay_place_timestamp_seconds", "When the sender wrote the last of what is here", "partition", "sender")
+	replayLag       = metric.Desc("replay_lag_seconds", "Age of that", "partition", "sender")
+	replaySyncing   = metric.Desc("replay_syncing", "1 while a full sync from the sender is under way", "partition", "sender")
+	replayNeeds     = metric.Desc("replay_needs_sync", "1 if the sender needs a full sync that isn't under way", "partition", "sender")
+	replayETA       = metric.Desc("replay_catchup_eta_seconds", "When the sender will have caught up; 0: it has, -1: the lag doesn't shrink, or that isn't known", "partition", "sender")
+	replayRefused   = metric.Desc("replay_refused", "1 for the problem that the sender's last call ended with", "partition", "sender", "kind")
+	replayOffset    = metric.Desc("replay_clock_offset_seconds", "By how much a version of the sender is ahead of the clock, while that stops it", "partition", "sender")
+	peerTime        = metric.Desc("replay_peer_confirmed_timestamp_seconds", "Up to when the peer has what was written here; 0: nothing yet", "partition", "peer")
+	peerLag         = metric.Desc("replay_peer_lag_seconds", "Age of that", "partition", "peer")
+	replayWatermark = metric.Desc("replay_watermark_timestamp_seconds", "Up to when deletions are forgotten", "partition")
+	conflictRows    = metric.Desc("conflict_log_rows", "Conflicts in the log", "partition")
+	conflictBytes   = metric.Desc("conflict_log_bytes", "Bytes of the conflict log", "partition")
+	conflictLimit   = metric.Desc("conflict_log_limit_bytes", "How much of the conflict log is kept", "partition")
+	divergedKeys    = metric.Desc("diverged_keys", "Keys that are known to differ between this cluster and another, and wait for repair", "partition")
+	conflictsTotal  = metric.Desc("conflicts_total", "Conflicts since the node leads the partition, by their reason", "partition", "reason")
 
-	replayCalls     = desc("replay_calls", "Ranges and chunks of other clusters that are being taken")
-	replayRanges    = desc("replay_ranges_total", "Ranges of other clusters' logs, and chunks of their state, that were given to partitions", "of")
-	replayBytes     = desc("replay_bytes_total", "Bytes of these, as they came and unpacked", "form")
-	replayMutations = desc("replay_mutations_total", "Mutations of these by what became of them: applied, skipped (here already), conflicting (got a row in the conflict log, whatever was decided)", "result")
-	replayRefusals  = desc("replay_refusals_total", "Calls that ended with a problem", "kind")
-	replayMemory    = desc("replay_memory_bytes", "What changes of other clusters may take on their way in")
-	replayUsed      = desc("replay_memory_used_bytes", "What they take")
-	replayNet       = desc("replay_net_seconds", "Age of changes when they came, by the sender's clock and this node's")
-	replayAll       = desc("replay_seconds", "Age of changes when they were here for good")
+	replayCalls     = metric.Desc("replay_calls", "Ranges and chunks of other clusters that are being taken")
+	replayRanges    = metric.Desc("replay_ranges_total", "Ranges of other clusters' logs, and chunks of their state, that were given to partitions", "of")
+	replayBytes     = metric.Desc("replay_bytes_total", "Bytes of these, as they came and unpacked", "form")
+	replayMutations = metric.Desc("replay_mutations_total", "Mutations of these by what became of them: applied, skipped (here already), conflicting (got a row in the conflict log, whatever was decided)", "result")
+	replayRefusals  = metric.Desc("replay_refusals_total", "Calls that ended with a problem", "kind")
+	replayMemory    = metric.Desc("replay_memory_bytes", "What changes of other clusters may take on their way in")
+	replayUsed      = metric.Desc("replay_memory_used_bytes", "What they take")
+	replayNet       = metric.Desc("replay_net_seconds", "Age of changes when they came, by the sender's clock and this node's")
+	replayAll       = metric.Desc("replay_seconds", "Age of changes when they were here for good")
 )
 
-// collect exports the figures of the whole node.
-func (c *clusters) collect(out chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
+// Collect exports the figures of the node, its partitions and its syncer.
+func (c *clusters) Collect(out metric.Scrape) {
 	m := c.server.Metrics()
-	counter := func(d *prometheus.Desc, v uint64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-	}
-	gauge(replayCalls, float64(c.server.Calls()))
+	out.Gauge(replayCalls, float64(c.server.Calls()))
 	used, total := c.server.Memory()
-	gauge(replayMemory, float64(total))
-	gauge(replayUsed, float64(used))
-	counter(replayRanges, m.Ranges.Load(), "log")
-	counter(replayRanges, m.Chunks.Load(), "state")
-	counter(replayBytes, m.Bytes.Load(), "wire")
-	counter(replayBytes, m.Plain.Load(), "plain")
-	counter(replayMutations, m.Applied.Load(), "applied")
-	counter(replayMutations, m.Skipped.Load(), "skipped")
-	counter(replayMutations, m.Conflicts.Load(), "conflicting")
+	out.Gauge(replayMemory, float64(total))
+	out.Gauge(replayUsed, float64(used))
+	out.Counter(replayRanges, m.Ranges.Load(), "log")
+	out.Counter(replayRanges, m.Chunks.Load(), "state")
+	out.Counter(replayBytes, m.Bytes.Load(), "wire")
+	out.Counter(replayBytes, m.Plain.Load(), "plain")
+	out.Counter(replayMutations, m.Applied.Load(), "applied")
+	out.Counter(replayMutations, m.Skipped.Load(), "skipped")
+	out.Counter(replayMutations, m.Conflicts.Load(), "conflicting")
 	for kind, calls := range m.Refusals() {
-		counter(replayRefusals, calls, kind.String())
+		out.Counter(replayRefusals, calls, kind.String())
 	}
 	out <- latency(replayNet, &m.Net)
 	out <- latency(replayAll, &m.All)
+	active := c.activities()
+	c.o.Latency.eachReadable(func(ns *namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
+	if c.learner != nil {
+		c.learner.Collect(out)
+	}
 }
 
 // latency returns a histogram with ZanKV's buckets.
@@ -89,7 +92,7 @@ func latency(d *prometheus.Desc, l *writestats.Latency) prometheus.Metric {
 }
 
 // collectPartition exports the figures of one partition.
-func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, out chan<- prometheus.Metric, active map[activityKey]*serve.Activity, gauge func(*prometheus.Desc, float64, ...string)) {
+func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
 	if !r.Leading() {
 		return
 	}
@@ -98,45 +101,45 @@ func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, out cha
 		return
 	}
 	name := r.Name()
-	now := c.clock()
-	gauge(replayWatermark, float64(p.Watermark)/1e9, name)
-	gauge(conflictRows, float64(p.ConflictRows), name)
-	gauge(conflictBytes, float64(p.ConflictBytes), name)
-	gauge(conflictLimit, c.conflictLimit, name)
-	gauge(divergedKeys, float64(p.Diverged), name)
+	now := c.o.Now()
+	out.Gauge(replayWatermark, float64(p.Watermark)/1e9, name)
+	out.Gauge(conflictRows, float64(p.ConflictRows), name)
+	out.Gauge(conflictBytes, float64(p.ConflictBytes), name)
+	out.Gauge(conflictLimit, float64(c.o.ConflictBytes), name)
+	out.Gauge(divergedKeys, float64(p.Diverged), name)
 	for _, reason := range conflict.Reasons() {
-		out <- prometheus.MustNewConstMetric(conflictsTotal, prometheus.CounterValue, float64(p.Outcomes[reason.String()]), name, reason.String())
+		out.Counter(conflictsTotal, p.Outcomes[reason.String()], name, reason.String())
 	}
 	for i := range p.Senders {
 		s := &p.Senders[i]
-		collectSender(name, &p, s, active[activityKey{ns.meta.Name, r.Partition(), s.ID}], now, gauge)
+		collectSender(name, &p, s, active[activityKey{ns.meta.Name, r.Partition(), s.ID}], now, out)
 	}
 	for _, peer := range p.Peers {
-		gauge(peerTime, float64(peer.Confirmed)/1e9, name, peer.Cluster)
+		out.Gauge(peerTime, float64(peer.Confirmed)/1e9, name, peer.Cluster)
 		if peer.Confirmed != 0 {
-			gauge(peerLag, lag(peer.Confirmed, now), name, peer.Cluster)
+			out.Gauge(peerLag, lag(peer.Confirmed, now), name, peer.Cluster)
 		}
 	}
 }
 
-func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time, gauge func(*prometheus.Desc, float64, ...string)) {
+func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time, out metric.Scrape) {
 	id := s.ID.String()
-	gauge(replayIndex, float64(s.Reached.Position.Index), name, id)
-	gauge(replayTime, float64(s.Time)/1e9, name, id)
+	out.Gauge(replayIndex, float64(s.Reached.Position.Index), name, id)
+	out.Gauge(replayTime, float64(s.Time)/1e9, name, id)
 	if s.Time != 0 {
-		gauge(replayLag, lag(s.Time, now), name, id)
+		out.Gauge(replayLag, lag(s.Time, now), name, id)
 	}
-	gauge(replaySyncing, number(s.Sync != nil), name, id)
-	gauge(replayNeeds, number(needsSync(s, p.Watermark)), name, id)
+	out.Gauge(replaySyncing, metric.Bool(s.Sync != nil), name, id)
+	out.Gauge(replayNeeds, metric.Bool(needsSync(s, p.Watermark)), name, id)
 	if a == nil {
 		return
 	}
-	gauge(replayETA, eta(a), name, id)
+	out.Gauge(replayETA, eta(a), name, id)
 	if !a.OK {
-		gauge(replayRefused, 1, name, id, refusedBy(a))
+		out.Gauge(replayRefused, 1, name, id, refusedBy(a))
 	}
 	if !a.OK && a.Problem && a.Refused == problem.Clock {
-		gauge(replayOffset, a.Offset.Seconds(), name, id)
+		out.Gauge(replayOffset, a.Offset.Seconds(), name, id)
 	}
 }
 
@@ -205,7 +208,7 @@ func (s *clusterSum) add(p *intake.SenderState, watermark int64) {
 func (c *clusters) info(only *resp.Namespace) []resp.InfoField {
 	replicating, rows, size, diverged := 0, uint64(0), uint64(0), uint64(0)
 	reasons, senders, peers := map[string]uint64{}, map[string]*clusterSum{}, map[string]int64{}
-	c.table.eachOf(only, func(r *partition.Replica) {
+	c.o.Table.eachOf(only, func(r *partition.Replica) {
 		p, err := r.ReplicationStatus()
 		if err != nil || !p.Leading || !p.Replicates {
 			return
@@ -234,7 +237,7 @@ func (c *clusters) info(only *resp.Namespace) []resp.InfoField {
 	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
 		fields = append(fields, resp.InfoField{Name: "conflicts_" + reason, Value: fmt.Sprint(reasons[reason])})
 	}
-	now := c.clock()
+	now := c.o.Now()
 	for _, id := range slices.Sorted(maps.Keys(senders)) {
 		s := senders[id]
 		fields = append(fields, resp.InfoField{

@@ -3,12 +3,14 @@ package datanode
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -28,9 +30,22 @@ type leadership struct {
 	state     *multiraft.GroupState
 }
 
+// mover moves one node's leaderships.
+type mover struct {
+	ID     meta.NodeID
+	Table  *table
+	Raft   *multiraft.Node
+	Logger *slog.Logger
+	Meta   meta.Watcher
+	// Differs reports whether the replicas of a partition are known to differ.
+	Differs func(partition string) bool
+	// datanode.Options describes these.
+	HandOver, LeaderReturn time.Duration
+}
+
 // leaderships returns the partitions that this node leads, in order.
-func (n *Node) leaderships(ctx context.Context) (all []leadership) {
-	states, err := n.raft.Survey(ctx)
+func (h *mover) leaderships(ctx context.Context) (all []leadership) {
+	states, err := h.Raft.Survey(ctx)
 	if err != nil {
 		return nil // the node is stopping already
 	}
@@ -38,8 +53,8 @@ func (n *Node) leaderships(ctx context.Context) (all []leadership) {
 	for i := range states {
 		byGroup[states[i].Group] = &states[i]
 	}
-	view := n.opts.Meta.View()
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	view := h.Meta.View()
+	h.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		p := view.Partition(meta.PartitionID{Namespace: ns.meta.Name, Number: int(r.Partition())})
 		if s := byGroup[ns.meta.GroupID(int(r.Partition()))]; s != nil && s.Leading && p != nil {
 			all = append(all, leadership{r, &p.Placement, s})
@@ -52,21 +67,21 @@ func (n *Node) leaderships(ctx context.Context) (all []leadership) {
 
 // ready reports whether a node can take a partition over without delay: it runs, votes, answers, is fit
 // to lead, and has everything that is committed.
-func (n *Node) ready(l *leadership, id meta.NodeID) bool {
-	if !n.hopeful(l, id) {
+func (h *mover) ready(l *leadership, id meta.NodeID) bool {
+	if !h.hopeful(l, id) {
 		return false
 	}
-	recent := time.Now().Add(-n.raft.ElectionTimeout() / 2)
+	recent := time.Now().Add(-h.Raft.ElectionTimeout() / 2)
 	return slices.ContainsFunc(l.state.Followers, func(f multiraft.FollowerState) bool {
 		return meta.NodeID(f.Node) == id && f.Match >= l.state.Commit && f.Heard.After(recent) && f.Unfit == 0
 	})
 }
 
 // hopeful reports whether a node may be ready soon.
-func (n *Node) hopeful(l *leadership, id meta.NodeID) bool {
-	view := n.opts.Meta.View()
+func (h *mover) hopeful(l *leadership, id meta.NodeID) bool {
+	view := h.Meta.View()
 	node := view.Nodes[id]
-	return id != n.id && l.placement.Has(id) && node != nil && (node.Live || view.Saved)
+	return id != h.ID && l.placement.Has(id) && node != nil && (node.Live || view.Saved)
 }
 
 // successors counts the leaderships that each node was given, so that they are spread. moved has the
@@ -80,15 +95,15 @@ type successors struct {
 
 // choose returns the node that should lead next. It returns 0 if none is ready, and no hope if none will
 // be.
-func (s *successors) choose(n *Node, l *leadership) (to meta.NodeID, hope bool) {
+func (s *successors) choose(h *mover, l *leadership) (to meta.NodeID, hope bool) {
 	s.Lock()
 	defer s.Unlock()
 	if s.moved[l.placement.Partition] {
 		return 0, false
 	}
 	for _, id := range l.placement.Nodes {
-		hope = hope || n.hopeful(l, id)
-		if n.ready(l, id) && (to == 0 || s.given[id] < s.given[to]) {
+		hope = hope || h.hopeful(l, id)
+		if h.ready(l, id) && (to == 0 || s.given[id] < s.given[to]) {
 			to = id
 		}
 	}
@@ -101,39 +116,39 @@ func (s *successors) choose(n *Node, l *leadership) (to meta.NodeID, hope bool) 
 // leave hands over the leaderships of this node, which is about to stop. It leaves out the partitions
 // that no other node can take over: waiting would only prolong the stop. Meanwhile the node serves its
 // clients as usual.
-func (n *Node) leave(ctx context.Context) {
-	if n.opts.HandOver == 0 || ctx.Err() != nil {
+func (h *mover) leave(ctx context.Context) {
+	if h.HandOver == 0 || ctx.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.opts.HandOver)
+	ctx, cancel := context.WithTimeout(ctx, h.HandOver)
 	defer cancel()
 	began := time.Now()
 	to := &successors{given: map[meta.NodeID]int{}, moved: map[meta.PartitionID]bool{}}
 	given, kept := 0, 0
 	for ctx.Err() == nil {
-		led := n.leaderships(ctx)
-		patient := time.Since(began) < n.raft.ElectionTimeout() // a follower that lags may still catch up
-		moved, waits := n.handOver(ctx, led, to)
+		led := h.leaderships(ctx)
+		patient := time.Since(began) < h.Raft.ElectionTimeout() // a follower that lags may still catch up
+		moved, waits := h.handOver(ctx, led, to)
 		given, kept = given+moved, len(led)-moved
 		if moved == 0 && (waits == 0 || !patient) {
 			break
 		}
 		if moved == 0 {
-			n.pause(ctx, n.raft.ElectionTimeout()/20)
+			_ = wait.For(ctx, h.Raft.ElectionTimeout()/20)
 		}
 	}
-	n.opts.Logger.Info("leaderships are handed over", "given", given, "kept", kept, "took", time.Since(began).Round(time.Millisecond).String())
+	h.Logger.Info("leaderships are handed over", "given", given, "kept", kept, "took", time.Since(began).Round(time.Millisecond).String())
 }
 
 // handOver hands leaderships over to nodes that are ready. It returns how many were, and for how many a
 // node may be ready soon.
-func (n *Node) handOver(ctx context.Context, led []leadership, to *successors) (moved, waits int) {
+func (h *mover) handOver(ctx context.Context, led []leadership, to *successors) (moved, waits int) {
 	var group errgroup.Group
 	group.SetLimit(handOversAtOnce)
 	for i := range led {
 		group.Go(func() error {
-			next, hope := to.choose(n, &led[i])
-			done := next != 0 && n.transfer(ctx, &led[i], next)
+			next, hope := to.choose(h, &led[i])
+			done := next != 0 && h.transfer(ctx, &led[i], next)
 			to.Lock()
 			defer to.Unlock()
 			if done {
@@ -151,21 +166,14 @@ func (n *Node) handOver(ctx context.Context, led []leadership, to *successors) (
 
 // transfer makes another node lead a partition, and waits until it does. It returns false if that
 // doesn't happen within the time that raft allows.
-func (n *Node) transfer(ctx context.Context, l *leadership, to meta.NodeID) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*n.raft.ElectionTimeout())
+func (h *mover) transfer(ctx context.Context, l *leadership, to meta.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*h.Raft.ElectionTimeout())
 	defer cancel()
 	if err := l.replica.HandOver(ctx, l.placement.RaftIDs[to]); err != nil {
-		n.opts.Logger.Warn("a leadership wasn't handed over", "partition", l.replica.Name(), "to", to, "error", err)
+		h.Logger.Warn("a leadership wasn't handed over", "partition", l.replica.Name(), "to", to, "error", err)
 		return false
 	}
 	return true
-}
-
-func (n *Node) pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // returning remembers, for the partitions that another node should lead, since when that node has been
@@ -179,42 +187,42 @@ type returning struct {
 const returnAfterFailure = 60
 
 // returnLeaderships gives partitions back to their preferred leaders until ctx ends: one, then a pause.
-func (n *Node) returnLeaderships(ctx context.Context) error {
-	if n.opts.LeaderReturn == 0 {
+func (h *mover) returnLeaderships(ctx context.Context) error {
+	if h.LeaderReturn == 0 {
 		return nil
 	}
 	r := returning{map[meta.PartitionID]time.Time{}, map[meta.PartitionID]time.Time{}}
 	for {
-		n.pause(ctx, n.opts.LeaderReturn)
+		_ = wait.For(ctx, h.LeaderReturn)
 		if ctx.Err() != nil {
 			return nil
 		}
-		l := r.choose(n, n.leaderships(ctx), time.Now())
+		l := r.choose(h, h.leaderships(ctx), time.Now())
 		if l == nil {
 			continue
 		}
 		id, to := l.placement.Partition, l.placement.Nodes[0]
 		delete(r.ready, id)
-		if !n.transfer(ctx, l, to) {
+		if !h.transfer(ctx, l, to) {
 			r.failed[id] = time.Now()
 			continue
 		}
-		n.opts.Logger.Info("gave a partition back to its preferred leader", "partition", id.String(), "node", to)
+		h.Logger.Info("gave a partition back to its preferred leader", "partition", id.String(), "node", to)
 	}
 }
 
 // choose returns the leadership whose preferred leader has been ready for longest, and for at least a
 // pause. It returns nil if there is none.
-func (r *returning) choose(n *Node, led []leadership, now time.Time) *leadership {
+func (r *returning) choose(h *mover, led []leadership, now time.Time) *leadership {
 	since := map[meta.PartitionID]time.Time{}
 	var able []*leadership
 	for i := range led {
 		l := &led[i]
 		id := l.placement.Partition
-		if n.scrubber.Differs(id.String()) { // the preferred leader may be the odd one
+		if h.Differs(id.String()) { // the preferred leader may be the odd one
 			continue
 		}
-		if to := l.placement.Nodes[0]; to == n.id || !n.ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*n.opts.LeaderReturn {
+		if to := l.placement.Nodes[0]; to == h.ID || !h.ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
 			continue
 		}
 		if since[id] = now; !r.ready[id].IsZero() {

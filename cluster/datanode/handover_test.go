@@ -159,10 +159,10 @@ func TestPreferredLeaders(t *testing.T) {
 			return true
 		}
 		testkit.Eventually(t, "each partition has its preferred leader", home)
-		for _, l := range preferred[0].leaderships(t.Context()) {
+		for _, l := range preferred[0].handover.leaderships(t.Context()) {
 			for _, id := range l.placement.Nodes[1:] {
-				if preferred[0].ready(&l, id) {
-					preferred[0].transfer(t.Context(), &l, id)
+				if preferred[0].handover.ready(&l, id) {
+					preferred[0].handover.transfer(t.Context(), &l, id)
 					break
 				}
 			}

@@ -18,6 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"gopkg.in/yaml.v2"
 
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
@@ -59,7 +60,7 @@ func firing(t *testing.T, nodes ...*testNode) (alerts []string) {
 	series := map[string][]map[string]string{} // by metric; the label "" holds the value
 	for _, n := range nodes {
 		r := prometheus.NewRegistry()
-		r.MustRegister(collector{n.Node})
+		r.MustRegister(metric.Collectors{n.stats.Collect})
 		families, err := r.Gather()
 		if err != nil {
 			t.Fatal(err)
@@ -287,10 +288,10 @@ func TestHealthOfANodeThatHangs(t *testing.T) {
 		n := c.nodes[0]
 		c.reports(n, "200.")
 		n.end(t)
-		if !n.look(t.Context()).Stalled {
+		if !n.health.look(t.Context()).Stalled {
 			t.Error("a new look doesn't see it")
 		}
-		eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health()) }, "Status:critical Ready:false Findings:[{Code:stalled")
+		eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health.health()) }, "Status:critical Ready:false Findings:[{Code:stalled")
 		c.fires("[NodeNotReady NodeStalled]", n)
 	})
 }

@@ -140,12 +140,12 @@ func TestTableStats(t *testing.T) {
 			}
 		}
 		for range surveysAtOnce {
-			must(t, c.nodes[0].surveys.turn(ctx, time.Now()))
+			must(t, c.nodes[0].admin.surveys.turn(ctx, time.Now()))
 		}
 		shows(t, c.web, node+"/tablestats", 503, "try again")
 		shows(t, c.web, driver+"/querytable/stats/t?leader_only=false", 200, `"complete":false`, "try again")
 		for range surveysAtOnce {
-			c.nodes[0].surveys.done()
+			c.nodes[0].admin.surveys.done()
 		}
 
 		c.nodes[1].end(t)

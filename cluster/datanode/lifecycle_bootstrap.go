@@ -56,9 +56,9 @@ func markEmptied(dir string) error {
 }
 
 // openPastGroups reads groupsFile. The saved placement stands in for a file that is missing or damaged.
-func (n *Node) openPastGroups() {
-	g, saved := &n.past, &n.known.saved
-	g.dir, g.logger = n.opts.DataDir, n.opts.Logger
+func (k *keeper) openPastGroups() {
+	g := &k.past
+	g.dir, g.logger = k.o.DataDir, k.o.Logger
 	data, err := os.ReadFile(filepath.Join(g.dir, groupsFile))
 	if err == nil {
 		err = json.Unmarshal(data, &g.mu.givenUp)
@@ -70,15 +70,13 @@ func (n *Node) openPastGroups() {
 	if missing {
 		g.mu.givenUp, g.mu.dirty = map[uint64]map[int]uint64{}, true
 	}
-	if missing || n.rejoin.asked {
-		for _, all := range []map[string]savedNamespace{saved.Namespaces, saved.Lost} {
-			for _, ns := range all {
-				g.addLocked(ns.Settings.MinGID) // no other goroutine runs yet
-			}
+	if missing || k.o.Rejoin.asked {
+		for _, ns := range k.o.Meta.savedNamespaces() {
+			g.addLocked(ns.MinGID) // no other goroutine runs yet
 		}
 	}
-	g.mu.blank = n.rejoin.asked || missing && saved.Revision == 0
-	n.known.onFirst = g.begin
+	g.mu.blank = k.o.Rejoin.asked || missing && k.o.Meta.savedView().Revision == 0
+	k.o.Meta.onFirst = g.begin
 }
 
 // begin takes the store's first view, before that is saved.
@@ -141,13 +139,13 @@ func (g *pastGroups) forget(namespace uint64) {
 }
 
 // noteFounded ends the founding of the namespaces whose replicas are all open.
-func (n *Node) noteFounded(served map[*namespace]*meta.NamespaceView) {
-	g := &n.past
+func (k *keeper) noteFounded(served map[*namespace]*meta.NamespaceView) {
+	g := &k.past
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	before := len(g.mu.givenUp)
 	for ns, nv := range served {
-		if g.mu.givenUp[nv.MinGID] == nil && n.holdsAll(ns, nv) {
+		if g.mu.givenUp[nv.MinGID] == nil && k.holdsAll(ns, nv) {
 			g.addLocked(nv.MinGID)
 		}
 	}
@@ -156,9 +154,9 @@ func (n *Node) noteFounded(served map[*namespace]*meta.NamespaceView) {
 	}
 }
 
-func (n *Node) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
+func (k *keeper) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
 	for i := range nv.Partitions {
-		if nv.Partitions[i].Placement.HasReplica(n.id) && ns.replicas[i].Load() == nil {
+		if nv.Partitions[i].Placement.HasReplica(k.o.ID) && ns.replicas[i].Load() == nil {
 			return false
 		}
 	}
@@ -167,14 +165,14 @@ func (n *Node) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
 
 // founders returns the voters with which a replica without a state founds its group, or nil if it has to
 // join. A group's first voters have the raft ids from 1 on.
-func (n *Node) founders(ns *namespace, p *meta.Placement) (voters []uint64) {
-	if !p.Has(n.id) {
+func (k *keeper) founders(ns *namespace, p *meta.Placement) (voters []uint64) {
+	if !p.Has(k.o.ID) {
 		return nil
 	}
-	if len(p.RaftIDs) == 1 && n.acceptsLoss() {
-		return []uint64{p.RaftIDs[n.id]}
+	if len(p.RaftIDs) == 1 && k.o.Rejoin.acceptsLoss() {
+		return []uint64{p.RaftIDs[k.o.ID]}
 	}
-	if _, isNew := n.past.look(ns.meta.MinGID, p.Partition.Number); !isNew {
+	if _, isNew := k.past.look(ns.meta.MinGID, p.Partition.Number); !isNew {
 		return nil
 	}
 	for _, node := range p.Nodes {
@@ -186,43 +184,36 @@ func (n *Node) founders(ns *namespace, p *meta.Placement) (voters []uint64) {
 	return voters
 }
 
-// acceptsLoss reports whether an operator created rejoinFile, and so lets a partition whose only
-// replica is lost go on empty. The node itself never leaves that file empty.
-func (n *Node) acceptsLoss() bool {
-	info, err := os.Stat(filepath.Join(n.opts.DataDir, rejoinFile))
-	return n.rejoin.asked && err == nil && info.Size() == 0
-}
-
 // errGivenUp: only old metadata places a replica here that this node has deleted.
 var errGivenUp = errors.New("this node gave the replica up, so etcd was restored from an older backup")
 
 // checkNotGivenUp refuses a replica that this node has deleted. A folder that is still there was
 // noted just before a crash, and opens until the order comes again.
-func (n *Node) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
-	givenUp, _ := n.past.look(ns.meta.MinGID, p.Partition.Number)
-	if p.RaftIDs[n.id] > givenUp {
+func (k *keeper) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
+	givenUp, _ := k.past.look(ns.meta.MinGID, p.Partition.Number)
+	if p.RaftIDs[k.o.ID] > givenUp {
 		return nil
 	}
-	if has, err := exists(n.replicaDir(p.Partition)); has || err != nil {
+	if has, err := exists(replicaDir(k.o.DataDir, p.Partition)); has || err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd", errGivenUp, p.RaftIDs[n.id])
+	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd", errGivenUp, p.RaftIDs[k.o.ID])
 }
 
 // closeGone closes a replica that has left its group without an order to delete it: the node opened it
 // under old metadata. It deletes the replica if that never got any state.
-func (n *Node) closeGone(ns *namespace, number int, p *meta.Placement) error {
+func (k *keeper) closeGone(ns *namespace, number int, p *meta.Placement) error {
 	r := ns.replicas[number].Load()
 	if r == nil {
 		return nil
 	}
-	id, err := readReplica(n.replicaDir(p.Partition))
-	if err != nil || id.Raft == 0 || id.Raft == p.RaftIDs[n.id] || id.Raft > p.MaxRaftID {
+	id, err := readReplica(replicaDir(k.o.DataDir, p.Partition))
+	if err != nil || id.Raft == 0 || id.Raft == p.RaftIDs[k.o.ID] || id.Raft > p.MaxRaftID {
 		return nil // a damaged file is reported at the next start
 	}
-	if r.Applied() <= 1 && n.log.Group(id.Group).LastIndex() <= 1 {
-		return n.removeReplica(ns, number, id.Raft)
+	if r.Applied() <= 1 && k.o.Log.Group(id.Group).LastIndex() <= 1 {
+		return k.removeReplica(ns, number, id.Raft)
 	}
-	n.closeReplica(ns, number)
+	k.closeReplica(ns, number)
 	return nil
 }

@@ -44,14 +44,14 @@ func unreadable(err error) bool {
 }
 
 // hasOthers reports whether a partition has a voter on another node. Only a voter can send a copy.
-func (n *Node) hasOthers(p *meta.Placement) bool {
-	return slices.ContainsFunc(p.Nodes, func(id meta.NodeID) bool { return id != n.id })
+func hasOthers(self meta.NodeID, p *meta.Placement) bool {
+	return slices.ContainsFunc(p.Nodes, func(id meta.NodeID) bool { return id != self })
 }
 
 // replaceable reports whether this node's replica of a partition should make way when it is damaged.
-func (n *Node) replaceable(id meta.PartitionID) bool {
-	p := n.opts.Meta.View().Partition(id)
-	return p != nil && n.hasOthers(&p.Placement) && !hasFile(n.replicaDir(id), keepFile)
+func (rs *rebuilds) replaceable(id meta.PartitionID) bool {
+	p := rs.o.Meta.View().Partition(id)
+	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !hasFile(replicaDir(rs.o.DataDir, id), keepFile)
 }
 
 func markDamaged(dir string, reason error) error {
@@ -75,50 +75,50 @@ func markedDamage(dir string) error {
 
 // awaitsCopy begins a repair, and returns true, if a replica can't be opened because of damage. err is
 // the outcome of the opening so far. With nil, the directory's damagedFile decides.
-func (n *Node) awaitsCopy(ns *namespace, number int, p *meta.Placement, saved bool, err error) bool {
+func (rs *rebuilds) awaitsCopy(ns *namespace, number int, p *meta.Placement, saved bool, err error) bool {
 	group := ns.meta.GroupID(number)
 	switch {
 	case err == nil:
-		if err = markedDamage(n.replicaDir(p.Partition)); err == nil || !n.replaceable(p.Partition) {
+		if err = markedDamage(replicaDir(rs.o.DataDir, p.Partition)); err == nil || !rs.replaceable(p.Partition) {
 			return false
 		}
 	case partition.IsDamage(err):
-	case !n.hasOthers(p):
+	case !hasOthers(rs.o.ID, p):
 		return false
 	case errors.Is(err, multiraft.ErrLogLost): // the store is good, and opens at the next attempt
-		defer n.rebuilds.poke()
-		return n.loseHistory(err) == nil
+		defer rs.poke()
+		return rs.loseHistory(err) == nil
 	case errors.Is(err, errGarbled), unreadable(err):
-		if !logKnows(n.log.Group(group)) { // the directory may be another namespace's
+		if !logKnows(rs.o.Log.Group(group)) { // the directory may be another namespace's
 			return false
 		}
 	default:
 		return false
 	}
-	n.beginRebuild(group, p.Partition, err)
-	n.tendStandIn(ns, number, p, saved)
+	rs.beginRebuild(group, p.Partition, err)
+	rs.tendStandIn(ns, number, p, saved)
 	return true
 }
 
 // noteOpened ends a rebuild. If the replica was opened although it is marked, it is told so.
-func (n *Node) noteOpened(r *partition.Replica, group uint64, dir string) {
+func (rs *rebuilds) noteOpened(r *partition.Replica, group uint64, dir string) {
 	if reason := markedDamage(dir); reason != nil {
-		n.rebuild(r, reason)
+		r.NoteDamage(reason)
 	}
-	n.endRebuild(group)
+	rs.endRebuild(group)
 }
 
 // prepareDir marks a replica's directory as damaged, and restores the files that name the replica. The
 // mark comes first: a directory with those files and without a store would pass for a new replica.
-func (n *Node) prepareDir(dir string, magic int64, id replicaID, reason error) error {
+func (rs *rebuilds) prepareDir(dir string, magic int64, id replicaID, reason error) error {
 	mark := func() error {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		return errors.Join(markDamaged(dir, reason), durable.SyncDir(n.opts.DataDir))
+		return errors.Join(markDamaged(dir, reason), durable.SyncDir(rs.o.DataDir))
 	}
 	err := mark()
-	if unreadable(err) && n.keep(dir, filepath.Base(dir), reason) == nil {
+	if unreadable(err) && rs.o.Rejoin.quarantine.keep(dir, filepath.Base(dir), reason) == nil {
 		err = mark()
 	}
 	if _, bad := readMagic(dir); err == nil && bad != nil {
@@ -151,25 +151,25 @@ func countCopy(dir string) error {
 }
 
 // lookAtDamage returns the damaged replicas for a picture of the node.
-func (n *Node) lookAtDamage(groups []multiraft.GroupState) (all []health.Damaged) {
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Damaged) {
+	rs.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
-				Partition: r.Name(), Dir: n.replicaDir(partitionID(r.Name())), Reason: err.Error(),
+				Partition: r.Name(), Dir: replicaDir(rs.o.DataDir, partitionID(r.Name())), Reason: err.Error(),
 				Serving: true, Obstacle: health.LastCopy,
 			})
 		}
 		return true
 	})
-	n.rebuilds.mu.Lock()
-	defer n.rebuilds.mu.Unlock()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	for i := range groups {
-		if b := n.rebuilds.byGroup[groups[i].Group]; b != nil {
+		if b := rs.byGroup[groups[i].Group]; b != nil {
 			b.led = groups[i].Led
 		}
 	}
-	for _, b := range n.rebuilds.byGroup {
-		d := health.Damaged{Partition: b.id.String(), Dir: n.replicaDir(b.id), Reason: b.reason.Error(), Obstacle: b.obstacle}
+	for _, b := range rs.byGroup {
+		d := health.Damaged{Partition: b.id.String(), Dir: replicaDir(rs.o.DataDir, b.id), Reason: b.reason.Error(), Obstacle: b.obstacle}
 		if d.Obstacle == health.NoObstacle && !b.led {
 			d.Obstacle = health.NoSource
 		}
@@ -178,12 +178,12 @@ func (n *Node) lookAtDamage(groups []multiraft.GroupState) (all []health.Damaged
 	return all
 }
 
-// releaseDamaged drops the committed entries of a replica that waits for a copy, because they keep the
+// ReleaseDamaged drops the committed entries of a replica that waits for a copy, because they keep the
 // node's log from shrinking. Votes need only the end of a log. If no other replica leads, the entries
 // stay: together with the old store they may be the last copy.
-func (n *Node) releaseDamaged(group uint64) {
-	b, _ := n.rebuilds.get(group)
+func (rs *rebuilds) ReleaseDamaged(group uint64) {
+	b, _ := rs.get(group)
 	if b.standIn != nil && b.led && b.arrived == "" && b.obstacle != health.LastCopy {
-		_ = n.log.Group(group).Truncate(b.standIn.Group().Reported()) // the replica may have been removed meanwhile
+		_ = rs.o.Log.Group(group).Truncate(b.standIn.Group().Reported()) // the replica may have been removed meanwhile
 	}
 }

@@ -18,32 +18,61 @@ import (
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
-	"github.com/zankv/zankv/cluster/store"
 )
+
+// keeper makes the node's replicas those that metadata places here.
+type keeper struct {
+	*shared
+	rebuilds *rebuilds
+	removals *removals
+	past     pastGroups
+}
+
+// openKeeper continues the removals that a crash interrupted. It opens no replica yet, and must be called
+// before o.Meta runs.
+func openKeeper(o keeperOptions) (*keeper, error) {
+	s := &shared{o: o}
+	s.stores.init(o.OpenEngine)
+	k := &keeper{
+		shared: s, removals: &removals{shared: s},
+		rebuilds: &rebuilds{shared: s, wake: make(chan struct{}, 1), byGroup: map[uint64]*rebuild{}},
+	}
+	k.openPastGroups()
+	if err := k.removals.resumeRemovals(); err != nil {
+		return nil, fmt.Errorf("removed replicas: %w", err)
+	}
+	return k, nil
+}
+
+// loops returns the Keeper's background work. Each function needs a goroutine, and runs until its context ends.
+func (k *keeper) loops() []func(context.Context) error {
+	bound := func(ctx context.Context) error { return k.o.Rejoin.quarantine.boundKept(ctx, k.o.Space.disk) }
+	return []func(context.Context) error{k.followPlacement, k.openLateStores, k.removals.deleteRemoved, bound}
+}
 
 // followPlacement opens the replicas that metadata places here, and removes those that it wants
 // deleted, until ctx ends.
-func (n *Node) followPlacement(ctx context.Context) error {
-	routed := sync.OnceFunc(func() { close(n.routed) })
-	placed := sync.OnceFunc(func() { close(n.placed) })
+func (k *keeper) followPlacement(ctx context.Context) error {
+	routed := sync.OnceFunc(func() { close(k.o.Table.routed) })
+	placed := sync.OnceFunc(func() { close(k.o.Table.placed) })
 	ctx, cancel := context.WithCancel(ctx)
-	purger := purger{n: n, done: map[int64]bool{}}
+	purger := purger{k: k, done: map[int64]bool{}}
 	defer purger.confirming.Wait()
 	defer cancel()
-	for view := range n.viewsToFollow(ctx) {
-		before := n.table.current.Load()
+	for view := range k.rebuilds.viewsToFollow(ctx) {
+		before := k.o.Table.generation()
 		if err := purger.follow(ctx, view); err != nil {
 			return err
 		}
-		served := n.route(view)
-		if n.table.current.Load() != before {
-			n.front.NamespacesChanged()
+		served := k.route(view)
+		if k.o.Table.generation() != before {
+			k.o.Front.NamespacesChanged()
 		}
 		routed()
-		if err := n.holdReplicas(served, view.Saved); err != nil {
+		if err := k.holdReplicas(served, view.Saved); err != nil {
 			return err
 		}
-		n.noteFounded(served)
+		k.noteFounded(served)
 		placed()
 	}
 	return nil
@@ -51,21 +80,21 @@ func (n *Node) followPlacement(ctx context.Context) error {
 
 // route updates the table, and returns the namespaces of the view that this node serves. From then
 // on it forwards commands to the partitions' leaders.
-func (n *Node) route(view *meta.View) map[*namespace]*meta.NamespaceView {
+func (k *keeper) route(view *meta.View) map[*namespace]*meta.NamespaceView {
 	served := make(map[*namespace]*meta.NamespaceView, len(view.Namespaces))
 	for _, nv := range view.Namespaces {
-		if n.removals.purged[nv.MagicCode] {
-			n.refuseReplica(nv.Name, errPurged)
+		if k.removals.purged[nv.MagicCode] {
+			k.refuseReplica(nv.Name, errPurged)
 			continue
 		}
-		was := n.table.lookup(nv.Name)
-		ns := n.table.put(withHomeLock(view, &nv.Namespace))
+		was := k.o.Table.lookup(nv.Name)
+		ns := k.o.Table.put(withHomeLock(view, &nv.Namespace))
 		if ns == nil {
-			n.refuseReplica(nv.Name, fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
+			k.refuseReplica(nv.Name, fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
 			continue
 		}
 		if was != nil && was != ns {
-			n.takeSettings(was, ns)
+			k.takeSettings(was, ns)
 		}
 		served[ns] = nv
 	}
@@ -74,18 +103,18 @@ func (n *Node) route(view *meta.View) map[*namespace]*meta.NamespaceView {
 
 // holdReplicas makes this node's replicas those that a view places here. saved means that the view
 // comes from this node's disk.
-func (n *Node) holdReplicas(served map[*namespace]*meta.NamespaceView, saved bool) error {
+func (k *keeper) holdReplicas(served map[*namespace]*meta.NamespaceView, saved bool) error {
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for ns, nv := range served {
 		for i := range nv.Partitions {
 			p := &nv.Partitions[i].Placement
 			r := ns.replicas[i].Load()
-			if ns.followed[i] != p.Revision || r == nil && p.HasReplica(n.id) || r != nil && r.Damage() != nil {
-				group.Go(func() error { return n.holdReplica(ns, i, p, saved) })
+			if ns.followed[i] != p.Revision || r == nil && p.HasReplica(k.o.ID) || r != nil && r.Damage() != nil {
+				group.Go(func() error { return k.holdReplica(ns, i, p, saved) })
 			}
 			if r != nil && r.Leading() {
-				n.remindOfLeader(r, &nv.Partitions[i])
+				k.remindOfLeader(r, &nv.Partitions[i])
 			}
 		}
 	}
@@ -94,28 +123,28 @@ func (n *Node) holdReplicas(served map[*namespace]*meta.NamespaceView, saved boo
 
 // remindOfLeader announces this leader again if metadata shows an older term. That happens after
 // etcd was restored from an older backup.
-func (n *Node) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
+func (k *keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
 	if l := r.Leadership(); l.Leading && l.Term > shown.Leader.Term {
-		n.announcer.announce(meta.Leader{Partition: shown.Placement.Partition, Node: n.id, Term: l.Term})
+		k.o.Meta.announcer.announce(meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
 	}
 }
 
 // holdReplica removes, opens or updates this node's replica of one partition. Only a view from the
 // store can order a removal, and tell the replica for certain who the others are.
-func (n *Node) holdReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
-	if order, ok := p.Removings[n.id]; ok && !saved {
-		if err := n.removeReplica(ns, number, order.RaftID); err != nil {
+func (k *keeper) holdReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
+	if order, ok := p.Removings[k.o.ID]; ok && !saved {
+		if err := k.removeReplica(ns, number, order.RaftID); err != nil {
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
 	if !saved {
-		n.closeToRecover(ns, number, p)
-		if err := n.closeGone(ns, number, p); err != nil {
+		k.closeToRecover(ns, number, p)
+		if err := k.closeGone(ns, number, p); err != nil {
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
-	if closed := n.tendDamage(ns, number, p, saved); !closed && ns.replicas[number].Load() == nil && p.HasReplica(n.id) {
-		if err := n.openReplica(ns, number, p, saved); err != nil {
+	if closed := k.rebuilds.tendDamage(ns, number, p, saved); !closed && ns.replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
+		if err := k.openReplica(ns, number, p, saved); err != nil {
 			return err
 		}
 	}
@@ -124,67 +153,55 @@ func (n *Node) holdReplica(ns *namespace, number int, p *meta.Placement, saved b
 	}
 	if r := ns.replicas[number].Load(); r != nil {
 		r.SetMembers(membersOf(p))
-	} else if !p.HasReplica(n.id) {
-		n.noteStray(ns, p)
+	} else if !p.HasReplica(k.o.ID) {
+		k.noteStray(ns, p)
 	}
 	ns.followed[number] = p.Revision
 	return nil
 }
 
-func (n *Node) openReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
-	dir := n.replicaDir(p.Partition)
-	if err := n.checkNotGivenUp(ns, p); err != nil {
-		n.refuseReplica(filepath.Base(dir), err)
+func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
+	dir := replicaDir(k.o.DataDir, p.Partition)
+	if err := k.checkNotGivenUp(ns, p); err != nil {
+		k.refuseReplica(filepath.Base(dir), err)
 		return nil
 	}
-	log := n.log.Group(ns.meta.GroupID(number))
-	recoverIn := n.recoverIn(p, saved)
+	log := k.o.Log.Group(ns.meta.GroupID(number))
+	recoverIn := k.recoverIn(p, saved)
 	known := logKnows(log)
-	err := checkMagic(dir, ns.meta.MagicCode, known && !n.rejoin.asked)
+	err := checkMagic(dir, ns.meta.MagicCode, known && !k.o.Rejoin.asked)
 	if err == nil && recoverIn == 0 {
-		err = checkReplica(dir, replicaID{Raft: p.RaftIDs[n.id], Group: log.ID()})
+		err = checkReplica(dir, replicaID{Raft: p.RaftIDs[k.o.ID], Group: log.ID()})
 	}
-	if n.awaitsCopy(ns, number, p, saved, err) {
+	if k.rebuilds.awaitsCopy(ns, number, p, saved, err) {
 		return nil
 	}
 	if errors.Is(err, errOtherNamespace) || errors.Is(err, errOtherReplica) {
-		n.refuseReplica(filepath.Base(dir), n.withRemedy(err))
+		k.refuseReplica(filepath.Base(dir), k.o.Rejoin.withRemedy(err))
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	voters := n.founders(ns, p)
 	id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
-	front := &replicaFront{n.front, id}
-	r, err := partition.Open(partition.Options{
-		Cluster: n.opts.ClusterID, Namespace: ns.meta.Name, Partition: uint32(number),
-		Cut:   store.Partitioning{Hash: ns.meta.PartitionHash, Partitions: uint32(len(ns.replicas))},
-		Group: ns.meta.GroupID(number), Replica: p.RaftIDs[n.id], Members: membersOf(p), Voters: voters, Preferred: p.Nodes[0] == n.id,
-		Dir: dir, OpenEngine: n.stores.open, StoreTurns: n.storeTurns(&ns.meta, recoverIn), Cache: n.cache, Log: n.log, Node: n.raft, Logger: n.opts.Logger, LogOnly: n.logOnly(id),
-		OnLeadership: func(l multiraft.Leadership) { n.noteLeadership(id, l) },
-		OnDamage:     n.rebuilds.poke, Replaceable: func() bool { return n.replaceable(id) },
-		RecoverIn: recoverIn, Fatal: func(err error) { n.fail(n.withRemedy(err)) },
-		Settings: n.settings(&ns.meta), SyncerOnly: n.opts.SyncerOnly, StartClosed: n.opts.StartClosed,
-		Wall:   n.clock,
-		Limits: &n.opts.Limits, MaxEventBytes: n.opts.Limits.Event, LargeWrites: n.large, SinglePartition: len(ns.replicas) == 1, HashTags: ns.meta.PartitionHash == meta.HashCRC16, Database: ns.meta.Database,
-		DiskFull: n.space.refusal, ExpiryBudget: &n.expiry, HomeRole: n.roles.homeRole(&ns.meta),
-		Observer: front, ScriptHost: front, Compactor: replicaCompactor{n.optimizer, id.String()},
-		FlightBytes: int(n.opts.Memory.Writes),
-		BuildPace:   &n.builds,
-		TopKeysOff:  n.surveys.topKeysOff(id.Namespace),
-		NamesKeys:   func() bool { return n.namesKeys(id.Namespace) },
-	})
-	if err != nil && n.awaitsCopy(ns, number, p, saved, err) {
+	o := k.o.Host.ReplicaOptions(&ns.meta, number)
+	k.place(&o, ns, p)
+	o.Voters, o.Preferred = k.founders(ns, p), p.Nodes[0] == k.o.ID
+	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.meta, recoverIn), recoverIn
+	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(id, l) }
+	o.OnDamage, o.Replaceable = k.rebuilds.poke, func() bool { return k.rebuilds.replaceable(id) }
+	o.Fatal = func(err error) { k.o.Host.Fail(k.o.Rejoin.withRemedy(err)) }
+	r, err := partition.Open(o)
+	if err != nil && k.rebuilds.awaitsCopy(ns, number, p, saved, err) {
 		return nil
 	}
 	if err != nil {
-		return n.withRemedy(fmt.Errorf("open %s: %w", id, err))
+		return k.o.Rejoin.withRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
 	ns.replicas[number].Store(r)
-	n.noteOpened(r, log.ID(), dir)
+	k.rebuilds.noteOpened(r, log.ID(), dir)
 	if recoverIn > 0 {
-		return n.noteRecovered(dir, p, log.ID())
+		return k.noteRecovered(dir, p, log.ID())
 	}
 	return nil
 }
@@ -221,12 +238,12 @@ func checkMagic(dir string, code int64, known bool) error {
 	return nil
 }
 
-func (n *Node) closePartitions() {
+func (k *keeper) closePartitions() {
 	var group sync.WaitGroup
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+	k.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		group.Go(func() {
 			if err := r.Close(); err != nil {
-				n.opts.Logger.Warn("partition closed with an error; the next start recovers it from the log", "partition", r.Name(), "error", err)
+				k.o.Logger.Warn("partition closed with an error; the next start recovers it from the log", "partition", r.Name(), "error", err)
 			}
 		})
 		return true
@@ -235,14 +252,16 @@ func (n *Node) closePartitions() {
 }
 
 // noteLeadership is called by a replica when its leader changes.
-func (n *Node) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
-	n.noteElection(id, l)
+func (k *keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
+	if l.Leader != 0 {
+		k.o.Front.LeaderChanged(id.Namespace, id.Number)
+	}
 	if !l.Leading {
-		n.opts.Logger.Debug("follows", "partition", id.String(), "term", l.Term, "leader", l.Leader)
+		k.o.Logger.Debug("follows", "partition", id.String(), "term", l.Term, "leader", l.Leader)
 		return
 	}
-	n.opts.Logger.Info("leads", "partition", id.String(), "term", l.Term)
-	n.announcer.announce(meta.Leader{Partition: id, Node: n.id, Term: l.Term})
+	k.o.Logger.Info("leads", "partition", id.String(), "term", l.Term)
+	k.o.Meta.announcer.announce(meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
 }
 
 // withHomeLock returns a namespace's settings. A database is locked while its home namespace is, even if it was
@@ -258,18 +277,18 @@ func withHomeLock(view *meta.View, ns *meta.Namespace) *meta.Namespace {
 }
 
 // takeSettings passes a namespace's changed settings to its replicas.
-func (n *Node) takeSettings(was, ns *namespace) {
+func (k *keeper) takeSettings(was, ns *namespace) {
 	switch {
 	case ns.meta.Deleted() && !was.meta.Deleted():
-		n.opts.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.meta.Name,
+		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.meta.Name,
 			"until", time.Unix(0, ns.meta.Deletion.Until).UTC())
 	case was.meta.Deleted() && !ns.meta.Deleted():
-		n.opts.Logger.Info("a deleted namespace is back", "namespace", ns.meta.Name)
+		k.o.Logger.Info("a deleted namespace is back", "namespace", ns.meta.Name)
 	default:
-		n.opts.Logger.Info("a namespace's settings have changed", "namespace", ns.meta.Name)
+		k.o.Logger.Info("a namespace's settings have changed", "namespace", ns.meta.Name)
 	}
-	settings := n.settings(&ns.meta)
-	if reflect.DeepEqual(settings, n.settings(&was.meta)) {
+	settings := k.o.Host.Settings(&ns.meta)
+	if reflect.DeepEqual(settings, k.o.Host.Settings(&was.meta)) {
 		return
 	}
 	for i := range ns.replicas {

@@ -3,6 +3,7 @@ package datanode
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,31 +22,41 @@ import (
 // The node leaves two cases to the operator. A partition without another replica would go on without the
 // log's writes. And an empty directory or a link in the log's place looks like a disk that isn't mounted.
 
+// logOptions configures openLog.
+type logOptions struct {
+	ID      meta.NodeID
+	DataDir string
+	Meta    *knownMeta
+	Logger  *slog.Logger
+	WAL     wal.Options // without Dir, Bound and Existing
+}
+
 // openLog opens the log, and gives up a damaged one if that is safe.
-func (n *Node) openLog() error {
-	dir := filepath.Join(n.opts.DataDir, logFolder)
+func openLog(o logOptions) (*wal.Log, *rejoin, error) {
+	j := &rejoin{o: o, quarantine: quarantine{dataDir: o.DataDir, logger: o.Logger}}
+	dir := filepath.Join(o.DataDir, logFolder)
 	unmounted := looksUnmounted(dir) // wal.Open creates the directory
 	for moved := false; ; {
-		err := n.openLogOnce()
+		err := j.openLogOnce()
 		if err == nil {
-			return nil
+			return j.log, j, nil
 		}
 		if moved || !errors.Is(err, wal.ErrLost) && !errors.Is(err, wal.ErrCorrupt) {
-			return n.withRemedy(err)
+			return nil, nil, j.withRemedy(err)
 		}
-		refusal := n.othersHaveAll(n.known.saved.view())
+		refusal := j.othersHaveAll(o.Meta.savedView())
 		switch {
 		case unmounted:
 			refusal = fmt.Errorf("%s has no segments, as if its disk weren't mounted", dir)
 		case refusal != nil:
-		case !n.rejoin.asked:
-			n.opts.Logger.Error("this node's log is damaged or lost; its replicas rejoin", "reason", err)
-			refusal = writeDurably(n.opts.DataDir, rejoinFile, err.Error()+"\n")
+		case !j.asked:
+			o.Logger.Error("this node's log is damaged or lost; its replicas rejoin", "reason", err)
+			refusal = writeDurably(o.DataDir, rejoinFile, err.Error()+"\n")
 		default:
-			refusal, moved = n.keepLogFiles(dir, err), true
+			refusal, moved = j.keepLogFiles(dir, err), true
 		}
 		if refusal != nil {
-			return n.withRemedy(fmt.Errorf("%w. The node doesn't repair that by itself: %w", err, refusal))
+			return nil, nil, j.withRemedy(fmt.Errorf("%w. The node doesn't repair that by itself: %w", err, refusal))
 		}
 	}
 }
@@ -64,33 +75,33 @@ func looksUnmounted(dir string) bool {
 
 // keepLogFiles moves the log to the kept files. It fails for a log on a disk of its own: the next one
 // would be created on the wrong disk.
-func (n *Node) keepLogFiles(dir string, reason error) error {
+func (j *rejoin) keepLogFiles(dir string, reason error) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return errors.Join(fmt.Errorf("%s is no plain directory", dir), err)
 	}
-	return n.keep(dir, logFolder, reason)
+	return j.quarantine.keep(dir, logFolder, reason)
 }
 
 // othersHaveAll returns an error unless every partition that has data or a place on this node has a
 // voter on another one.
-func (n *Node) othersHaveAll(view *meta.View) error {
+func (j *rejoin) othersHaveAll(view *meta.View) error {
 	if view.Revision == 0 {
 		return errors.New("it knows no placement")
 	}
 	for _, ns := range view.Namespaces {
 		for i := range ns.Partitions {
-			if p := &ns.Partitions[i].Placement; p.Has(n.id) && !n.hasOthers(p) {
+			if p := &ns.Partitions[i].Placement; p.Has(j.o.ID) && !hasOthers(j.o.ID, p) {
 				return fmt.Errorf("%s has no other replica", p.Partition)
 			}
 		}
 	}
-	entries, err := os.ReadDir(n.opts.DataDir)
+	entries, err := os.ReadDir(j.o.DataDir)
 	for _, e := range entries {
 		id, bad := meta.ParsePartitionID(e.Name())
 		if bad != nil || !e.IsDir() {
 			continue
 		}
-		magic, bad := readMagic(n.replicaDir(id))
+		magic, bad := readMagic(replicaDir(j.o.DataDir, id))
 		if view.Partition(id) == nil || bad == nil && magic != view.Namespaces[id.Namespace].MagicCode {
 			return fmt.Errorf("it doesn't know the other replicas of %s", id)
 		}
@@ -99,12 +110,12 @@ func (n *Node) othersHaveAll(view *meta.View) error {
 }
 
 // loseHistory makes the replicas of a running node rejoin, if that is safe. reason says what the log lacks.
-func (n *Node) loseHistory(reason error) error {
-	if refusal := n.othersHaveAll(n.opts.Meta.View()); refusal != nil && !n.rejoin.asked {
-		return n.withRemedy(fmt.Errorf("%w. The node doesn't repair that by itself: %w", reason, refusal))
+func (rs *rebuilds) loseHistory(reason error) error {
+	if refusal := rs.o.Rejoin.othersHaveAll(rs.o.Meta.View()); refusal != nil && !rs.o.Rejoin.asked {
+		return rs.o.Rejoin.withRemedy(fmt.Errorf("%w. The node doesn't repair that by itself: %w", reason, refusal))
 	}
-	if err := n.raft.LoseHistory(reason.Error()); err != nil {
+	if err := rs.o.Raft.LoseHistory(reason.Error()); err != nil {
 		return err
 	}
-	return n.noteLostHistory() // raft has it written only at the first loss in a process
+	return rs.o.Rejoin.noteLostHistory() // raft has it written only at the first loss in a process
 }

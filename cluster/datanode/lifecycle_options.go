@@ -1,34 +1,75 @@
 package datanode
 
 import (
-	"path/filepath"
+	"log/slog"
 	"slices"
+	"sync"
 
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/wal"
 )
 
-func (n *Node) replicaDir(id meta.PartitionID) string {
-	return filepath.Join(n.opts.DataDir, id.String())
+// keeperOptions configures a Keeper.
+type keeperOptions struct {
+	ID         meta.NodeID
+	DataDir    string
+	LogOnly    bool // the node keeps logs and no keys
+	Meta       *knownMeta
+	Table      *table
+	Log        *wal.Log
+	Raft       *multiraft.Node
+	Space      *space
+	Logger     *slog.Logger
+	Rejoin     *rejoin
+	Host       Host
+	Front      Router
+	OpenEngine func(dir string) (engine.Engine, error)
+}
+
+// Host is the node in which replicas run.
+type Host interface {
+	// ReplicaOptions returns the options of a replica that don't depend on its placement.
+	ReplicaOptions(ns *meta.Namespace, number int) partition.Options
+	// Settings returns those that may change while the replica is open.
+	Settings(ns *meta.Namespace) partition.Settings
+	// Fail ends the node.
+	Fail(err error)
+}
+
+// Router routes clients' commands to replicas. Its methods must not block.
+type Router interface {
+	NamespacesChanged()
+	LeaderChanged(namespace string, partition int)
+}
+
+// shared is the state that the Keeper shares with its removals and rebuilds.
+type shared struct {
+	o       keeperOptions
+	stores  stores
+	refused sync.Map // partitions and namespaces whose refusal has been logged
 }
 
 // refuseReplica logs once why a partition or namespace that is placed here isn't opened. The node
 // serves its other partitions.
-func (n *Node) refuseReplica(what string, err error) {
-	if _, said := n.refused.LoadOrStore(what, true); !said {
-		n.opts.Logger.Error("not opened, though metadata places it here", "partition", what, "err", err)
+func (s *shared) refuseReplica(what string, err error) {
+	if _, said := s.refused.LoadOrStore(what, true); !said {
+		s.o.Logger.Error("not opened, though metadata places it here", "partition", what, "err", err)
 	}
 }
 
 // logOnly returns a function that reports which replicas of a partition keep only the log.
-func (n *Node) logOnly(id meta.PartitionID) func(replica uint64) bool {
+func (s *shared) logOnly(id meta.PartitionID) func(replica uint64) bool {
 	return func(replica uint64) bool {
-		p := n.opts.Meta.View().Partition(id)
+		p := s.o.Meta.View().Partition(id)
 		if p == nil {
-			return n.opts.SyncRole != nil
+			return s.o.LogOnly
 		}
 		node := p.Placement.NodeOf(replica)
-		if node == n.id {
-			return n.opts.SyncRole != nil
+		if node == s.o.ID {
+			return s.o.LogOnly
 		}
 		for role, nodes := range p.Placement.Learners {
 			if role != meta.RoleJoining && slices.Contains(nodes, node) {
@@ -37,4 +78,12 @@ func (n *Node) logOnly(id meta.PartitionID) func(replica uint64) bool {
 		}
 		return false
 	}
+}
+
+// place sets the options that give a replica or a stand-in its raft group and its directory.
+func (s *shared) place(o *partition.Options, ns *namespace, p *meta.Placement) {
+	o.Namespace, o.Partition = ns.meta.Name, uint32(p.Partition.Number)
+	o.Group, o.Replica, o.Members = ns.meta.GroupID(p.Partition.Number), p.RaftIDs[s.o.ID], membersOf(p)
+	o.Log, o.Node, o.LogOnly = s.o.Log, s.o.Raft, s.logOnly(p.Partition)
+	o.Dir, o.OpenEngine = replicaDir(s.o.DataDir, p.Partition), s.stores.open
 }

@@ -23,7 +23,7 @@ import (
 // namespace, and confirms the order. Until then metadata has the order, so a node that was
 // interrupted or away gets it again.
 type purger struct {
-	n          *Node
+	k          *keeper
 	done       map[int64]bool // by magic code; followPlacement owns it
 	confirming sync.WaitGroup
 }
@@ -40,21 +40,21 @@ func (p *purger) follow(ctx context.Context, view *meta.View) error {
 	if len(due) == 0 {
 		return nil
 	}
-	p.n.removals.running.Add(1)
-	defer p.n.removals.running.Add(-1)
-	folders, err := partitionFolders(p.n.opts.DataDir)
+	p.k.removals.running.Add(1)
+	defer p.k.removals.running.Add(-1)
+	folders, err := partitionFolders(p.k.o.DataDir)
 	if err != nil {
 		return err
 	}
 	for _, order := range due {
 		err := p.purge(order, folders)
 		if err == nil {
-			err = p.n.notePurged(order.MagicCode)
+			err = p.k.removals.notePurged(order.MagicCode)
 		}
 		if err != nil {
 			return fmt.Errorf("delete the data of namespace %s, which was deleted for good: %w", order.Name, err)
 		}
-		p.n.past.forget(order.MinGID)
+		p.k.past.forget(order.MinGID)
 		p.done[order.MagicCode] = true
 		p.confirming.Go(func() { p.confirm(ctx, order) })
 	}
@@ -69,31 +69,31 @@ const purgedFile = "purged"
 var errPurged = errors.New("this node deleted the namespace's data, because it was deleted for good: etcd was restored from an older backup. Delete the namespace again")
 
 // readPurged reads the list of purged namespaces.
-func (n *Node) readPurged() error {
-	n.removals.purged = map[int64]bool{}
-	b, err := os.ReadFile(filepath.Join(n.opts.DataDir, purgedFile))
+func (rm *removals) readPurged() error {
+	rm.purged = map[int64]bool{}
+	b, err := os.ReadFile(filepath.Join(rm.o.DataDir, purgedFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	for line := range strings.Lines(string(b)) {
 		magic, perr := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
 		err = errors.Join(err, perr)
-		n.removals.purged[magic] = true
+		rm.purged[magic] = true
 	}
 	return err
 }
 
 // notePurged adds a namespace to the list. That comes before the purge is confirmed.
-func (n *Node) notePurged(magic int64) error {
-	if n.removals.purged[magic] {
+func (rm *removals) notePurged(magic int64) error {
+	if rm.purged[magic] {
 		return nil
 	}
-	n.removals.purged[magic] = true
+	rm.purged[magic] = true
 	var text strings.Builder
-	for _, magic := range slices.Sorted(maps.Keys(n.removals.purged)) {
+	for _, magic := range slices.Sorted(maps.Keys(rm.purged)) {
 		fmt.Fprintln(&text, magic)
 	}
-	return writeDurably(n.opts.DataDir, purgedFile, text.String())
+	return writeDurably(rm.o.DataDir, purgedFile, text.String())
 }
 
 func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
@@ -103,13 +103,13 @@ func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
 			dirs[f.id.Number] = f.dir
 		}
 	}
-	served := p.n.table.remove(order)
+	served := p.k.o.Table.remove(order)
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for number := range order.Partitions {
 		group.Go(func() error {
 			if served != nil {
-				p.n.closeReplica(served, number)
+				p.k.closeReplica(served, number)
 			}
 			return p.delete(dirs[number], order.MinGID+uint64(number))
 		})
@@ -117,9 +117,9 @@ func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	p.n.purgeKept(order.Name)
+	p.k.o.Rejoin.quarantine.purgeKept(order.Name)
 	if len(dirs) > 0 {
-		p.n.opts.Logger.Info("this node's data of a namespace that was deleted for good is deleted", "namespace", order.Name, "partitions", len(dirs))
+		p.k.o.Logger.Info("this node's data of a namespace that was deleted for good is deleted", "namespace", order.Name, "partitions", len(dirs))
 	}
 	return nil
 }
@@ -127,18 +127,18 @@ func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
 // delete deletes a closed replica's folder, if it has one, and its group's part of the log.
 func (p *purger) delete(dir string, group uint64) error {
 	if dir == "" { // it was never here, or somebody moved it away
-		return p.n.log.RemoveGroup(group)
+		return p.k.o.Log.RemoveGroup(group)
 	}
 	id, _ := readReplica(dir) // only for the name of the folder
-	return p.n.removeFolder(dir, replicaID{Raft: id.Raft, Group: group})
+	return p.k.removals.removeFolder(dir, replicaID{Raft: id.Raft, Group: group})
 }
 
 // confirm tells metadata that the node has no data left of the namespace.
 func (p *purger) confirm(ctx context.Context, order *meta.Purge) {
-	err := persist(ctx, p.n.opts.Logger, "a namespace's deletion isn't confirmed there yet", func() error {
-		return p.n.opts.Meta.ConfirmPurge(ctx, order.MagicCode, p.n.id)
+	err := persist(ctx, p.k.o.Logger, "a namespace's deletion isn't confirmed there yet", func() error {
+		return p.k.o.Meta.ConfirmPurge(ctx, order.MagicCode, p.k.o.ID)
 	})
 	if err != nil && ctx.Err() == nil {
-		p.n.opts.Logger.Warn("the deletion of a namespace's data can't be confirmed; the next start tries again", "namespace", order.Name, "err", err)
+		p.k.o.Logger.Warn("the deletion of a namespace's data can't be confirmed; the next start tries again", "namespace", order.Name, "err", err)
 	}
 }

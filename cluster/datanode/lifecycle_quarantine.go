@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -28,6 +31,13 @@ const (
 	// keptEvery is the interval at which the bounds are checked.
 	keptEvery = 10 * time.Second
 )
+
+// quarantine keeps damaged files within bounds.
+type quarantine struct {
+	dataDir string
+	logger  *slog.Logger
+	refused sync.Map // directories whose failed deletion has been logged
+}
 
 // kept is one directory in keptFolder.
 type kept struct {
@@ -50,12 +60,12 @@ func listKept(dataDir string) (all []kept) {
 }
 
 // keep moves a damaged directory to the kept files, with one rename.
-func (n *Node) keep(path, name string, reason error) error {
+func (q *quarantine) keep(path, name string, reason error) error {
 	number := 1
-	if all := listKept(n.opts.DataDir); len(all) > 0 {
+	if all := listKept(q.dataDir); len(all) > 0 {
 		number += all[0].number
 	}
-	dir := filepath.Join(n.opts.DataDir, keptFolder, fmt.Sprintf("%04d-%s", number, name))
+	dir := filepath.Join(q.dataDir, keptFolder, fmt.Sprintf("%04d-%s", number, name))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -63,17 +73,17 @@ func (n *Node) keep(path, name string, reason error) error {
 		return errors.Join(err, os.Remove(dir))
 	}
 	_ = os.WriteFile(filepath.Join(dir, "reason"), []byte(reason.Error()+"\n"), 0o600) // the node's log has it, too
-	n.opts.Logger.Warn("damaged files are kept for inspection", "directory", dir)
-	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(n.opts.DataDir), durable.SyncDir(filepath.Dir(path)))
+	q.logger.Warn("damaged files are kept for inspection", "directory", dir)
+	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(q.dataDir), durable.SyncDir(filepath.Dir(path)))
 }
 
 // boundKept deletes the kept files that exceed the bounds, until ctx ends.
-func (n *Node) boundKept(ctx context.Context) error {
+func (q *quarantine) boundKept(ctx context.Context, disk func() health.Disk) error {
 	for ctx.Err() == nil {
-		if all := listKept(n.opts.DataDir); len(all) > 0 {
-			n.deleteKept(ctx, surplus(all, n.disk(), hasFile(n.opts.DataDir, rejoinFile)))
+		if all := listKept(q.dataDir); len(all) > 0 {
+			q.deleteKept(ctx, surplus(all, disk(), hasFile(q.dataDir, rejoinFile)))
 		}
-		n.pause(ctx, keptEvery)
+		_ = wait.For(ctx, keptEvery)
 	}
 	return nil
 }
@@ -115,26 +125,26 @@ func sizeOf(dir string) (size uint64) {
 	return size
 }
 
-func (n *Node) deleteKept(ctx context.Context, all []kept) {
+func (q *quarantine) deleteKept(ctx context.Context, all []kept) {
 	for _, k := range all {
 		err := deleteFolder(ctx, k.dir)
 		if err == nil {
-			n.opts.Logger.Info("damaged files are deleted, to keep within their bounds", "directory", k.dir)
-		} else if _, said := n.refused.LoadOrStore(k.dir, true); !said && ctx.Err() == nil {
-			n.opts.Logger.Error("damaged files can't be deleted", "directory", k.dir, "error", err)
+			q.logger.Info("damaged files are deleted, to keep within their bounds", "directory", k.dir)
+		} else if _, said := q.refused.LoadOrStore(k.dir, true); !said && ctx.Err() == nil {
+			q.logger.Error("damaged files can't be deleted", "directory", k.dir, "error", err)
 		}
 	}
 }
 
 // purgeKept deletes the kept stores of a namespace that was deleted for good. A bad disk may refuse that,
 // which must not end the node.
-func (n *Node) purgeKept(namespace string) {
-	for _, k := range listKept(n.opts.DataDir) {
+func (q *quarantine) purgeKept(namespace string) {
+	for _, k := range listKept(q.dataDir) {
 		if k.name == logFolder || partitionID(k.name).Namespace != namespace {
 			continue
 		}
 		if err := os.RemoveAll(k.dir); err != nil {
-			n.opts.Logger.Error("damaged files can't be deleted", "directory", k.dir, "error", err)
+			q.logger.Error("damaged files can't be deleted", "directory", k.dir, "error", err)
 		}
 	}
 }

@@ -18,8 +18,12 @@ func TestKeptFilesStayWithinTheirBounds(t *testing.T) {
 			name = logFolder
 		}
 		one := filepath.Join(dir, keptFolder, fmt.Sprintf("%d-%s", number, name))
-		must(t, os.MkdirAll(one, 0o700))
-		must(t, os.WriteFile(filepath.Join(one, "file"), make([]byte, 100), 0o600))
+		if err := os.MkdirAll(one, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(one, "file"), make([]byte, 100), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, c := range []struct {
 		name      string

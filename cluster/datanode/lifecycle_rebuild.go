@@ -35,6 +35,7 @@ import (
 
 // rebuilds holds the replicas that are closed because of damage.
 type rebuilds struct {
+	*shared
 	wake chan struct{}
 	open atomic.Bool // an open replica is damaged
 
@@ -56,8 +57,6 @@ type rebuild struct {
 
 // tendEvery is the interval at which damaged replicas are looked after, without another cause.
 const tendEvery = time.Second
-
-func (rs *rebuilds) init() { rs.wake, rs.byGroup = make(chan struct{}, 1), map[uint64]*rebuild{} }
 
 // poke makes followPlacement look after the damaged replicas.
 func (rs *rebuilds) poke() {
@@ -90,21 +89,18 @@ func (rs *rebuilds) change(group uint64, f func(*rebuild)) bool {
 	return b != nil
 }
 
-// rebuild has a replica rebuilt from its leader, unless it is the last copy. It doesn't wait.
-func (n *Node) rebuild(r *partition.Replica, reason error) { r.NoteDamage(reason) }
-
 // viewsToFollow yields the views of metadata. It repeats the latest one when a damaged replica needs care.
-func (n *Node) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
+func (rs *rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 	return func(yield func(*meta.View) bool) {
-		views := n.opts.Meta.Watch(ctx)
+		views := rs.o.Meta.Watch(ctx)
 		for view, ok := <-views; ok && yield(view); {
 			var again <-chan time.Time
-			if n.rebuilds.open.Swap(false) || n.rebuilds.any() {
+			if rs.open.Swap(false) || rs.any() {
 				again = time.After(tendEvery)
 			}
 			select {
 			case view, ok = <-views:
-			case <-n.rebuilds.wake:
+			case <-rs.wake:
 			case <-again:
 			}
 		}
@@ -113,89 +109,89 @@ func (n *Node) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 
 // tendDamage takes the next step for a partition's replica, if that is damaged. It reports whether the
 // replica has to stay closed.
-func (n *Node) tendDamage(ns *namespace, number int, p *meta.Placement, saved bool) (closed bool) {
-	group, dir := ns.meta.GroupID(number), n.replicaDir(p.Partition)
+func (rs *rebuilds) tendDamage(ns *namespace, number int, p *meta.Placement, saved bool) (closed bool) {
+	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
 	if r := ns.replicas[number].Load(); r != nil {
 		if r.Damage() == nil {
 			return false
 		}
 		if !r.NoteDamage(r.Damage()) {
-			n.serveDamaged(r, dir)
+			rs.serveDamaged(r, dir)
 			return false
 		}
-		n.beginRebuild(group, p.Partition, r.Damage())
-		n.closeDamaged(ns, number, r)
+		rs.beginRebuild(group, p.Partition, r.Damage())
+		rs.closeDamaged(ns, number, r)
 	}
-	b, ok := n.rebuilds.get(group)
+	b, ok := rs.get(group)
 	switch {
 	case !ok:
 		return false
-	case !p.HasReplica(n.id), n.recoverIn(p, saved) > 0:
-		n.endRebuild(group)
+	case !p.HasReplica(rs.o.ID), rs.recoverIn(p, saved) > 0:
+		rs.endRebuild(group)
 		return false
 	case b.arrived != "":
-		return !n.adopt(group, dir)
+		return !rs.adopt(group, dir)
 	case !b.kept && hasFile(dir, keepFile):
-		n.closeStandIn(group)
+		rs.closeStandIn(group)
 		return false
 	}
-	n.tendStandIn(ns, number, p, saved)
+	rs.tendStandIn(ns, number, p, saved)
 	return true
 }
 
 // serveDamaged marks the directory of a damaged replica that goes on because it is the last copy. So the
 // finding outlasts a restart.
-func (n *Node) serveDamaged(r *partition.Replica, dir string) {
-	n.rebuilds.open.Store(true)
-	if _, said := n.refused.LoadOrStore(filepath.Join(dir, damagedFile), true); said {
+func (rs *rebuilds) serveDamaged(r *partition.Replica, dir string) {
+	rs.open.Store(true)
+	if _, said := rs.refused.LoadOrStore(filepath.Join(dir, damagedFile), true); said {
 		return
 	}
-	n.opts.Logger.Error("a replica is damaged, and no other takes over: it serves what it can read",
+	rs.o.Logger.Error("a replica is damaged, and no other takes over: it serves what it can read",
 		"partition", r.Name(), "reason", r.Damage())
 	if err := markDamaged(dir, r.Damage()); err != nil {
-		n.opts.Logger.Error("a damaged replica can't be marked", "partition", r.Name(), "error", err)
+		rs.o.Logger.Error("a damaged replica can't be marked", "partition", r.Name(), "error", err)
 	}
 }
 
-func (n *Node) beginRebuild(group uint64, id meta.PartitionID, reason error) {
-	n.opts.Logger.Error("a replica is damaged and doesn't serve; it is rebuilt if another one is healthy",
+func (rs *rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error) {
+	rs.o.Logger.Error("a replica is damaged and doesn't serve; it is rebuilt if another one is healthy",
 		"partition", id.String(), "reason", reason)
-	b := &rebuild{id: id, reason: reason, kept: hasFile(n.replicaDir(id), keepFile)}
-	n.rejoin.mu.Lock() // see maybeRejoined
-	defer n.rejoin.mu.Unlock()
-	n.rebuilds.mu.Lock()
-	defer n.rebuilds.mu.Unlock()
-	n.rebuilds.byGroup[group] = b
+	b := &rebuild{id: id, reason: reason, kept: hasFile(replicaDir(rs.o.DataDir, id), keepFile)}
+	rs.o.Rejoin.mu.Lock() // see MaybeRejoined
+	defer rs.o.Rejoin.mu.Unlock()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.byGroup[group] = b
 }
 
 // closeDamaged is step 1. Without the handover, the others would wait for an election timeout.
-func (n *Node) closeDamaged(ns *namespace, number int, r *partition.Replica) {
-	ctx, cancel := context.WithTimeout(context.Background(), n.raft.ElectionTimeout())
+func (rs *rebuilds) closeDamaged(ns *namespace, number int, r *partition.Replica) {
+	ctx, cancel := context.WithTimeout(context.Background(), rs.o.Raft.ElectionTimeout())
 	defer cancel()
 	_ = r.Group().Resign(ctx) // most replicas don't lead
 	ns.replicas[number].Store(nil)
 	if err := r.Close(); err != nil {
-		n.opts.Logger.Warn("a damaged replica closed with an error", "partition", r.Name(), "error", err)
+		rs.o.Logger.Warn("a damaged replica closed with an error", "partition", r.Name(), "error", err)
 	}
 }
 
 // tendStandIn does steps 2 and 3, and decides whether the stand-in asks for a copy.
-func (n *Node) tendStandIn(ns *namespace, number int, p *meta.Placement, saved bool) {
-	group, dir := ns.meta.GroupID(number), n.replicaDir(p.Partition)
-	b, _ := n.rebuilds.get(group)
+func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, saved bool) {
+	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
+	b, _ := rs.get(group)
 	s, obstacle := b.standIn, health.NoObstacle
-	if s == nil && n.hasOthers(p) {
+	if s == nil && hasOthers(rs.o.ID, p) {
 		var err error
-		if s, err = n.openStandIn(ns, number, p, b.reason); err != nil {
-			n.refuseReplica(p.Partition.String(), err)
+		if s, err = rs.openStandIn(ns, number, p, b.reason); err != nil {
+			rs.refuseReplica(p.Partition.String(), err)
 			obstacle = health.Refused
 		} else {
-			n.table.standIns.Store(p.Partition, s)
+			rs.o.Table.standIns.Store(p.Partition, s)
 		}
 	}
 	switch {
-	case !n.hasOthers(p):
-		n.refuseReplica(p.Partition.String(), n.withRemedy(b.reason))
+	case !hasOthers(rs.o.ID, p):
+		rs.refuseReplica(p.Partition.String(), rs.o.Rejoin.withRemedy(b.reason))
 		obstacle = health.LastCopy
 	case s == nil:
 	case b.kept && hasFile(dir, keepFile):
@@ -206,7 +202,7 @@ func (n *Node) tendStandIn(ns *namespace, number int, p *meta.Placement, saved b
 	if s != nil && !saved {
 		s.Group().SetNodes(membersOf(p))
 	}
-	n.rebuilds.change(group, func(b *rebuild) {
+	rs.change(group, func(b *rebuild) {
 		b.standIn, b.obstacle = s, obstacle
 		if s != nil {
 			s.Group().AskForState(obstacle == health.NoObstacle && b.arrived == "")
@@ -214,31 +210,30 @@ func (n *Node) tendStandIn(ns *namespace, number int, p *meta.Placement, saved b
 	})
 }
 
-func (n *Node) openStandIn(ns *namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
-	group, dir := ns.meta.GroupID(number), n.replicaDir(p.Partition)
+func (rs *rebuilds) openStandIn(ns *namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
+	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
 	// A voter's log that knows nothing of the group may have lost promises.
-	if p.Has(n.id) && !logKnows(n.log.Group(group)) {
-		if err := n.loseHistory(reason); err != nil {
+	if p.Has(rs.o.ID) && !logKnows(rs.o.Log.Group(group)) {
+		if err := rs.loseHistory(reason); err != nil {
 			return nil, err
 		}
 	}
-	id := replicaID{Raft: p.RaftIDs[n.id], Group: group}
-	if err := n.prepareDir(dir, ns.meta.MagicCode, id, reason); err != nil {
+	id := replicaID{Raft: p.RaftIDs[rs.o.ID], Group: group}
+	if err := rs.prepareDir(dir, ns.meta.MagicCode, id, reason); err != nil {
 		return nil, err
 	}
-	return partition.OpenStandIn(partition.Options{
-		Namespace: ns.meta.Name, Partition: uint32(number), Group: group, Replica: id.Raft, Members: membersOf(p),
-		LogOnly: n.logOnly(p.Partition), Dir: dir, OpenEngine: n.stores.open, Log: n.log, Node: n.raft,
-	})
+	var o partition.Options
+	rs.place(&o, ns, p)
+	return partition.OpenStandIn(o)
 }
 
 // adopt does step 5 and the first half of step 6, and reports whether it could. If not, the rebuild goes
 // on with step 3.
-func (n *Node) adopt(group uint64, dir string) bool {
-	b := n.closeStandIn(group)
+func (rs *rebuilds) adopt(group uint64, dir string) bool {
+	b := rs.closeStandIn(group)
 	err := b.standIn.Adopt(b.arrived, func(old string) error {
-		if err := n.keep(old, b.id.String(), b.reason); err != nil {
-			n.opts.Logger.Warn("a damaged store can't be kept, and is deleted", "directory", old, "error", err)
+		if err := rs.o.Rejoin.quarantine.keep(old, b.id.String(), b.reason); err != nil {
+			rs.o.Logger.Warn("a damaged store can't be kept, and is deleted", "directory", old, "error", err)
 		}
 		return os.RemoveAll(old)
 	})
@@ -246,27 +241,27 @@ func (n *Node) adopt(group uint64, dir string) bool {
 		err = errors.Join(os.Remove(filepath.Join(dir, damagedFile)), durable.SyncDir(dir))
 	}
 	if err != nil {
-		n.opts.Logger.Error("a copy can't replace a damaged store", "partition", b.id.String(), "error", err)
+		rs.o.Logger.Error("a copy can't replace a damaged store", "partition", b.id.String(), "error", err)
 		return false
 	}
-	n.opts.Logger.Info("a damaged replica was rebuilt", "partition", b.id.String())
+	rs.o.Logger.Info("a damaged replica was rebuilt", "partition", b.id.String())
 	return true
 }
 
 // closeStandIn closes a group's stand-in, if it has one, and returns the state before that.
-func (n *Node) closeStandIn(group uint64) (was rebuild) {
-	n.rebuilds.change(group, func(b *rebuild) { was, b.standIn, b.arrived = *b, nil, "" })
+func (rs *rebuilds) closeStandIn(group uint64) (was rebuild) {
+	rs.change(group, func(b *rebuild) { was, b.standIn, b.arrived = *b, nil, "" })
 	if was.standIn != nil {
-		n.table.standIns.Delete(was.id)
+		rs.o.Table.standIns.Delete(was.id)
 		_ = was.standIn.Close() // it holds no files
 	}
 	return was
 }
 
 // endRebuild forgets a replica that is open again, or is no longer wanted.
-func (n *Node) endRebuild(group uint64) {
-	n.closeStandIn(group)
-	n.rebuilds.mu.Lock()
-	defer n.rebuilds.mu.Unlock()
-	delete(n.rebuilds.byGroup, group)
+func (rs *rebuilds) endRebuild(group uint64) {
+	rs.closeStandIn(group)
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	delete(rs.byGroup, group)
 }

@@ -24,60 +24,65 @@ import (
 // order, which gave this replica up.
 
 // ordersRecovery reports whether metadata orders this node to recover the replica in its folder.
-func (n *Node) ordersRecovery(p *meta.Placement) bool {
-	if p.Recovery.Replica == 0 || p.RaftIDs[n.id] != p.Recovery.Replica {
+func (s *shared) ordersRecovery(p *meta.Placement) bool {
+	if p.Recovery.Replica == 0 || p.RaftIDs[s.o.ID] != p.Recovery.Replica {
 		return false
 	}
-	have, err := readReplica(n.replicaDir(p.Partition))
+	have, err := readReplica(replicaDir(s.o.DataDir, p.Partition))
 	return err == nil && have.Raft == p.Recovery.From
 }
 
 // closeToRecover closes a replica that is to go on under another raft id.
-func (n *Node) closeToRecover(ns *namespace, number int, p *meta.Placement) {
-	if ns.replicas[number].Load() == nil || !n.ordersRecovery(p) {
+func (k *keeper) closeToRecover(ns *namespace, number int, p *meta.Placement) {
+	if ns.replicas[number].Load() == nil || !k.ordersRecovery(p) {
 		return
 	}
 	if r := ns.replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
-			n.opts.Logger.Warn("a replica that is to be recovered closed with an error; it is recovered from the log", "partition", r.Name(), "error", err)
+			k.o.Logger.Warn("a replica that is to be recovered closed with an error; it is recovered from the log", "partition", r.Name(), "error", err)
 		}
 	}
 }
 
 // recoverIn returns the term in which the replica goes on alone, or 0 if it doesn't.
-func (n *Node) recoverIn(p *meta.Placement, saved bool) uint64 {
-	if saved || !n.ordersRecovery(p) {
+func (s *shared) recoverIn(p *meta.Placement, saved bool) uint64 {
+	if saved || !s.ordersRecovery(p) {
 		return 0
 	}
 	return p.Recovery.Term
 }
 
 // noteRecovered completes the recovery of a replica.
-func (n *Node) noteRecovered(dir string, p *meta.Placement, group uint64) error {
-	n.opts.Logger.Warn("a partition that had lost its quorum goes on with this node's replica alone; what only the others had is lost",
+func (k *keeper) noteRecovered(dir string, p *meta.Placement, group uint64) error {
+	k.o.Logger.Warn("a partition that had lost its quorum goes on with this node's replica alone; what only the others had is lost",
 		"partition", p.Partition.String(), "replica", p.Recovery.Replica)
 	return writeDurably(dir, replicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }
 
+// routes adds the route that a recovery is planned with.
+func (k *keeper) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/raft/end/{partition}", k.tellEnd)
+}
+
 // tellEnd answers GET /cluster/raft/end/<namespace>-<n>.
-func (n *Node) tellEnd(w http.ResponseWriter, req *http.Request) {
+func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 	id, err := meta.ParsePartitionID(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ns := n.table.lookup(id.Namespace)
+	ns := k.o.Table.lookup(id.Namespace)
 	if ns == nil || id.Number >= len(ns.replicas) {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
 		return
 	}
-	have, err := readReplica(n.replicaDir(id))
+	have, err := readReplica(replicaDir(k.o.DataDir, id))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 		return
 	}
-	log := n.log.Group(ns.meta.GroupID(id.Number))
-	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: n.id, Replica: have.Raft, LostHistory: n.rejoin.asked}
+	log := k.o.Log.Group(ns.meta.GroupID(id.Number))
+	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: k.o.ID, Replica: have.Raft, LostHistory: k.o.Rejoin.asked}
 	last, hard := event.Position{Index: log.LastIndex()}, log.HardState()
 	last.Term, _ = log.Term(last.Index) // 0 in an empty log
 	end.Last, end.Term, end.Commit, end.Time = last, hard.Term, hard.Commit, lastTime(log)

@@ -15,34 +15,35 @@ import (
 
 // rejoin is the node's state after it has lost a part of its folder.
 type rejoin struct {
-	asked bool // rejoinFile existed at the start
-	mu    sync.Mutex
+	o          logOptions
+	log        *wal.Log
+	quarantine quarantine
+	asked      bool // rejoinFile existed at the start
+	mu         sync.Mutex
 }
 
 // openLogOnce opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
-func (n *Node) openLogOnce() error {
-	dir := n.opts.DataDir
+func (j *rejoin) openLogOnce() error {
+	dir := j.o.DataDir
 	partitions, err := hasPartitions(dir)
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	n.rejoin.asked, err = exists(filepath.Join(dir, rejoinFile))
+	j.asked, err = exists(filepath.Join(dir, rejoinFile))
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
 	bound := filepath.Join(dir, boundFile)
-	if n.rejoin.asked {
-		n.opts.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
+	if j.asked {
+		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
 			"file", filepath.Join(dir, rejoinFile))
 		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("log: %w", err)
 		}
 	}
-	n.log, err = wal.Open(wal.Options{
-		Dir: filepath.Join(dir, logFolder), Bound: bound, Existing: partitions && !n.rejoin.asked,
-		SegmentBytes: n.opts.LogSegmentBytes, CacheBytes: n.opts.Memory.LogCache, IndexBytes: n.opts.Memory.LogIndex,
-		Logger: n.opts.Logger, FS: n.opts.LogFS,
-	})
+	o := j.o.WAL
+	o.Dir, o.Bound, o.Existing = filepath.Join(dir, logFolder), bound, partitions && !j.asked
+	j.log, err = wal.Open(o)
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
 	}
@@ -51,17 +52,17 @@ func (n *Node) openLogOnce() error {
 
 // withRemedy adds instructions for the operator to an error about a lost or damaged part of the
 // folder.
-func (n *Node) withRemedy(err error) error {
-	marker := filepath.Join(n.opts.DataDir, rejoinFile)
+func (j *rejoin) withRemedy(err error) error {
+	marker := filepath.Join(j.o.DataDir, rejoinFile)
 	const take = "the node takes what it lost from the other replicas. Writes of partitions that have no other replica are lost"
 	damaged, _ := errors.AsType[*wal.CorruptError](err)
 	switch {
-	case damaged != nil && damaged.File == filepath.Join(n.opts.DataDir, boundFile):
+	case damaged != nil && damaged.File == filepath.Join(j.o.DataDir, boundFile):
 		return fmt.Errorf("%w. If nothing in this folder was lost or restored from a copy, remove the file and start again", err)
 	case errors.Is(err, wal.ErrLost), errors.Is(err, multiraft.ErrLogLost), errors.Is(err, multiraft.ErrStateLost):
 		return fmt.Errorf("%w. Put back what is missing, as it was when the node stopped. If that is lost for good, create the file %s and start again: %s", err, marker, take)
 	case damaged != nil:
-		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(n.opts.DataDir, logFolder), marker, take)
+		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(j.o.DataDir, logFolder), marker, take)
 	}
 	return err
 }
@@ -87,34 +88,39 @@ func hasPartitions(dir string) (bool, error) {
 
 // noteLostHistory creates rejoinFile, so that the replicas also rejoin at the next start. The raft
 // loop calls it.
-func (n *Node) noteLostHistory() error {
-	n.rejoin.mu.Lock()
-	defer n.rejoin.mu.Unlock()
-	return writeDurably(n.opts.DataDir, rejoinFile, "another node remembers more of this node's log than there was\n")
+func (j *rejoin) noteLostHistory() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return writeDurably(j.o.DataDir, rejoinFile, "another node remembers more of this node's log than there was\n")
 }
 
-// maybeRejoined removes rejoinFile when every replica placed here has caught up. This can't hide a
+// MaybeRejoined removes rejoinFile when every replica placed here has caught up. This can't hide a
 // loss found meanwhile: noteLostHistory is called after the replicas are marked, and it waits for
 // the lock before it writes the file.
-func (n *Node) maybeRejoined() error {
-	select {
-	case <-n.placed:
-	default:
+func (rs *rebuilds) MaybeRejoined() error {
+	if rs.o.Table.opening() {
 		return nil
 	}
-	n.rejoin.mu.Lock()
-	defer n.rejoin.mu.Unlock()
-	if n.raft.Rejoining() || n.rebuilds.any() { // a replica that is rebuilt is out of its group at times
+	rs.o.Rejoin.mu.Lock()
+	defer rs.o.Rejoin.mu.Unlock()
+	if rs.o.Raft.Rejoining() || rs.any() { // a replica that is rebuilt is out of its group at times
 		return nil
 	}
-	path := filepath.Join(n.opts.DataDir, rejoinFile)
+	path := filepath.Join(rs.o.DataDir, rejoinFile)
 	if has, err := exists(path); !has || err != nil {
 		return err
 	}
-	n.raft.Rejoined()
+	rs.o.Raft.Rejoined()
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	n.opts.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
-	return durable.SyncDir(n.opts.DataDir)
+	rs.o.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
+	return durable.SyncDir(rs.o.DataDir)
+}
+
+// acceptsLoss reports whether an operator created rejoinFile, and so lets a partition whose only
+// replica is lost go on empty. The node itself never leaves that file empty.
+func (j *rejoin) acceptsLoss() bool {
+	info, err := os.Stat(filepath.Join(j.o.DataDir, rejoinFile))
+	return j.asked && err == nil && info.Size() == 0
 }

@@ -28,6 +28,7 @@ import (
 
 // removals is the state of removals in this process.
 type removals struct {
+	*shared
 	running atomic.Int32 // steps 1 to 4
 	wake    chan struct{}
 	// step4 is locked for reading during step 4. So whoever has locked it for writing finds no folder
@@ -38,11 +39,14 @@ type removals struct {
 	purged map[int64]bool
 }
 
+// removing reports whether a replica is being removed.
+func (k *keeper) removing() bool { return k.removals.running.Load() > 0 }
+
 // removeReplica deletes this node's replica of a partition if its raft id is upTo or lower. Ids only
 // grow, and a node has one replica of a partition at a time. So an order to delete a newer replica
 // than the one here means that this one was to go earlier, and the node has missed that view.
-func (n *Node) removeReplica(ns *namespace, number int, upTo uint64) error {
-	dir := n.replicaDir(meta.PartitionID{Namespace: ns.meta.Name, Number: number})
+func (k *keeper) removeReplica(ns *namespace, number int, upTo uint64) error {
+	dir := replicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.meta.Name, Number: number})
 	magic, err := readMagic(dir)
 	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.meta.MagicCode {
 		return nil
@@ -54,100 +58,100 @@ func (n *Node) removeReplica(ns *namespace, number int, upTo uint64) error {
 	if err != nil || id.Raft == 0 || id.Raft > upTo {
 		return err
 	}
-	n.removals.running.Add(1)
-	defer n.removals.running.Add(-1)
-	n.past.giveUp(ns.meta.MinGID, number, id.Raft)
-	n.closeReplica(ns, number)
-	n.opts.Logger.Info("this node's replica of a partition left the raft group and is deleted", "partition", filepath.Base(dir), "replica", id.Raft)
-	return n.removeFolder(dir, id)
+	k.removals.running.Add(1)
+	defer k.removals.running.Add(-1)
+	k.past.giveUp(ns.meta.MinGID, number, id.Raft)
+	k.closeReplica(ns, number)
+	k.o.Logger.Info("this node's replica of a partition left the raft group and is deleted", "partition", filepath.Base(dir), "replica", id.Raft)
+	return k.removals.removeFolder(dir, id)
 }
 
 // closeReplica closes a replica that is to be deleted, if it is open.
-func (n *Node) closeReplica(ns *namespace, number int) {
-	n.endRebuild(ns.meta.GroupID(number))
+func (k *keeper) closeReplica(ns *namespace, number int) {
+	k.rebuilds.endRebuild(ns.meta.GroupID(number))
 	if r := ns.replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
-			n.opts.Logger.Warn("a replica that is to be deleted closed with an error", "partition", r.Name(), "error", err)
+			k.o.Logger.Warn("a replica that is to be deleted closed with an error", "partition", r.Name(), "error", err)
 		}
 	}
 }
 
 // removeFolder does the steps from 2 on for a closed replica.
-func (n *Node) removeFolder(dir string, id replicaID) error {
+func (rm *removals) removeFolder(dir string, id replicaID) error {
 	if have, err := readReplica(dir); err != nil || have != id {
 		if err := writeDurably(dir, replicaFile, id.String()); err != nil {
 			return err
 		}
 	}
 	removed := fmt.Sprintf("%s%s%d-%d", dir, removedMark, id.Raft, id.Group)
-	if err := errors.Join(os.Rename(dir, removed), durable.SyncDir(n.opts.DataDir)); err != nil {
+	if err := errors.Join(os.Rename(dir, removed), durable.SyncDir(rm.o.DataDir)); err != nil {
 		return err
 	}
-	return n.freeLog(removed, id)
+	return rm.freeLog(removed, id)
 }
 
 // noteStray logs once that the node has data of a partition that metadata neither places here nor
 // wants deleted. That happens after etcd was restored from an older backup.
-func (n *Node) noteStray(ns *namespace, p *meta.Placement) {
-	dir := n.replicaDir(p.Partition)
+func (k *keeper) noteStray(ns *namespace, p *meta.Placement) {
+	dir := replicaDir(k.o.DataDir, p.Partition)
 	if magic, err := readMagic(dir); err != nil || magic != ns.meta.MagicCode {
 		return
 	}
-	if _, said := n.refused.LoadOrStore(dir, true); !said {
-		n.opts.Logger.Warn("data of a partition is here, but etcd places no replica of it on this node: was etcd restored from an older backup? "+
+	if _, said := k.refused.LoadOrStore(dir, true); !said {
+		k.o.Logger.Warn("data of a partition is here, but etcd places no replica of it on this node: was etcd restored from an older backup? "+
 			"The data is kept and not opened", "partition", p.Partition.String(), "folder", dir)
 	}
 }
 
 // freeLog frees the log's part of a removed replica, and lets deleteRemoved delete the folder.
-func (n *Node) freeLog(removed string, id replicaID) error {
-	if err := n.log.RemoveGroup(id.Group); err != nil {
+func (rm *removals) freeLog(removed string, id replicaID) error {
+	if err := rm.o.Log.RemoveGroup(id.Group); err != nil {
 		return err
 	}
-	n.removals.step4.RLock()
+	rm.step4.RLock()
 	err := errors.Join(os.Remove(filepath.Join(removed, replicaFile)), durable.SyncDir(removed))
-	n.removals.step4.RUnlock()
+	rm.step4.RUnlock()
 	if err != nil {
 		return err
 	}
 	select {
-	case n.removals.wake <- struct{}{}:
+	case rm.wake <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
 // resumeRemovals continues the removals that a crash interrupted. No replica may be open.
-func (n *Node) resumeRemovals() error {
-	n.removals.wake = make(chan struct{}, 1)
-	if err := errors.Join(n.readPurged(), n.nameReplicas()); err != nil {
+func (rm *removals) resumeRemovals() error {
+	rm.wake = make(chan struct{}, 1)
+	if err := errors.Join(rm.readPurged(), rm.nameReplicas()); err != nil {
 		return err
 	}
-	removed, err := n.removedFolders()
+	removed, err := rm.removedFolders()
 	for _, dir := range removed {
 		id, rerr := readReplica(dir)
 		if err = errors.Join(err, rerr); rerr == nil && id.Group != 0 {
-			err = errors.Join(err, n.freeLog(dir, id))
+			err = errors.Join(err, rm.freeLog(dir, id))
 		}
 	}
 	return err
 }
 
-func (n *Node) removedFolders() (all []string, err error) {
-	entries, err := os.ReadDir(n.opts.DataDir)
+func (rm *removals) removedFolders() (all []string, err error) {
+	entries, err := os.ReadDir(rm.o.DataDir)
 	for _, e := range entries {
 		if e.IsDir() && strings.Contains(e.Name(), removedMark) {
-			all = append(all, filepath.Join(n.opts.DataDir, e.Name()))
+			all = append(all, filepath.Join(rm.o.DataDir, e.Name()))
 		}
 	}
 	return all, err
 }
 
 // freedFolders returns the removed folders that have reached step 5.
-func (n *Node) freedFolders() ([]string, error) {
-	n.removals.step4.Lock()
-	defer n.removals.step4.Unlock()
-	removed, err := n.removedFolders()
+func (rm *removals) freedFolders() ([]string, error) {
+	rm.step4.Lock()
+	defer rm.step4.Unlock()
+	removed, err := rm.removedFolders()
 	return slices.DeleteFunc(removed, func(dir string) bool {
 		id, err := readReplica(dir)
 		return err != nil || id.Group != 0
@@ -155,19 +159,19 @@ func (n *Node) freedFolders() ([]string, error) {
 }
 
 // deleteRemoved deletes the folders of removed replicas, until ctx ends.
-func (n *Node) deleteRemoved(ctx context.Context) error {
+func (rm *removals) deleteRemoved(ctx context.Context) error {
 	for {
-		removed, err := n.freedFolders()
+		removed, err := rm.freedFolders()
 		for _, dir := range removed {
 			err = errors.Join(err, deleteFolder(ctx, dir))
 		}
 		if err != nil && ctx.Err() == nil {
-			n.opts.Logger.Error("a removed replica's files can't be deleted; the next start tries again", "error", err)
+			rm.o.Logger.Error("a removed replica's files can't be deleted; the next start tries again", "error", err)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.removals.wake:
+		case <-rm.wake:
 		}
 	}
 }
@@ -189,19 +193,19 @@ func deleteFolder(ctx context.Context, dir string) error {
 // nameReplicas marks the folders of an older release with the replica that they belong to, as the
 // saved placement has it. Otherwise a node couldn't follow an order to delete a replica that it has
 // never opened with this release. Damaged files are reported when the replica is opened.
-func (n *Node) nameReplicas() error {
-	for _, ns := range n.known.saved.Namespaces {
-		for i := range ns.Placements {
-			p := &ns.Placements[i]
-			dir := n.replicaDir(p.Partition)
+func (rm *removals) nameReplicas() error {
+	for _, ns := range rm.o.Meta.savedView().Namespaces {
+		for i := range ns.Partitions {
+			p := &ns.Partitions[i].Placement
+			dir := replicaDir(rm.o.DataDir, p.Partition)
 			magic, err := readMagic(dir)
-			if err != nil || magic != ns.Settings.MagicCode || !p.HasReplica(n.id) {
+			if err != nil || magic != ns.MagicCode || !p.HasReplica(rm.o.ID) {
 				continue
 			}
 			if have, err := readReplica(dir); err != nil || have != (replicaID{}) {
 				continue
 			}
-			if err := checkReplica(dir, replicaID{Raft: p.RaftIDs[n.id], Group: ns.Settings.GroupID(i)}); err != nil {
+			if err := checkReplica(dir, replicaID{Raft: p.RaftIDs[rm.o.ID], Group: ns.GroupID(i)}); err != nil {
 				return err
 			}
 		}

@@ -21,10 +21,12 @@ func TestFoldersAreDeletedWhileOthersAreFreed(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		log, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), SegmentBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
-		must(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		defer log.Close()
-		n := &Node{log: log, opts: Options{DataDir: dir, Logger: slog.New(slog.DiscardHandler)}}
-		n.removals.wake = make(chan struct{}, 1)
+		o := keeperOptions{Log: log, DataDir: dir, Logger: slog.New(slog.DiscardHandler)}
+		n := &removals{shared: &shared{o: o}, wake: make(chan struct{}, 1)}
 		ctx, end := context.WithCancel(t.Context())
 		deleted := make(chan error, 1)
 		go func() { deleted <- n.deleteRemoved(ctx) }()
@@ -32,16 +34,24 @@ func TestFoldersAreDeletedWhileOthersAreFreed(t *testing.T) {
 		group.SetLimit(openAtOnce)
 		for i := range uint64(500) {
 			replica := filepath.Join(dir, fmt.Sprint("default-", i))
-			must(t, os.Mkdir(replica, 0o755))
+			if err := os.Mkdir(replica, 0o755); err != nil {
+				t.Fatal(err)
+			}
 			group.Go(func() error { return n.removeFolder(replica, replicaID{Raft: 1, Group: 1 + i}) })
 		}
-		must(t, group.Wait())
+		if err := group.Wait(); err != nil {
+			t.Fatal(err)
+		}
 		testkit.Eventually(t, "all folders are deleted", func() bool {
 			left, err := n.removedFolders()
-			must(t, err)
+			if err != nil {
+				t.Fatal(err)
+			}
 			return len(left) == 0
 		})
 		end()
-		must(t, <-deleted)
+		if err := <-deleted; err != nil {
+			t.Fatal(err)
+		}
 	})
 }

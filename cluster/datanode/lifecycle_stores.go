@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -41,17 +42,17 @@ func (s *stores) open(dir string) (engine.Engine, error) {
 
 // storeTurns returns the channel on which a replica waits for its turn, or nil if it must open its store
 // at once. That is so if its log may end before its store.
-func (n *Node) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{} {
-	if n.rejoin.asked || ns.OptimizedFsync || recoverIn > 0 {
+func (k *keeper) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{} {
+	if k.o.Rejoin.asked || ns.OptimizedFsync || recoverIn > 0 {
 		return nil
 	}
-	return n.stores.turns
+	return k.stores.turns
 }
 
 // allLed reports whether every replica here follows a leader, or is one and has its store.
-func (n *Node) allLed() bool {
+func (k *keeper) allLed() bool {
 	led := true
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+	k.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		led = r.Leadership().Leader != 0
 		return led
 	})
@@ -59,14 +60,14 @@ func (n *Node) allLed() bool {
 }
 
 // openLateStores gives the replicas their turns until ctx ends.
-func (n *Node) openLateStores(ctx context.Context) error {
+func (k *keeper) openLateStores(ctx context.Context) error {
 	select {
-	case <-n.placed:
+	case <-k.o.Table.placed:
 	case <-ctx.Done():
 		return nil
 	}
-	for began := time.Now(); !n.allLed() && time.Since(began) < leadersFirst && ctx.Err() == nil; {
-		n.pause(ctx, lookForLeaders)
+	for began := time.Now(); !k.allLed() && time.Since(began) < leadersFirst && ctx.Err() == nil; {
+		_ = wait.For(ctx, lookForLeaders)
 	}
 	pause := time.NewTicker(storeTurn)
 	defer pause.Stop()
@@ -76,11 +77,11 @@ func (n *Node) openLateStores(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if len(n.stores.opening) > 0 { // somebody needs that one
+		if len(k.stores.opening) > 0 { // somebody needs that one
 			continue
 		}
 		select {
-		case n.stores.turns <- struct{}{}:
+		case k.stores.turns <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -25,28 +26,22 @@ const (
 
 var errUnwanted = errors.New("the replica no longer waits for this copy")
 
-// verifier is the node's state for the verification of copies.
-type verifier struct {
-	ctx    context.Context // ends with the transport; set before that runs
-	pauses sync.Map        // copyTo → the last time.Duration
-}
-
 type copyTo struct {
 	group uint64
 	node  transport.NodeID
 }
 
 // takeCopy verifies a snapshot that has arrived in dir, and passes it to raft or to a rebuild.
-func (n *Node) takeCopy(s transport.SnapshotHeader, dir string) error {
-	b, _ := n.rebuilds.get(s.Group)
-	group := n.raft.Group(s.Group)
-	err := partition.VerifyCopy(n.verifier.ctx, n.stores.open, dir)
-	if n.raft.Group(s.Group) != group { // its successor has cleared the directory away
+func (rs *rebuilds) takeCopy(ctx context.Context, s transport.SnapshotHeader, dir string) error {
+	b, _ := rs.get(s.Group)
+	group := rs.o.Raft.Group(s.Group)
+	err := partition.VerifyCopy(ctx, rs.stores.open, dir)
+	if rs.o.Raft.Group(s.Group) != group { // its successor has cleared the directory away
 		return errUnwanted
 	}
 	if b.standIn != nil && (err == nil || partition.IsDamage(err)) {
 		err = errors.Join(err, countCopy(filepath.Dir(dir)))
-		defer n.rebuilds.poke()
+		defer rs.poke()
 	}
 	if err == nil && b.standIn != nil {
 		err = b.standIn.Fits(dir)
@@ -60,10 +55,10 @@ func (n *Node) takeCopy(s transport.SnapshotHeader, dir string) error {
 	case err != nil:
 		return err
 	case b.standIn == nil:
-		return n.raft.DeliverSnapshot(s.Group, s.Message, dir)
+		return rs.o.Raft.DeliverSnapshot(s.Group, s.Message, dir)
 	}
 	err = errUnwanted
-	n.rebuilds.change(s.Group, func(now *rebuild) {
+	rs.change(s.Group, func(now *rebuild) {
 		if now.standIn == b.standIn && now.arrived == "" {
 			now.standIn.Group().AskForState(false)
 			now.arrived, err = dir, nil
@@ -83,20 +78,21 @@ func storedFile(dir, name string) string {
 // sender is the transport as raft uses it.
 type sender struct {
 	*transport.Transport
-	n *Node
+	Table  *table
+	pauses sync.Map // copyTo → the last time.Duration
 }
 
 // SendSnapshot implements multiraft.Sender. Raft makes no further attempt before it returns.
-func (s sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transport.SnapshotHeader, dir string) error {
+func (s *sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transport.SnapshotHeader, dir string) error {
 	err := s.Transport.SendSnapshot(ctx, to, h, dir)
-	pauses, key := &s.n.verifier.pauses, copyTo{h.Group, to}
+	pauses, key := &s.pauses, copyTo{h.Group, to}
 	if err == nil {
 		pauses.Delete(key)
 	}
 	if !badCopy(err) {
 		return err
 	}
-	r := s.n.replicaOfGroup(h.Group)
+	r := s.Table.replicaOfGroup(h.Group)
 	if r == nil {
 		return err
 	}
@@ -106,7 +102,7 @@ func (s sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transpo
 			pause = min(2*last.(time.Duration), longestCopyPause)
 		}
 		pauses.Store(key, pause)
-		s.n.pause(ctx, pause)
+		_ = wait.For(ctx, pause)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func TestNearRows(t *testing.T) {
 			t.Fatal(got)
 		}
 		want := changefeed.Want{AtLeast: last, Keys: [][]byte{[]byte("t:2"), []byte("t:5"), []byte("t:99"), []byte("t:hash")}}
-		near, err := n.cdc.source.Snapshot(t.Context(), "default", 0, want)
+		near, err := n.feeds.source.Snapshot(t.Context(), "default", 0, want)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestNearRows(t *testing.T) {
 		if _, ok := near.(*nearRows); !ok {
 			t.Errorf("the keys come from a %T", near)
 		}
-		far, err := n.cdc.source.far.Snapshot(t.Context(), "default", 0, want)
+		far, err := n.feeds.source.far.Snapshot(t.Context(), "default", 0, want)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func TestNearRows(t *testing.T) {
 			t.Errorf("got %s\nover gRPC %s", got, over)
 		}
 		want.MostBytes = 5
-		for _, source := range []changefeed.Source{n.cdc.source, n.cdc.source.far} {
+		for _, source := range []changefeed.Source{n.feeds.source, n.feeds.source.far} {
 			rows, err := source.Snapshot(t.Context(), "default", 0, want)
 			if err != nil {
 				t.Fatal(err)
@@ -57,7 +57,7 @@ func TestNearRows(t *testing.T) {
 			rows.Close()
 		}
 		want.AtLeast = event.Position{Term: 1, Index: c.applied(0).Index + 100}
-		if n.cdc.source.openKeys("default", 0, want) != nil {
+		if n.feeds.source.openKeys("default", 0, want) != nil {
 			t.Error("a replica that lacks changes is read")
 		}
 	})

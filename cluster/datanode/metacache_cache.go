@@ -49,10 +49,11 @@ const (
 // it publishes the saved view until then.
 type knownMeta struct {
 	meta.Store
-	views  *meta.Publisher
-	dir    string
-	logger *slog.Logger
-	lost   atomic.Pointer[[]lostNamespace]
+	announcer announcer
+	views     *meta.Publisher
+	dir       string
+	logger    *slog.Logger
+	lost      atomic.Pointer[[]lostNamespace]
 	// lostChanged signals a change of lost. It has room for one signal.
 	lostChanged chan struct{}
 	// behind holds the corrections that the store needs, by namespace. fellBehind signals that there are
@@ -76,6 +77,7 @@ type knownMeta struct {
 
 func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*knownMeta, error) {
 	k := &knownMeta{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
+	k.announcer.init()
 	k.lost.Store(&[]lostNamespace{})
 	k.tls.Store(new(secure.Modes))
 	k.behind.Store(&map[string]correction{})
@@ -110,6 +112,19 @@ func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logg
 
 // View implements meta.Watcher.
 func (k *knownMeta) View() *meta.View { return k.views.View() }
+
+// savedView returns the view on disk. It is for the time before Run.
+func (k *knownMeta) savedView() *meta.View { return k.saved.view() }
+
+// savedNamespaces returns the namespaces on disk, lost ones included. It is for the time before Run.
+func (k *knownMeta) savedNamespaces() (all []meta.Namespace) {
+	for _, saved := range []map[string]savedNamespace{k.saved.Namespaces, k.saved.Lost} {
+		for _, ns := range saved {
+			all = append(all, ns.Settings)
+		}
+	}
+	return all
+}
 
 // Watch implements meta.Watcher.
 func (k *knownMeta) Watch(ctx context.Context) <-chan *meta.View { return k.views.Watch(ctx) }

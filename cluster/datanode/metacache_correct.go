@@ -122,8 +122,8 @@ func (k *knownMeta) refuseStale(namespace string) error {
 
 // staleMetadata names the namespaces of which the store has older metadata than this node, or than
 // one of the groups that it leads.
-func (n *Node) staleMetadata(groups []multiraft.GroupState) []string {
-	stale, view := slices.Collect(maps.Keys(*n.known.behind.Load())), n.opts.Meta.View()
+func (k *knownMeta) staleMetadata(groups []multiraft.GroupState) []string {
+	stale, view := slices.Collect(maps.Keys(*k.behind.Load())), k.View()
 	for i := range groups {
 		for _, f := range groups[i].Followers {
 			if f.Node != 0 {
@@ -139,8 +139,8 @@ func (n *Node) staleMetadata(groups []multiraft.GroupState) []string {
 }
 
 // knownOf returns nil if the partition is unknown.
-func (n *Node) knownOf(namespace string, number int) *nodeapi.KnownMetadata {
-	ns := n.opts.Meta.View().Namespaces[namespace]
+func (k *knownMeta) knownOf(namespace string, number int) *nodeapi.KnownMetadata {
+	ns := k.View().Namespaces[namespace]
 	if ns == nil || number >= len(ns.Partitions) {
 		return nil
 	}

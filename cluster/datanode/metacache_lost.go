@@ -94,8 +94,11 @@ func (k *knownMeta) lostNames(ctx context.Context) []string {
 	case <-k.lostChanged:
 	default:
 	}
-	return names(*k.lost.Load())
+	return k.lostNow()
 }
+
+// lostNow returns the names of the namespaces that have data here but are unknown to metadata.
+func (k *knownMeta) lostNow() []string { return names(*k.lost.Load()) }
 
 func names(all []lostNamespace) (names []string) {
 	for i := range all {
@@ -104,9 +107,15 @@ func names(all []lostNamespace) (names []string) {
 	return names
 }
 
+// routes adds the routes about lost namespaces.
+func (k *knownMeta) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /namespaces/lost", k.lostNamespaces)
+	mux.HandleFunc("POST /namespaces/lost/{namespace}", k.restoreNamespace)
+}
+
 // lostNamespaces answers GET /namespaces/lost.
-func (n *Node) lostNamespaces(w http.ResponseWriter, _ *http.Request) {
-	nodeapi.Reply(w, *n.known.lost.Load())
+func (k *knownMeta) lostNamespaces(w http.ResponseWriter, _ *http.Request) {
+	nodeapi.Reply(w, *k.lost.Load())
 }
 
 // maxPlacements bounds the JSON of a namespace's placements.
@@ -115,9 +124,9 @@ const maxPlacements = 4 << 20
 // restoreNamespace answers POST /namespaces/lost/{namespace}. It puts the namespace back into
 // metadata with the settings saved on this node. The body may have the placements that other nodes
 // remember, as a JSON array.
-func (n *Node) restoreNamespace(w http.ResponseWriter, req *http.Request) {
+func (k *knownMeta) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
-	lost := *n.known.lost.Load()
+	lost := *k.lost.Load()
 	i := slices.IndexFunc(lost, func(l lostNamespace) bool { return l.Name == name })
 	if i < 0 || !lost[i].Restorable {
 		nodeapi.Refuse(w, http.StatusNotFound,
@@ -134,14 +143,14 @@ func (n *Node) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
 		return
 	}
-	err = n.opts.Meta.RestoreNamespace(req.Context(), saved.Settings, admin.Newest(saved.Placements, others))
+	err = k.RestoreNamespace(req.Context(), saved.Settings, admin.Newest(saved.Placements, others))
 	switch {
 	case errors.Is(err, meta.ErrExists), errors.Is(err, meta.ErrStale):
 		nodeapi.Refuse(w, http.StatusConflict, err)
 	case err != nil:
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 	default:
-		n.opts.Logger.Info("a lost namespace was restored", "namespace", name)
+		k.logger.Info("a lost namespace was restored", "namespace", name)
 		nodeapi.Reply(w, map[string]any{"namespace": name, "partitions": saved.Settings.Partitions,
 			"replicas": saved.Settings.Replicas})
 	}

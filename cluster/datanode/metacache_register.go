@@ -37,26 +37,46 @@ func persist(ctx context.Context, logger *slog.Logger, what string, ask func() e
 	}
 }
 
+// allocateID returns the id for a new node. It waits for the store as long as necessary.
+func allocateID(ctx context.Context, store meta.Store, logger *slog.Logger) (id meta.NodeID, err error) {
+	err = persist(ctx, logger, "a new node needs an id from etcd", func() (err error) {
+		id, err = store.AllocateNodeID(ctx)
+		return err
+	})
+	return id, err
+}
+
+// register keeps the node registered in metadata until ctx ends.
+func (k *knownMeta) register(ctx context.Context, node meta.Node) error {
+	for ctx.Err() == nil {
+		node.Lost = k.lostNames(ctx)
+		if again, err := k.present(ctx, node); err != nil || !again {
+			return err
+		}
+	}
+	return nil
+}
+
 // present registers the node and holds the registration. It returns true if the node must be
 // registered again with other content.
-func (n *Node) present(ctx context.Context, node meta.Node) (again bool, err error) {
+func (k *knownMeta) present(ctx context.Context, node meta.Node) (again bool, err error) {
 	var session meta.Session
-	err = persist(ctx, n.opts.Logger, "this node isn't registered there yet, so that it gets no new partitions", func() (err error) {
-		session, err = n.opts.Meta.RegisterNode(ctx, node)
+	err = persist(ctx, k.logger, "this node isn't registered there yet, so that it gets no new partitions", func() (err error) {
+		session, err = k.RegisterNode(ctx, node)
 		return err
 	})
 	if err != nil {
 		if ctx.Err() != nil {
 			return false, nil
 		}
-		return false, fmt.Errorf("register node %d: %w", n.id, err)
+		return false, fmt.Errorf("register node %d: %w", k.memory.self, err)
 	}
 	select {
 	case <-ctx.Done():
-	case <-n.known.lostChanged:
+	case <-k.lostChanged:
 		again = true
 	case <-session.Lost():
-		return false, fmt.Errorf("node %d was registered by another process: two nodes share the id in %s", n.id, n.opts.DataDir)
+		return false, fmt.Errorf("node %d was registered by another process: two nodes share the id in %s", k.memory.self, k.dir)
 	}
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()

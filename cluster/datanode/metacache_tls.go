@@ -55,4 +55,4 @@ func (k *knownMeta) correctTLS(ctx context.Context) error {
 }
 
 // tlsModes returns the modes of TLS that are in force on this node.
-func (n *Node) tlsModes() secure.Modes { return n.known.tls.Load().Or(n.opts.TLSMode) }
+func (k *knownMeta) tlsModes() secure.Modes { return k.tls.Load().Or(k.firstTLS) }

@@ -2,12 +2,13 @@ package datanode
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
@@ -29,24 +30,44 @@ import (
 const clockGroup = 1<<63 | 0xC10C
 
 var (
-	clockOffset   = desc("clock_offset_seconds", "How far this node's clock is ahead of the time that it uses")
-	clockPeer     = desc("clock_peer_offset_seconds", "How far another node's clock is ahead of this one's", "node")
-	timeAhead     = desc("partition_time_ahead_seconds", "How far a partition's time for expiry is ahead", "partition")
-	versionsAhead = desc("partition_versions_ahead_seconds", "How far a partition's versions are ahead", "partition")
+	clockOffset   = metric.Desc("clock_offset_seconds", "How far this node's clock is ahead of the time that it uses")
+	clockPeer     = metric.Desc("clock_peer_offset_seconds", "How far another node's clock is ahead of this one's", "node")
+	timeAhead     = metric.Desc("partition_time_ahead_seconds", "How far a partition's time for expiry is ahead", "partition")
+	versionsAhead = metric.Desc("partition_versions_ahead_seconds", "How far a partition's versions are ahead", "partition")
 )
 
-func (n *Node) newClock() *wallclock.Guard {
+// clockOptions configures Clocks.
+type clockOptions struct {
+	ID        meta.NodeID
+	Table     *table
+	Raft      *multiraft.Node
+	Transport *transport.Transport
+	Now       func() time.Time // the wall clock
+	Logger    *slog.Logger
+	Meta      meta.Watcher
+}
+
+// clocks compares the node's clock with those of the others.
+type clocks struct {
+	o    clockOptions
+	wall *wallclock.Guard // gives the time for versions and expiry
+}
+
+// newClocks returns a node's Clocks.
+func newClocks(o clockOptions) *clocks {
+	ck := &clocks{o: o}
 	var seen *meta.View // the Guard's lock covers both
 	var peers []uint64
-	return wallclock.New(wallclock.Options{
-		System: n.opts.clock(), Round: n.raft.ElectionTimeout(), Send: n.sendClock,
+	ck.wall = wallclock.New(wallclock.Options{
+		System: o.Now, Round: o.Raft.ElectionTimeout(), Send: ck.sendClock,
 		Peers: func() []uint64 {
-			if view := n.opts.Meta.View(); view != seen {
-				seen, peers = view, clockPeers(view, n.id)
+			if view := o.Meta.View(); view != seen {
+				seen, peers = view, clockPeers(view, o.ID)
 			}
 			return peers
 		},
 	})
+	return ck
 }
 
 // clockPeers returns the other data nodes that run or hold replicas, without those of releases that
@@ -69,21 +90,21 @@ func clockPeers(view *meta.View, self meta.NodeID) (peers []uint64) {
 	return peers
 }
 
-func (n *Node) sendClock(to uint64, m wallclock.Message) {
+func (ck *clocks) sendClock(to uint64, m wallclock.Message) {
 	out := raftpb.Message{
 		Type: raftpb.MsgHeartbeat, LogTerm: m.Life, Index: uint64(m.Sent), Commit: uint64(m.Wall), Reject: m.Steady,
 	}
 	if m.Answer {
 		out.Type = raftpb.MsgHeartbeatResp
 	}
-	n.transport.Send(transport.NodeID(to), []transport.Message{{Group: clockGroup, Message: out}})
+	ck.o.Transport.Send(transport.NodeID(to), []transport.Message{{Group: clockGroup, Message: out}})
 }
 
 // receiveClocks handles those of a node's messages that are about clocks.
-func (n *Node) receiveClocks(from transport.NodeID, msgs []transport.Message) {
+func (ck *clocks) receiveClocks(from transport.NodeID, msgs []transport.Message) {
 	for i := range msgs {
 		if m := &msgs[i]; m.Group == clockGroup {
-			n.clock.Receive(uint64(from), wallclock.Message{
+			ck.wall.Receive(uint64(from), wallclock.Message{
 				Answer: m.Type == raftpb.MsgHeartbeatResp, Life: m.LogTerm, Sent: time.Duration(m.Index),
 				Wall: int64(m.Commit), Steady: m.Reject,
 			})
@@ -92,18 +113,18 @@ func (n *Node) receiveClocks(from transport.NodeID, msgs []transport.Message) {
 }
 
 // watchClock compares the clocks until ctx ends, and keeps an outlier from leading.
-func (n *Node) watchClock(ctx context.Context) error {
+func (ck *clocks) watchClock(ctx context.Context) error {
 	outlier := false
-	n.clock.Run(ctx, func(s wallclock.Status) {
-		n.raft.SetUnfit(multiraft.UnfitClock, s.Outlier)
+	ck.wall.Run(ctx, func(s wallclock.Status) {
+		ck.o.Raft.SetUnfit(multiraft.UnfitClock, s.Outlier)
 		if s.Outlier && !outlier {
-			n.opts.Logger.Error("this node's clock differs from the others': it uses their time, and stops leading",
+			ck.o.Logger.Error("this node's clock differs from the others': it uses their time, and stops leading",
 				"ahead", s.Offset.Round(time.Millisecond).String())
 		} else if outlier && !s.Outlier {
-			n.opts.Logger.Info("this node's clock agrees with the others' again")
+			ck.o.Logger.Info("this node's clock agrees with the others' again")
 		}
 		outlier = s.Outlier
-		n.table.each(func(_ *namespace, r *partition.Replica) bool {
+		ck.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 			r.NoteClock()
 			return true
 		})
@@ -111,10 +132,10 @@ func (n *Node) watchClock(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) lookAtClock() health.Clock {
-	s := n.clock.Status()
+func (ck *clocks) lookAtClock() health.Clock {
+	s := ck.wall.Status()
 	c := health.Clock{Outlier: s.Outlier, Disputed: s.Disputed, Offset: s.Offset, Peers: s.Peers}
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	ck.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if t := r.TimeStatus(); r.Leading() {
 			c.Partitions = append(c.Partitions, health.PartitionTime{
 				Namespace: ns.meta.Name, Partition: r.Name(),
@@ -126,13 +147,13 @@ func (n *Node) lookAtClock() health.Clock {
 	return c
 }
 
-func clockHealth(c *health.Clock, gauge func(*prometheus.Desc, float64, ...string)) {
-	gauge(clockOffset, c.Offset.Seconds())
+func clockHealth(c *health.Clock, out metric.Scrape) {
+	out.Gauge(clockOffset, c.Offset.Seconds())
 	for id, offset := range c.Peers {
-		gauge(clockPeer, offset.Seconds(), nodeLabel(id))
+		out.Gauge(clockPeer, offset.Seconds(), nodeLabel(id))
 	}
 	for _, t := range c.Partitions {
-		gauge(timeAhead, t.Ahead.Seconds(), t.Partition)
-		gauge(versionsAhead, t.VersionsAhead.Seconds(), t.Partition)
+		out.Gauge(timeAhead, t.Ahead.Seconds(), t.Partition)
+		out.Gauge(versionsAhead, t.VersionsAhead.Seconds(), t.Partition)
 	}
 }

@@ -15,28 +15,28 @@ import (
 const maxDriverMessage = 32 << 20
 
 // hearDriver answers POST /health/driver, by which the elected placement driver tells its findings.
-func (n *Node) hearDriver(w http.ResponseWriter, r *http.Request) {
-	var m health.Message
-	err := nodeapi.ReadBody(w, r, maxDriverMessage, &m)
+func (m *monitor) hearDriver(w http.ResponseWriter, r *http.Request) {
+	var told health.Message
+	err := nodeapi.ReadBody(w, r, maxDriverMessage, &told)
 	if err == nil {
-		err = m.Validate()
+		err = told.Validate()
 	}
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the body is no message of a placement driver: %w", err))
 		return
 	}
-	n.monitor.driver.Store(&health.Driver{Message: m, Heard: time.Now()})
-	nodeapi.Reply(w, map[string]int{"findings": len(m.Findings)})
+	m.driver.Store(&health.Driver{Message: told, Heard: time.Now()})
+	nodeapi.Reply(w, map[string]int{"findings": len(told.Findings)})
 }
 
 // lookAtPlacement compares the replicas with what the metadata wants: those on this node, and the
 // number of each partition's.
-func (n *Node) lookAtPlacement(p *health.Picture, view *meta.View) {
+func (m *monitor) lookAtPlacement(p *health.Picture, view *meta.View) {
 	running := make(map[string]bool, len(p.Replicas))
 	for i := range p.Replicas {
 		running[p.Replicas[i].Partition] = true
 	}
-	for _, part := range view.PlacedOn(n.id) {
+	for _, part := range view.PlacedOn(m.o.Self.ID) {
 		placed := &part.Placement
 		name, wanted := placed.Partition.String(), view.Namespaces[placed.Partition.Namespace].Replicas
 		if !running[name] && !p.Opening {

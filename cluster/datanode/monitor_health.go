@@ -7,12 +7,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/wal"
 )
 
 // How often the node checks itself, in election timeouts. Reading the stores' figures costs more
@@ -33,9 +36,26 @@ const (
 	outdated = 10
 )
 
+// healthOptions configures a Health.
+type healthOptions struct {
+	Self    meta.Node // as it registers
+	Meta    *knownMeta
+	Table   *table
+	Log     *wal.Log
+	Raft    *multiraft.Node
+	Space   *space
+	Latency *diskPace
+	Front   *resp.Server
+	Gate    *secure.Gate
+	Keeper  *keeper
+	Scrubs  *scrubs
+	Clocks  *clocks
+}
+
 // monitor checks the node and judges the result. One goroutine does the checks. Requests read its
 // latest result or ask it for a new one.
 type monitor struct {
+	o    healthOptions
 	last atomic.Pointer[checkResult]
 	etcd atomic.Pointer[health.Etcd]
 	wake chan struct{}
@@ -67,45 +87,57 @@ type followerOf struct {
 	node      uint64
 }
 
-func (m *monitor) init(id meta.NodeID) {
-	m.wake = make(chan struct{}, 1)
+// newHealth returns a Health that reports the node as opening until its first check.
+func newHealth(o healthOptions) *monitor {
+	m := &monitor{o: o, wake: make(chan struct{}, 1)}
 	m.etcd.Store(&health.Etcd{Away: "it hasn't answered since the node started"})
 	m.caught = map[followerOf]time.Time{}
-	first := &health.Picture{Node: uint64(id), Now: time.Now(), Opening: true}
+	first := &health.Picture{Node: uint64(o.Self.ID), Now: time.Now(), Opening: true}
 	m.last.Store(&checkResult{picture: first, report: m.watch.Judge(first), next: make(chan struct{})})
+	return m
+}
+
+// routes adds the routes about health and readiness.
+func (m *monitor) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /ping", m.ping)
+	mux.HandleFunc("GET /health", m.healthy)
+	mux.HandleFunc("POST /health/driver", m.hearDriver)
+	mux.HandleFunc("GET /node/allready", m.allReady)
+	mux.HandleFunc("GET /cluster/israftsynced/{partition}", m.isSynced)
+	mux.HandleFunc("GET /tls", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, m.o.Gate.Report()) })
 }
 
 // watchHealth checks the node until ctx ends.
-func (n *Node) watchHealth(ctx context.Context) error {
-	ticker := time.NewTicker(lookEvery * n.raft.ElectionTimeout())
+func (m *monitor) watchHealth(ctx context.Context) error {
+	ticker := time.NewTicker(lookEvery * m.o.Raft.ElectionTimeout())
 	defer ticker.Stop()
 	for {
-		p := n.look(ctx)
+		p := m.look(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		now := &checkResult{picture: p, report: n.monitor.watch.Judge(p), next: make(chan struct{})}
-		close(n.monitor.last.Swap(now).next)
+		now := &checkResult{picture: p, report: m.watch.Judge(p), next: make(chan struct{})}
+		close(m.last.Swap(now).next)
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-		case <-n.monitor.wake:
+		case <-m.wake:
 		}
 	}
 }
 
 // watchEtcd reads etcd's size and alarms until ctx ends.
-func (n *Node) watchEtcd(ctx context.Context) error {
-	ticker := time.NewTicker(askEtcdEvery * n.raft.ElectionTimeout())
+func (m *monitor) watchEtcd(ctx context.Context) error {
+	ticker := time.NewTicker(askEtcdEvery * m.o.Raft.ElectionTimeout())
 	defer ticker.Stop()
 	for {
-		u, err := n.opts.Meta.Usage(ctx)
+		u, err := m.o.Meta.Usage(ctx)
 		now := health.Etcd{Size: uint64(u.Bytes), Used: uint64(u.UsedBytes), Quota: uint64(u.QuotaBytes), Alarms: u.Alarms}
 		if err != nil {
 			now.Away = err.Error()
 		}
-		n.monitor.etcd.Store(&now)
+		m.etcd.Store(&now)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -116,34 +148,34 @@ func (n *Node) watchEtcd(ctx context.Context) error {
 
 // health returns the node's current report. While the node is ready, it is checked once an election
 // timeout at most, however many requests come.
-func (n *Node) health() *health.Report {
-	s := n.monitor.last.Load()
-	if s.report.Ready && time.Since(s.picture.Now) < n.raft.ElectionTimeout() {
+func (m *monitor) health() *health.Report {
+	s := m.last.Load()
+	if s.report.Ready && time.Since(s.picture.Now) < m.o.Raft.ElectionTimeout() {
 		return s.report
 	}
 	select {
-	case n.monitor.wake <- struct{}{}:
+	case m.wake <- struct{}{}:
 	default:
 	}
 	timeout := time.NewTimer(healthWait)
 	defer timeout.Stop()
 	select {
 	case <-s.next:
-		return n.monitor.last.Load().report
+		return m.last.Load().report
 	case <-timeout.C:
 	}
-	pace := n.pace.now() // the check may wait for the disk itself
-	if time.Since(s.picture.Now) < outdated*n.raft.ElectionTimeout() && (pace.Hung == "" || s.picture.Pace.Hung != "") {
+	pace := m.o.Latency.now() // the check may wait for the disk itself
+	if time.Since(s.picture.Now) < outdated*m.o.Raft.ElectionTimeout() && (pace.Hung == "" || s.picture.Pace.Hung != "") {
 		return s.report
 	}
 	var w health.Watch
-	return w.Judge(&health.Picture{Node: uint64(n.id), Now: time.Now(), Stalled: true, Pace: pace})
+	return w.Judge(&health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Stalled: true, Pace: pace})
 }
 
 // healthy answers GET /health: 200 if the node can serve clients, else 503. Placement drivers ask
 // with brief=true.
-func (n *Node) healthy(w http.ResponseWriter, r *http.Request) {
-	report, status := n.health(), http.StatusOK
+func (m *monitor) healthy(w http.ResponseWriter, r *http.Request) {
+	report, status := m.health(), http.StatusOK
 	if r.URL.Query().Get("brief") == "true" {
 		report = report.Brief()
 	}
@@ -156,8 +188,8 @@ func (n *Node) healthy(w http.ResponseWriter, r *http.Request) {
 // ping answers GET /ping. The status is 200 as long as the process lives; the text says whether the
 // node can serve clients. A supervisor that restarts dead processes must not restart one that waits
 // for the other nodes.
-func (n *Node) ping(w http.ResponseWriter, _ *http.Request) {
-	report := n.health()
+func (m *monitor) ping(w http.ResponseWriter, _ *http.Request) {
+	report := m.health()
 	if report.Ready {
 		_, _ = w.Write([]byte("OK"))
 		return
@@ -166,48 +198,41 @@ func (n *Node) ping(w http.ResponseWriter, _ *http.Request) {
 }
 
 // look makes a new picture of the node.
-func (n *Node) look(ctx context.Context) *health.Picture {
-	p := &health.Picture{Node: uint64(n.id), Now: time.Now(), Election: n.raft.ElectionTimeout(), Disk: n.disk(), Etcd: *n.monitor.etcd.Load()}
-	p.Pace, p.LogCutTo = n.pace.now(), n.logCap.cutTo()
-	p.ClientsRefused = n.front.LackedMemory()
-	select {
-	case <-n.placed:
-	default:
-		p.Opening = true
-	}
+func (m *monitor) look(ctx context.Context) *health.Picture {
+	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.disk(), Etcd: *m.etcd.Load()}
+	p.Pace, p.LogCutTo = m.o.Latency.now(), m.o.Space.logCutTo()
+	p.ClientsRefused = m.o.Front.LackedMemory()
+	p.Opening = m.o.Table.opening()
 	surveying, cancel := context.WithTimeout(ctx, healthWait/2)
 	defer cancel()
-	groups, err := n.raft.Survey(surveying)
+	groups, err := m.o.Raft.Survey(surveying)
 	p.Stalled = err != nil
-	n.lookAtReplicas(p, groups)
-	p.Clock, p.Certificate = n.lookAtClock(), n.gate.Certificate()
-	p.Damaged = n.lookAtDamage(groups)
-	if d := n.monitor.driver.Load(); d != nil {
+	m.lookAtReplicas(p, groups)
+	p.Clock, p.Certificate = m.o.Clocks.lookAtClock(), m.o.Gate.Certificate()
+	p.Damaged = m.o.Keeper.rebuilds.lookAtDamage(groups)
+	if d := m.driver.Load(); d != nil {
 		p.Driver = *d
 	}
-	n.lookAtScrubs(p)
-	if view := n.opts.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
+	m.o.Scrubs.lookAtScrubs(p)
+	if view := m.o.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
-		n.lookAtPlacement(p, view)
+		m.lookAtPlacement(p, view)
 	}
-	p.StaleNamespaces = n.staleMetadata(groups)
-	for _, l := range *n.known.lost.Load() {
-		p.LostNamespaces = append(p.LostNamespaces, l.Name)
-	}
+	p.StaleNamespaces = m.o.Meta.staleMetadata(groups)
+	p.LostNamespaces = m.o.Meta.lostNow()
 	return p
 }
 
-func (n *Node) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) {
-	m := &n.monitor
+func (m *monitor) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) {
 	byID := make(map[uint64]*multiraft.GroupState, len(groups))
 	for i := range groups {
 		byID[groups[i].Group] = &groups[i]
 	}
 	if p.Now.Sub(m.storeAt) >= lookStoresEvery*p.Election && p.Pace.Hung == "" { // a store may not answer
-		m.storeAt, m.stores = p.Now, n.lookAtStores()
+		m.storeAt, m.stores = p.Now, m.lookAtStores()
 	}
 	ends := make(map[string]uint64, len(groups))
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	m.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if !r.Group().Member() { // it joins, or was removed
 			return true
 		}
@@ -216,7 +241,7 @@ func (n *Node) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) 
 		lead := r.Leadership()
 		if g := byID[ns.meta.GroupID(int(r.Partition()))]; g != nil {
 			lead, one.Last, one.Commit, one.LostHistory = g.Leadership, g.Last, g.Commit, g.Rejoining
-			one.Followers = n.followers(p, &one, g)
+			one.Followers = m.followers(p, &one, g)
 			ends[one.Partition] = g.Last
 		}
 		if r.Late() { // its entries wait on purpose
@@ -229,9 +254,9 @@ func (n *Node) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) 
 	m.ends = ends
 }
 
-func (n *Node) lookAtStores() map[string]storeState {
+func (m *monitor) lookAtStores() map[string]storeState {
 	all := map[string]storeState{}
-	n.table.each(func(_ *namespace, r *partition.Replica) bool {
+	m.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		if r.Late() {
 			return true
 		}
@@ -246,17 +271,17 @@ func (n *Node) lookAtStores() map[string]storeState {
 // followers returns the state of the other replicas of a partition that is led here. The log knows
 // its entries' times only roughly. So the lag is also bounded by the time since the follower had
 // the whole log of an earlier check.
-func (n *Node) followers(p *health.Picture, r *health.Replica, g *multiraft.GroupState) (all []health.Follower) {
+func (m *monitor) followers(p *health.Picture, r *health.Replica, g *multiraft.GroupState) (all []health.Follower) {
 	for _, f := range g.Followers {
 		one := health.Follower{Node: uint64(f.Node), Heard: f.Heard, DiskFull: f.Space == multiraft.SpaceNone}
 		of := followerOf{r.Partition, one.Node}
-		if caught := n.monitor.caught[of]; caught.IsZero() || f.Match >= n.monitor.ends[r.Partition] {
-			n.monitor.caught[of] = p.Now
+		if caught := m.caught[of]; caught.IsZero() || f.Match >= m.ends[r.Partition] {
+			m.caught[of] = p.Now
 		}
 		if f.Match < g.Last {
-			tail := n.log.Group(g.Group).Tail(f.Match)
+			tail := m.o.Log.Group(g.Group).Tail(f.Match)
 			one.Entries, one.Bytes = g.Last-f.Match, tail.Bytes
-			one.Age = max(min(p.Now.Sub(n.monitor.caught[of]), p.Now.Sub(tail.Oldest)), 0)
+			one.Age = max(min(p.Now.Sub(m.caught[of]), p.Now.Sub(tail.Oldest)), 0)
 		}
 		all = append(all, one)
 	}

@@ -7,42 +7,43 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-// Info implements resp.Backend.
-func (b backend) Info(c *resp.Namespace, section string) []resp.InfoField {
+// infoSection returns the node's fields of a section of INFO.
+func (st *nodeStats) infoSection(c *resp.Namespace, section string) []resp.InfoField {
 	switch section {
 	case "server":
 		return []resp.InfoField{
-			{Name: "zankv_cluster_id", Value: b.n.opts.ClusterID}, {Name: "zankv_node_id", Value: strconv.FormatUint(uint64(b.n.id), 10)},
-			{Name: "rocksdb", Value: b.n.opts.EngineName}, {Name: "http_port", Value: strconv.Itoa(port(b.n.opts.Listeners.HTTP))},
-			{Name: "grpc_port", Value: strconv.Itoa(port(b.n.opts.Listeners.GRPC))},
+			{Name: "zankv_cluster_id", Value: st.ClusterID}, {Name: "zankv_node_id", Value: strconv.FormatUint(uint64(st.Self.ID), 10)},
+			{Name: "rocksdb", Value: st.EngineName}, {Name: "http_port", Value: strconv.Itoa(st.Self.HTTPPort)},
+			{Name: "grpc_port", Value: strconv.Itoa(st.Self.GRPCPort)},
 		}
 	case "memory":
-		return b.n.memoryInfo()
+		return st.memoryInfo()
 	case "stats":
-		return b.n.statsInfo(c)
+		return st.statsInfo(c)
 	case "persistence":
-		return b.n.persistenceInfo()
+		return st.persistenceInfo()
 	case "replication":
-		return b.n.replicationInfo(c)
+		return st.replicationInfo(c)
 	case "keyspace":
-		return b.n.keyspaceInfo(c)
+		return st.keyspaceInfo(c)
 	case "raft":
-		return b.n.raftInfo(c)
+		return st.raftInfo(c)
 	case "cdc":
-		return b.n.cdcInfo(c)
+		return st.Feeds.cdcInfo(c)
 	}
 	return nil
 }
 
 // statsInfo sums up what this node's replicas have counted. A command counts where it is evaluated.
-func (n *Node) statsInfo(c *resp.Namespace) []resp.InfoField {
+func (st *nodeStats) statsInfo(c *resp.Namespace) []resp.InfoField {
 	var sum partition.Figures
-	n.table.eachOf(c, func(r *partition.Replica) {
+	st.Table.eachOf(c, func(r *partition.Replica) {
 		f := r.Figures()
 		sum.Hits += f.Hits
 		sum.Misses += f.Misses
@@ -55,12 +56,12 @@ func (n *Node) statsInfo(c *resp.Namespace) []resp.InfoField {
 }
 
 // resetStats sets the counters of statsInfo to 0, for all namespaces.
-func (n *Node) resetStats() {
-	n.table.eachOf(nil, (*partition.Replica).ResetFigures)
+func (st *nodeStats) resetStats() {
+	st.Table.eachOf(nil, (*partition.Replica).ResetFigures)
 }
 
-func (n *Node) persistenceInfo() []resp.InfoField {
-	s := n.log.Stats()
+func (st *nodeStats) persistenceInfo() []resp.InfoField {
+	s := st.Log.Stats()
 	return []resp.InfoField{
 		{Name: "loading", Value: "0"}, {Name: "aof_enabled", Value: "1"},
 		{Name: "aof_rewrite_in_progress", Value: "0"}, // there is no such file
@@ -70,9 +71,9 @@ func (n *Node) persistenceInfo() []resp.InfoField {
 	}
 }
 
-func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
+func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 	led, followed, closed := 0, 0, 0
-	n.table.eachOf(c, func(r *partition.Replica) {
+	st.Table.eachOf(c, func(r *partition.Replica) {
 		if w, ok := r.Role(); ok && w.SyncerOnly {
 			closed++
 		}
@@ -82,13 +83,13 @@ func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 		}
 		followed++
 	})
-	replicas := n.copies.Info(context.Background(), nameOf(c))
+	replicas := st.Feeds.copies.Info(context.Background(), nameOf(c))
 	return slices.Concat(replicas, []resp.InfoField{
 		{Name: "partitions_led", Value: strconv.Itoa(led)}, {Name: "partitions_followed", Value: strconv.Itoa(followed)},
 		// 1 if clients can't write to any partition of this node
-		{Name: "syncer_write_only", Value: strconv.Itoa(int(number(closed > 0 && closed == led+followed)))},
+		{Name: "syncer_write_only", Value: strconv.Itoa(int(metric.Bool(closed > 0 && closed == led+followed)))},
 		{Name: "partitions_syncer_only", Value: strconv.Itoa(closed)},
-	}, n.clusters.info(c))
+	}, st.Clusters.info(c))
 }
 
 // askedForTTL bounds the partitions that are asked for their keys' average TTL. A hash spreads the keys, so
@@ -96,13 +97,13 @@ func (n *Node) replicationInfo(c *resp.Namespace) []resp.InfoField {
 const askedForTTL = 16
 
 // keyspaceInfo has a line for each database with keys. Without a namespace, all keys count as those of one.
-func (n *Node) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
+func (st *nodeStats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 	var databases [database.Count]struct {
 		keys, expires int64
 		asked         int
 		left          float64
 	}
-	n.table.eachOf(c, func(r *partition.Replica) {
+	st.Table.eachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok || !r.Leading() {
 			return
@@ -128,9 +129,9 @@ func (n *Node) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 	return fields
 }
 
-func (n *Node) raftInfo(c *resp.Namespace) []resp.InfoField {
+func (st *nodeStats) raftInfo(c *resp.Namespace) []resp.InfoField {
 	var fields []resp.InfoField
-	n.table.eachOf(c, func(r *partition.Replica) {
+	st.Table.eachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok {
 			return
@@ -152,14 +153,14 @@ func role(l multiraft.Leadership) string {
 }
 
 // glance is resp.Options.Glance. The sections raft and cdc stay empty.
-func (n *Node) glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
+func (st *nodeStats) glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
 	switch section {
 	case "replication": // a script runs at a leader
-		replicas := strconv.Itoa(n.copies.Replicas(nameOf(home)))
+		replicas := strconv.Itoa(st.Feeds.copies.Replicas(nameOf(home)))
 		return []resp.InfoField{{Name: "role", Value: "master"}, {Name: "connected_slaves", Value: replicas}}
 	case "keyspace":
 		var databases [database.Count]struct{ keys, expires int64 }
-		n.table.eachOf(home, func(r *partition.Replica) {
+		st.Table.eachOf(home, func(r *partition.Replica) {
 			if s, ok := r.Glance(); ok {
 				databases[r.Database()].keys += s.Keys
 				databases[r.Database()].expires += s.Expiring

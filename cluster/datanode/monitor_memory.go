@@ -3,8 +3,7 @@ package datanode
 import (
 	"strconv"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/command/script"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/partition"
@@ -12,10 +11,10 @@ import (
 )
 
 var (
-	memoryBound     = desc("memory_bound_bytes", "The most memory that the process may take", "source")
-	memoryShort     = desc("memory_short", "1 while memory is short, so that the node takes less work")
-	memoryPartLimit = desc("memory_part_limit_bytes", "The most that a part of the memory may take", "part")
-	memoryPartUsed  = desc("memory_part_used_bytes", "What it takes", "part")
+	memoryBound     = metric.Desc("memory_bound_bytes", "The most memory that the process may take", "source")
+	memoryShort     = metric.Desc("memory_short", "1 while memory is short, so that the node takes less work")
+	memoryPartLimit = metric.Desc("memory_part_limit_bytes", "The most that a part of the memory may take", "part")
+	memoryPartUsed  = metric.Desc("memory_part_used_bytes", "What it takes", "part")
 )
 
 // memoryPart is one part of the memory, in bytes.
@@ -25,71 +24,60 @@ type memoryPart struct {
 }
 
 // memoryParts returns the parts with their use. It reads no store, so it returns while a disk hangs.
-func (n *Node) memoryParts() []memoryPart {
-	p, log := &n.opts.Memory, n.log.Stats()
+func (st *nodeStats) memoryParts() []memoryPart {
+	p, log := &st.Memory, st.Log.Stats()
 	var engine memory.Parts
-	if n.opts.EngineMemory != nil {
-		engine = n.opts.EngineMemory()
+	if st.EngineMemory != nil {
+		engine = st.EngineMemory()
 	}
-	var changefeeds, backlog int64
-	if n.cdc.budget != nil {
-		changefeeds = n.cdc.budget.Used()
-	}
-	n.table.eachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
-	replay, replayLimit := n.clusters.server.Memory()
-	peers := int64(max(len(n.opts.Meta.View().Nodes)-1, 1))
-	connections, connectionsLimit := n.front.ConnectionBytes()
+	var backlog int64
+	st.Table.eachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
+	replay, replayLimit := st.Clusters.server.Memory()
+	peers := int64(max(len(st.Meta.View().Nodes)-1, 1))
+	connections, connectionsLimit := st.Front.ConnectionBytes()
 	heap, heapLimit := memory.Heap()
 	return []memoryPart{
-		{"row_cache", p.RowCache, int64(n.cache.Stats().Bytes)},
+		{"row_cache", p.RowCache, int64(st.Cache.Stats().Bytes)},
 		{"block_cache", p.BlockCache, engine.BlockCache},
 		{"memtables", p.Memtables, engine.Memtables},
 		{"table_readers", p.Tables, engine.Tables},
 		{"scripts", p.Scripts, script.MemoryUsed()},
 		{"go_heap", heapLimit, heap},
-		{"clients", p.Clients, n.front.Stats().BufferBytes},
+		{"clients", p.Clients, st.Front.Stats().BufferBytes},
 		{"connections", connectionsLimit, connections},
-		{"searches", p.Searches, n.front.SearchBytes()},
-		{"rankings", p.Rankings, n.cache.RankingBytes()},
+		{"searches", p.Searches, st.Front.SearchBytes()},
+		{"rankings", p.Rankings, st.Cache.RankingBytes()},
 		{"gathered", p.Gathered, engine.Gathered},
 		{"log_cache", p.LogCache, log.CacheBytes},
 		{"log_index", p.LogIndex, log.IndexBytes},
-		{"changefeeds", p.Changefeeds, changefeeds},
+		{"changefeeds", p.Changefeeds, st.Feeds.memoryUsed()},
 		{"replay", replayLimit, replay},
 		{"partition_writes", p.Writes, backlog},
-		{"node_queues", p.Queue * peers, int64(n.transport.Metrics().QueuedBytes)},
+		{"node_queues", p.Queue * peers, int64(st.Transport.Metrics().QueuedBytes)},
 	}
 }
 
-func (n *Node) memoryInfo() []resp.InfoField {
+func (st *nodeStats) memoryInfo() []resp.InfoField {
 	number := func(name string, v int64) resp.InfoField {
 		return resp.InfoField{Name: name, Value: strconv.FormatInt(v, 10)}
 	}
-	limit := n.opts.Memory.Limit
+	limit := st.Memory.Limit
 	fields := []resp.InfoField{
 		number("memory_bound", limit.Bytes), {Name: "memory_bound_source", Value: string(limit.Source)},
-		number("memory_short", n.shortage()),
+		number("memory_short", int64(metric.Bool(st.Guard.Short()))),
 	}
-	for _, p := range n.memoryParts() {
+	for _, p := range st.memoryParts() {
 		fields = append(fields, number("memory_"+p.name+"_limit", p.limit), number("memory_"+p.name+"_used", p.used))
 	}
 	return fields
 }
 
-func (c collector) memory(gauge func(*prometheus.Desc, float64, ...string)) {
-	limit := c.n.opts.Memory.Limit
-	gauge(memoryBound, float64(limit.Bytes), string(limit.Source))
-	gauge(memoryShort, float64(c.n.shortage()))
-	for _, p := range c.n.memoryParts() {
-		gauge(memoryPartLimit, float64(p.limit), p.name)
-		gauge(memoryPartUsed, float64(p.used), p.name)
+func (st *nodeStats) collectMemory(out metric.Scrape) {
+	limit := st.Memory.Limit
+	out.Gauge(memoryBound, float64(limit.Bytes), string(limit.Source))
+	out.Gauge(memoryShort, metric.Bool(st.Guard.Short()))
+	for _, p := range st.memoryParts() {
+		out.Gauge(memoryPartLimit, float64(p.limit), p.name)
+		out.Gauge(memoryPartUsed, float64(p.used), p.name)
 	}
-}
-
-// shortage is 1 while memory is short, else 0.
-func (n *Node) shortage() int64 {
-	if n.opts.Guard.Short() {
-		return 1
-	}
-	return 0
 }

@@ -20,8 +20,8 @@ import (
 //   - No replica waits to be taken over from an earlier node at this address. A node with an empty
 //     disk gets a new id, and metadata places nothing on that id at first.
 //   - No replica is being removed.
-func (n *Node) allReady(w http.ResponseWriter, req *http.Request) {
-	answerReady(w, n.waitsFor(req.Context()))
+func (m *monitor) allReady(w http.ResponseWriter, req *http.Request) {
+	answerReady(w, m.waitsFor(req.Context()))
 }
 
 func answerReady(w http.ResponseWriter, err error) {
@@ -33,47 +33,47 @@ func answerReady(w http.ResponseWriter, err error) {
 }
 
 // waitsFor returns an error that says what keeps the node from being ready, or nil.
-func (n *Node) waitsFor(ctx context.Context) error {
+func (m *monitor) waitsFor(ctx context.Context) error {
 	doubts := health.Doubts{}
-	doubts.Add(n.health())
-	groups, err := surveyGroups(ctx, n.raft)
+	doubts.Add(m.health())
+	groups, err := surveyGroups(ctx, m.o.Raft)
 	if err != nil {
 		return err
 	}
-	view := n.opts.Meta.View()
+	view := m.o.Meta.View()
 	if view.Revision == 0 {
 		return errors.New("the node doesn't know its partitions yet")
 	}
-	if err := n.takesOver(view); err != nil {
+	if err := m.takesOver(view); err != nil {
 		return err
 	}
 	for _, nv := range view.Namespaces {
 		for i := range nv.Partitions {
-			if err := n.waitsForReplica(nv, i, groups[nv.GroupID(i)], doubts); err != nil {
+			if err := m.waitsForReplica(nv, i, groups[nv.GroupID(i)], doubts); err != nil {
 				return err
 			}
 		}
 	}
-	if n.removals.running.Load() > 0 {
+	if m.o.Keeper.removing() {
 		return errors.New("a replica is being removed")
 	}
 	return nil
 }
 
-func (n *Node) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.GroupState, doubts health.Doubts) error {
+func (m *monitor) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.GroupState, doubts health.Doubts) error {
 	p := &nv.Partitions[i].Placement
-	if !p.HasReplica(n.id) {
+	if !p.HasReplica(m.o.Self.ID) {
 		return nil
 	}
-	ns := n.table.lookup(nv.Name)
+	ns := m.o.Table.lookup(nv.Name)
 	if ns == nil || ns.meta.MagicCode != nv.MagicCode {
 		return fmt.Errorf("the replica of %s isn't open", p.Partition)
 	}
-	r, why := ns.replicas[i].Load(), doubts.About(uint64(n.id), p.Partition.String())
+	r, why := ns.replicas[i].Load(), doubts.About(uint64(m.o.Self.ID), p.Partition.String())
 	switch {
 	case r == nil:
 		return fmt.Errorf("the replica of %s isn't open", p.Partition)
-	case slices.Contains(p.Learners[meta.RoleJoining], n.id):
+	case slices.Contains(p.Learners[meta.RoleJoining], m.o.Self.ID):
 		return nil
 	case why != "":
 		return errors.New(why)
@@ -86,10 +86,10 @@ func (n *Node) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.Group
 // takesOver returns an error if another node with this node's raft address and role still has
 // replicas. It doesn't matter whether that node counts as live: the registration of a process that
 // was killed lasts for some seconds.
-func (n *Node) takesOver(view *meta.View) error {
-	address := n.opts.raftAddress()
+func (m *monitor) takesOver(view *meta.View) error {
+	address := m.o.Self.RaftAddr
 	for id, other := range view.Nodes {
-		if id == n.id || other.RaftAddr != address || other.Role != n.opts.roleName() {
+		if id == m.o.Self.ID || other.RaftAddr != address || other.Role != m.o.Self.Role {
 			continue
 		}
 		for _, nv := range view.Namespaces {
@@ -107,14 +107,14 @@ func (n *Node) takesOver(view *meta.View) error {
 
 // isSynced answers GET /cluster/israftsynced/<namespace>-<n>: 200 if this node's replica has applied
 // everything that its leader has committed, else 406.
-func (n *Node) isSynced(w http.ResponseWriter, req *http.Request) {
-	r, status, err := n.table.replicaOf(req.PathValue("partition"))
+func (m *monitor) isSynced(w http.ResponseWriter, req *http.Request) {
+	r, status, err := m.o.Table.replicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
-	groups, err := surveyGroups(req.Context(), n.raft)
-	if err == nil && !synced(r, groups[n.groupID(r)]) {
+	groups, err := surveyGroups(req.Context(), m.o.Raft)
+	if err == nil && !synced(r, groups[m.o.Table.groupID(r)]) {
 		err = fmt.Errorf("the replica of %s hasn't applied everything that its leader has committed", r.Name())
 	}
 	answerReady(w, err)

@@ -4,14 +4,55 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/memory"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/wal"
 )
 
-func (n *Node) info() nodeapi.Info {
+// nodeStats reports the node's figures in /stats, /metrics and INFO.
+type nodeStats struct {
+	Self      meta.Node // as it registers
+	ClusterID string
+	Table     *table
+	Log       *wal.Log
+	Transport *transport.Transport
+	Space     *space
+	Latency   *diskPace
+	Front     *resp.Server
+	Guard     *memory.Guard
+	Now       func() time.Time // the wall clock
+	Started   time.Time
+	Meta      meta.Watcher
+	Cache     *store.Cache
+	Feeds     *changefeeds
+	Clusters  *clusters
+	Surveys   *surveys
+	Health    *monitor
+	// Parts export the metrics of the node's other parts.
+	Parts metric.Collectors
+	// datanode.Options describes the rest.
+	Memory       memory.Parts
+	EngineName   string
+	EngineMemory func() memory.Parts
+}
+
+// routes adds the routes that report figures.
+func (st *nodeStats) routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /info", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, st.info()) })
+	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { nodeapi.Reply(w, st.stats(r)) })
+	mux.Handle("GET /metrics", st.metrics())
+}
+
+func (st *nodeStats) info() nodeapi.Info {
 	return nodeapi.Info{
-		Version: n.opts.Version, RocksDB: n.opts.EngineName, ClusterID: n.opts.ClusterID, NodeID: n.id,
-		UpTime: int64(time.Since(n.started).Seconds()), GRPC: port(n.opts.Listeners.GRPC),
+		Version: st.Self.Version, RocksDB: st.EngineName, ClusterID: st.ClusterID, NodeID: st.Self.ID,
+		UpTime: int64(time.Since(st.Started).Seconds()), GRPC: st.Self.GRPCPort,
 	}
 }
 
@@ -49,28 +90,28 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 	return p, true
 }
 
-func (n *Node) stats(req *http.Request) nodeapi.Stats {
+func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 	parts, leadersOnly := []nodeapi.PartitionStats{}, nodeapi.LeaderOnly(req)
-	var replicas []held
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+	var local []held
+	st.Table.each(func(ns *namespace, r *partition.Replica) bool {
 		if leadersOnly && !r.Leading() {
 			return true
 		}
-		if p, ok := statsOf(r, n.opts.clock()()); ok {
-			parts, replicas = append(parts, p), append(replicas, held{ns, r})
+		if p, ok := statsOf(r, st.Now()); ok {
+			parts, local = append(parts, p), append(local, held{ns, r})
 		}
 		return true
 	})
-	for i, keys := range n.keyStatsOf(req, replicas) {
+	for i, keys := range st.Surveys.keyStatsOf(req, local) {
 		parts[i].KeyStats = keys
 	}
-	disk := n.disk()
+	disk := st.Space.disk()
 	return nodeapi.Stats{
-		Version: n.opts.Version, UpTime: int64(time.Since(n.started).Seconds()),
+		Version: st.Self.Version, UpTime: int64(time.Since(st.Started).Seconds()),
 		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free},
 		Stats: nodeapi.Sections{
-			Partitions: parts, FrontEnd: n.front.Stats(), Log: n.log.Stats(), RowCache: n.cache.Stats(),
-			CDC: n.cdcStats(), Replay: n.clusters.stats(),
+			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
+			CDC: st.Feeds.cdcStats(), Replay: st.Clusters.stats(),
 		},
 	}
 }

@@ -259,7 +259,7 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 		if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < pinBytes {
 			t.Fatalf("nothing is behind: %+v", pins)
 		}
-		must(t, n.unpin())
+		must(t, n.reclaimer.unpin())
 		writeElsewhere(t, n, segmentBytes/64)
 		if pins := n.log.Pinning(); len(pins) > 0 && pins[0].Behind >= pinBytes {
 			t.Errorf("%+v: the partition still holds old segments, of %d", pins, before)
@@ -305,7 +305,7 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 			if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < pinSegments*segment {
 				return nil
 			}
-			must(t, n.unpin())
+			must(t, n.reclaimer.unpin())
 			writeElsewhere(t, n, 1) // a truncation is written with the next entry
 			return fmt.Errorf("%+v, %+v", n.log.Pinning(), r.LogStats())
 		})

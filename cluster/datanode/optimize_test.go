@@ -155,8 +155,8 @@ func keyRows(partition, start, end string) (all []string) {
 func TestOptimizeScopes(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t := o.t
-		must(t, o.n.openDatabase(t.Context(), "default", 1))
-		testkit.Await(t, "the database is open", func() error { return o.n.waitsFor(t.Context()) })
+		must(t, o.n.databases.openDatabase(t.Context(), "default", 1))
+		testkit.Await(t, "the database is open", func() error { return o.n.health.waitsFor(t.Context()) })
 		all := []string{"default-0", "default-1", "default_db1-0", "default_db1-1"}
 		whole := func(p string) []string { return []string{p + ` "\x00"-"\xff"`} }
 		for _, c := range []struct {
@@ -285,7 +285,7 @@ func TestOptimizeNeedsRoom(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		o.stored.Store(math.MaxInt64)
 		full := optimize.New(optimize.Options{
-			Replica: o.n.replicaNamed, Work: func() uint64 { return 0 }, Room: func() uint64 { return 100 << 20 },
+			Replica: o.n.table.replicaNamed, Work: func() uint64 { return 0 }, Room: func() uint64 { return 100 << 20 },
 			Logger: o.n.opts.Logger,
 		})
 		go full.Run(o.t.Context())
@@ -300,7 +300,7 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t := o.t
 		for _, page := range [][2]string{{"a", "b"}, {"b", "c"}, {"small:", "small;"}} {
-			o.n.optimizer.RangeDeleted("default-1", []byte(page[0]), []byte(page[1]))
+			o.n.admin.optimizer.RangeDeleted("default-1", []byte(page[0]), []byte(page[1]))
 		}
 		o.next()
 		o.expect(o.post("/kv/disable_optimize", ""), http.StatusOK, "")
@@ -320,7 +320,7 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 func TestLitterIsCompacted(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		for _, rows := range [][2]string{{"a", "b"}, {"b", "c"}, {"a", "b"}, {"small:", "small;"}} {
-			o.n.optimizer.Littered("default-1", engine.Range{Lower: []byte(rows[0]), Upper: []byte(rows[1])})
+			o.n.admin.optimizer.Littered("default-1", engine.Range{Lower: []byte(rows[0]), Upper: []byte(rows[1])})
 		}
 		got, want := o.complete(2), []string{`default-1 "a"-"c"`, `default-1 "small:"-"small;"`}
 		if time.Sleep(time.Minute); !slices.Equal(got, want) || len(o.began) > 0 {

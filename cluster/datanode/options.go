@@ -4,13 +4,13 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -130,17 +130,23 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// dialOptions returns the options that make a gRPC client connect with Dial.
-func (o *Options) dialOptions() []grpc.DialOption { return []grpc.DialOption{o.Dial.Option()} }
-
 // grpcAddress returns the address under which others reach the node's gRPC port.
 func (o *Options) grpcAddress() string {
 	return net.JoinHostPort(o.Advertise, strconv.Itoa(port(o.Listeners.GRPC)))
 }
 
-// raftAddress returns the address under which others reach the node's raft port.
-func (o *Options) raftAddress() string {
-	return net.JoinHostPort(o.Advertise, strconv.Itoa(port(o.Listeners.Raft)))
+// registration returns the node's record for metadata.
+func (o *Options) registration(id meta.NodeID) meta.Node {
+	l := o.Listeners
+	node := meta.Node{
+		ID: id, BroadcastAddr: o.Advertise, RedisPort: port(l.Redis), HTTPPort: port(l.HTTP), GRPCPort: port(l.GRPC),
+		RaftAddr: net.JoinHostPort(o.Advertise, strconv.Itoa(port(l.Raft))), Version: o.Version, Tags: o.Tags,
+		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: o.roleName(),
+	}
+	node.Hostname, _ = os.Hostname() // informational only
+	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexOptionsFormat, true, true
+	node.Security = meta.SecurityLevel
+	return node
 }
 
 // roleName returns the node's learner role, "" if it holds data.

@@ -12,9 +12,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/monitoring/loglevel"
-	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
@@ -22,7 +19,7 @@ import (
 // exist. Without metadata, clients get that answer after a while.
 func (n *Node) awaitRoutes(ctx context.Context) {
 	select {
-	case <-n.routed:
+	case <-n.table.routed:
 	case <-time.After(2 * metaPatience):
 	case <-ctx.Done():
 	}
@@ -53,9 +50,7 @@ func (n *Node) serve(ctx context.Context, group *errgroup.Group) {
 	group.Go(func() error { return ignoreClosed(n.grpc.Serve(l.GRPC)) })
 	group.Go(func() error {
 		<-ctx.Done()
-		if n.cdc.remote != nil {
-			n.cdc.remote.Close() // its last messages must go out before the gRPC server stops
-		}
+		n.feeds.endSessions()
 		_ = n.front.Close() // answers what other nodes have forwarded here; it returns no error
 		n.grpc.Stop()
 		n.clusters.server.Wait()
@@ -73,50 +68,25 @@ func ignoreClosed(err error) error {
 // routes returns the node's HTTP API. Paths and JSON follow the original ZanKV where it has them.
 func (n *Node) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /ping", n.ping)
-	mux.HandleFunc("GET /health", n.healthy)
-	mux.HandleFunc("POST /health/driver", n.hearDriver)
-	mux.HandleFunc("GET /info", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.info()) })
-	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { nodeapi.Reply(w, n.stats(r)) })
-	mux.HandleFunc("GET /raft/stats", func(w http.ResponseWriter, r *http.Request) {
-		nodeapi.Reply(w, n.raftStats(r.URL.Query().Get("namespace"), nodeapi.LeaderOnly(r)))
-	})
-	mux.HandleFunc("GET /cluster/checksum/{partition}", n.checksum)
-	mux.HandleFunc("GET /cluster/databases/{namespace}", n.tellDatabases)
-	mux.HandleFunc("GET /cluster/settings/{namespace}", n.tellSettings)
-	mux.HandleFunc("POST /cdc/consumer/{partition}", n.setConsumer)
-	mux.HandleFunc("GET /tls", n.tellTLS)
-	mux.HandleFunc("GET /rsynclimit", n.snapshotLimit)
-	mux.HandleFunc("POST /rsynclimit", n.snapshotLimit)
-	mux.Handle("GET /loglevel", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))
-	mux.Handle("POST /loglevel/set", loglevel.Handler(n.opts.LogLevel, n.opts.Logger))
-	mux.HandleFunc("GET /namespaces/lost", n.lostNamespaces)
-	mux.HandleFunc("POST /namespaces/lost/{namespace}", n.restoreNamespace)
-	mux.HandleFunc("POST /kv/delrange/{namespace}/{table}", n.deleteRange)
-	mux.Handle("GET /metrics", n.metrics())
-	n.keyStatsRoutes(mux)
-	n.indexRoutes(mux)
-	n.memberRoutes(mux)
-	n.optimizeRoutes(mux)
-	n.timeRoutes(mux)
-	n.originalRoutes(mux)
-	n.scrubRoutes(mux)
+	n.known.routes(mux)
+	n.users.routes(mux)
+	n.keeper.routes(mux)
+	n.feeds.routes(mux)
 	n.roles.routes(mux)
-	n.clusters.routes(mux, n.learner)
-	return n.access.HTTP(n.opts.Advertise, httpRules, mux)
+	n.clusters.routes(mux)
+	n.databases.routes(mux)
+	n.admin.routes(mux)
+	n.health.routes(mux)
+	n.stats.routes(mux)
+	return n.gate.Labeled(n.latency.unlessStuck(n.auth.HTTP(mux)))
 }
 
 // services returns the server with the node's gRPC services.
 func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
-	s := grpc.NewServer(append(options, n.guardGRPC()...)...)
+	s := grpc.NewServer(append(options, n.auth.guardGRPC()...)...)
 	n.front.RegisterForward(s)
-	n.feed.Register(s)
-	n.clusters.server.Register(s)
-	compare.NewServer(compareDirectory(n.clusters.directory)).Register(s)
-	if n.cdc.admin != nil {
-		n.cdc.admin.Register(s)
-		n.cdc.remote.Register(s)
-	}
+	n.feeds.register(s)
+	n.clusters.register(s)
 	return s
 }

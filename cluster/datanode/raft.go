@@ -29,6 +29,17 @@ func (s *Snapshots) configure(o *transport.Options, dataDir string, modes func()
 	}
 }
 
+func (n *Node) newTransport() *transport.Transport {
+	o := &n.opts
+	link := transport.Options{
+		Self: transport.NodeID(n.id), Cluster: o.ClusterID, Listener: n.auth.rules.Listener(o.Listeners.Raft),
+		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, LogSyncs: n.logSyncs, QueueBytes: o.Memory.Queue,
+		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
+	}
+	o.Snapshots.configure(&link, o.DataDir, n.known.tlsModes)
+	return transport.New(link, handler{n})
+}
+
 // logSyncs is transport.Options.LogSyncs.
 func (n *Node) logSyncs() (count uint64, took time.Duration) {
 	s := n.log.Stats()
@@ -37,7 +48,7 @@ func (n *Node) logSyncs() (count uint64, took time.Duration) {
 
 // raftAddress returns the address of a node's raft transport.
 func (n *Node) raftAddress(id transport.NodeID) (string, bool) {
-	addr := n.opts.Meta.View().RaftAddr(meta.NodeID(id))
+	addr := n.known.View().RaftAddr(meta.NodeID(id))
 	return addr, addr != ""
 }
 
@@ -45,7 +56,7 @@ func (n *Node) raftAddress(id transport.NodeID) (string, bool) {
 type handler struct{ n *Node }
 
 func (h handler) Deliver(from transport.NodeID, msgs []transport.Message) {
-	h.n.receiveClocks(from, msgs)
+	h.n.clocks.receiveClocks(from, msgs)
 	h.n.raft.Deliver(from, msgs)
 }
 
@@ -57,7 +68,7 @@ func (h handler) BeginSnapshot(_ transport.NodeID, s transport.SnapshotHeader) (
 }
 
 func (h handler) FinishSnapshot(_ transport.NodeID, s transport.SnapshotHeader, dir string) error {
-	return h.n.takeCopy(s, dir)
+	return h.n.keeper.rebuilds.takeCopy(h.n.raftCtx, s, dir)
 }
 
 func (h handler) AbortSnapshot(from transport.NodeID, s transport.SnapshotHeader, _ string, err error) {

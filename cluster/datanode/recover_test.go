@@ -106,7 +106,7 @@ func TestRecoverPartition(t *testing.T) {
 		given := c.store.View().Partition(id).Placement.RaftIDs
 		call[map[string]any](c, "POST", driver, order+"&force=true") // changes nothing
 		testkit.Eventually(t, "the survivor has followed the order", func() bool {
-			have, err := readReplica(survivor.replicaDir(id))
+			have, err := readReplica(replicaDir(survivor.opts.DataDir, id))
 			return err == nil && have.Raft == given[survivor.id]
 		})
 		// It campaigns after an election timeout. Until then, a repeated order isn't refused.

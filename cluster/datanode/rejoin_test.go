@@ -67,7 +67,7 @@ func TestNodeThatLostItsLog(t *testing.T) {
 		must(t, os.WriteFile(marker, nil, 0o600))
 		c.nodes[2] = c.start(dir, false)
 		eventuallyHas(t, "the folder", func() string {
-			must(t, c.nodes[2].maybeRejoined())
+			must(t, c.nodes[2].keeper.rebuilds.MaybeRejoined())
 			_, err := os.Stat(marker)
 			return fmt.Sprint(err)
 		}, "no such file")
@@ -91,7 +91,7 @@ func TestNodeThatLostAFolder(t *testing.T) {
 		c.nodes[0].end(t)
 		must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
 		c.nodes[0] = c.start(dir, false)
-		<-c.nodes[0].placed
+		<-c.nodes[0].table.placed
 		if here := c.nodes[0].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
 			t.Fatal("want partition 0 open, and 1 not")
 		}
@@ -130,7 +130,7 @@ func TestNewNamespaceAfterRejoining(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(dir, logFolder)))
 			c.nodes[i] = c.start(dir, false)
 			testkit.Eventually(t, "the node has rejoined", func() bool {
-				must(t, c.nodes[i].maybeRejoined())
+				must(t, c.nodes[i].keeper.rebuilds.MaybeRejoined())
 				return !hasFile(dir, rejoinFile)
 			})
 		}

@@ -6,14 +6,43 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/conflict"
 )
 
-// settings returns the settings for a namespace's replicas: the node's, overridden by those that
+// replicaHost implements lifecycle.Host. It connects each replica to the node's parts.
+type replicaHost struct{ n *Node }
+
+func (h replicaHost) Fail(err error) { h.n.fail(err) }
+
+func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Options {
+	n, o, id := h.n, &h.n.opts, meta.PartitionID{Namespace: m.Name, Number: number}
+	front := &replicaFront{server: n.front, id: id}
+	return partition.Options{
+		Cluster: o.ClusterID, Database: m.Database, Logger: o.Logger, Wall: n.clocks.wall,
+		Cut:             store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)},
+		SinglePartition: m.Partitions == 1, HashTags: m.PartitionHash == meta.HashCRC16,
+		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed, HomeRole: n.roles.homeRole(m),
+		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.refusal,
+		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
+		Observer: front, ScriptHost: front, TopKeysOff: n.admin.surveys.topKeysOff(m.Name),
+		Compactor: replicaCompactor{optimizer: n.admin.optimizer, partition: id.String()},
+		NamesKeys: func() bool { return n.namesKeys(id.Namespace) },
+	}
+}
+
+// namesKeys reports whether a client or a changefeed needs each removed key of a namespace by name.
+func (n *Node) namesKeys(name string) bool {
+	ns := n.table.lookup(name)
+	return ns != nil && n.front.Followed(&ns.config) || n.feeds.namesKeys(name)
+}
+
+// Settings returns the settings for a namespace's replicas: the node's, overridden by those that
 // the namespace sets itself.
-func (n *Node) settings(m *meta.Namespace) partition.Settings {
+func (h replicaHost) Settings(m *meta.Namespace) partition.Settings {
 	s := partition.Settings{
-		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, Retention: n.opts.Retention, Replication: n.opts.Replication,
+		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync,
+		Retention: h.n.opts.Retention, Replication: h.n.opts.Replication,
 		// A node that joins after the cluster has switched to a format that it doesn't know still writes
 		// events that it can read.
 		EventFormat: byte(min(m.EventFormat, event.IndexOptionsFormat)),

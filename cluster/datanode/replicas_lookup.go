@@ -77,13 +77,13 @@ type held struct {
 }
 
 // replicaNamed returns this node's replica of a partition, or nil.
-func (n *Node) replicaNamed(name string) *partition.Replica {
-	r, _, _ := n.table.replicaOf(name)
+func (t *table) replicaNamed(name string) *partition.Replica {
+	r, _, _ := t.replicaOf(name)
 	return r
 }
 
-func (n *Node) replicaOfGroup(id uint64) (found *partition.Replica) {
-	n.table.each(func(ns *namespace, r *partition.Replica) bool {
+func (t *table) replicaOfGroup(id uint64) (found *partition.Replica) {
+	t.each(func(ns *namespace, r *partition.Replica) bool {
 		if ns.meta.GroupID(int(r.Partition())) == id {
 			found = r
 		}
@@ -93,8 +93,8 @@ func (n *Node) replicaOfGroup(id uint64) (found *partition.Replica) {
 }
 
 // groupID returns the id of a replica's raft group, or 0 if the namespace was purged meanwhile.
-func (n *Node) groupID(r *partition.Replica) uint64 {
-	ns := n.table.lookup(partitionID(r.Name()).Namespace)
+func (t *table) groupID(r *partition.Replica) uint64 {
+	ns := t.lookup(partitionID(r.Name()).Namespace)
 	if ns == nil {
 		return 0
 	}

@@ -2,6 +2,7 @@ package datanode
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"reflect"
 	"sync"
@@ -38,6 +39,10 @@ func (ns *namespace) replica(number int) *partition.Replica {
 // table holds the namespaces that are served. It is replaced as a whole when a namespace is added
 // or changes, so that readers need no lock.
 type table struct {
+	// routed is closed when the node knows the namespaces, Placed when all partitions placed here at
+	// the start are open.
+	routed, placed chan struct{}
+
 	current  atomic.Pointer[tables]
 	standIns sync.Map // meta.PartitionID → *partition.StandIn, for replicas that are rebuilt
 	writing  sync.Mutex
@@ -45,14 +50,36 @@ type table struct {
 }
 
 type tables struct {
-	byName   map[string]*namespace
-	byConfig map[*resp.Namespace]*namespace
+	generation uint64
+	byName     map[string]*namespace
+	byConfig   map[*resp.Namespace]*namespace
 }
 
-func (t *table) init() {
-	t.changed = make(chan struct{})
+// newTable returns a table without namespaces.
+func newTable() *table {
+	t := &table{routed: make(chan struct{}), placed: make(chan struct{}), changed: make(chan struct{})}
 	t.current.Store(&tables{byName: map[string]*namespace{}, byConfig: map[*resp.Namespace]*namespace{}})
+	return t
 }
+
+// opening reports whether a partition that was placed here at the start has yet to be opened.
+func (t *table) opening() bool {
+	select {
+	case <-t.placed:
+		return false
+	default:
+		return true
+	}
+}
+
+// generation returns a number that grows whenever a namespace is added, changed or removed.
+func (t *table) generation() uint64 { return t.current.Load().generation }
+
+// configs yields the front end's configuration of each namespace.
+func (t *table) configs() iter.Seq[*resp.Namespace] { return maps.Keys(t.current.Load().byConfig) }
+
+// withConfig returns the namespace that a configuration belongs to, or nil if that has changed since.
+func (t *table) withConfig(c *resp.Namespace) *namespace { return t.current.Load().byConfig[c] }
 
 func (t *table) lookup(name string) *namespace { return t.current.Load().byName[name] }
 
@@ -71,6 +98,11 @@ func (t *table) await(ctx context.Context, done func() bool) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// serves returns nil when the table has a namespace, or ctx's error.
+func (t *table) serves(ctx context.Context, name string) error {
+	return t.await(ctx, func() bool { return t.lookup(name) != nil })
 }
 
 // put updates the table to a namespace's metadata and returns the namespace. It returns nil if an
@@ -119,6 +151,7 @@ func (t *table) replaceLocked(byName map[string]*namespace) {
 	for _, ns := range byName {
 		next.byConfig[&ns.config] = ns
 	}
+	next.generation = t.generation() + 1
 	t.current.Store(next)
 	close(t.changed)
 	t.changed = make(chan struct{})

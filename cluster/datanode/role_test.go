@@ -1,7 +1,6 @@
 package datanode
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,10 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -122,14 +119,10 @@ func TestSyncerOnlyWithoutALeader(t *testing.T) {
 		c := startCluster(t, 2, partitions, 1, 0)
 		gone, left := c.nodes[0], c.nodes[1]
 		gone.end(t)
-		want := roleRequest{change: true, syncerOnly: true}
-		var all []nodeapi.Role
-		for i := range partitions {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			all = append(all, left.roles.roleOf(ctx, meta.PartitionID{Namespace: "default", Number: i}, want))
-			cancel()
+		answer := c.synceronly(left, http.MethodPost, "?enable=true", http.StatusServiceUnavailable)
+		if len(answer.Partitions) != partitions {
+			t.Fatalf("%+v", answer)
 		}
-		answer := summarize(all)
 		for i, p := range answer.Partitions {
 			here := left.replica("default", uint32(i)) != nil
 			if here != (p.Error == "") || here != p.SyncerWriteOnly || here == strings.Contains(answer.Message, p.Partition) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -101,12 +102,11 @@ func TestSyncRole(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			own := stream.(*learnerStream)
-			read := func(end uint64, tried time.Time) {
+			own := stream.(localStream)
+			read := func(end uint64) {
 				t.Helper()
 				for at := uint64(0); at < end; {
-					own.tried = tried
-					item, err := own.Next(t.Context())
+					item, err := stream.Next(t.Context())
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -115,16 +115,17 @@ func TestSyncRole(t *testing.T) {
 					}
 				}
 			}
-			read(c.applied(i).Index, time.Now())
-			if near, ok := own.Stream.(*nearStream); ok && near.local != nil {
+			read(c.applied(i).Index)
+			if own.Local() {
 				t.Error("it read events from before the node joined in the node's own log")
 			}
 			c.fill(c.nodes[0], 50*int(i+1), 50*int(i+2))
-			read(c.applied(i).Index, time.Time{})
+			time.Sleep(homeEvery + tick)
+			read(c.applied(i).Index)
 			if head, err := s.from.Feed.Head(t.Context(), "default", i); err != nil || head.Oldest.Index >= n.replica("default", i).FirstIndex()-1 {
 				t.Errorf("the oldest event is at %s, %v; the node's own log begins at %d", head.Oldest, err, n.replica("default", i).FirstIndex())
 			}
-			if near, ok := own.Stream.(*nearStream); !ok || near.local == nil {
+			if !own.Local() {
 				t.Error("it doesn't return to the node's own log")
 			}
 			if err := stream.Close(); err != nil {
@@ -164,7 +165,9 @@ func TestSyncRoleEnds(t *testing.T) {
 		if s.from.NormalInit || s.from.Process != n.grpc || fmt.Sprint(s.from.Nodes) != fmt.Sprint([]string{c.nodes[0].grpc}) {
 			t.Errorf("it was opened with %+v", s.from)
 		}
-		n.learner.setNormalInit(true)
+		if status, text := postJSON(t, n, "/syncer/normalinit?enable=true", nil); status != http.StatusOK {
+			t.Fatal(status, text)
+		}
 		<-s.over
 		if s = running(t, runs); !s.from.NormalInit {
 			t.Error("it doesn't compare the clusters")

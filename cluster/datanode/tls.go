@@ -3,19 +3,16 @@ package datanode
 import (
 	"context"
 	"net"
-	"net/http"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // openGate puts TLS below all listeners and below Dial.
 func (n *Node) openGate() (err error) {
 	o := &n.opts
-	n.known.firstTLS = o.TLSMode
 	n.gate, err = secure.NewGate(secure.GateOptions{
-		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.tlsModes, Dial: o.Dial, Logger: o.Logger,
+		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.tlsModes, Dial: o.Dial, Logger: o.Logger,
 	})
 	if err != nil {
 		return err
@@ -40,9 +37,6 @@ func (n *Node) openGate() (err error) {
 // Secure returns the way to connect to a node of this cluster or of another one, with TLS as the mode for
 // nodes demands. below makes the connections below TLS, as through a proxy; nil means Options.Dial.
 func (n *Node) Secure(below direct.Dial) direct.Dial { return n.gate.DialAny(below) }
-
-// tellTLS answers GET /tls.
-func (n *Node) tellTLS(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, n.gate.Report()) }
 
 // TLSOf returns Secure for the sinks and the syncer of a node, which are made before it. The caller sets
 // *node before it calls Run.

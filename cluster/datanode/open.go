@@ -1,0 +1,213 @@
+package datanode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cdc/base/private"
+	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/peer/serve"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/wal"
+)
+
+// The steps of Open, in its order. Each uses only the parts that earlier steps have made.
+
+func (n *Node) openDataDir(ctx context.Context) (err error) {
+	o := &n.opts
+	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
+		return fmt.Errorf("data folder: %w", err)
+	}
+	if o.LogSegmentBytes == 0 {
+		_, size := o.DiskSpace(o.DataDir)
+		o.LogSegmentBytes = segmentBytesFor(size)
+	}
+	if n.lock, err = lockDir(o.DataDir); err != nil {
+		return err
+	}
+	if err = checkRole(o.DataDir, o.roleName()); err != nil {
+		return err
+	}
+	if err := private.Tighten(o.DataDir); err != nil {
+		o.Logger.Warn("other users of this machine may be able to read the data directory", "err", err)
+	}
+	if err = markEmptied(o.DataDir); err != nil {
+		return fmt.Errorf("data folder: %w", err)
+	}
+	allocate := func() (meta.NodeID, error) { return allocateID(ctx, o.Meta, o.Logger) }
+	n.id, err = identify(o.DataDir, o.ClusterID, allocate)
+	return err
+}
+
+func (n *Node) openMetadata() (err error) {
+	o := &n.opts
+	if n.known, err = openKnownMeta(o.Meta, n.id, o.DataDir, o.ClusterID, o.Logger); err != nil {
+		return err
+	}
+	n.audit, err = audit.Open(cmp.Or(o.AuditFile, filepath.Join(o.DataDir, "audit.log")), o.Logger.Error)
+	n.known.audit, n.known.firstTLS = n.audit, o.TLSMode
+	return err
+}
+
+func (n *Node) openAuth() (err error) {
+	o := &n.opts
+	n.auth, err = openAccess(authOptions{
+		Meta: n.known, Table: n.table, Logger: o.Logger, Audit: n.audit, Registry: o.Changefeeds.Registry,
+		ClusterID: o.ClusterID, DataDir: o.DataDir, Advertise: o.Advertise,
+		OperatorToken: o.OperatorToken, Allow: o.Allow,
+	})
+	return err
+}
+
+// openRaft recovers the log, and makes the raft loop with the parts that judge the disk and the clock for it.
+func (n *Node) openRaft() (err error) {
+	o := &n.opts
+	n.log, n.rejoin, err = openLog(logOptions{
+		ID: n.id, DataDir: o.DataDir, Meta: n.known, Logger: o.Logger,
+		WAL: wal.Options{
+			SegmentBytes: o.LogSegmentBytes, CacheBytes: o.Memory.LogCache, IndexBytes: o.Memory.LogIndex,
+			Logger: o.Logger, FS: o.LogFS,
+		},
+	})
+	if err != nil {
+		return err
+	}
+	n.space = openSpace(spaceOptions{
+		DataDir: o.DataDir, Log: n.log, Logger: o.Logger, DiskSpace: o.DiskSpace,
+		DiskReserveBytes: o.DiskReserveBytes, LogDiskBytes: o.LogDiskBytes, LogSegmentBytes: o.LogSegmentBytes,
+	})
+	n.transport = n.newTransport()
+	n.raft = multiraft.New(multiraft.Options{
+		Log: n.log, Transport: &sender{Transport: n.transport, Table: n.table}, Logger: o.Logger,
+		Tick: o.Tick, ElectionTicks: o.ElectionTicks, Space: n.space.now,
+		LostHistory: n.rejoin.asked, OnLostHistory: n.rejoin.noteLostHistory,
+		MaxBacklog: o.Memory.Writes / 2, MaxCatchUp: o.Memory.Queue / 2, Memory: o.Guard,
+	})
+	n.latency = newLatency(latencyOptions{
+		ID: n.id, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space,
+		Logger: o.Logger, ProbeDisk: o.ProbeDisk, LogFS: o.LogFS,
+	})
+	n.clocks = newClocks(clockOptions{
+		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Transport: n.transport, Now: o.clock(), Logger: o.Logger,
+	})
+	if o.ClockOffset != 0 {
+		o.Logger.Error("THE CLOCK IS OFF ON PURPOSE: that is for tests; versions and expiries are wrong by this", "offset", o.ClockOffset)
+	}
+	return nil
+}
+
+// openStreams makes the parts through which changes leave the node, and those of other clusters arrive.
+func (n *Node) openStreams() (err error) {
+	o := &n.opts
+	n.feeds, err = newFeeds(feedsOptions{
+		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
+		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.Dial,
+		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
+		Sessions: n.auth.sessions(), IsOperator: n.auth.isOperator,
+	})
+	if err != nil {
+		return fmt.Errorf("changefeeds: %w", err)
+	}
+	n.peers = direct.HTTP(rolesAtOnce, o.Dial)
+	n.roles = newRoles(n.id, n.known, n.table, n.peers)
+	n.databases = &catalog{
+		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.wall,
+		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
+	}
+	n.clusters = newClusters(georepOptions{
+		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
+		Latency: n.latency, Feeds: n.feeds, SyncRole: o.SyncRole, Dial: n.gate.DialAny(nil),
+		ConflictBytes: o.Replication.ConflictBytes, Now: o.clock(), Logger: o.Logger,
+		Serve: serve.Options{
+			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
+			OpenDatabase: n.databases.openDatabaseForPeer,
+		},
+	})
+	return nil
+}
+
+// openFrontEnd makes the Redis front end. It gets n.stats by address, because wireMonitor fills that later.
+func (n *Node) openFrontEnd() (err error) {
+	o := &n.opts
+	may := o.connections()
+	o.Listeners.HTTP, o.Listeners.GRPC = may.bounded(o.Listeners.HTTP), may.bounded(o.Listeners.GRPC)
+	n.users = &userChanges{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
+	n.backend = &backend{
+		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
+	}
+	n.front, err = resp.New(resp.Options{
+		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, DialOptions: []grpc.DialOption{o.Dial.Option()},
+		MaxClients: may.redis, MostClients: may.redis, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
+		MemoryBudget: o.Memory.Clients, SearchBytes: o.Memory.Searches,
+		Memory: o.Guard, MemoryBound: o.Memory.Limit.Bytes,
+		Backend: n.backend, SetNotify: n.backend.setNotify, OpenLine: n.backend.openLine, Save: n.backend.save,
+		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.hungLong,
+		Guard: n.auth.rules, Throttle: n.auth.rules.Throttle, Audit: n.audit,
+		ChangeUsers: n.users.changeUsers, UsersRefusal: n.users.usersRefusal,
+		OpenDatabase: n.databases.openDatabase, Unused: n.databases.newUnused(),
+		Feed: n.feeds, Source: n.feeds.copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
+	})
+	if err != nil {
+		return fmt.Errorf("redis front end: %w", err)
+	}
+	return nil
+}
+
+// openReplicas makes the parts that open replicas and look after them.
+func (n *Node) openReplicas() (err error) {
+	o := &n.opts
+	n.admin = openAdmin(adminOptions{
+		ID: n.id, ClusterID: o.ClusterID, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft,
+		Transport: n.transport, Space: n.space, Front: n.front, Auth: n.auth, Databases: n.databases,
+		Clock: n.clocks.wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
+		Logger: o.Logger, LogLevel: o.LogLevel,
+	})
+	n.keeper, err = openKeeper(keeperOptions{
+		ID: n.id, DataDir: o.DataDir, LogOnly: o.SyncRole != nil, Meta: n.known, Table: n.table, Log: n.log,
+		Raft: n.raft, Space: n.space, Rejoin: n.rejoin, Host: replicaHost{n}, Front: n.front,
+		OpenEngine: o.OpenEngine, Logger: o.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	n.cache, n.large = store.NewCache(int(o.Memory.RowCache)), partition.NewLargeWrites(o.Guard)
+	n.cache.LimitRankings(o.Memory.Rankings)
+	n.builds.Work = n.admin.work
+	n.reclaimer = &reclaimer{
+		Table: n.table, Log: n.log, Space: n.space,
+		Repairs: n.keeper.rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
+	}
+	n.handover = &mover{
+		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,
+		Differs: n.admin.scrubs.scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,
+	}
+	return nil
+}
+
+func (n *Node) wireMonitor(started time.Time) {
+	o := &n.opts
+	n.self = o.registration(n.id)
+	n.health = newHealth(healthOptions{
+		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
+		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.scrubs, Clocks: n.clocks,
+	})
+	n.stats = nodeStats{
+		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
+		Log: n.log, Transport: n.transport, Space: n.space, Latency: n.latency, Front: n.front, Cache: n.cache,
+		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.surveys, Health: n.health,
+		Guard: o.Guard, Memory: o.Memory, EngineName: o.EngineName, EngineMemory: o.EngineMemory,
+		Parts: metric.Collectors{n.admin.scrubs.collectScrubs, n.clusters.Collect, n.feeds.Collect},
+	}
+}
