@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -33,7 +34,7 @@ func openScrubber(o *adminOptions) *scrub.Scrubber {
 		Settings: o.Scrub, Node: o.ID, Dial: o.Dial, Logger: o.Logger,
 		Rebuild: func(r *partition.Replica, reason error) { r.NoteDamage(reason) },
 		Copy: func(r scrub.Replica) string {
-			return copyName(replicaDir(o.DataDir, partitionID(r.Name())))
+			return datadir.CopyName(datadir.ReplicaDir(o.DataDir, partitionID(r.Name())))
 		},
 		Replicas: func() (all []scrub.Replica) {
 			o.Table.each(func(ns *namespace, r *partition.Replica) bool {
@@ -49,7 +50,7 @@ func openScrubber(o *adminOptions) *scrub.Scrubber {
 			}
 			return nodeapi.Address(&node.Node)
 		},
-		Save: func(data []byte) error { return writeDurably(o.DataDir, scrubFile, string(data)) },
+		Save: func(data []byte) error { return datadir.Write(o.DataDir, scrubFile, string(data)) },
 		Load: func() ([]byte, error) {
 			data, err := os.ReadFile(filepath.Join(o.DataDir, scrubFile))
 			if errors.Is(err, fs.ErrNotExist) {

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 )
 
 // authOptions configures a Guard.
@@ -39,7 +40,7 @@ func openAccess(o authOptions) (*guard, error) {
 	g := &guard{o: o}
 	unguarded := false
 	if o.Allow == nil {
-		_, err := os.Stat(filepath.Join(o.DataDir, guardedFile))
+		_, err := os.Stat(filepath.Join(o.DataDir, datadir.GuardedFile))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}

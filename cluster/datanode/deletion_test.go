@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 )
@@ -145,7 +146,7 @@ func TestPurgedNamespace(t *testing.T) {
 		})
 
 		// The node was interrupted between the partitions of an earlier attempt.
-		must(t, os.Rename(filepath.Join(dir, "default-1"), filepath.Join(dir, "default-1"+removedMark+"1")))
+		must(t, os.Rename(filepath.Join(dir, "default-1"), filepath.Join(dir, "default-1"+datadir.RemovedMark+"1")))
 		lost := filepath.Join(dir, "lost-0")
 		must(t, os.Mkdir(lost, 0o755))
 		must(t, os.WriteFile(filepath.Join(lost, "magic"), []byte("12345\n"), 0o644))

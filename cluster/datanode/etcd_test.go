@@ -18,6 +18,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -252,7 +253,7 @@ func TestStartWithoutEtcd(t *testing.T) {
 	answers(t, c.homes[0].testNode, "+OK", "SET", "orders:t:k", "1")
 	c.stopNodes()
 	c.etcd.Close()
-	if info, err := os.Stat(filepath.Join(c.homes[0].dir, placementFile)); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(filepath.Join(c.homes[0].dir, datadir.PlacementFile)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("saved placement: %v, %v", info, err)
 	}
 

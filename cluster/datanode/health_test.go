@@ -20,6 +20,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -346,8 +347,8 @@ func TestHealthOfLostHistory(t *testing.T) {
 		lost := c.nodes[2]
 		lost.end(t)
 		c.nodes[1].end(t)
-		must(t, os.RemoveAll(filepath.Join(lost.opts.DataDir, logFolder)))
-		must(t, os.WriteFile(filepath.Join(lost.opts.DataDir, rejoinFile), nil, 0o600))
+		must(t, os.RemoveAll(filepath.Join(lost.opts.DataDir, datadir.LogFolder)))
+		must(t, os.WriteFile(filepath.Join(lost.opts.DataDir, datadir.RejoinFile), nil, 0o600))
 		back := c.start(lost.opts.DataDir, false)
 		c.reports(back, " lost-history ")
 		c.fires("ReplicaLostHistory", back)

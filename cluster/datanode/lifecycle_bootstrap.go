@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -45,14 +46,14 @@ type pastGroups struct {
 // markEmptied makes the replicas rejoin if the data folder has an id and no log. It must be called
 // before a new folder gets its id.
 func markEmptied(dir string) error {
-	hasID, err1 := exists(filepath.Join(dir, "myid"))
-	hasLog, err2 := exists(filepath.Join(dir, logFolder))
-	marked, err3 := exists(filepath.Join(dir, rejoinFile))
+	hasID, err1 := datadir.Exists(filepath.Join(dir, "myid"))
+	hasLog, err2 := datadir.Exists(filepath.Join(dir, datadir.LogFolder))
+	marked, err3 := datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
 	partitions, err4 := hasPartitions(dir) // then openLog notices the loss
 	if err := errors.Join(err1, err2, err3, err4); err != nil || !hasID || hasLog || marked || partitions {
 		return err
 	}
-	return writeDurably(dir, rejoinFile, "the node had its id, and neither a log nor replicas\n")
+	return datadir.Write(dir, datadir.RejoinFile, "the node had its id, and neither a log nor replicas\n")
 }
 
 // openPastGroups reads groupsFile. The saved placement stands in for a file that is missing or damaged.
@@ -105,7 +106,7 @@ func (g *pastGroups) saveLocked() {
 	}
 	data, err := json.Marshal(g.mu.givenUp)
 	if err == nil {
-		err = writeDurably(g.dir, groupsFile, string(data))
+		err = datadir.Write(g.dir, groupsFile, string(data))
 	}
 	if g.mu.dirty = err != nil; g.mu.dirty {
 		g.logger.Error("the record of this node's raft groups can't be saved", "err", err)
@@ -194,7 +195,7 @@ func (k *keeper) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
 	if p.RaftIDs[k.o.ID] > givenUp {
 		return nil
 	}
-	if has, err := exists(replicaDir(k.o.DataDir, p.Partition)); has || err != nil {
+	if has, err := datadir.Exists(datadir.ReplicaDir(k.o.DataDir, p.Partition)); has || err != nil {
 		return err
 	}
 	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd", errGivenUp, p.RaftIDs[k.o.ID])
@@ -207,7 +208,7 @@ func (k *keeper) closeGone(ns *namespace, number int, p *meta.Placement) error {
 	if r == nil {
 		return nil
 	}
-	id, err := readReplica(replicaDir(k.o.DataDir, p.Partition))
+	id, err := datadir.ReadReplica(datadir.ReplicaDir(k.o.DataDir, p.Partition))
 	if err != nil || id.Raft == 0 || id.Raft == p.RaftIDs[k.o.ID] || id.Raft > p.MaxRaftID {
 		return nil // a damaged file is reported at the next start
 	}

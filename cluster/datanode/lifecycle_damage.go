@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/raft/v3"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -51,19 +52,19 @@ func hasOthers(self meta.NodeID, p *meta.Placement) bool {
 // replaceable reports whether this node's replica of a partition should make way when it is damaged.
 func (rs *rebuilds) replaceable(id meta.PartitionID) bool {
 	p := rs.o.Meta.View().Partition(id)
-	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !hasFile(replicaDir(rs.o.DataDir, id), keepFile)
+	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)
 }
 
 func markDamaged(dir string, reason error) error {
-	if hasFile(dir, damagedFile) {
+	if datadir.HasFile(dir, damagedFile) {
 		return nil
 	}
-	return writeDurably(dir, damagedFile, reason.Error()+"\n")
+	return datadir.Write(dir, damagedFile, reason.Error()+"\n")
 }
 
 // markedDamage returns the reason in a directory's damagedFile, or nil if there is no such file.
 func markedDamage(dir string) error {
-	if !hasFile(dir, damagedFile) {
+	if !datadir.HasFile(dir, damagedFile) {
 		return nil
 	}
 	text, _ := os.ReadFile(filepath.Join(dir, damagedFile))
@@ -79,7 +80,7 @@ func (rs *rebuilds) awaitsCopy(ns *namespace, number int, p *meta.Placement, sav
 	group := ns.meta.GroupID(number)
 	switch {
 	case err == nil:
-		if err = markedDamage(replicaDir(rs.o.DataDir, p.Partition)); err == nil || !rs.replaceable(p.Partition) {
+		if err = markedDamage(datadir.ReplicaDir(rs.o.DataDir, p.Partition)); err == nil || !rs.replaceable(p.Partition) {
 			return false
 		}
 	case partition.IsDamage(err):
@@ -88,7 +89,7 @@ func (rs *rebuilds) awaitsCopy(ns *namespace, number int, p *meta.Placement, sav
 	case errors.Is(err, multiraft.ErrLogLost): // the store is good, and opens at the next attempt
 		defer rs.poke()
 		return rs.loseHistory(err) == nil
-	case errors.Is(err, errGarbled), unreadable(err):
+	case errors.Is(err, datadir.ErrGarbled), unreadable(err):
 		if !logKnows(rs.o.Log.Group(group)) { // the directory may be another namespace's
 			return false
 		}
@@ -110,7 +111,7 @@ func (rs *rebuilds) noteOpened(r *partition.Replica, group uint64, dir string) {
 
 // prepareDir marks a replica's directory as damaged, and restores the files that name the replica. The
 // mark comes first: a directory with those files and without a store would pass for a new replica.
-func (rs *rebuilds) prepareDir(dir string, magic int64, id replicaID, reason error) error {
+func (rs *rebuilds) prepareDir(dir string, magic int64, id datadir.ReplicaID, reason error) error {
 	mark := func() error {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -121,16 +122,16 @@ func (rs *rebuilds) prepareDir(dir string, magic int64, id replicaID, reason err
 	if unreadable(err) && rs.o.Rejoin.quarantine.keep(dir, filepath.Base(dir), reason) == nil {
 		err = mark()
 	}
-	if _, bad := readMagic(dir); err == nil && bad != nil {
-		err = writeDurably(dir, "magic", strconv.FormatInt(magic, 10)+"\n")
+	if _, bad := datadir.ReadMagic(dir); err == nil && bad != nil {
+		err = datadir.Write(dir, "magic", strconv.FormatInt(magic, 10)+"\n")
 	}
-	if _, bad := readReplica(dir); err == nil && bad != nil {
-		err = writeDurably(dir, replicaFile, id.String())
+	if _, bad := datadir.ReadReplica(dir); err == nil && bad != nil {
+		err = datadir.Write(dir, datadir.ReplicaFile, id.String())
 	}
 	if err != nil {
 		return err
 	}
-	return checkReplica(dir, id)
+	return datadir.CheckReplica(dir, id)
 }
 
 // recentCopies returns the lines of a directory's copiesFile that are less than a day from now. The
@@ -147,7 +148,7 @@ func recentCopies(dir string) (lines []string) {
 
 func countCopy(dir string) error {
 	lines := append(recentCopies(dir), strconv.FormatInt(time.Now().Unix(), 10))
-	return writeDurably(dir, copiesFile, strings.Join(lines, "\n")+"\n")
+	return datadir.Write(dir, copiesFile, strings.Join(lines, "\n")+"\n")
 }
 
 // lookAtDamage returns the damaged replicas for a picture of the node.
@@ -155,7 +156,7 @@ func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Da
 	rs.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
-				Partition: r.Name(), Dir: replicaDir(rs.o.DataDir, partitionID(r.Name())), Reason: err.Error(),
+				Partition: r.Name(), Dir: datadir.ReplicaDir(rs.o.DataDir, partitionID(r.Name())), Reason: err.Error(),
 				Serving: true, Obstacle: health.LastCopy,
 			})
 		}
@@ -169,7 +170,7 @@ func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Da
 		}
 	}
 	for _, b := range rs.byGroup {
-		d := health.Damaged{Partition: b.id.String(), Dir: replicaDir(rs.o.DataDir, b.id), Reason: b.reason.Error(), Obstacle: b.obstacle}
+		d := health.Damaged{Partition: b.id.String(), Dir: datadir.ReplicaDir(rs.o.DataDir, b.id), Reason: b.reason.Error(), Obstacle: b.obstacle}
 		if d.Obstacle == health.NoObstacle && !b.led {
 			d.Obstacle = health.NoSource
 		}

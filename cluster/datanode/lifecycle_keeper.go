@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -161,7 +162,7 @@ func (k *keeper) holdReplica(ns *namespace, number int, p *meta.Placement, saved
 }
 
 func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
-	dir := replicaDir(k.o.DataDir, p.Partition)
+	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
 	if err := k.checkNotGivenUp(ns, p); err != nil {
 		k.refuseReplica(filepath.Base(dir), err)
 		return nil
@@ -171,12 +172,12 @@ func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved
 	known := logKnows(log)
 	err := checkMagic(dir, ns.meta.MagicCode, known && !k.o.Rejoin.asked)
 	if err == nil && recoverIn == 0 {
-		err = checkReplica(dir, replicaID{Raft: p.RaftIDs[k.o.ID], Group: log.ID()})
+		err = datadir.CheckReplica(dir, datadir.ReplicaID{Raft: p.RaftIDs[k.o.ID], Group: log.ID()})
 	}
 	if k.rebuilds.awaitsCopy(ns, number, p, saved, err) {
 		return nil
 	}
-	if errors.Is(err, errOtherNamespace) || errors.Is(err, errOtherReplica) {
+	if errors.Is(err, errOtherNamespace) || errors.Is(err, datadir.ErrOtherReplica) {
 		k.refuseReplica(filepath.Base(dir), k.o.Rejoin.withRemedy(err))
 		return nil
 	}
@@ -221,7 +222,7 @@ var errOtherNamespace = errors.New("there is data of an earlier namespace of thi
 // folder. known means that the log knows the raft group. If the folder is missing then, it isn't
 // new: it was lost, or the group belongs to another partition.
 func checkMagic(dir string, code int64, known bool) error {
-	have, err := readMagic(dir)
+	have, err := datadir.ReadMagic(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist) && known:
 		return fmt.Errorf("%w: the log knows the partition's raft group, and the folder %s is missing", multiraft.ErrStateLost, dir)
@@ -229,7 +230,7 @@ func checkMagic(dir string, code int64, known bool) error {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		return writeDurably(dir, "magic", strconv.FormatInt(code, 10)+"\n")
+		return datadir.Write(dir, "magic", strconv.FormatInt(code, 10)+"\n")
 	case err != nil:
 		return err
 	case have != code:

@@ -8,11 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
 )
 
-// A node whose log is damaged or lost does by itself what an operator would do: it creates rejoinFile,
+// A node whose log is damaged or lost does by itself what an operator would do: it creates RejoinFile,
 // and then moves a log away that still can't be opened. In this order a crash between the two is harmless.
 //
 // That loses nothing. The replicas neither vote nor lead until the others have brought them up to date,
@@ -34,7 +35,7 @@ type logOptions struct {
 // openLog opens the log, and gives up a damaged one if that is safe.
 func openLog(o logOptions) (*wal.Log, *rejoin, error) {
 	j := &rejoin{o: o, quarantine: quarantine{dataDir: o.DataDir, logger: o.Logger}}
-	dir := filepath.Join(o.DataDir, logFolder)
+	dir := filepath.Join(o.DataDir, datadir.LogFolder)
 	unmounted := looksUnmounted(dir) // wal.Open creates the directory
 	for moved := false; ; {
 		err := j.openLogOnce()
@@ -51,7 +52,7 @@ func openLog(o logOptions) (*wal.Log, *rejoin, error) {
 		case refusal != nil:
 		case !j.asked:
 			o.Logger.Error("this node's log is damaged or lost; its replicas rejoin", "reason", err)
-			refusal = writeDurably(o.DataDir, rejoinFile, err.Error()+"\n")
+			refusal = datadir.Write(o.DataDir, datadir.RejoinFile, err.Error()+"\n")
 		default:
 			refusal, moved = j.keepLogFiles(dir, err), true
 		}
@@ -69,7 +70,7 @@ func looksUnmounted(dir string) bool {
 			return false
 		}
 	}
-	there, _ := exists(dir)
+	there, _ := datadir.Exists(dir)
 	return there
 }
 
@@ -79,7 +80,7 @@ func (j *rejoin) keepLogFiles(dir string, reason error) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return errors.Join(fmt.Errorf("%s is no plain directory", dir), err)
 	}
-	return j.quarantine.keep(dir, logFolder, reason)
+	return j.quarantine.keep(dir, datadir.LogFolder, reason)
 }
 
 // othersHaveAll returns an error unless every partition that has data or a place on this node has a
@@ -101,7 +102,7 @@ func (j *rejoin) othersHaveAll(view *meta.View) error {
 		if bad != nil || !e.IsDir() {
 			continue
 		}
-		magic, bad := readMagic(replicaDir(j.o.DataDir, id))
+		magic, bad := datadir.ReadMagic(datadir.ReplicaDir(j.o.DataDir, id))
 		if view.Partition(id) == nil || bad == nil && magic != view.Namespaces[id.Namespace].MagicCode {
 			return fmt.Errorf("it doesn't know the other replicas of %s", id)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -85,5 +86,5 @@ func (s *shared) place(o *partition.Options, ns *namespace, p *meta.Placement) {
 	o.Namespace, o.Partition = ns.meta.Name, uint32(p.Partition.Number)
 	o.Group, o.Replica, o.Members = ns.meta.GroupID(p.Partition.Number), p.RaftIDs[s.o.ID], membersOf(p)
 	o.Log, o.Node, o.LogOnly = s.o.Log, s.o.Raft, s.logOnly(p.Partition)
-	o.Dir, o.OpenEngine = replicaDir(s.o.DataDir, p.Partition), s.stores.open
+	o.Dir, o.OpenEngine = datadir.ReplicaDir(s.o.DataDir, p.Partition), s.stores.open
 }

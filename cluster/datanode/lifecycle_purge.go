@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -42,7 +43,7 @@ func (p *purger) follow(ctx context.Context, view *meta.View) error {
 	}
 	p.k.removals.running.Add(1)
 	defer p.k.removals.running.Add(-1)
-	folders, err := partitionFolders(p.k.o.DataDir)
+	folders, err := datadir.PartitionFolders(p.k.o.DataDir)
 	if err != nil {
 		return err
 	}
@@ -93,14 +94,14 @@ func (rm *removals) notePurged(magic int64) error {
 	for _, magic := range slices.Sorted(maps.Keys(rm.purged)) {
 		fmt.Fprintln(&text, magic)
 	}
-	return writeDurably(rm.o.DataDir, purgedFile, text.String())
+	return datadir.Write(rm.o.DataDir, purgedFile, text.String())
 }
 
-func (p *purger) purge(order *meta.Purge, folders []partitionFolder) error {
+func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) error {
 	dirs := map[int]string{}
 	for _, f := range folders {
-		if f.magic == order.MagicCode && f.id.Namespace == order.Name {
-			dirs[f.id.Number] = f.dir
+		if f.Magic == order.MagicCode && f.ID.Namespace == order.Name {
+			dirs[f.ID.Number] = f.Dir
 		}
 	}
 	served := p.k.o.Table.remove(order)
@@ -129,8 +130,8 @@ func (p *purger) delete(dir string, group uint64) error {
 	if dir == "" { // it was never here, or somebody moved it away
 		return p.k.o.Log.RemoveGroup(group)
 	}
-	id, _ := readReplica(dir) // only for the name of the folder
-	return p.k.removals.removeFolder(dir, replicaID{Raft: id.Raft, Group: group})
+	id, _ := datadir.ReadReplica(dir) // only for the name of the folder
+	return p.k.removals.removeFolder(dir, datadir.ReplicaID{Raft: id.Raft, Group: group})
 }
 
 // confirm tells metadata that the node has no data left of the namespace.

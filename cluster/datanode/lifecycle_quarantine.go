@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -43,7 +44,7 @@ type quarantine struct {
 type kept struct {
 	dir    string
 	number int
-	name   string // of the partition, or logFolder
+	name   string // of the partition, or LogFolder
 }
 
 // listKept returns the directories in a data folder's keptFolder, the newest first.
@@ -81,7 +82,7 @@ func (q *quarantine) keep(path, name string, reason error) error {
 func (q *quarantine) boundKept(ctx context.Context, disk func() health.Disk) error {
 	for ctx.Err() == nil {
 		if all := listKept(q.dataDir); len(all) > 0 {
-			q.deleteKept(ctx, surplus(all, disk(), hasFile(q.dataDir, rejoinFile)))
+			q.deleteKept(ctx, surplus(all, disk(), datadir.HasFile(q.dataDir, datadir.RejoinFile)))
 		}
 		_ = wait.For(ctx, keptEvery)
 	}
@@ -92,7 +93,7 @@ func (q *quarantine) boundKept(ctx context.Context, disk func() health.Disk) err
 // oldest while the disk is low on space. While the node rejoins, the newest log may hold the last copy of
 // some writes, and stays.
 func surplus(all []kept, disk health.Disk, rejoining bool) (gone []kept) {
-	if i := slices.IndexFunc(all, func(k kept) bool { return k.name == logFolder }); rejoining && i >= 0 {
+	if i := slices.IndexFunc(all, func(k kept) bool { return k.name == datadir.LogFolder }); rejoining && i >= 0 {
 		all = slices.Delete(slices.Clone(all), i, i+1)
 	}
 	var stay []kept
@@ -140,7 +141,7 @@ func (q *quarantine) deleteKept(ctx context.Context, all []kept) {
 // which must not end the node.
 func (q *quarantine) purgeKept(namespace string) {
 	for _, k := range listKept(q.dataDir) {
-		if k.name == logFolder || partitionID(k.name).Namespace != namespace {
+		if k.name == datadir.LogFolder || partitionID(k.name).Namespace != namespace {
 			continue
 		}
 		if err := os.RemoveAll(k.dir); err != nil {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -15,7 +16,7 @@ func TestKeptFilesStayWithinTheirBounds(t *testing.T) {
 	for number := 1; number <= 10; number++ { // 100 bytes each; the oldest is a log
 		name := "default-0"
 		if number == 1 {
-			name = logFolder
+			name = datadir.LogFolder
 		}
 		one := filepath.Join(dir, keptFolder, fmt.Sprintf("%d-%s", number, name))
 		if err := os.MkdirAll(one, 0o700); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/partition"
@@ -110,7 +111,7 @@ func (rs *rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 // tendDamage takes the next step for a partition's replica, if that is damaged. It reports whether the
 // replica has to stay closed.
 func (rs *rebuilds) tendDamage(ns *namespace, number int, p *meta.Placement, saved bool) (closed bool) {
-	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
+	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	if r := ns.replicas[number].Load(); r != nil {
 		if r.Damage() == nil {
 			return false
@@ -131,7 +132,7 @@ func (rs *rebuilds) tendDamage(ns *namespace, number int, p *meta.Placement, sav
 		return false
 	case b.arrived != "":
 		return !rs.adopt(group, dir)
-	case !b.kept && hasFile(dir, keepFile):
+	case !b.kept && datadir.HasFile(dir, keepFile):
 		rs.closeStandIn(group)
 		return false
 	}
@@ -156,7 +157,7 @@ func (rs *rebuilds) serveDamaged(r *partition.Replica, dir string) {
 func (rs *rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error) {
 	rs.o.Logger.Error("a replica is damaged and doesn't serve; it is rebuilt if another one is healthy",
 		"partition", id.String(), "reason", reason)
-	b := &rebuild{id: id, reason: reason, kept: hasFile(replicaDir(rs.o.DataDir, id), keepFile)}
+	b := &rebuild{id: id, reason: reason, kept: datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)}
 	rs.o.Rejoin.mu.Lock() // see MaybeRejoined
 	defer rs.o.Rejoin.mu.Unlock()
 	rs.mu.Lock()
@@ -177,7 +178,7 @@ func (rs *rebuilds) closeDamaged(ns *namespace, number int, r *partition.Replica
 
 // tendStandIn does steps 2 and 3, and decides whether the stand-in asks for a copy.
 func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, saved bool) {
-	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
+	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	b, _ := rs.get(group)
 	s, obstacle := b.standIn, health.NoObstacle
 	if s == nil && hasOthers(rs.o.ID, p) {
@@ -194,7 +195,7 @@ func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, sa
 		rs.refuseReplica(p.Partition.String(), rs.o.Rejoin.withRemedy(b.reason))
 		obstacle = health.LastCopy
 	case s == nil:
-	case b.kept && hasFile(dir, keepFile):
+	case b.kept && datadir.HasFile(dir, keepFile):
 		obstacle = health.LastCopy
 	case len(recentCopies(dir)) >= copiesPerDay:
 		obstacle = health.TooOften
@@ -211,14 +212,14 @@ func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, sa
 }
 
 func (rs *rebuilds) openStandIn(ns *namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
-	group, dir := ns.meta.GroupID(number), replicaDir(rs.o.DataDir, p.Partition)
+	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	// A voter's log that knows nothing of the group may have lost promises.
 	if p.Has(rs.o.ID) && !logKnows(rs.o.Log.Group(group)) {
 		if err := rs.loseHistory(reason); err != nil {
 			return nil, err
 		}
 	}
-	id := replicaID{Raft: p.RaftIDs[rs.o.ID], Group: group}
+	id := datadir.ReplicaID{Raft: p.RaftIDs[rs.o.ID], Group: group}
 	if err := rs.prepareDir(dir, ns.meta.MagicCode, id, reason); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/wal"
@@ -28,7 +29,7 @@ func (s *shared) ordersRecovery(p *meta.Placement) bool {
 	if p.Recovery.Replica == 0 || p.RaftIDs[s.o.ID] != p.Recovery.Replica {
 		return false
 	}
-	have, err := readReplica(replicaDir(s.o.DataDir, p.Partition))
+	have, err := datadir.ReadReplica(datadir.ReplicaDir(s.o.DataDir, p.Partition))
 	return err == nil && have.Raft == p.Recovery.From
 }
 
@@ -56,7 +57,7 @@ func (s *shared) recoverIn(p *meta.Placement, saved bool) uint64 {
 func (k *keeper) noteRecovered(dir string, p *meta.Placement, group uint64) error {
 	k.o.Logger.Warn("a partition that had lost its quorum goes on with this node's replica alone; what only the others had is lost",
 		"partition", p.Partition.String(), "replica", p.Recovery.Replica)
-	return writeDurably(dir, replicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
+	return datadir.Write(dir, datadir.ReplicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }
 
 // routes adds the route that a recovery is planned with.
@@ -76,7 +77,7 @@ func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
 		return
 	}
-	have, err := readReplica(replicaDir(k.o.DataDir, id))
+	have, err := datadir.ReadReplica(datadir.ReplicaDir(k.o.DataDir, id))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 		return

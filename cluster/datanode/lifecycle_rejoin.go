@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/wal"
@@ -18,7 +19,7 @@ type rejoin struct {
 	o          logOptions
 	log        *wal.Log
 	quarantine quarantine
-	asked      bool // rejoinFile existed at the start
+	asked      bool // RejoinFile existed at the start
 	mu         sync.Mutex
 }
 
@@ -29,20 +30,20 @@ func (j *rejoin) openLogOnce() error {
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	j.asked, err = exists(filepath.Join(dir, rejoinFile))
+	j.asked, err = datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	bound := filepath.Join(dir, boundFile)
+	bound := filepath.Join(dir, datadir.BoundFile)
 	if j.asked {
 		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
-			"file", filepath.Join(dir, rejoinFile))
+			"file", filepath.Join(dir, datadir.RejoinFile))
 		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("log: %w", err)
 		}
 	}
 	o := j.o.WAL
-	o.Dir, o.Bound, o.Existing = filepath.Join(dir, logFolder), bound, partitions && !j.asked
+	o.Dir, o.Bound, o.Existing = filepath.Join(dir, datadir.LogFolder), bound, partitions && !j.asked
 	j.log, err = wal.Open(o)
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
@@ -53,16 +54,16 @@ func (j *rejoin) openLogOnce() error {
 // withRemedy adds instructions for the operator to an error about a lost or damaged part of the
 // folder.
 func (j *rejoin) withRemedy(err error) error {
-	marker := filepath.Join(j.o.DataDir, rejoinFile)
+	marker := filepath.Join(j.o.DataDir, datadir.RejoinFile)
 	const take = "the node takes what it lost from the other replicas. Writes of partitions that have no other replica are lost"
 	damaged, _ := errors.AsType[*wal.CorruptError](err)
 	switch {
-	case damaged != nil && damaged.File == filepath.Join(j.o.DataDir, boundFile):
+	case damaged != nil && damaged.File == filepath.Join(j.o.DataDir, datadir.BoundFile):
 		return fmt.Errorf("%w. If nothing in this folder was lost or restored from a copy, remove the file and start again", err)
 	case errors.Is(err, wal.ErrLost), errors.Is(err, multiraft.ErrLogLost), errors.Is(err, multiraft.ErrStateLost):
 		return fmt.Errorf("%w. Put back what is missing, as it was when the node stopped. If that is lost for good, create the file %s and start again: %s", err, marker, take)
 	case damaged != nil:
-		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(j.o.DataDir, logFolder), marker, take)
+		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(j.o.DataDir, datadir.LogFolder), marker, take)
 	}
 	return err
 }
@@ -77,7 +78,7 @@ func hasPartitions(dir string) (bool, error) {
 		if _, err := meta.ParsePartitionID(e.Name()); err != nil || !e.IsDir() {
 			continue
 		}
-		if has, err := exists(filepath.Join(dir, e.Name(), "store")); has || unreadable(err) {
+		if has, err := datadir.Exists(filepath.Join(dir, e.Name(), "store")); has || unreadable(err) {
 			return true, nil
 		} else if err != nil {
 			return false, err
@@ -86,15 +87,15 @@ func hasPartitions(dir string) (bool, error) {
 	return false, nil
 }
 
-// noteLostHistory creates rejoinFile, so that the replicas also rejoin at the next start. The raft
+// noteLostHistory creates RejoinFile, so that the replicas also rejoin at the next start. The raft
 // loop calls it.
 func (j *rejoin) noteLostHistory() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return writeDurably(j.o.DataDir, rejoinFile, "another node remembers more of this node's log than there was\n")
+	return datadir.Write(j.o.DataDir, datadir.RejoinFile, "another node remembers more of this node's log than there was\n")
 }
 
-// MaybeRejoined removes rejoinFile when every replica placed here has caught up. This can't hide a
+// MaybeRejoined removes RejoinFile when every replica placed here has caught up. This can't hide a
 // loss found meanwhile: noteLostHistory is called after the replicas are marked, and it waits for
 // the lock before it writes the file.
 func (rs *rebuilds) MaybeRejoined() error {
@@ -106,8 +107,8 @@ func (rs *rebuilds) MaybeRejoined() error {
 	if rs.o.Raft.Rejoining() || rs.any() { // a replica that is rebuilt is out of its group at times
 		return nil
 	}
-	path := filepath.Join(rs.o.DataDir, rejoinFile)
-	if has, err := exists(path); !has || err != nil {
+	path := filepath.Join(rs.o.DataDir, datadir.RejoinFile)
+	if has, err := datadir.Exists(path); !has || err != nil {
 		return err
 	}
 	rs.o.Raft.Rejoined()
@@ -118,9 +119,9 @@ func (rs *rebuilds) MaybeRejoined() error {
 	return durable.SyncDir(rs.o.DataDir)
 }
 
-// acceptsLoss reports whether an operator created rejoinFile, and so lets a partition whose only
+// acceptsLoss reports whether an operator created RejoinFile, and so lets a partition whose only
 // replica is lost go on empty. The node itself never leaves that file empty.
 func (j *rejoin) acceptsLoss() bool {
-	info, err := os.Stat(filepath.Join(j.o.DataDir, rejoinFile))
+	info, err := os.Stat(filepath.Join(j.o.DataDir, datadir.RejoinFile))
 	return j.asked && err == nil && info.Size() == 0
 }

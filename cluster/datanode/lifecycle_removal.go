@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -46,15 +47,15 @@ func (k *keeper) removing() bool { return k.removals.running.Load() > 0 }
 // grow, and a node has one replica of a partition at a time. So an order to delete a newer replica
 // than the one here means that this one was to go earlier, and the node has missed that view.
 func (k *keeper) removeReplica(ns *namespace, number int, upTo uint64) error {
-	dir := replicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.meta.Name, Number: number})
-	magic, err := readMagic(dir)
+	dir := datadir.ReplicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.meta.Name, Number: number})
+	magic, err := datadir.ReadMagic(dir)
 	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.meta.MagicCode {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	id, err := readReplica(dir)
+	id, err := datadir.ReadReplica(dir)
 	if err != nil || id.Raft == 0 || id.Raft > upTo {
 		return err
 	}
@@ -77,13 +78,13 @@ func (k *keeper) closeReplica(ns *namespace, number int) {
 }
 
 // removeFolder does the steps from 2 on for a closed replica.
-func (rm *removals) removeFolder(dir string, id replicaID) error {
-	if have, err := readReplica(dir); err != nil || have != id {
-		if err := writeDurably(dir, replicaFile, id.String()); err != nil {
+func (rm *removals) removeFolder(dir string, id datadir.ReplicaID) error {
+	if have, err := datadir.ReadReplica(dir); err != nil || have != id {
+		if err := datadir.Write(dir, datadir.ReplicaFile, id.String()); err != nil {
 			return err
 		}
 	}
-	removed := fmt.Sprintf("%s%s%d-%d", dir, removedMark, id.Raft, id.Group)
+	removed := fmt.Sprintf("%s%s%d-%d", dir, datadir.RemovedMark, id.Raft, id.Group)
 	if err := errors.Join(os.Rename(dir, removed), durable.SyncDir(rm.o.DataDir)); err != nil {
 		return err
 	}
@@ -93,8 +94,8 @@ func (rm *removals) removeFolder(dir string, id replicaID) error {
 // noteStray logs once that the node has data of a partition that metadata neither places here nor
 // wants deleted. That happens after etcd was restored from an older backup.
 func (k *keeper) noteStray(ns *namespace, p *meta.Placement) {
-	dir := replicaDir(k.o.DataDir, p.Partition)
-	if magic, err := readMagic(dir); err != nil || magic != ns.meta.MagicCode {
+	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
+	if magic, err := datadir.ReadMagic(dir); err != nil || magic != ns.meta.MagicCode {
 		return
 	}
 	if _, said := k.refused.LoadOrStore(dir, true); !said {
@@ -104,12 +105,12 @@ func (k *keeper) noteStray(ns *namespace, p *meta.Placement) {
 }
 
 // freeLog frees the log's part of a removed replica, and lets deleteRemoved delete the folder.
-func (rm *removals) freeLog(removed string, id replicaID) error {
+func (rm *removals) freeLog(removed string, id datadir.ReplicaID) error {
 	if err := rm.o.Log.RemoveGroup(id.Group); err != nil {
 		return err
 	}
 	rm.step4.RLock()
-	err := errors.Join(os.Remove(filepath.Join(removed, replicaFile)), durable.SyncDir(removed))
+	err := errors.Join(os.Remove(filepath.Join(removed, datadir.ReplicaFile)), durable.SyncDir(removed))
 	rm.step4.RUnlock()
 	if err != nil {
 		return err
@@ -129,7 +130,7 @@ func (rm *removals) resumeRemovals() error {
 	}
 	removed, err := rm.removedFolders()
 	for _, dir := range removed {
-		id, rerr := readReplica(dir)
+		id, rerr := datadir.ReadReplica(dir)
 		if err = errors.Join(err, rerr); rerr == nil && id.Group != 0 {
 			err = errors.Join(err, rm.freeLog(dir, id))
 		}
@@ -140,7 +141,7 @@ func (rm *removals) resumeRemovals() error {
 func (rm *removals) removedFolders() (all []string, err error) {
 	entries, err := os.ReadDir(rm.o.DataDir)
 	for _, e := range entries {
-		if e.IsDir() && strings.Contains(e.Name(), removedMark) {
+		if e.IsDir() && strings.Contains(e.Name(), datadir.RemovedMark) {
 			all = append(all, filepath.Join(rm.o.DataDir, e.Name()))
 		}
 	}
@@ -153,7 +154,7 @@ func (rm *removals) freedFolders() ([]string, error) {
 	defer rm.step4.Unlock()
 	removed, err := rm.removedFolders()
 	return slices.DeleteFunc(removed, func(dir string) bool {
-		id, err := readReplica(dir)
+		id, err := datadir.ReadReplica(dir)
 		return err != nil || id.Group != 0
 	}), err
 }
@@ -197,15 +198,15 @@ func (rm *removals) nameReplicas() error {
 	for _, ns := range rm.o.Meta.savedView().Namespaces {
 		for i := range ns.Partitions {
 			p := &ns.Partitions[i].Placement
-			dir := replicaDir(rm.o.DataDir, p.Partition)
-			magic, err := readMagic(dir)
+			dir := datadir.ReplicaDir(rm.o.DataDir, p.Partition)
+			magic, err := datadir.ReadMagic(dir)
 			if err != nil || magic != ns.MagicCode || !p.HasReplica(rm.o.ID) {
 				continue
 			}
-			if have, err := readReplica(dir); err != nil || have != (replicaID{}) {
+			if have, err := datadir.ReadReplica(dir); err != nil || have != (datadir.ReplicaID{}) {
 				continue
 			}
-			if err := checkReplica(dir, replicaID{Raft: p.RaftIDs[rm.o.ID], Group: ns.GroupID(i)}); err != nil {
+			if err := datadir.CheckReplica(dir, datadir.ReplicaID{Raft: p.RaftIDs[rm.o.ID], Group: ns.GroupID(i)}); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -37,7 +38,7 @@ func TestFoldersAreDeletedWhileOthersAreFreed(t *testing.T) {
 			if err := os.Mkdir(replica, 0o755); err != nil {
 				t.Fatal(err)
 			}
-			group.Go(func() error { return n.removeFolder(replica, replicaID{Raft: 1, Group: 1 + i}) })
+			group.Go(func() error { return n.removeFolder(replica, datadir.ReplicaID{Raft: 1, Group: 1 + i}) })
 		}
 		if err := group.Wait(); err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -47,7 +48,7 @@ func (rs *rebuilds) takeCopy(ctx context.Context, s transport.SnapshotHeader, di
 		err = b.standIn.Fits(dir)
 	}
 	if err == nil {
-		err = nameCopy(filepath.Dir(dir))
+		err = datadir.NameCopy(filepath.Dir(dir))
 	}
 	switch {
 	case partition.IsDamage(err):
@@ -69,7 +70,7 @@ func (rs *rebuilds) takeCopy(ctx context.Context, s transport.SnapshotHeader, di
 
 // storedFile is transport.Options.Stored. A copy shares no file with a damaged store.
 func storedFile(dir, name string) string {
-	if hasFile(filepath.Dir(dir), damagedFile) {
+	if datadir.HasFile(filepath.Dir(dir), damagedFile) {
 		return ""
 	}
 	return partition.StoredFile(dir, name)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
@@ -304,7 +305,7 @@ func TestRemovalIsFinishedAfterACrash(t *testing.T) {
 			p.Nodes = []meta.NodeID{leader.id}
 			delete(p.RaftIDs, n.id)
 		})
-		removed := filepath.Join(dir, fmt.Sprintf("%s%s%d", id, removedMark, replica))
+		removed := filepath.Join(dir, fmt.Sprintf("%s%s%d", id, datadir.RemovedMark, replica))
 		must(t, os.Rename(filepath.Join(dir, id.String()), removed))
 		n = c.start(dir, false)
 		n.gone(t, id, group)

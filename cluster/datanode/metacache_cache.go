@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -89,7 +90,7 @@ func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logg
 		}
 		return v.Revision + 1 // later than any saved view
 	})
-	path := filepath.Join(dir, placementFile)
+	path := filepath.Join(dir, datadir.PlacementFile)
 	b, err := textfile.Read(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return k, nil
@@ -198,7 +199,7 @@ func (k *knownMeta) save() {
 	}
 	b, err := json.Marshal(written)
 	if err == nil {
-		err = writeDurably(k.dir, placementFile, string(b))
+		err = datadir.Write(k.dir, datadir.PlacementFile, string(b))
 	}
 	if err != nil {
 		k.logger.Error("the placement can't be saved: this node can't start without etcd", "err", err)

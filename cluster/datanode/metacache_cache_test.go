@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
@@ -47,7 +48,7 @@ func TestSavedPlacementOfV1(t *testing.T) {
 	const saved = `{"cluster_id":"c","revision":9,"namespaces":{"default":{"namespace":{"PartitionNum":1,"Replica":1,"PartitionHash":"crc16","MinGID":10000,"MagicCode":7,"OptimizedFsync":false,"Forward":true},` +
 		`"placements":[{"RaftNodes":[1],"RaftIDs":{"1":1},"MaxRaftID":1}],"leaders":[{"Node":1,"Term":2}]}},"nodes":[]}`
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, placementFile), []byte(saved), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, datadir.PlacementFile), []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	k, err := openKnownMeta(memmeta.New(), 1, dir, "c", slog.Default())

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -56,22 +57,22 @@ func (k *knownMeta) noteLost(v *meta.View) {
 
 // findLost returns the namespaces whose partitions have folders here but aren't in a view.
 func findLost(dir string, v *meta.View) ([]lostNamespace, error) {
-	folders, err := partitionFolders(dir)
+	folders, err := datadir.PartitionFolders(dir)
 	if err != nil {
 		return nil, err
 	}
 	found := map[string]*lostNamespace{}
 	for _, f := range folders {
-		name := f.id.Namespace
-		if ns := v.Namespaces[name]; ns != nil && ns.MagicCode == f.magic || v.Purged(f.magic) != nil {
+		name := f.ID.Namespace
+		if ns := v.Namespaces[name]; ns != nil && ns.MagicCode == f.Magic || v.Purged(f.Magic) != nil {
 			continue
 		}
 		l := found[name]
 		if l == nil {
-			l = &lostNamespace{Remembered: admin.Remembered{Name: name}, magic: f.magic}
+			l = &lostNamespace{Remembered: admin.Remembered{Name: name}, magic: f.Magic}
 			found[name] = l
 		}
-		l.Partitions = append(l.Partitions, f.id.String())
+		l.Partitions = append(l.Partitions, f.ID.String())
 	}
 	all := make([]lostNamespace, 0, len(found))
 	for _, name := range slices.Sorted(maps.Keys(found)) {

@@ -8,10 +8,10 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// A node never goes back to older modes of TLS. It saves the newest ones in placementFile, and writes
+// A node never goes back to older modes of TLS. It saves the newest ones in PlacementFile, and writes
 // them to a store that has older ones or none, as after a restore from a backup.
 
-// tlsMark follows the cluster's id in placementFile while the modes need certificates. A release without
+// tlsMark follows the cluster's id in PlacementFile while the modes need certificates. A release without
 // TLS would serve the data in clear text. It takes the file for another cluster's, and doesn't start.
 const tlsMark = " with TLS: this data needs a release that has it"
 

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -34,10 +35,10 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 		_, size := o.DiskSpace(o.DataDir)
 		o.LogSegmentBytes = segmentBytesFor(size)
 	}
-	if n.lock, err = lockDir(o.DataDir); err != nil {
+	if n.lock, err = datadir.Lock(o.DataDir); err != nil {
 		return err
 	}
-	if err = checkRole(o.DataDir, o.roleName()); err != nil {
+	if err = datadir.CheckRole(o.DataDir, o.roleName()); err != nil {
 		return err
 	}
 	if err := private.Tighten(o.DataDir); err != nil {
@@ -47,7 +48,7 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 		return fmt.Errorf("data folder: %w", err)
 	}
 	allocate := func() (meta.NodeID, error) { return allocateID(ctx, o.Meta, o.Logger) }
-	n.id, err = identify(o.DataDir, o.ClusterID, allocate)
+	n.id, err = datadir.Identify(o.DataDir, o.ClusterID, allocate)
 	return err
 }
 

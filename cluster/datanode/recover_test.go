@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -106,7 +107,7 @@ func TestRecoverPartition(t *testing.T) {
 		given := c.store.View().Partition(id).Placement.RaftIDs
 		call[map[string]any](c, "POST", driver, order+"&force=true") // changes nothing
 		testkit.Eventually(t, "the survivor has followed the order", func() bool {
-			have, err := readReplica(replicaDir(survivor.opts.DataDir, id))
+			have, err := datadir.ReadReplica(datadir.ReplicaDir(survivor.opts.DataDir, id))
 			return err == nil && have.Raft == given[survivor.id]
 		})
 		// It campaigns after an election timeout. Until then, a repeated order isn't refused.
@@ -147,7 +148,7 @@ func TestRecoverPartition(t *testing.T) {
 		survivor.end(t) // it opens its replica under the new id
 		c.nodes[0] = c.start(survivor.opts.DataDir, false)
 		testkit.Eventually(t, "it has its replica", func() bool { return c.nodes[0].replica("default", 0) != nil })
-		if left, _ := filepath.Glob(filepath.Join(c.nodes[1].opts.DataDir, id.String()+removedMark+"*")); len(left) > 0 {
+		if left, _ := filepath.Glob(filepath.Join(c.nodes[1].opts.DataDir, id.String()+datadir.RemovedMark+"*")); len(left) > 0 {
 			t.Errorf("old replicas are left: %v", left)
 		}
 	})

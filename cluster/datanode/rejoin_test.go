@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/meta"
@@ -96,7 +97,7 @@ func TestNodeThatLostAFolder(t *testing.T) {
 			t.Fatal("want partition 0 open, and 1 not")
 		}
 		c.reports(c.nodes[0], " rebuild-stuck ")
-		if hasFile(dir, "default-1") {
+		if datadir.HasFile(dir, "default-1") {
 			t.Error("the folder was created")
 		}
 	})
@@ -109,11 +110,11 @@ func TestOnlyReplicaWithADamagedBound(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 0)
 		dir := c.nodes[0].opts.DataDir
 		c.nodes[0].end(t)
-		content, err := os.ReadFile(filepath.Join(dir, boundFile))
+		content, err := os.ReadFile(filepath.Join(dir, datadir.BoundFile))
 		must(t, err)
-		must(t, os.WriteFile(filepath.Join(dir, boundFile), content[1:], 0o600))
-		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") || hasFile(dir, rejoinFile) {
-			t.Errorf("%v, want the bound's own remedy, and no file %s", err, rejoinFile)
+		must(t, os.WriteFile(filepath.Join(dir, datadir.BoundFile), content[1:], 0o600))
+		if err := c.refused(dir); !strings.Contains(err.Error(), "remove the file") || datadir.HasFile(dir, datadir.RejoinFile) {
+			t.Errorf("%v, want the bound's own remedy, and no file %s", err, datadir.RejoinFile)
 		}
 	})
 }
@@ -127,11 +128,11 @@ func TestNewNamespaceAfterRejoining(t *testing.T) {
 		for i := range 2 {
 			dir := c.nodes[i].opts.DataDir
 			c.nodes[i].end(t)
-			must(t, os.RemoveAll(filepath.Join(dir, logFolder)))
+			must(t, os.RemoveAll(filepath.Join(dir, datadir.LogFolder)))
 			c.nodes[i] = c.start(dir, false)
 			testkit.Eventually(t, "the node has rejoined", func() bool {
 				must(t, c.nodes[i].keeper.rebuilds.MaybeRejoined())
-				return !hasFile(dir, rejoinFile)
+				return !datadir.HasFile(dir, datadir.RejoinFile)
 			})
 		}
 		ns := meta.DefaultNamespace()

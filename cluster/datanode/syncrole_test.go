@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -175,10 +176,10 @@ func TestSyncRoleEnds(t *testing.T) {
 		n.end(t)
 		<-s.over
 		c.tune = nil
-		if err := checkRole(n.opts.DataDir, ""); err == nil || !strings.Contains(err.Error(), `learner_role "role_log_syncer"`) {
+		if err := datadir.CheckRole(n.opts.DataDir, ""); err == nil || !strings.Contains(err.Error(), `learner_role "role_log_syncer"`) {
 			t.Errorf("a data node may use its folder: %v", err)
 		}
-		if err := checkRole(c.nodes[0].opts.DataDir, meta.RoleLogSyncer); err == nil {
+		if err := datadir.CheckRole(c.nodes[0].opts.DataDir, meta.RoleLogSyncer); err == nil {
 			t.Error("it may use a data node's folder")
 		}
 	})

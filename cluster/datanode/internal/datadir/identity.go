@@ -1,4 +1,4 @@
-package datanode
+package datadir
 
 import (
 	"errors"
@@ -13,9 +13,9 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// lockDir locks the data folder for this process. The lock ends when the file is closed or the
+// Lock locks the data folder for this process. The lock ends when the file is closed or the
 // process ends.
-func lockDir(dir string) (*os.File, error) {
+func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock of the data folder: %w", err)
@@ -26,11 +26,11 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// identify returns the node's id from the data folder. For a new folder it allocates an id. It
+// Identify returns the node's id from the data folder. For a new folder it allocates an id. It
 // fails if the folder belongs to another cluster.
 //
 // The file myid holds "<id> <cluster id>\n".
-func identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.NodeID, error) {
+func Identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.NodeID, error) {
 	path := filepath.Join(dir, "myid")
 	data, err := textfile.Read(path)
 	switch {
@@ -43,10 +43,10 @@ func identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.N
 	if err != nil {
 		return 0, fmt.Errorf("allocate a node id: %w", err)
 	}
-	if err := writeDurably(dir, guardedFile, ""); err != nil {
+	if err := Write(dir, GuardedFile, ""); err != nil {
 		return 0, fmt.Errorf("node id: %w", err)
 	}
-	if err := writeDurably(dir, "myid", fmt.Sprintf("%d %s\n", id, cluster)); err != nil {
+	if err := Write(dir, "myid", fmt.Sprintf("%d %s\n", id, cluster)); err != nil {
 		return 0, fmt.Errorf("node id: %w", err)
 	}
 	return id, nil
@@ -68,16 +68,16 @@ func parseIdentity(path, text, cluster string) (meta.NodeID, error) {
 	return meta.NodeID(id), nil
 }
 
-// checkRole refuses a data folder of a node with another role: one has keys, and the other
+// CheckRole refuses a data folder of a node with another role: one has keys, and the other
 // doesn't.
-func checkRole(dir, role string) error {
+func CheckRole(dir, role string) error {
 	b, err := textfile.Read(filepath.Join(dir, roleFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	_, err = os.Stat(filepath.Join(dir, "myid"))
 	if errors.Is(err, os.ErrNotExist) && role != "" {
-		return writeDurably(dir, roleFile, role+"\n")
+		return Write(dir, roleFile, role+"\n")
 	}
 	if have := strings.TrimSpace(string(b)); have != role {
 		return fmt.Errorf("data folder %s belongs to a node with learner_role %q, not %q: give this node a folder of its own", dir, have, role)

@@ -1,4 +1,4 @@
-package datanode
+package datadir
 
 import (
 	"errors"
@@ -9,34 +9,34 @@ import (
 )
 
 const (
-	logFolder = "wal"
-	// boundFile lies beside the log's folder, so that it survives if that folder is lost.
-	boundFile = "wal.bound"
-	// rejoinFile marks a data folder whose log may lack acknowledged writes. As long as it exists,
+	LogFolder = "wal"
+	// BoundFile lies beside the log's folder, so that it survives if that folder is lost.
+	BoundFile = "wal.bound"
+	// RejoinFile marks a data folder whose log may lack acknowledged writes. As long as it exists,
 	// the replicas rejoin their groups at each start (multiraft's rejoin.go). An operator creates
 	// it, or the node when it learns of a loss. The node removes it when the replicas have caught
 	// up. Its content is for people; an operator leaves it empty (acceptsLoss).
-	rejoinFile = "rejoin"
+	RejoinFile = "rejoin"
 )
 
-// placementFile holds the latest view of metadata, so that the node can start while etcd is away.
+// PlacementFile holds the latest view of metadata, so that the node can start while etcd is away.
 // It is a savedView as JSON. Only this user may read it, because it contains the namespaces'
 // passwords.
-const placementFile = "placement.json"
+const PlacementFile = "placement.json"
 
-// guardedFile marks a data folder whose node lets strangers in only if its configuration says so. Nodes
+// GuardedFile marks a data folder whose node lets strangers in only if its configuration says so. Nodes
 // with an older folder let everybody in by default, because their clients rely on it.
-const guardedFile = "guarded"
+const GuardedFile = "guarded"
 
 // roleFile is a file in the data folder of a node with a learner role. It holds the role.
 const roleFile = "role"
 
-// writeDurably replaces a small file. Some of these files hold passwords.
-func writeDurably(dir, name, text string) error {
+// Write replaces a small file. Some of these files hold passwords.
+func Write(dir, name, text string) error {
 	return durable.ReplacePrivate(filepath.Join(dir, name), ".new", durable.Content([]byte(text)))
 }
 
-func exists(path string) (bool, error) {
+func Exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
@@ -44,7 +44,7 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-func hasFile(dir, name string) bool {
-	has, _ := exists(filepath.Join(dir, name))
+func HasFile(dir, name string) bool {
+	has, _ := Exists(filepath.Join(dir, name))
 	return has
 }
