@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
@@ -27,7 +28,7 @@ type adminOptions struct {
 	ClusterID string
 	DataDir   string
 	Meta      *knownMeta
-	Table     *table
+	Table     *replicas.Table
 	Log       *wal.Log
 	Raft      *multiraft.Node
 	Transport *transport.Transport
@@ -58,7 +59,7 @@ func openAdmin(o adminOptions) *adminAPI {
 	a := &adminAPI{o: &o, scrubs: &scrubs{o: &o, scrubber: openScrubber(&o)}}
 	a.surveys = &surveys{o: &o, running: make(chan struct{}, surveysAtOnce)}
 	a.optimizer = optimize.New(optimize.Options{
-		Replica: o.Table.replicaNamed, Room: o.Space.room, Logger: o.Logger, Work: a.work,
+		Replica: o.Table.ReplicaNamed, Room: o.Space.room, Logger: o.Logger, Work: a.work,
 	})
 	return a
 }

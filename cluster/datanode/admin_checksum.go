@@ -21,7 +21,7 @@ const checksumWait = 30 * time.Second
 // checksum of the current state. watermark (ns) and wall (ms) can be given so that the checksums of
 // two clusters use the same ones.
 func (a *adminAPI) checksum(w http.ResponseWriter, req *http.Request) {
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

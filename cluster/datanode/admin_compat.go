@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -68,7 +69,7 @@ type memberInfo struct {
 }
 
 func (a compat) memberInfo(r *partition.Replica, id uint64) memberInfo {
-	m := memberInfo{Replica: id, Node: meta.NodeID(r.Members()[id]), Partition: r.Name(), Group: a.o.Table.groupID(r)}
+	m := memberInfo{Replica: id, Node: meta.NodeID(r.Members()[id]), Partition: r.Name(), Group: a.o.Table.GroupID(r)}
 	if node := a.o.Meta.View().Nodes[m.Node]; node != nil {
 		m.Peers = []string{"http://" + node.RaftAddr}
 		m.Address, m.RedisPort, m.HTTPPort = node.BroadcastAddr, node.RedisPort, node.HTTPPort
@@ -78,7 +79,7 @@ func (a compat) memberInfo(r *partition.Replica, id uint64) memberInfo {
 
 // tellLeader answers with the leader that this node's replica knows.
 func (a compat) tellLeader(w http.ResponseWriter, req *http.Request) {
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -93,7 +94,7 @@ func (a compat) tellLeader(w http.ResponseWriter, req *http.Request) {
 
 // tellMembers answers with the replicas that have a vote.
 func (a compat) tellMembers(w http.ResponseWriter, req *http.Request) {
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -113,7 +114,7 @@ func (a compat) tellMembers(w http.ResponseWriter, req *http.Request) {
 // engineStats answers with the engine's figures of each replica that is led here, or of all.
 func (a compat) engineStats(w http.ResponseWriter, req *http.Request) {
 	all := map[string]any{}
-	a.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	a.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}

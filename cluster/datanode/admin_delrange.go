@@ -32,7 +32,7 @@ type ranges struct{ o *adminOptions }
 // and its databases. It stops when the client disconnects, and can be repeated.
 func (a ranges) deleteRange(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
-	ns := a.o.Table.lookup(name)
+	ns := a.o.Table.Lookup(name)
 	if ns == nil {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
@@ -42,19 +42,19 @@ func (a ranges) deleteRange(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
 		nodeapi.Refuse(w, http.StatusUnauthorized, err)
 		return
-	case ns.meta.Deleted():
-		nodeapi.Refuse(w, http.StatusConflict, errors.New(ns.meta.WhyDeleted()))
+	case ns.Meta.Deleted():
+		nodeapi.Refuse(w, http.StatusConflict, errors.New(ns.Meta.WhyDeleted()))
 		return
 	}
 	want, err := parseRangeRequest(req, a.o.Limits)
-	if err == nil && want.database != allDatabases && ns.config.Database != 0 {
+	if err == nil && want.database != allDatabases && ns.Config.Database != 0 {
 		err = fmt.Errorf("namespace %s is a database, and has none of its own", name)
 	}
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	databases, err := a.currentDatabases(req.Context(), &ns.config, want.database)
+	databases, err := a.currentDatabases(req.Context(), &ns.Config, want.database)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, fmt.Errorf("nothing was removed: %w", err))
 		return
@@ -116,9 +116,9 @@ func (a ranges) currentDatabases(ctx context.Context, home *resp.Namespace, only
 			if err != nil {
 				return fmt.Errorf("database %d of %s can't be found: %w", number, home.Name, err)
 			}
-			db := a.o.Table.lookup(database.Name(home.Name, number))
-			if db != nil && db.config.Database == number && !db.meta.Deleted() {
-				all[number] = &db.config
+			db := a.o.Table.Lookup(database.Name(home.Name, number))
+			if db != nil && db.Config.Database == number && !db.Meta.Deleted() {
+				all[number] = &db.Config
 			}
 			return nil
 		})

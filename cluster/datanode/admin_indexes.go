@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
@@ -24,7 +25,7 @@ type indexes struct{ o *adminOptions }
 func (a indexes) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /schema/indexes/{partition}", a.tellSchemas)
 	mux.HandleFunc("GET /schema/indexes/{partition}/{table}", a.tellSchemas)
-	for pattern, answer := range map[string]func(*http.Request, *namespace) (any, error){
+	for pattern, answer := range map[string]func(*http.Request, *replicas.Namespace) (any, error){
 		"GET /cluster/indexes/{namespace}":           a.surveyIndexes,
 		"GET /cluster/indexes/{namespace}/replicas":  indexBuilds,
 		"POST /cluster/indexes/{namespace}":          a.createIndex,
@@ -49,13 +50,13 @@ func (a indexes) routes(mux *http.ServeMux) {
 
 // indexedNamespace returns a namespace if the sender of a request may use it. An error comes with its
 // HTTP status.
-func (a indexes) indexedNamespace(req *http.Request, name string) (*namespace, int, error) {
-	ns := a.o.Table.lookup(name)
+func (a indexes) indexedNamespace(req *http.Request, name string) (*replicas.Namespace, int, error) {
+	ns := a.o.Table.Lookup(name)
 	switch {
 	case ns == nil: // another node may know it already
 		return nil, http.StatusMisdirectedRequest, fmt.Errorf("this node knows no namespace %.80q", name)
-	case ns.meta.Deleted():
-		return nil, http.StatusConflict, errors.New(ns.meta.WhyDeleted())
+	case ns.Meta.Deleted():
+		return nil, http.StatusConflict, errors.New(ns.Meta.WhyDeleted())
 	}
 	return ns, http.StatusForbidden, a.o.Auth.mayRead(req, ns)
 }
@@ -81,8 +82,8 @@ func refuseIndex(w http.ResponseWriter, err error) {
 	nodeapi.Refuse(w, status, errors.New(text))
 }
 
-func (a indexes) surveyIndexes(_ *http.Request, ns *namespace) (any, error) {
-	all, err := a.o.Front.SurveyIndexes(&ns.config)
+func (a indexes) surveyIndexes(_ *http.Request, ns *replicas.Namespace) (any, error) {
+	all, err := a.o.Front.SurveyIndexes(&ns.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -94,10 +95,10 @@ func (a indexes) surveyIndexes(_ *http.Request, ns *namespace) (any, error) {
 }
 
 // indexBuilds leaves out the replicas whose stores aren't open.
-func indexBuilds(_ *http.Request, ns *namespace) (any, error) {
+func indexBuilds(_ *http.Request, ns *replicas.Namespace) (any, error) {
 	builds := index.Builds{Partitions: []int{}, Built: map[string][]int{}}
-	for number := range ns.replicas {
-		if r := ns.replica(number); r != nil && !r.Late() {
+	for number := range ns.Replicas {
+		if r := ns.Replica(number); r != nil && !r.Late() {
 			if all, err := r.Indexes(); err == nil {
 				builds.Add(number, all)
 			}
@@ -110,7 +111,7 @@ func indexBuilds(_ *http.Request, ns *namespace) (any, error) {
 func repeated(req *http.Request) bool { return req.URL.Query().Get("repeated") == "true" }
 
 // createIndex takes the code of a definition in the body.
-func (a indexes) createIndex(req *http.Request, ns *namespace) (any, error) {
+func (a indexes) createIndex(req *http.Request, ns *replicas.Namespace) (any, error) {
 	code, err := io.ReadAll(io.LimitReader(req.Body, index.MaxCodeBytes))
 	if err != nil {
 		return nil, err
@@ -119,29 +120,29 @@ func (a indexes) createIndex(req *http.Request, ns *namespace) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: the body isn't the definition of an index", errIndexRequest)
 	}
-	err = a.o.Front.CreateIndex(&ns.config, d)
+	err = a.o.Front.CreateIndex(&ns.Config, d)
 	if errors.Is(err, resp.ErrIndexExists) && repeated(req) {
-		if x, failed := a.o.Front.DescribeIndex(&ns.config, d.Name); failed != nil || bytes.Equal(x.Code(), code) {
+		if x, failed := a.o.Front.DescribeIndex(&ns.Config, d.Name); failed != nil || bytes.Equal(x.Code(), code) {
 			err = failed
 		}
 	}
 	return map[string]string{"index": d.Name}, err
 }
 
-func (a indexes) dropIndex(req *http.Request, ns *namespace) (any, error) {
+func (a indexes) dropIndex(req *http.Request, ns *replicas.Namespace) (any, error) {
 	name := req.URL.Query().Get("name")
 	if name == "" {
 		return nil, fmt.Errorf("%w: parameter name is missing", errIndexRequest)
 	}
-	err := a.o.Front.DropIndex(&ns.config, name)
+	err := a.o.Front.DropIndex(&ns.Config, name)
 	if errors.Is(err, index.ErrUnknown) && repeated(req) {
 		err = nil
 	}
 	return map[string]string{"index": name}, err
 }
 
-func (a indexes) completeIndexes(_ *http.Request, ns *namespace) (any, error) {
-	names, err := a.o.Front.CompleteIndexes(&ns.config)
+func (a indexes) completeIndexes(_ *http.Request, ns *replicas.Namespace) (any, error) {
+	names, err := a.o.Front.CompleteIndexes(&ns.Config)
 	return map[string][]string{"completed": append([]string{}, names...)}, err
 }
 
@@ -153,7 +154,7 @@ type tableSchemas struct {
 
 // tellSchemas answers with the indexes of tables that this node's replica has.
 func (a indexes) tellSchemas(w http.ResponseWriter, req *http.Request) {
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
@@ -173,12 +174,12 @@ func (a indexes) tellSchemas(w http.ResponseWriter, req *http.Request) {
 }
 
 // schemas returns a replica's indexes of one table, or of all if only is "".
-func (a indexes) schemas(ns *namespace, own []index.Status, only string) map[string]tableSchemas {
+func (a indexes) schemas(ns *replicas.Namespace, own []index.Status, only string) map[string]tableSchemas {
 	tables := map[string]tableSchemas{}
 	if only != "" {
 		tables[only] = tableSchemas{Hashes: []index.Schema{}}
 	}
-	leaders := sync.OnceValues(func() ([]index.Summary, error) { return a.o.Front.SurveyIndexes(&ns.config) })
+	leaders := sync.OnceValues(func() ([]index.Summary, error) { return a.o.Front.SurveyIndexes(&ns.Config) })
 	for i := range own {
 		d, _ := index.Decode(own[i].Code) // the store has decoded it before
 		table, schema, ok := d.Schema()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -45,7 +46,7 @@ func (sv *surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 		r := s.replicas[i]
 		list, err := r.Tables(&q, enough)
 		if err == nil {
-			report.Add(&q, r.ns.meta.Name, &tablestats.Namespace{Partitions: []int{int(r.Partition())}, List: list})
+			report.Add(&q, r.Namespace.Meta.Name, &tablestats.Namespace{Partitions: []int{int(r.Partition())}, List: list})
 		}
 		return err
 	}))
@@ -88,18 +89,18 @@ const (
 )
 
 // keyStatsOf returns the nodeapi.KeyStats of each replica for a request of /stats.
-func (sv *surveys) keyStatsOf(req *http.Request, local []held) []nodeapi.KeyStats {
-	ctx, refused := req.Context(), map[*namespace]error{}
+func (sv *surveys) keyStatsOf(req *http.Request, local []replicas.Held) []nodeapi.KeyStats {
+	ctx, refused := req.Context(), map[*replicas.Namespace]error{}
 	for _, r := range local {
-		if _, known := refused[r.ns]; !known {
-			refused[r.ns] = sv.o.Auth.mayRead(req, r.ns)
+		if _, known := refused[r.Namespace]; !known {
+			refused[r.Namespace] = sv.o.Auth.mayRead(req, r.Namespace)
 		}
 	}
 	all := make([]nodeapi.KeyStats, len(local))
 	// each runs a survey of the replicas that the sender may see.
-	each := func(end time.Time, look func(r held, into *nodeapi.KeyStats, enough func() bool) error) {
+	each := func(end time.Time, look func(r replicas.Held, into *nodeapi.KeyStats, enough func() bool) error) {
 		for i, err := range survey(ctx, local, end, func(i int, enough func() bool) error {
-			if err := refused[local[i].ns]; err != nil {
+			if err := refused[local[i].Namespace]; err != nil {
 				return err
 			}
 			return look(local[i], &all[i], enough)
@@ -110,7 +111,7 @@ func (sv *surveys) keyStatsOf(req *http.Request, local []held) []nodeapi.KeyStat
 		}
 	}
 	if req.URL.Query().Get("top_n") != "false" {
-		each(time.Now().Add(glanceTime), func(r held, into *nodeapi.KeyStats, enough func() bool) (err error) {
+		each(time.Now().Add(glanceTime), func(r replicas.Held, into *nodeapi.KeyStats, enough func() bool) (err error) {
 			into.TopLists, err = topListsOf(r, enough)
 			return err
 		})
@@ -124,7 +125,7 @@ func (sv *surveys) keyStatsOf(req *http.Request, local []held) []nodeapi.KeyStat
 		defer sv.done()
 	}
 	q := tablestats.Query{Limit: max(detailTables/max(len(local), 1), leastDetailTables)}
-	each(end, func(r held, into *nodeapi.KeyStats, enough func() bool) error {
+	each(end, func(r replicas.Held, into *nodeapi.KeyStats, enough func() bool) error {
 		if busy != nil {
 			return busy
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
@@ -57,17 +58,17 @@ func (a raftGroups) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 
 func (a raftGroups) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
 	c *nodeapi.MemberChange) (conf multiraft.Conf, err error) {
-	r, status, err := a.o.Table.replicaOf(c.Partition)
+	r, status, err := a.o.Table.ReplicaOf(c.Partition)
 	if err != nil {
-		if status == http.StatusNotFound && a.o.Meta.View().Partition(partitionID(c.Partition)) != nil {
+		if status == http.StatusNotFound && a.o.Meta.View().Partition(replicas.PartitionID(c.Partition)) != nil {
 			return conf, fmt.Errorf("%w: %w", multiraft.ErrNotLeader, err)
 		}
 		return conf, fmt.Errorf("%w: %w", multiraft.ErrInvalid, err)
 	}
-	if a.o.Table.groupID(r) != c.Group {
+	if a.o.Table.GroupID(r) != c.Group {
 		return conf, fmt.Errorf("%w: %s isn't raft group %d", multiraft.ErrInvalid, c.Partition, c.Group)
 	}
-	if err := a.o.Meta.refuseStale(partitionID(c.Partition).Namespace); err != nil {
+	if err := a.o.Meta.refuseStale(replicas.PartitionID(c.Partition).Namespace); err != nil {
 		return conf, err
 	}
 	if kind != multiraft.Remove && r.Leading() {
@@ -84,7 +85,7 @@ func (a raftGroups) awaitReplica(ctx context.Context, c *nodeapi.MemberChange) e
 	ctx, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
 	defer cancel()
 	for view := range a.o.Meta.Watch(ctx) {
-		if p := view.Partition(partitionID(c.Partition)); p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
+		if p := view.Partition(replicas.PartitionID(c.Partition)); p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
 			return nil
 		}
 	}
@@ -111,7 +112,7 @@ func (a raftGroups) transferLeader(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("to: %w: want the id of a node", err))
 		return
 	}
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

@@ -103,14 +103,14 @@ func (a compactions) optimize(w http.ResponseWriter, req *http.Request, part str
 			fmt.Errorf("parameters %.80q: this route takes none", req.URL.RawQuery))
 		return
 	}
-	if a.o.Table.opening() {
+	if a.o.Table.Opening() {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("the node hasn't opened its partitions yet"))
 		return
 	}
 	name := req.PathValue("namespace")
-	job := optimize.Request{Scope: "all namespaces", Partitions: a.o.Table.partitionsOf(name), Rows: rows}
+	job := optimize.Request{Scope: "all namespaces", Partitions: a.o.Table.PartitionsOf(name), Rows: rows}
 	if name != "" {
-		if a.o.Table.lookup(name) == nil {
+		if a.o.Table.Lookup(name) == nil {
 			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("there is no namespace %.80q", name))
 			return
 		}

@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -9,11 +10,11 @@ import (
 )
 
 func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
-	var local []held
+	var local []replicas.Held
 	var groups []*multiraft.Group
-	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
-		if (only == "" || ns.config.Name == only) && (!leadersOnly || r.Leading()) {
-			local, groups = append(local, held{ns, r}), append(groups, r.Group())
+	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+		if (only == "" || ns.Config.Name == only) && (!leadersOnly || r.Leading()) {
+			local, groups = append(local, replicas.Held{ns, r}), append(groups, r.Group())
 		}
 		return true
 	})
@@ -25,10 +26,10 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 		}
 		nodes, conf := r.Members(), status.Conf()
 		all = append(all, nodeapi.RaftGroup{
-			Partition: r.Name(), GroupID: r.ns.meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
+			Partition: r.Name(), GroupID: r.Namespace.Meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
-			Known: a.o.Meta.knownOf(r.ns.config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
+			Known: a.o.Meta.knownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
 		})
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -34,10 +35,10 @@ func openScrubber(o *adminOptions) *scrub.Scrubber {
 		Settings: o.Scrub, Node: o.ID, Dial: o.Dial, Logger: o.Logger,
 		Rebuild: func(r *partition.Replica, reason error) { r.NoteDamage(reason) },
 		Copy: func(r scrub.Replica) string {
-			return datadir.CopyName(datadir.ReplicaDir(o.DataDir, partitionID(r.Name())))
+			return datadir.CopyName(datadir.ReplicaDir(o.DataDir, replicas.PartitionID(r.Name())))
 		},
 		Replicas: func() (all []scrub.Replica) {
-			o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+			o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 				all = append(all, scrubbed(ns, r))
 				return true
 			})
@@ -61,14 +62,14 @@ func openScrubber(o *adminOptions) *scrub.Scrubber {
 	})
 }
 
-func scrubbed(ns *namespace, r *partition.Replica) scrub.Replica {
-	return scrub.Replica{Replica: r, Magic: ns.meta.MagicCode}
+func scrubbed(ns *replicas.Namespace, r *partition.Replica) scrub.Replica {
+	return scrub.Replica{Replica: r, Magic: ns.Meta.MagicCode}
 }
 
 // runScrubber compares replicas until ctx ends.
 func (a *scrubs) runScrubber(ctx context.Context) error {
 	select {
-	case <-a.o.Table.placed:
+	case <-a.o.Table.Placed:
 		a.scrubber.Run(ctx)
 	case <-ctx.Done():
 	}
@@ -86,12 +87,12 @@ func (a *scrubs) routes(mux *http.ServeMux) {
 // path.
 func (a *scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+		r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 		if err != nil {
 			nodeapi.Refuse(w, status, err)
 			return
 		}
-		ns := a.o.Table.lookup(partitionID(r.Name()).Namespace)
+		ns := a.o.Table.Lookup(replicas.PartitionID(r.Name()).Namespace)
 		if ns == nil {
 			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", r.Name()))
 		} else if err := a.o.Auth.mayRead(req, ns); err != nil {
@@ -127,21 +128,21 @@ func (a *scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) 
 // tellScrubs answers GET /cluster/scrub with the partitions that this node leads.
 func (a *scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	all := []scrub.Status{}
-	a.eachScrub(func(ns *namespace, s *scrub.Status) {
+	a.eachScrub(func(ns *replicas.Namespace, s *scrub.Status) {
 		if a.o.Auth.mayRead(req, ns) != nil {
 			s.HideKeys()
 		}
 		all = append(all, *s)
 	})
 	slices.SortFunc(all, func(a, b scrub.Status) int {
-		return partitionID(a.Partition).Compare(partitionID(b.Partition))
+		return replicas.PartitionID(a.Partition).Compare(replicas.PartitionID(b.Partition))
 	})
 	nodeapi.Reply(w, map[string]any{"background": !a.o.Scrub.Off, "partitions": all})
 }
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.
-func (a *scrubs) eachScrub(visit func(*namespace, *scrub.Status)) {
-	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+func (a *scrubs) eachScrub(visit func(*replicas.Namespace, *scrub.Status)) {
+	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if r.Leading() {
 			s := a.scrubber.Status(scrubbed(ns, r))
 			visit(ns, &s)
@@ -152,13 +153,13 @@ func (a *scrubs) eachScrub(visit func(*namespace, *scrub.Status)) {
 
 // lookAtScrubs adds the comparisons that have something to report. A follower reports only itself.
 func (a *scrubs) lookAtScrubs(p *health.Picture) {
-	a.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if !r.Leading() && a.scrubber.Odd(scrubbed(ns, r)) {
 			p.Comparisons = append(p.Comparisons, health.Comparison{Partition: r.Name(), Odd: []uint64{p.Node}})
 		}
 		return true
 	})
-	a.eachScrub(func(_ *namespace, s *scrub.Status) {
+	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
 		if !s.Overdue && len(s.Differences) == 0 {
 			return
 		}
@@ -189,7 +190,7 @@ func (a *scrubs) collectScrubs(out metric.Scrape) {
 	bytes, differences := a.scrubber.Totals()
 	out.Counter(scrubBytes, uint64(bytes))
 	out.Counter(scrubDifferences, uint64(differences))
-	a.eachScrub(func(_ *namespace, s *scrub.Status) {
+	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
 		out.Gauge(scrubCompared, float64(max(s.Compared.Unix(), 0)), s.Partition)
 	})
 }

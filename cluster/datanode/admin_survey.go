@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -67,7 +68,7 @@ func (sv *surveys) done() { <-sv.running }
 
 // survey calls look for each replica, with a function that tells when the replica's share of the time
 // until end is used up. The shares follow the numbers of keys. It returns each replica's error.
-func survey(ctx context.Context, local []held, end time.Time, look func(i int, enough func() bool) error) []error {
+func survey(ctx context.Context, local []replicas.Held, end time.Time, look func(i int, enough func() bool) error) []error {
 	weights, left := make([]float64, len(local)), 0.0
 	for i, r := range local {
 		keys, _, _ := r.Size()
@@ -90,7 +91,7 @@ func survey(ctx context.Context, local []held, end time.Time, look func(i int, e
 
 // scope holds the replicas that a request is about.
 type scope struct {
-	replicas []held
+	replicas []replicas.Held
 	// elsewhere names the other partitions of their namespaces, which other nodes answer for.
 	elsewhere []string
 	missing   tablestats.Missing
@@ -100,7 +101,7 @@ type scope struct {
 // If only isn't nil, it selects partitions, and those that this node can't answer for are missing.
 // An error comes with its HTTP status.
 func (sv *surveys) scopeOf(req *http.Request, name string, only map[meta.PartitionID]bool) (scope, int, error) {
-	namespaces, err := sv.o.Table.family(name)
+	namespaces, err := sv.o.Table.Family(name)
 	if err != nil {
 		return scope{}, http.StatusNotFound, err
 	}
@@ -110,18 +111,18 @@ func (sv *surveys) scopeOf(req *http.Request, name string, only map[meta.Partiti
 	admitted := false
 	for _, ns := range namespaces {
 		refused := sv.o.Auth.mayRead(req, ns)
-		for number := range ns.replicas {
-			id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
+		for number := range ns.Replicas {
+			id := meta.PartitionID{Namespace: ns.Meta.Name, Number: number}
 			if only != nil && !only[id] {
 				continue
 			}
 			admitted = admitted || refused == nil
-			switch r := ns.replica(number); {
+			switch r := ns.Replica(number); {
 			case refused != nil:
 				refusal = refused
 				s.missing.Add(refused.Error(), id.String())
 			case r != nil && (r.Leading() || !leadersOnly):
-				s.replicas = append(s.replicas, held{ns, r})
+				s.replicas = append(s.replicas, replicas.Held{ns, r})
 			case only == nil:
 				s.elsewhere = append(s.elsewhere, id.String())
 			default:

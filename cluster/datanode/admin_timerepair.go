@@ -134,7 +134,7 @@ func (a timeRepairs) askToRepairTime(ctx context.Context, id meta.PartitionID, k
 	if p == nil {
 		return got, errors.New("it was removed")
 	}
-	leader := view.Nodes[a.o.Table.leaderOf(id.Namespace, id.Number, p)]
+	leader := view.Nodes[a.o.Table.LeaderOf(id.Namespace, id.Number, p)]
 	if leader == nil {
 		return got, errors.New("it has no leader")
 	}
@@ -155,7 +155,7 @@ func (a timeRepairs) repairTimeHere(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	r, status, err := a.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

@@ -8,12 +8,13 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/topkeys"
 )
 
-func topListsOf(r held, enough func() bool) (*nodeapi.TopLists, error) {
+func topListsOf(r replicas.Held, enough func() bool) (*nodeapi.TopLists, error) {
 	top, err := r.TopKeys(enough)
 	if err != nil {
 		return nil, err
@@ -95,7 +96,7 @@ func (sv *surveys) topKeys(w http.ResponseWriter, req *http.Request) {
 func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("namespace")
-		namespaces, err := sv.o.Table.family(name)
+		namespaces, err := sv.o.Table.Family(name)
 		if err != nil {
 			nodeapi.Refuse(w, http.StatusNotFound, err)
 			return
@@ -105,8 +106,8 @@ func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 			changed[one] = sv.topKeysOff(one).Swap(!on) == on
 		}
 		for _, ns := range namespaces {
-			if changed[ns.meta.Name] {
-				ns.resetTopKeys()
+			if changed[ns.Meta.Name] {
+				resetTopKeys(ns)
 			}
 		}
 		nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": on})
@@ -114,11 +115,11 @@ func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 }
 
 // withDatabases returns the names of a namespace and of all databases that it has or may get.
-func (sv *surveys) withDatabases(ns *namespace) []string {
-	names := []string{ns.meta.Name}
-	for number := 1; number < database.Count && ns.config.Database == 0; number++ {
-		name := database.Name(ns.meta.Name, number)
-		if other := sv.o.Table.lookup(name); other == nil || other.config.Database == number {
+func (sv *surveys) withDatabases(ns *replicas.Namespace) []string {
+	names := []string{ns.Meta.Name}
+	for number := 1; number < database.Count && ns.Config.Database == 0; number++ {
+		name := database.Name(ns.Meta.Name, number)
+		if other := sv.o.Table.Lookup(name); other == nil || other.Config.Database == number {
 			names = append(names, name)
 		}
 	}
@@ -128,20 +129,20 @@ func (sv *surveys) withDatabases(ns *namespace) []string {
 // clearTopKeys answers POST /topn/clear/<namespace>.
 func (sv *surveys) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
-	namespaces, err := sv.o.Table.family(name)
+	namespaces, err := sv.o.Table.Family(name)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
 	}
 	for _, ns := range namespaces {
-		ns.resetTopKeys()
+		resetTopKeys(ns)
 	}
 	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !sv.topKeysOff(name).Load()})
 }
 
-func (ns *namespace) resetTopKeys() {
-	for i := range ns.replicas {
-		if r := ns.replicas[i].Load(); r != nil {
+func resetTopKeys(ns *replicas.Namespace) {
+	for i := range ns.Replicas {
+		if r := ns.Replicas[i].Load(); r != nil {
 			r.ResetTopKeys()
 		}
 	}

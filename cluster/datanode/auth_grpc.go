@@ -116,7 +116,7 @@ func (s *guardedStream) stillAdmitted() error {
 	if name == nil {
 		return nil
 	}
-	if ns := s.call.guard.o.Table.lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.config.DefaultOff {
+	if ns := s.call.guard.o.Table.Lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.Config.DefaultOff {
 		return nil
 	}
 	return s.call.mayUse(*name)

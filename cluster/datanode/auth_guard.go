@@ -15,12 +15,13 @@ import (
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 )
 
 // authOptions configures a Guard.
 type authOptions struct {
 	Meta     *knownMeta
-	Table    *table
+	Table    *replicas.Table
 	Logger   *slog.Logger
 	Audit    *audit.Log
 	Registry changefeed.Registry // may be nil
@@ -75,31 +76,31 @@ func (g *guard) hosts() (all []string) {
 
 // guarded returns what the rules need to know of a namespace, which may not exist.
 func (g *guard) guarded(name string) access.Namespace {
-	if ns := g.o.Table.lookup(name); ns != nil {
+	if ns := g.o.Table.Lookup(name); ns != nil {
 		return g.guardedOf(ns)
 	}
 	return access.Namespace{Name: name}
 }
 
-func (g *guard) guardedOf(ns *namespace) access.Namespace {
-	home := database.Home(ns.config.Name, ns.config.Database)
+func (g *guard) guardedOf(ns *replicas.Namespace) access.Namespace {
+	home := database.Home(ns.Config.Name, ns.Config.Database)
 	user := func(name string) access.User {
-		if of := g.o.Table.lookup(home); of != nil && of.config.Users[name] != nil {
-			return of.config.Users[name]
+		if of := g.o.Table.Lookup(home); of != nil && of.Config.Users[name] != nil {
+			return of.Config.Users[name]
 		}
 		return nil
 	}
-	return access.Namespace{Name: ns.config.Name, Password: ns.config.Password, Home: home, User: user}
+	return access.Namespace{Name: ns.Config.Name, Password: ns.Config.Password, Home: home, User: user}
 }
 
 func (g *guard) passwords() []string { return g.o.Meta.View().Passwords() }
 
 // mayRead returns an error if the sender of a request may not see a namespace's keys.
-func (g *guard) mayRead(req *http.Request, ns *namespace) error {
+func (g *guard) mayRead(req *http.Request, ns *replicas.Namespace) error {
 	return g.rules.MayRead(g.o.Advertise, req, g.guardedOf(ns))
 }
 
 // mayWrite returns an error if the sender of a request may not change a namespace's keys.
-func (g *guard) mayWrite(req *http.Request, ns *namespace) error {
+func (g *guard) mayWrite(req *http.Request, ns *replicas.Namespace) error {
 	return g.rules.MayWrite(req, g.guardedOf(ns))
 }

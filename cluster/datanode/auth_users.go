@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/auth/acl"
 	"github.com/zankv/zankv/cluster/auth/password"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -31,7 +32,7 @@ const (
 // userChanges changes the users of namespaces, and waits until all nodes apply the change.
 type userChanges struct {
 	ID    meta.NodeID
-	Table *table
+	Table *replicas.Table
 	Peers *http.Client // for the other nodes' HTTP APIs
 	Meta  meta.Store
 }
@@ -43,7 +44,7 @@ func (us *userChanges) routes(mux *http.ServeMux) {
 
 // changeUsers is resp.Options.ChangeUsers.
 func (us *userChanges) changeUsers(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
-	here := us.Table.lookup(name)
+	here := us.Table.Lookup(name)
 	if here == nil {
 		return nil, fmt.Errorf("namespace %s: %w", name, meta.ErrNotFound)
 	}
@@ -54,7 +55,7 @@ func (us *userChanges) changeUsers(ctx context.Context, name string, change func
 	var switched bool
 	stored, err := us.Meta.Update(storing, name, func(ns *meta.Namespace) error {
 		wasOff := ns.DefaultOff()
-		refusal = changeStoredUsers(ns, &here.meta, change, unknown)
+		refusal = changeStoredUsers(ns, &here.Meta, change, unknown)
 		switched = ns.DefaultOff() != wasOff
 		return refusal
 	})
@@ -126,8 +127,8 @@ type settingsReply struct {
 }
 
 func (us *userChanges) settingsOf(name string) settingsReply {
-	if ns := us.Table.lookup(name); ns != nil {
-		return settingsReply{ns.meta.MagicCode, ns.meta.Version}
+	if ns := us.Table.Lookup(name); ns != nil {
+		return settingsReply{ns.Meta.MagicCode, ns.Meta.Version}
 	}
 	return settingsReply{}
 }

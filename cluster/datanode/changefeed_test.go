@@ -264,7 +264,7 @@ func TestNearStreamFallsBack(t *testing.T) {
 		if err := follower.replica("default", 0).Close(); err != nil {
 			t.Fatal(err)
 		}
-		follower.table.lookup("default").replicas[0].Store(nil)
+		follower.table.Lookup("default").Replicas[0].Store(nil)
 		c.fill(leader, 20, 30)
 		for last = c.applied(0); got[len(got)-1].Position != last; {
 			got = append(got, next(t, s))

@@ -154,7 +154,7 @@ func (c *testCluster) reading(from feed.From) feed.Config {
 func (c *testCluster) client() *redis.Client { return c.connect(redis.Options{Addr: c.nodes[0].bound}) }
 
 func (n *testNode) replica(namespace string, number uint32) *partition.Replica {
-	return n.table.replica(namespace, number)
+	return n.table.Replica(namespace, number)
 }
 
 // end stops the node. Further calls do nothing.

@@ -19,7 +19,7 @@ func TestConsumersOverHTTP(t *testing.T) {
 		for i := range 5 {
 			must(t, client.Set(ctx, "k", i, 0).Err())
 		}
-		r := n.table.lookup("default").replicas[0].Load()
+		r := n.table.Lookup("default").Replicas[0].Load()
 		state, _ := r.State()
 		at := event.Position{Term: state.LastEvent.Term, Index: state.LastEvent.Index - 4}
 		must(t, r.SetConsumer(ctx, "sync-a&b-to-b", at))

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
@@ -23,7 +24,7 @@ const peerDatabaseWait = 20 * time.Second
 type catalog struct {
 	ID         meta.NodeID
 	ClusterID  string
-	Table      *table
+	Table      *replicas.Table
 	Peers      *http.Client // for the other nodes' HTTP APIs
 	Clock      *wallclock.Guard
 	Limits     *command.Limits
@@ -38,14 +39,14 @@ type catalog struct {
 func (d *catalog) openDatabase(ctx context.Context, namespace string, number int) error {
 	d.creating.Lock()
 	defer d.creating.Unlock()
-	home := d.Table.lookup(namespace)
+	home := d.Table.Lookup(namespace)
 	if home == nil {
 		return fmt.Errorf("namespace %s: %w", namespace, meta.ErrNotFound)
 	}
-	if err := admin.CreateDatabase(ctx, d.Meta, home.meta, number); err != nil {
+	if err := admin.CreateDatabase(ctx, d.Meta, home.Meta, number); err != nil {
 		return err
 	}
-	return d.Table.serves(ctx, database.Name(namespace, number))
+	return d.Table.Serves(ctx, database.Name(namespace, number))
 }
 
 // openDatabaseForPeer is serve.Options.OpenDatabase.

@@ -104,9 +104,9 @@ func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, numb
 // Await implements resp.Unused.
 func (u *unused) Await(ctx context.Context, home string, number int) error {
 	name, t := database.Name(home, number), u.catalog.Table
-	return t.await(ctx, func() bool {
-		ns := t.lookup(home)
-		return ns == nil || ns.meta.Deleted() || t.lookup(name) != nil
+	return t.Await(ctx, func() bool {
+		ns := t.Lookup(home)
+		return ns == nil || ns.Meta.Deleted() || t.Lookup(name) != nil
 	})
 }
 

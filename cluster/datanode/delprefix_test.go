@@ -197,7 +197,7 @@ func TestDeleteRangeBesideWriters(t *testing.T) {
 			}
 		}
 		n := c.nodes[0]
-		keys, err := n.front.DeleteRange(t.Context(), &n.table.lookup("default").config,
+		keys, err := n.front.DeleteRange(t.Context(), &n.table.Lookup("default").Config,
 			resp.Range{Start: []byte("t:"), End: []byte("t;"), Report: between})
 		want := resp.RangeProgress{Keys: int64(manyKeys + 10 + rounds), Partitions: 1}
 		if err != nil || keys != want.Keys || last != want || rounds < 5 {
@@ -265,7 +265,7 @@ func TestDelPrefixInEarlierFormat(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 1)
 		n := c.nodes[0]
-		settings := replicaHost{n.Node}.Settings(&n.table.lookup("default").meta)
+		settings := replicaHost{n.Node}.Settings(&n.table.Lookup("default").Meta)
 		settings.EventFormat = event.FieldExpiryFormat
 		n.replica("default", 0).Configure(settings)
 		setMany(t, c.client(), "t:", manyKeys, "v")

@@ -82,7 +82,7 @@ func TestDelRange(t *testing.T) {
 		says(t, third, "DELPREFIX t", "3")
 		says(t, home, "DBSIZE", "4")
 		says(t, c.connect(redis.Options{Addr: n.bound, DB: 5}), "DELPREFIX t", "0")
-		if n.table.lookup("default_db5") != nil {
+		if n.table.Lookup("default_db5") != nil {
 			t.Error("DELPREFIX has created a database")
 		}
 		if err := home.Do(t.Context(), "DELPREFIX", "").Err(); err == nil || !strings.Contains(err.Error(), "FLUSHDB") {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -77,8 +78,8 @@ func (lt *diskPace) hungLong() bool {
 
 // eachReadable visits the replicas whose stores are open, for a scrape. It stops if the disk has hung for
 // long: reading a store would keep the findings from Prometheus.
-func (lt *diskPace) eachReadable(visit func(*namespace, *partition.Replica)) {
-	lt.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+func (lt *diskPace) eachReadable(visit func(*replicas.Namespace, *partition.Replica)) {
+	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		hung := lt.hungLong()
 		if !hung && !r.Late() {
 			visit(ns, r)
@@ -92,17 +93,17 @@ func (lt *diskPace) eachReadable(visit func(*namespace, *partition.Replica)) {
 // The replica here may not have heard of the election. The node's own view may be old, too, because
 // it is saved before it is used. So the store's view is asked. Like any news of a leader it is only a
 // hint: the node that gets a command decides whether it may answer.
-func (lt *diskPace) replacement(ns *namespace, number int) meta.NodeID {
+func (lt *diskPace) replacement(ns *replicas.Namespace, number int) meta.NodeID {
 	if !lt.hung() {
 		return 0
 	}
-	r, shown := ns.replica(number), lt.o.Meta.Store.View().Namespaces[ns.meta.Name]
+	r, shown := ns.Replica(number), lt.o.Meta.Store.View().Namespaces[ns.Meta.Name]
 	if r == nil {
 		return 0
 	}
 	here := r.Leadership()
 	leader := meta.NodeID(r.Members()[here.Leader])
-	if shown != nil && shown.MagicCode == ns.meta.MagicCode && number < len(shown.Partitions) {
+	if shown != nil && shown.MagicCode == ns.Meta.MagicCode && number < len(shown.Partitions) {
 		if l := shown.Partitions[number].Leader; l.Term > here.Term || l.Term == here.Term && leader == 0 {
 			leader = l.Node
 		}
@@ -115,7 +116,7 @@ func (lt *diskPace) replacement(ns *namespace, number int) meta.NodeID {
 
 // tellReplicas tells the replicas that the disk still hangs, or that it has answered.
 func (lt *diskPace) tellReplicas(hung bool) {
-	lt.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if hung {
 			r.DiskHangs(lt.replacement(ns, int(r.Partition())) != 0)
 		} else {
@@ -128,7 +129,7 @@ func (lt *diskPace) tellReplicas(hung bool) {
 // dismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
 // ends in an error. The node can't end before its clients have their answers.
 func (lt *diskPace) dismissClients() {
-	lt.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	lt.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		r.DiskHangs(true)
 		return true
 	})

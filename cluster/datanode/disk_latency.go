@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -149,7 +150,7 @@ type latencyOptions struct {
 	ID      meta.NodeID
 	DataDir string
 	Meta    *knownMeta
-	Table   *table
+	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node
 	Space   *space
@@ -229,7 +230,7 @@ func (lt *diskPace) operations() (all []operation, logBytes int64) {
 	add(operation{what: "a write to the log", number: write})
 	add(operation{what: "a write to the file " + probeFile, number: lt.probe.running()})
 	add(operation{what: "the query for free space", number: lt.o.Space.statfs.running()})
-	lt.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	lt.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		write, flush := r.StoreCalls()
 		add(operation{what: "a write", partition: r.Name(), number: write})
 		add(operation{what: "a flush", partition: r.Name(), number: flush, flush: true})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/wal"
@@ -31,7 +32,7 @@ type Repairs interface {
 
 // reclaimer frees the disk space that the log and the stores don't need.
 type reclaimer struct {
-	Table   *table
+	Table   *replicas.Table
 	Log     *wal.Log
 	Space   *space
 	Repairs Repairs
@@ -62,7 +63,7 @@ func (c *reclaimer) unpin() error {
 		if pin.Behind < pinSegments*c.Space.o.LogSegmentBytes {
 			return nil // the list is sorted, the furthest behind first
 		}
-		if r := c.Table.replicaOfGroup(pin.Group); r != nil {
+		if r := c.Table.ReplicaOfGroup(pin.Group); r != nil {
 			if err := r.Flush(); err != nil && !partition.IsDamage(err) { // the replica notices damage itself
 				return err
 			}
@@ -121,7 +122,7 @@ func (c *reclaimer) reclaimStores(ctx context.Context) error {
 			continue
 		}
 		changes = map[string]change{}
-		c.Table.each(func(_ *namespace, r *partition.Replica) bool {
+		c.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 			if r.Late() {
 				return true
 			}

@@ -25,7 +25,7 @@ func (sv *changefeeds) routes(mux *http.ServeMux) {
 // leader. The log then keeps all events after the position for that consumer. Without a position
 // the consumer is removed.
 func (sv *changefeeds) setConsumer(w http.ResponseWriter, req *http.Request) {
-	r, status, err := sv.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := sv.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -20,14 +21,14 @@ type directory struct{ feeds *changefeeds }
 
 // Source implements feed.Directory.
 func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
-	ns := d.feeds.o.Table.lookup(namespace)
-	if ns == nil || int64(number) >= int64(len(ns.replicas)) {
+	ns := d.feeds.o.Table.Lookup(namespace)
+	if ns == nil || int64(number) >= int64(len(ns.Replicas)) {
 		return nil, feed.ErrUnknown
 	}
-	if ns.meta.Deleted() {
-		return nil, deletedFeed(&ns.meta)
+	if ns.Meta.Deleted() {
+		return nil, deletedFeed(&ns.Meta)
 	}
-	r := ns.replica(int(number))
+	r := ns.Replica(int(number))
 	if r == nil || d.feeds.o.Latency.replacement(ns, int(number)) != 0 {
 		return nil, feed.ErrNotHere
 	}
@@ -47,7 +48,7 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	parts := make([]feed.Partition, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.feeds.o.Table.leaderOf(namespace, i, p))}
+		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.feeds.o.Table.LeaderOf(namespace, i, p))}
 		for _, id := range p.Placement.Nodes {
 			if addr := grpcAddress(view, id); addr != "" {
 				parts[i].Replicas = append(parts[i].Replicas, addr)
@@ -134,8 +135,8 @@ func (s source) NewLogReader(from uint64) feed.LogReader {
 
 // WaitApplied implements feed.Source. It ends the readers of a deleted namespace.
 func (s source) WaitApplied(ctx context.Context, above uint64) (uint64, error) {
-	if ns := s.feeds.o.Table.lookup(partitionID(s.Name()).Namespace); ns != nil && ns.meta.Deleted() {
-		return 0, deletedFeed(&ns.meta)
+	if ns := s.feeds.o.Table.Lookup(replicas.PartitionID(s.Name()).Namespace); ns != nil && ns.Meta.Deleted() {
+		return 0, deletedFeed(&ns.Meta)
 	}
 	err := s.Replica.WaitApplied(ctx, above)
 	return s.Applied(), err

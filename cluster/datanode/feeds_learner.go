@@ -98,7 +98,7 @@ func (s *learnerStream) maybeReturn(ctx context.Context) {
 	if s.Local() || s.at.After.IsZero() {
 		return
 	}
-	r := s.source.feeds.o.Table.replica(s.namespace, s.number)
+	r := s.source.feeds.o.Table.Replica(s.namespace, s.number)
 	if r == nil || r.Applied() < s.at.After.Index || r.FirstIndex() > s.at.After.Index+1 {
 		return
 	}

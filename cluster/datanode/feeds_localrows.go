@@ -20,7 +20,7 @@ var _ changefeed.Rows = (*nearRows)(nil)
 
 // openKeys opens the keys of want. It returns nil if this node has no replica that can serve them.
 func (s *feedSource) openKeys(namespace string, number uint32, want changefeed.Want) *nearRows {
-	r := s.feeds.o.Table.replica(namespace, number)
+	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/remote"
@@ -38,7 +39,7 @@ type feedsOptions struct {
 	DataDir   string
 	Address   string // of the node's gRPC port
 	LogOnly   bool   // the node keeps logs and no keys
-	Table     *table
+	Table     *replicas.Table
 	Space     *space
 	Latency   *diskPace
 	Guard     *memory.Guard
@@ -139,7 +140,7 @@ func (sv *changefeeds) runChangefeeds(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case <-sv.o.Table.placed:
+	case <-sv.o.Table.Placed:
 		return sv.manager.Run(ctx)
 	case <-ctx.Done():
 		return nil

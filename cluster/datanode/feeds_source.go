@@ -48,7 +48,7 @@ const (
 
 // Preference implements changefeed.Source.
 func (s *feedSource) Preference(namespace string, number uint32) time.Duration {
-	r := s.feeds.o.Table.replica(namespace, number)
+	r := s.feeds.o.Table.Replica(namespace, number)
 	switch {
 	case r == nil:
 		return noReplicaDelay
@@ -64,7 +64,7 @@ func (s *feedSource) Open(ctx context.Context, namespace string, number uint32, 
 	if err != nil {
 		return nil, err
 	}
-	r := s.feeds.o.Table.replica(namespace, number)
+	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
 		return s.far.Open(ctx, namespace, number, at)
 	}
@@ -90,7 +90,7 @@ func (s *feedSource) Snapshot(ctx context.Context, namespace string, number uint
 // Head implements changefeed.Source. If this node has a replica, it answers without gRPC, and for
 // the replica that is read from.
 func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
-	r := s.feeds.o.Table.replica(namespace, number)
+	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
 		return s.far.Head(ctx, namespace, number)
 	}
@@ -114,7 +114,7 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
 func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
-	if r := s.feeds.o.Table.replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.hung() {
+	if r := s.feeds.o.Table.Replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.hung() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err

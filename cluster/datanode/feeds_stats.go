@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
@@ -26,7 +27,7 @@ var (
 func (sv *changefeeds) Collect(out metric.Scrape) {
 	sv.collectFeed(out)
 	sv.collectChangefeeds(out)
-	sv.o.Latency.eachReadable(func(_ *namespace, r *partition.Replica) { collectConsumers(r, out) })
+	sv.o.Latency.eachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectConsumers(r, out) })
 }
 
 // memoryUsed returns the bytes that this node's changefeeds hold.

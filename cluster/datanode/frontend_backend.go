@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
@@ -15,7 +16,7 @@ import (
 // backend implements resp.Backend for the node's Redis front end.
 type backend struct {
 	ID        meta.NodeID
-	Table     *table
+	Table     *replicas.Table
 	Latency   *diskPace
 	Transport *transport.Transport
 	Meta      meta.Store
@@ -25,30 +26,30 @@ type backend struct {
 
 // Namespace implements resp.Backend.
 func (b *backend) Namespace(name string) (*resp.Namespace, bool) {
-	ns := b.Table.lookup(name)
+	ns := b.Table.Lookup(name)
 	if ns == nil {
 		return nil, false
 	}
-	return &ns.config, true
+	return &ns.Config, true
 }
 
 // Namespaces implements resp.Backend.
 func (b *backend) Namespaces() iter.Seq[*resp.Namespace] {
-	return b.Table.configs()
+	return b.Table.Configs()
 }
 
 // Executor implements resp.Backend.
 func (b *backend) Executor(c *resp.Namespace, number int) resp.Executor {
-	ns := b.Table.withConfig(c)
+	ns := b.Table.WithConfig(c)
 	if ns == nil { // the configuration has changed since the front end looked it up
-		ns = b.Table.lookup(c.Name)
+		ns = b.Table.Lookup(c.Name)
 		// A later namespace of the name may have the key in another partition.
-		if ns == nil || ns.config.Partitions != c.Partitions || ns.config.Hash != c.Hash ||
-			ns.config.Database != c.Database {
+		if ns == nil || ns.Config.Partitions != c.Partitions || ns.Config.Hash != c.Hash ||
+			ns.Config.Database != c.Database {
 			return nil
 		}
 	}
-	if r := ns.replica(number); r != nil && b.Latency.replacement(ns, number) == 0 {
+	if r := ns.Replica(number); r != nil && b.Latency.replacement(ns, number) == 0 {
 		return r
 	}
 	return nil
@@ -62,9 +63,9 @@ func (b *backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 	if !ok || c.Partitions != len(ns.Partitions) || c.Hash != ns.PartitionHash {
 		return resp.Node{}, false
 	}
-	leader := b.Table.leaderOf(c.Name, number, &ns.Partitions[number])
+	leader := b.Table.LeaderOf(c.Name, number, &ns.Partitions[number])
 	if b.Latency.hung() {
-		if here := b.Table.lookup(c.Name); here != nil && number < len(here.replicas) {
+		if here := b.Table.Lookup(c.Name); here != nil && number < len(here.Replicas) {
 			leader = cmp.Or(b.Latency.replacement(here, number), leader)
 		}
 	}
@@ -117,7 +118,7 @@ var errSaveStopped = errors.New("the node stops, and the save is incomplete")
 // save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
 // store that isn't open yet has applied nothing since the start.
 func (b *backend) save(stop <-chan struct{}) (err error) {
-	b.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	b.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		select {
 		case <-stop:
 			err = errSaveStopped
@@ -151,8 +152,8 @@ func (b *backend) setNotify(ctx context.Context, namespace, classes string) erro
 	if err != nil {
 		return err
 	}
-	return b.Table.await(ctx, func() bool {
-		ns := b.Table.lookup(namespace)
-		return ns == nil || ns.meta.NotifyEvents == classes
+	return b.Table.Await(ctx, func() bool {
+		ns := b.Table.Lookup(namespace)
+		return ns == nil || ns.Meta.NotifyEvents == classes
 	})
 }

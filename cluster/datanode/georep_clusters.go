@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/peer/compare"
@@ -20,7 +21,7 @@ type georepOptions struct {
 	ID        meta.NodeID
 	ClusterID string
 	Address   string // of the node's gRPC port
-	Table     *table
+	Table     *replicas.Table
 	Raft      *multiraft.Node
 	Latency   *diskPace
 	Now       func() time.Time // the wall clock
@@ -61,7 +62,7 @@ func (c *clusters) run(ctx context.Context) error {
 	if c.learner == nil {
 		return nil
 	}
-	return c.learner.run(ctx, c.o.Table.placed)
+	return c.learner.run(ctx, c.o.Table.Placed)
 }
 
 // register adds the gRPC services.

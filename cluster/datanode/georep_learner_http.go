@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -31,15 +32,15 @@ func (l *learner) logSync(w http.ResponseWriter, req *http.Request) {
 	if s := l.current(); s != nil {
 		answer = s.LogSync(req.URL.Query().Get("cluster"))
 	}
-	groups, err := surveyGroups(req.Context(), l.o.Raft)
+	groups, err := replicas.SurveyGroups(req.Context(), l.o.Raft)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	view, leaders := l.o.Meta.View(), map[string]nodeapi.RaftStat{}
-	l.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
-		g := groups[ns.meta.GroupID(int(r.Partition()))]
-		if p := view.Partition(partitionID(r.Name())); g != nil && p != nil {
+	l.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+		g := groups[ns.Meta.GroupID(int(r.Partition()))]
+		if p := view.Partition(replicas.PartitionID(r.Name())); g != nil && p != nil {
 			leaders[r.Name()] = nodeapi.RaftStat{
 				ID: g.Leader, Term: g.Term, Commit: g.LeaderCommit, Lead: g.Leader, Applied: r.Applied(),
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -27,7 +28,7 @@ func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
 		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.logSent(),
 	}
 	active := c.activities()
-	c.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	c.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
 			return true
 		}
@@ -54,7 +55,7 @@ func (c *clusters) activities() map[activityKey]*serve.Activity {
 	return all
 }
 
-func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string,
+func (c *clusters) logPlaces(ns *replicas.Namespace, r *partition.Replica, cluster string,
 	active map[activityKey]*serve.Activity, answer *nodeapi.LogSync) {
 	p, err := r.ReplicationStatus()
 	if err != nil {
@@ -67,7 +68,7 @@ func (c *clusters) logPlaces(ns *namespace, r *partition.Replica, cluster string
 			continue
 		}
 		one := syncedOf(r, &p, s, now)
-		if a := active[activityKey{ns.meta.Name, r.Partition(), s.ID}]; a != nil && p.Leading {
+		if a := active[activityKey{ns.Meta.Name, r.Partition(), s.ID}]; a != nil && p.Leading {
 			one.ETASeconds = eta(a)
 		}
 		answer.Synced = append(answer.Synced, one)

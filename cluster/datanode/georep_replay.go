@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -25,7 +26,7 @@ import (
 type replayDirectory struct {
 	cluster string
 	meta    meta.Watcher
-	table   *table
+	table   *replicas.Table
 	logOnly bool // the node's replicas have no keys
 }
 
@@ -42,16 +43,16 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 	if ns.Deleted() {
 		return nil, "", deletedTarget(&ns.Namespace)
 	}
-	leader := grpcAddress(view, d.table.leaderOf(name, int(number), &ns.Partitions[number]))
-	here := d.table.lookup(name)
-	if here == nil || here.meta.MagicCode != ns.MagicCode {
+	leader := grpcAddress(view, d.table.LeaderOf(name, int(number), &ns.Partitions[number]))
+	here := d.table.Lookup(name)
+	if here == nil || here.Meta.MagicCode != ns.MagicCode {
 		return nil, leader, nil
 	}
-	r := here.replicas[number].Load()
+	r := here.Replicas[number].Load()
 	if r == nil || d.logOnly {
 		return nil, leader, nil
 	}
-	return target{r, number, store.Partitioning{Hash: here.meta.PartitionHash, Partitions: uint32(len(here.replicas))}}, leader, nil
+	return target{r, number, store.Partitioning{Hash: here.Meta.PartitionHash, Partitions: uint32(len(here.Replicas))}}, leader, nil
 }
 
 // Topology implements serve.Directory.
@@ -85,7 +86,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.table.leaderOf(name, i, p))}
+		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.table.LeaderOf(name, i, p))}
 		for _, id := range p.Placement.Nodes {
 			if addr := grpcAddress(view, id); addr != "" {
 				one.Replicas = append(one.Replicas, addr)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -34,7 +35,7 @@ const (
 type roles struct {
 	self  meta.NodeID
 	meta  meta.Store
-	table *table
+	table *replicas.Table
 	nodes *http.Client // for the other nodes' HTTP APIs
 	mu    struct {
 		sync.Mutex
@@ -42,7 +43,7 @@ type roles struct {
 	}
 }
 
-func newRoles(self meta.NodeID, m meta.Store, t *table, nodes *http.Client) *roles {
+func newRoles(self meta.NodeID, m meta.Store, t *replicas.Table, nodes *http.Client) *roles {
 	s := &roles{self: self, meta: m, table: t, nodes: nodes}
 	s.mu.homes = map[int64]partition.HomeRole{}
 	return s
@@ -167,9 +168,9 @@ func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 	if ns == nil || id.Number >= len(ns.Partitions) {
 		return nodeapi.Role{}, fmt.Errorf("partition %s was removed, or this node's metadata is behind", id)
 	}
-	leader := s.table.leaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
+	leader := s.table.LeaderOf(id.Namespace, id.Number, &ns.Partitions[id.Number])
 	if leader == s.self {
-		r, _, err := s.table.replicaOf(id.String())
+		r, _, err := s.table.ReplicaOf(id.String())
 		if err != nil {
 			return nodeapi.Role{}, err
 		}
@@ -213,7 +214,7 @@ func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	r, status, err := s.table.replicaOf(req.PathValue("partition"))
+	r, status, err := s.table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return

@@ -143,9 +143,9 @@ func (s *roles) inheritFor(ctx context.Context, db *meta.Namespace) {
 	s.mu.Lock()
 	s.mu.homes[db.MagicCode] = role
 	s.mu.Unlock()
-	if ns := s.table.lookup(db.Name); ns != nil {
-		for i := range ns.replicas {
-			if r := ns.replicas[i].Load(); r != nil {
+	if ns := s.table.Lookup(db.Name); ns != nil {
+		for i := range ns.Replicas {
+			if r := ns.Replicas[i].Load(); r != nil {
 				r.NoteHomeRole()
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -71,7 +72,7 @@ func (c *clusters) Collect(out metric.Scrape) {
 	out <- latency(replayNet, &m.Net)
 	out <- latency(replayAll, &m.All)
 	active := c.activities()
-	c.o.Latency.eachReadable(func(ns *namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
+	c.o.Latency.eachReadable(func(ns *replicas.Namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
 	if c.learner != nil {
 		c.learner.Collect(out)
 	}
@@ -92,7 +93,7 @@ func latency(d *prometheus.Desc, l *writestats.Latency) prometheus.Metric {
 }
 
 // collectPartition exports the figures of one partition.
-func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
+func (c *clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
 	if !r.Leading() {
 		return
 	}
@@ -112,7 +113,7 @@ func (c *clusters) collectPartition(ns *namespace, r *partition.Replica, active 
 	}
 	for i := range p.Senders {
 		s := &p.Senders[i]
-		collectSender(name, &p, s, active[activityKey{ns.meta.Name, r.Partition(), s.ID}], now, out)
+		collectSender(name, &p, s, active[activityKey{ns.Meta.Name, r.Partition(), s.ID}], now, out)
 	}
 	for _, peer := range p.Peers {
 		out.Gauge(peerTime, float64(peer.Confirmed)/1e9, name, peer.Cluster)
@@ -208,7 +209,7 @@ func (s *clusterSum) add(p *intake.SenderState, watermark int64) {
 func (c *clusters) info(only *resp.Namespace) []resp.InfoField {
 	replicating, rows, size, diverged := 0, uint64(0), uint64(0), uint64(0)
 	reasons, senders, peers := map[string]uint64{}, map[string]*clusterSum{}, map[string]int64{}
-	c.o.Table.eachOf(only, func(r *partition.Replica) {
+	c.o.Table.EachOf(only, func(r *partition.Replica) {
 		p, err := r.ReplicationStatus()
 		if err != nil || !p.Leading || !p.Replicates {
 			return

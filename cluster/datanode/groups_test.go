@@ -229,7 +229,7 @@ func TestGroupBehindTheLog(t *testing.T) {
 		c.fill(c.nodes[0], 0, 3)
 		lost := readGroup(t, client, "anna", ">", 1)[0].ID
 		c.fill(c.nodes[0], 0, 300) // the log is cut at every 256th event
-		must(t, c.nodes[0].table.lookup("default").replicas[0].Load().Flush())
+		must(t, c.nodes[0].table.Lookup("default").Replicas[0].Load().Flush())
 		testkit.Eventually(t, "the log is truncated", func() bool {
 			return got(t, client.XInfoStream(ctx, events0)).MaxDeletedEntryID != "0-0"
 		})

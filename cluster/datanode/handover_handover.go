@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -33,7 +34,7 @@ type leadership struct {
 // mover moves one node's leaderships.
 type mover struct {
 	ID     meta.NodeID
-	Table  *table
+	Table  *replicas.Table
 	Raft   *multiraft.Node
 	Logger *slog.Logger
 	Meta   meta.Watcher
@@ -54,9 +55,9 @@ func (h *mover) leaderships(ctx context.Context) (all []leadership) {
 		byGroup[states[i].Group] = &states[i]
 	}
 	view := h.Meta.View()
-	h.Table.each(func(ns *namespace, r *partition.Replica) bool {
-		p := view.Partition(meta.PartitionID{Namespace: ns.meta.Name, Number: int(r.Partition())})
-		if s := byGroup[ns.meta.GroupID(int(r.Partition()))]; s != nil && s.Leading && p != nil {
+	h.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+		p := view.Partition(meta.PartitionID{Namespace: ns.Meta.Name, Number: int(r.Partition())})
+		if s := byGroup[ns.Meta.GroupID(int(r.Partition()))]; s != nil && s.Leading && p != nil {
 			all = append(all, leadership{r, &p.Placement, s})
 		}
 		return true

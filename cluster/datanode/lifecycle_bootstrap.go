@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -140,7 +141,7 @@ func (g *pastGroups) forget(namespace uint64) {
 }
 
 // noteFounded ends the founding of the namespaces whose replicas are all open.
-func (k *keeper) noteFounded(served map[*namespace]*meta.NamespaceView) {
+func (k *keeper) noteFounded(served map[*replicas.Namespace]*meta.NamespaceView) {
 	g := &k.past
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,9 +156,9 @@ func (k *keeper) noteFounded(served map[*namespace]*meta.NamespaceView) {
 	}
 }
 
-func (k *keeper) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
+func (k *keeper) holdsAll(ns *replicas.Namespace, nv *meta.NamespaceView) bool {
 	for i := range nv.Partitions {
-		if nv.Partitions[i].Placement.HasReplica(k.o.ID) && ns.replicas[i].Load() == nil {
+		if nv.Partitions[i].Placement.HasReplica(k.o.ID) && ns.Replicas[i].Load() == nil {
 			return false
 		}
 	}
@@ -166,14 +167,14 @@ func (k *keeper) holdsAll(ns *namespace, nv *meta.NamespaceView) bool {
 
 // founders returns the voters with which a replica without a state founds its group, or nil if it has to
 // join. A group's first voters have the raft ids from 1 on.
-func (k *keeper) founders(ns *namespace, p *meta.Placement) (voters []uint64) {
+func (k *keeper) founders(ns *replicas.Namespace, p *meta.Placement) (voters []uint64) {
 	if !p.Has(k.o.ID) {
 		return nil
 	}
 	if len(p.RaftIDs) == 1 && k.o.Rejoin.acceptsLoss() {
 		return []uint64{p.RaftIDs[k.o.ID]}
 	}
-	if _, isNew := k.past.look(ns.meta.MinGID, p.Partition.Number); !isNew {
+	if _, isNew := k.past.look(ns.Meta.MinGID, p.Partition.Number); !isNew {
 		return nil
 	}
 	for _, node := range p.Nodes {
@@ -190,8 +191,8 @@ var errGivenUp = errors.New("this node gave the replica up, so etcd was restored
 
 // checkNotGivenUp refuses a replica that this node has deleted. A folder that is still there was
 // noted just before a crash, and opens until the order comes again.
-func (k *keeper) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
-	givenUp, _ := k.past.look(ns.meta.MinGID, p.Partition.Number)
+func (k *keeper) checkNotGivenUp(ns *replicas.Namespace, p *meta.Placement) error {
+	givenUp, _ := k.past.look(ns.Meta.MinGID, p.Partition.Number)
 	if p.RaftIDs[k.o.ID] > givenUp {
 		return nil
 	}
@@ -203,8 +204,8 @@ func (k *keeper) checkNotGivenUp(ns *namespace, p *meta.Placement) error {
 
 // closeGone closes a replica that has left its group without an order to delete it: the node opened it
 // under old metadata. It deletes the replica if that never got any state.
-func (k *keeper) closeGone(ns *namespace, number int, p *meta.Placement) error {
-	r := ns.replicas[number].Load()
+func (k *keeper) closeGone(ns *replicas.Namespace, number int, p *meta.Placement) error {
+	r := ns.Replicas[number].Load()
 	if r == nil {
 		return nil
 	}

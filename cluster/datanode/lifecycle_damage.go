@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -76,8 +77,8 @@ func markedDamage(dir string) error {
 
 // awaitsCopy begins a repair, and returns true, if a replica can't be opened because of damage. err is
 // the outcome of the opening so far. With nil, the directory's damagedFile decides.
-func (rs *rebuilds) awaitsCopy(ns *namespace, number int, p *meta.Placement, saved bool, err error) bool {
-	group := ns.meta.GroupID(number)
+func (rs *rebuilds) awaitsCopy(ns *replicas.Namespace, number int, p *meta.Placement, saved bool, err error) bool {
+	group := ns.Meta.GroupID(number)
 	switch {
 	case err == nil:
 		if err = markedDamage(datadir.ReplicaDir(rs.o.DataDir, p.Partition)); err == nil || !rs.replaceable(p.Partition) {
@@ -153,10 +154,10 @@ func countCopy(dir string) error {
 
 // lookAtDamage returns the damaged replicas for a picture of the node.
 func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Damaged) {
-	rs.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	rs.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
-				Partition: r.Name(), Dir: datadir.ReplicaDir(rs.o.DataDir, partitionID(r.Name())), Reason: err.Error(),
+				Partition: r.Name(), Dir: datadir.ReplicaDir(rs.o.DataDir, replicas.PartitionID(r.Name())), Reason: err.Error(),
 				Serving: true, Obstacle: health.LastCopy,
 			})
 		}

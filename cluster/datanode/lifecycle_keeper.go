@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -54,19 +55,19 @@ func (k *keeper) loops() []func(context.Context) error {
 // followPlacement opens the replicas that metadata places here, and removes those that it wants
 // deleted, until ctx ends.
 func (k *keeper) followPlacement(ctx context.Context) error {
-	routed := sync.OnceFunc(func() { close(k.o.Table.routed) })
-	placed := sync.OnceFunc(func() { close(k.o.Table.placed) })
+	routed := sync.OnceFunc(func() { close(k.o.Table.Routed) })
+	placed := sync.OnceFunc(func() { close(k.o.Table.Placed) })
 	ctx, cancel := context.WithCancel(ctx)
 	purger := purger{k: k, done: map[int64]bool{}}
 	defer purger.confirming.Wait()
 	defer cancel()
 	for view := range k.rebuilds.viewsToFollow(ctx) {
-		before := k.o.Table.generation()
+		before := k.o.Table.Generation()
 		if err := purger.follow(ctx, view); err != nil {
 			return err
 		}
 		served := k.route(view)
-		if k.o.Table.generation() != before {
+		if k.o.Table.Generation() != before {
 			k.o.Front.NamespacesChanged()
 		}
 		routed()
@@ -81,15 +82,15 @@ func (k *keeper) followPlacement(ctx context.Context) error {
 
 // route updates the table, and returns the namespaces of the view that this node serves. From then
 // on it forwards commands to the partitions' leaders.
-func (k *keeper) route(view *meta.View) map[*namespace]*meta.NamespaceView {
-	served := make(map[*namespace]*meta.NamespaceView, len(view.Namespaces))
+func (k *keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceView {
+	served := make(map[*replicas.Namespace]*meta.NamespaceView, len(view.Namespaces))
 	for _, nv := range view.Namespaces {
 		if k.removals.purged[nv.MagicCode] {
 			k.refuseReplica(nv.Name, errPurged)
 			continue
 		}
-		was := k.o.Table.lookup(nv.Name)
-		ns := k.o.Table.put(withHomeLock(view, &nv.Namespace))
+		was := k.o.Table.Lookup(nv.Name)
+		ns := k.o.Table.Put(withHomeLock(view, &nv.Namespace))
 		if ns == nil {
 			k.refuseReplica(nv.Name, fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
 			continue
@@ -104,14 +105,14 @@ func (k *keeper) route(view *meta.View) map[*namespace]*meta.NamespaceView {
 
 // holdReplicas makes this node's replicas those that a view places here. saved means that the view
 // comes from this node's disk.
-func (k *keeper) holdReplicas(served map[*namespace]*meta.NamespaceView, saved bool) error {
+func (k *keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView, saved bool) error {
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for ns, nv := range served {
 		for i := range nv.Partitions {
 			p := &nv.Partitions[i].Placement
-			r := ns.replicas[i].Load()
-			if ns.followed[i] != p.Revision || r == nil && p.HasReplica(k.o.ID) || r != nil && r.Damage() != nil {
+			r := ns.Replicas[i].Load()
+			if ns.Followed[i] != p.Revision || r == nil && p.HasReplica(k.o.ID) || r != nil && r.Damage() != nil {
 				group.Go(func() error { return k.holdReplica(ns, i, p, saved) })
 			}
 			if r != nil && r.Leading() {
@@ -132,7 +133,7 @@ func (k *keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView)
 
 // holdReplica removes, opens or updates this node's replica of one partition. Only a view from the
 // store can order a removal, and tell the replica for certain who the others are.
-func (k *keeper) holdReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
+func (k *keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
 	if order, ok := p.Removings[k.o.ID]; ok && !saved {
 		if err := k.removeReplica(ns, number, order.RaftID); err != nil {
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
@@ -144,7 +145,7 @@ func (k *keeper) holdReplica(ns *namespace, number int, p *meta.Placement, saved
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
-	if closed := k.rebuilds.tendDamage(ns, number, p, saved); !closed && ns.replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
+	if closed := k.rebuilds.tendDamage(ns, number, p, saved); !closed && ns.Replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
 		if err := k.openReplica(ns, number, p, saved); err != nil {
 			return err
 		}
@@ -152,25 +153,25 @@ func (k *keeper) holdReplica(ns *namespace, number int, p *meta.Placement, saved
 	if saved {
 		return nil
 	}
-	if r := ns.replicas[number].Load(); r != nil {
+	if r := ns.Replicas[number].Load(); r != nil {
 		r.SetMembers(membersOf(p))
 	} else if !p.HasReplica(k.o.ID) {
 		k.noteStray(ns, p)
 	}
-	ns.followed[number] = p.Revision
+	ns.Followed[number] = p.Revision
 	return nil
 }
 
-func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved bool) error {
+func (k *keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
 	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
 	if err := k.checkNotGivenUp(ns, p); err != nil {
 		k.refuseReplica(filepath.Base(dir), err)
 		return nil
 	}
-	log := k.o.Log.Group(ns.meta.GroupID(number))
+	log := k.o.Log.Group(ns.Meta.GroupID(number))
 	recoverIn := k.recoverIn(p, saved)
 	known := logKnows(log)
-	err := checkMagic(dir, ns.meta.MagicCode, known && !k.o.Rejoin.asked)
+	err := checkMagic(dir, ns.Meta.MagicCode, known && !k.o.Rejoin.asked)
 	if err == nil && recoverIn == 0 {
 		err = datadir.CheckReplica(dir, datadir.ReplicaID{Raft: p.RaftIDs[k.o.ID], Group: log.ID()})
 	}
@@ -184,11 +185,11 @@ func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved
 	if err != nil {
 		return err
 	}
-	id := meta.PartitionID{Namespace: ns.meta.Name, Number: number}
-	o := k.o.Host.ReplicaOptions(&ns.meta, number)
+	id := meta.PartitionID{Namespace: ns.Meta.Name, Number: number}
+	o := k.o.Host.ReplicaOptions(&ns.Meta, number)
 	k.place(&o, ns, p)
 	o.Voters, o.Preferred = k.founders(ns, p), p.Nodes[0] == k.o.ID
-	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.meta, recoverIn), recoverIn
+	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.Meta, recoverIn), recoverIn
 	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(id, l) }
 	o.OnDamage, o.Replaceable = k.rebuilds.poke, func() bool { return k.rebuilds.replaceable(id) }
 	o.Fatal = func(err error) { k.o.Host.Fail(k.o.Rejoin.withRemedy(err)) }
@@ -199,7 +200,7 @@ func (k *keeper) openReplica(ns *namespace, number int, p *meta.Placement, saved
 	if err != nil {
 		return k.o.Rejoin.withRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
-	ns.replicas[number].Store(r)
+	ns.Replicas[number].Store(r)
 	k.rebuilds.noteOpened(r, log.ID(), dir)
 	if recoverIn > 0 {
 		return k.noteRecovered(dir, p, log.ID())
@@ -241,7 +242,7 @@ func checkMagic(dir string, code int64, known bool) error {
 
 func (k *keeper) closePartitions() {
 	var group sync.WaitGroup
-	k.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		group.Go(func() {
 			if err := r.Close(); err != nil {
 				k.o.Logger.Warn("partition closed with an error; the next start recovers it from the log", "partition", r.Name(), "error", err)
@@ -278,22 +279,22 @@ func withHomeLock(view *meta.View, ns *meta.Namespace) *meta.Namespace {
 }
 
 // takeSettings passes a namespace's changed settings to its replicas.
-func (k *keeper) takeSettings(was, ns *namespace) {
+func (k *keeper) takeSettings(was, ns *replicas.Namespace) {
 	switch {
-	case ns.meta.Deleted() && !was.meta.Deleted():
-		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.meta.Name,
-			"until", time.Unix(0, ns.meta.Deletion.Until).UTC())
-	case was.meta.Deleted() && !ns.meta.Deleted():
-		k.o.Logger.Info("a deleted namespace is back", "namespace", ns.meta.Name)
+	case ns.Meta.Deleted() && !was.Meta.Deleted():
+		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.Meta.Name,
+			"until", time.Unix(0, ns.Meta.Deletion.Until).UTC())
+	case was.Meta.Deleted() && !ns.Meta.Deleted():
+		k.o.Logger.Info("a deleted namespace is back", "namespace", ns.Meta.Name)
 	default:
-		k.o.Logger.Info("a namespace's settings have changed", "namespace", ns.meta.Name)
+		k.o.Logger.Info("a namespace's settings have changed", "namespace", ns.Meta.Name)
 	}
-	settings := k.o.Host.Settings(&ns.meta)
-	if reflect.DeepEqual(settings, k.o.Host.Settings(&was.meta)) {
+	settings := k.o.Host.Settings(&ns.Meta)
+	if reflect.DeepEqual(settings, k.o.Host.Settings(&was.Meta)) {
 		return
 	}
-	for i := range ns.replicas {
-		if r := ns.replicas[i].Load(); r != nil {
+	for i := range ns.Replicas {
+		if r := ns.Replicas[i].Load(); r != nil {
 			r.Configure(settings)
 		}
 	}

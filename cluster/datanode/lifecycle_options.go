@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -19,7 +20,7 @@ type keeperOptions struct {
 	DataDir    string
 	LogOnly    bool // the node keeps logs and no keys
 	Meta       *knownMeta
-	Table      *table
+	Table      *replicas.Table
 	Log        *wal.Log
 	Raft       *multiraft.Node
 	Space      *space
@@ -82,9 +83,9 @@ func (s *shared) logOnly(id meta.PartitionID) func(replica uint64) bool {
 }
 
 // place sets the options that give a replica or a stand-in its raft group and its directory.
-func (s *shared) place(o *partition.Options, ns *namespace, p *meta.Placement) {
-	o.Namespace, o.Partition = ns.meta.Name, uint32(p.Partition.Number)
-	o.Group, o.Replica, o.Members = ns.meta.GroupID(p.Partition.Number), p.RaftIDs[s.o.ID], membersOf(p)
+func (s *shared) place(o *partition.Options, ns *replicas.Namespace, p *meta.Placement) {
+	o.Namespace, o.Partition = ns.Meta.Name, uint32(p.Partition.Number)
+	o.Group, o.Replica, o.Members = ns.Meta.GroupID(p.Partition.Number), p.RaftIDs[s.o.ID], membersOf(p)
 	o.Log, o.Node, o.LogOnly = s.o.Log, s.o.Raft, s.logOnly(p.Partition)
 	o.Dir, o.OpenEngine = datadir.ReplicaDir(s.o.DataDir, p.Partition), s.stores.open
 }

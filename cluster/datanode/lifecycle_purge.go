@@ -104,7 +104,7 @@ func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) err
 			dirs[f.ID.Number] = f.Dir
 		}
 	}
-	served := p.k.o.Table.remove(order)
+	served := p.k.o.Table.Remove(order)
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for number := range order.Partitions {

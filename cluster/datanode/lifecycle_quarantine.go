@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -141,7 +142,7 @@ func (q *quarantine) deleteKept(ctx context.Context, all []kept) {
 // which must not end the node.
 func (q *quarantine) purgeKept(namespace string) {
 	for _, k := range listKept(q.dataDir) {
-		if k.name == datadir.LogFolder || partitionID(k.name).Namespace != namespace {
+		if k.name == datadir.LogFolder || replicas.PartitionID(k.name).Namespace != namespace {
 			continue
 		}
 		if err := os.RemoveAll(k.dir); err != nil {

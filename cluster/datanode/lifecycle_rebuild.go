@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/partition"
@@ -110,9 +111,9 @@ func (rs *rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 
 // tendDamage takes the next step for a partition's replica, if that is damaged. It reports whether the
 // replica has to stay closed.
-func (rs *rebuilds) tendDamage(ns *namespace, number int, p *meta.Placement, saved bool) (closed bool) {
-	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
-	if r := ns.replicas[number].Load(); r != nil {
+func (rs *rebuilds) tendDamage(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) (closed bool) {
+	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+	if r := ns.Replicas[number].Load(); r != nil {
 		if r.Damage() == nil {
 			return false
 		}
@@ -166,19 +167,19 @@ func (rs *rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error
 }
 
 // closeDamaged is step 1. Without the handover, the others would wait for an election timeout.
-func (rs *rebuilds) closeDamaged(ns *namespace, number int, r *partition.Replica) {
+func (rs *rebuilds) closeDamaged(ns *replicas.Namespace, number int, r *partition.Replica) {
 	ctx, cancel := context.WithTimeout(context.Background(), rs.o.Raft.ElectionTimeout())
 	defer cancel()
 	_ = r.Group().Resign(ctx) // most replicas don't lead
-	ns.replicas[number].Store(nil)
+	ns.Replicas[number].Store(nil)
 	if err := r.Close(); err != nil {
 		rs.o.Logger.Warn("a damaged replica closed with an error", "partition", r.Name(), "error", err)
 	}
 }
 
 // tendStandIn does steps 2 and 3, and decides whether the stand-in asks for a copy.
-func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, saved bool) {
-	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+func (rs *rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) {
+	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	b, _ := rs.get(group)
 	s, obstacle := b.standIn, health.NoObstacle
 	if s == nil && hasOthers(rs.o.ID, p) {
@@ -187,7 +188,7 @@ func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, sa
 			rs.refuseReplica(p.Partition.String(), err)
 			obstacle = health.Refused
 		} else {
-			rs.o.Table.standIns.Store(p.Partition, s)
+			rs.o.Table.StandIns.Store(p.Partition, s)
 		}
 	}
 	switch {
@@ -211,8 +212,8 @@ func (rs *rebuilds) tendStandIn(ns *namespace, number int, p *meta.Placement, sa
 	})
 }
 
-func (rs *rebuilds) openStandIn(ns *namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
-	group, dir := ns.meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+func (rs *rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
+	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	// A voter's log that knows nothing of the group may have lost promises.
 	if p.Has(rs.o.ID) && !logKnows(rs.o.Log.Group(group)) {
 		if err := rs.loseHistory(reason); err != nil {
@@ -220,7 +221,7 @@ func (rs *rebuilds) openStandIn(ns *namespace, number int, p *meta.Placement, re
 		}
 	}
 	id := datadir.ReplicaID{Raft: p.RaftIDs[rs.o.ID], Group: group}
-	if err := rs.prepareDir(dir, ns.meta.MagicCode, id, reason); err != nil {
+	if err := rs.prepareDir(dir, ns.Meta.MagicCode, id, reason); err != nil {
 		return nil, err
 	}
 	var o partition.Options
@@ -253,7 +254,7 @@ func (rs *rebuilds) adopt(group uint64, dir string) bool {
 func (rs *rebuilds) closeStandIn(group uint64) (was rebuild) {
 	rs.change(group, func(b *rebuild) { was, b.standIn, b.arrived = *b, nil, "" })
 	if was.standIn != nil {
-		rs.o.Table.standIns.Delete(was.id)
+		rs.o.Table.StandIns.Delete(was.id)
 		_ = was.standIn.Close() // it holds no files
 	}
 	return was

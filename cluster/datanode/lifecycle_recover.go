@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/wal"
@@ -34,11 +35,11 @@ func (s *shared) ordersRecovery(p *meta.Placement) bool {
 }
 
 // closeToRecover closes a replica that is to go on under another raft id.
-func (k *keeper) closeToRecover(ns *namespace, number int, p *meta.Placement) {
-	if ns.replicas[number].Load() == nil || !k.ordersRecovery(p) {
+func (k *keeper) closeToRecover(ns *replicas.Namespace, number int, p *meta.Placement) {
+	if ns.Replicas[number].Load() == nil || !k.ordersRecovery(p) {
 		return
 	}
-	if r := ns.replicas[number].Swap(nil); r != nil {
+	if r := ns.Replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
 			k.o.Logger.Warn("a replica that is to be recovered closed with an error; it is recovered from the log", "partition", r.Name(), "error", err)
 		}
@@ -72,8 +73,8 @@ func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ns := k.o.Table.lookup(id.Namespace)
-	if ns == nil || id.Number >= len(ns.replicas) {
+	ns := k.o.Table.Lookup(id.Namespace)
+	if ns == nil || id.Number >= len(ns.Replicas) {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
 		return
 	}
@@ -82,12 +83,12 @@ func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 		return
 	}
-	log := k.o.Log.Group(ns.meta.GroupID(id.Number))
+	log := k.o.Log.Group(ns.Meta.GroupID(id.Number))
 	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: k.o.ID, Replica: have.Raft, LostHistory: k.o.Rejoin.asked}
 	last, hard := event.Position{Index: log.LastIndex()}, log.HardState()
 	last.Term, _ = log.Term(last.Index) // 0 in an empty log
 	end.Last, end.Term, end.Commit, end.Time = last, hard.Term, hard.Commit, lastTime(log)
-	if r := ns.replicas[id.Number].Load(); r != nil {
+	if r := ns.Replicas[id.Number].Load(); r != nil {
 		end.IsLeader, end.LostHistory = r.Leading(), r.Group().Rejoining()
 		if status, ok := r.Group().Status(); ok {
 			conf := status.Conf()

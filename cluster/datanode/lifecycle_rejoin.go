@@ -99,7 +99,7 @@ func (j *rejoin) noteLostHistory() error {
 // loss found meanwhile: noteLostHistory is called after the replicas are marked, and it waits for
 // the lock before it writes the file.
 func (rs *rebuilds) MaybeRejoined() error {
-	if rs.o.Table.opening() {
+	if rs.o.Table.Opening() {
 		return nil
 	}
 	rs.o.Rejoin.mu.Lock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -46,10 +47,10 @@ func (k *keeper) removing() bool { return k.removals.running.Load() > 0 }
 // removeReplica deletes this node's replica of a partition if its raft id is upTo or lower. Ids only
 // grow, and a node has one replica of a partition at a time. So an order to delete a newer replica
 // than the one here means that this one was to go earlier, and the node has missed that view.
-func (k *keeper) removeReplica(ns *namespace, number int, upTo uint64) error {
-	dir := datadir.ReplicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.meta.Name, Number: number})
+func (k *keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) error {
+	dir := datadir.ReplicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.Meta.Name, Number: number})
 	magic, err := datadir.ReadMagic(dir)
-	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.meta.MagicCode {
+	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.Meta.MagicCode {
 		return nil
 	}
 	if err != nil {
@@ -61,16 +62,16 @@ func (k *keeper) removeReplica(ns *namespace, number int, upTo uint64) error {
 	}
 	k.removals.running.Add(1)
 	defer k.removals.running.Add(-1)
-	k.past.giveUp(ns.meta.MinGID, number, id.Raft)
+	k.past.giveUp(ns.Meta.MinGID, number, id.Raft)
 	k.closeReplica(ns, number)
 	k.o.Logger.Info("this node's replica of a partition left the raft group and is deleted", "partition", filepath.Base(dir), "replica", id.Raft)
 	return k.removals.removeFolder(dir, id)
 }
 
 // closeReplica closes a replica that is to be deleted, if it is open.
-func (k *keeper) closeReplica(ns *namespace, number int) {
-	k.rebuilds.endRebuild(ns.meta.GroupID(number))
-	if r := ns.replicas[number].Swap(nil); r != nil {
+func (k *keeper) closeReplica(ns *replicas.Namespace, number int) {
+	k.rebuilds.endRebuild(ns.Meta.GroupID(number))
+	if r := ns.Replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
 			k.o.Logger.Warn("a replica that is to be deleted closed with an error", "partition", r.Name(), "error", err)
 		}
@@ -93,9 +94,9 @@ func (rm *removals) removeFolder(dir string, id datadir.ReplicaID) error {
 
 // noteStray logs once that the node has data of a partition that metadata neither places here nor
 // wants deleted. That happens after etcd was restored from an older backup.
-func (k *keeper) noteStray(ns *namespace, p *meta.Placement) {
+func (k *keeper) noteStray(ns *replicas.Namespace, p *meta.Placement) {
 	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
-	if magic, err := datadir.ReadMagic(dir); err != nil || magic != ns.meta.MagicCode {
+	if magic, err := datadir.ReadMagic(dir); err != nil || magic != ns.Meta.MagicCode {
 		return
 	}
 	if _, said := k.refused.LoadOrStore(dir, true); !said {

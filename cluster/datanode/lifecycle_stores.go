@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -52,7 +53,7 @@ func (k *keeper) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{
 // allLed reports whether every replica here follows a leader, or is one and has its store.
 func (k *keeper) allLed() bool {
 	led := true
-	k.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		led = r.Leadership().Leader != 0
 		return led
 	})
@@ -62,7 +63,7 @@ func (k *keeper) allLed() bool {
 // openLateStores gives the replicas their turns until ctx ends.
 func (k *keeper) openLateStores(ctx context.Context) error {
 	select {
-	case <-k.o.Table.placed:
+	case <-k.o.Table.Placed:
 	case <-ctx.Done():
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -79,7 +80,7 @@ func storedFile(dir, name string) string {
 // sender is the transport as raft uses it.
 type sender struct {
 	*transport.Transport
-	Table  *table
+	Table  *replicas.Table
 	pauses sync.Map // copyTo → the last time.Duration
 }
 
@@ -93,7 +94,7 @@ func (s *sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transp
 	if !badCopy(err) {
 		return err
 	}
-	r := s.Table.replicaOfGroup(h.Group)
+	r := s.Table.ReplicaOfGroup(h.Group)
 	if r == nil {
 		return err
 	}

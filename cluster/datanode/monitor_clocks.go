@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -39,7 +40,7 @@ var (
 // clockOptions configures Clocks.
 type clockOptions struct {
 	ID        meta.NodeID
-	Table     *table
+	Table     *replicas.Table
 	Raft      *multiraft.Node
 	Transport *transport.Transport
 	Now       func() time.Time // the wall clock
@@ -124,7 +125,7 @@ func (ck *clocks) watchClock(ctx context.Context) error {
 			ck.o.Logger.Info("this node's clock agrees with the others' again")
 		}
 		outlier = s.Outlier
-		ck.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+		ck.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 			r.NoteClock()
 			return true
 		})
@@ -135,10 +136,10 @@ func (ck *clocks) watchClock(ctx context.Context) error {
 func (ck *clocks) lookAtClock() health.Clock {
 	s := ck.wall.Status()
 	c := health.Clock{Outlier: s.Outlier, Disputed: s.Disputed, Offset: s.Offset, Peers: s.Peers}
-	ck.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	ck.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if t := r.TimeStatus(); r.Leading() {
 			c.Partitions = append(c.Partitions, health.PartitionTime{
-				Namespace: ns.meta.Name, Partition: r.Name(),
+				Namespace: ns.Meta.Name, Partition: r.Name(),
 				Ahead: t.Ahead, VersionsAhead: t.VersionsAhead, Moving: t.Moving,
 			})
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -40,7 +41,7 @@ const (
 type healthOptions struct {
 	Self    meta.Node // as it registers
 	Meta    *knownMeta
-	Table   *table
+	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node
 	Space   *space
@@ -202,7 +203,7 @@ func (m *monitor) look(ctx context.Context) *health.Picture {
 	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.disk(), Etcd: *m.etcd.Load()}
 	p.Pace, p.LogCutTo = m.o.Latency.now(), m.o.Space.logCutTo()
 	p.ClientsRefused = m.o.Front.LackedMemory()
-	p.Opening = m.o.Table.opening()
+	p.Opening = m.o.Table.Opening()
 	surveying, cancel := context.WithTimeout(ctx, healthWait/2)
 	defer cancel()
 	groups, err := m.o.Raft.Survey(surveying)
@@ -232,14 +233,14 @@ func (m *monitor) lookAtReplicas(p *health.Picture, groups []multiraft.GroupStat
 		m.storeAt, m.stores = p.Now, m.lookAtStores()
 	}
 	ends := make(map[string]uint64, len(groups))
-	m.o.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	m.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if !r.Group().Member() { // it joins, or was removed
 			return true
 		}
-		one := health.Replica{Namespace: ns.config.Name, Partition: r.Name(), Applied: r.Applied()}
+		one := health.Replica{Namespace: ns.Config.Name, Partition: r.Name(), Applied: r.Applied()}
 		one.WriteStopped, one.EngineErrors = m.stores[r.Name()].stopped, m.stores[r.Name()].errors
 		lead := r.Leadership()
-		if g := byID[ns.meta.GroupID(int(r.Partition()))]; g != nil {
+		if g := byID[ns.Meta.GroupID(int(r.Partition()))]; g != nil {
 			lead, one.Last, one.Commit, one.LostHistory = g.Leadership, g.Last, g.Commit, g.Rejoining
 			one.Followers = m.followers(p, &one, g)
 			ends[one.Partition] = g.Last
@@ -256,7 +257,7 @@ func (m *monitor) lookAtReplicas(p *health.Picture, groups []multiraft.GroupStat
 
 func (m *monitor) lookAtStores() map[string]storeState {
 	all := map[string]storeState{}
-	m.o.Table.each(func(_ *namespace, r *partition.Replica) bool {
+	m.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		if r.Late() {
 			return true
 		}

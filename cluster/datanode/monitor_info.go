@@ -43,7 +43,7 @@ func (st *nodeStats) infoSection(c *resp.Namespace, section string) []resp.InfoF
 // statsInfo sums up what this node's replicas have counted. A command counts where it is evaluated.
 func (st *nodeStats) statsInfo(c *resp.Namespace) []resp.InfoField {
 	var sum partition.Figures
-	st.Table.eachOf(c, func(r *partition.Replica) {
+	st.Table.EachOf(c, func(r *partition.Replica) {
 		f := r.Figures()
 		sum.Hits += f.Hits
 		sum.Misses += f.Misses
@@ -57,7 +57,7 @@ func (st *nodeStats) statsInfo(c *resp.Namespace) []resp.InfoField {
 
 // resetStats sets the counters of statsInfo to 0, for all namespaces.
 func (st *nodeStats) resetStats() {
-	st.Table.eachOf(nil, (*partition.Replica).ResetFigures)
+	st.Table.EachOf(nil, (*partition.Replica).ResetFigures)
 }
 
 func (st *nodeStats) persistenceInfo() []resp.InfoField {
@@ -73,7 +73,7 @@ func (st *nodeStats) persistenceInfo() []resp.InfoField {
 
 func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 	led, followed, closed := 0, 0, 0
-	st.Table.eachOf(c, func(r *partition.Replica) {
+	st.Table.EachOf(c, func(r *partition.Replica) {
 		if w, ok := r.Role(); ok && w.SyncerOnly {
 			closed++
 		}
@@ -103,7 +103,7 @@ func (st *nodeStats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 		asked         int
 		left          float64
 	}
-	st.Table.eachOf(c, func(r *partition.Replica) {
+	st.Table.EachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok || !r.Leading() {
 			return
@@ -131,7 +131,7 @@ func (st *nodeStats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 
 func (st *nodeStats) raftInfo(c *resp.Namespace) []resp.InfoField {
 	var fields []resp.InfoField
-	st.Table.eachOf(c, func(r *partition.Replica) {
+	st.Table.EachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
 		if !ok {
 			return
@@ -160,7 +160,7 @@ func (st *nodeStats) glance(home *resp.Namespace, section string) (fields []resp
 		return []resp.InfoField{{Name: "role", Value: "master"}, {Name: "connected_slaves", Value: replicas}}
 	case "keyspace":
 		var databases [database.Count]struct{ keys, expires int64 }
-		st.Table.eachOf(home, func(r *partition.Replica) {
+		st.Table.EachOf(home, func(r *partition.Replica) {
 			if s, ok := r.Glance(); ok {
 				databases[r.Database()].keys += s.Keys
 				databases[r.Database()].expires += s.Expiring

@@ -31,7 +31,7 @@ func (st *nodeStats) memoryParts() []memoryPart {
 		engine = st.EngineMemory()
 	}
 	var backlog int64
-	st.Table.eachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
+	st.Table.EachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
 	replay, replayLimit := st.Clusters.server.Memory()
 	peers := int64(max(len(st.Meta.View().Nodes)-1, 1))
 	connections, connectionsLimit := st.Front.ConnectionBytes()

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/wal"
 )
@@ -74,7 +75,7 @@ func (st *nodeStats) Collect(out metric.Scrape) {
 	st.collectMemory(out)
 	st.collectLog(out)
 	st.collectFrontEnd(out)
-	st.Latency.eachReadable(func(_ *namespace, r *partition.Replica) { collectPartition(r, out) })
+	st.Latency.eachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectPartition(r, out) })
 	st.Parts.Collect(out)
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -36,7 +37,7 @@ func answerReady(w http.ResponseWriter, err error) {
 func (m *monitor) waitsFor(ctx context.Context) error {
 	doubts := health.Doubts{}
 	doubts.Add(m.health())
-	groups, err := surveyGroups(ctx, m.o.Raft)
+	groups, err := replicas.SurveyGroups(ctx, m.o.Raft)
 	if err != nil {
 		return err
 	}
@@ -65,11 +66,11 @@ func (m *monitor) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.Gr
 	if !p.HasReplica(m.o.Self.ID) {
 		return nil
 	}
-	ns := m.o.Table.lookup(nv.Name)
-	if ns == nil || ns.meta.MagicCode != nv.MagicCode {
+	ns := m.o.Table.Lookup(nv.Name)
+	if ns == nil || ns.Meta.MagicCode != nv.MagicCode {
 		return fmt.Errorf("the replica of %s isn't open", p.Partition)
 	}
-	r, why := ns.replicas[i].Load(), doubts.About(uint64(m.o.Self.ID), p.Partition.String())
+	r, why := ns.Replicas[i].Load(), doubts.About(uint64(m.o.Self.ID), p.Partition.String())
 	switch {
 	case r == nil:
 		return fmt.Errorf("the replica of %s isn't open", p.Partition)
@@ -77,7 +78,7 @@ func (m *monitor) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.Gr
 		return nil
 	case why != "":
 		return errors.New(why)
-	case !synced(r, g):
+	case !replicas.Synced(r, g):
 		return fmt.Errorf("the replica of %s hasn't applied everything that its leader has committed", p.Partition)
 	}
 	return nil
@@ -108,13 +109,13 @@ func (m *monitor) takesOver(view *meta.View) error {
 // isSynced answers GET /cluster/israftsynced/<namespace>-<n>: 200 if this node's replica has applied
 // everything that its leader has committed, else 406.
 func (m *monitor) isSynced(w http.ResponseWriter, req *http.Request) {
-	r, status, err := m.o.Table.replicaOf(req.PathValue("partition"))
+	r, status, err := m.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)
 		return
 	}
-	groups, err := surveyGroups(req.Context(), m.o.Raft)
-	if err == nil && !synced(r, groups[m.o.Table.groupID(r)]) {
+	groups, err := replicas.SurveyGroups(req.Context(), m.o.Raft)
+	if err == nil && !replicas.Synced(r, groups[m.o.Table.GroupID(r)]) {
 		err = fmt.Errorf("the replica of %s hasn't applied everything that its leader has committed", r.Name())
 	}
 	answerReady(w, err)

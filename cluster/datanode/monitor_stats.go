@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -19,7 +20,7 @@ import (
 type nodeStats struct {
 	Self      meta.Node // as it registers
 	ClusterID string
-	Table     *table
+	Table     *replicas.Table
 	Log       *wal.Log
 	Transport *transport.Transport
 	Space     *space
@@ -92,13 +93,13 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 
 func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 	parts, leadersOnly := []nodeapi.PartitionStats{}, nodeapi.LeaderOnly(req)
-	var local []held
-	st.Table.each(func(ns *namespace, r *partition.Replica) bool {
+	var local []replicas.Held
+	st.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if leadersOnly && !r.Leading() {
 			return true
 		}
 		if p, ok := statsOf(r, st.Now()); ok {
-			parts, local = append(parts, p), append(local, held{ns, r})
+			parts, local = append(parts, p), append(local, replicas.Held{ns, r})
 		}
 		return true
 	})

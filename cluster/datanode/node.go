@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -37,7 +38,7 @@ type Node struct {
 	grpc      *grpc.Server
 
 	// The parts, in the order in which Open makes them.
-	table     *table
+	table     *replicas.Table
 	known     *knownMeta
 	auth      *guard
 	rejoin    *rejoin
@@ -70,7 +71,7 @@ type Node struct {
 // Open locks the data folder, recovers the log and prepares everything that Run starts.
 func Open(ctx context.Context, opts Options) (*Node, error) {
 	opts.setDefaults()
-	n, started := &Node{opts: opts, table: newTable(), fatal: make(chan error, 1)}, time.Now()
+	n, started := &Node{opts: opts, table: replicas.NewTable(), fatal: make(chan error, 1)}, time.Now()
 	for _, open := range []func() error{
 		func() error { return n.openDataDir(ctx) },
 		n.openMetadata, n.openGate, n.openAuth, n.openRaft, n.openStreams, n.openFrontEnd, n.openReplicas,
@@ -91,7 +92,7 @@ func (n *Node) ID() meta.NodeID { return n.id }
 // Serves returns nil when the node serves a namespace, or ctx's error. Metadata may show the
 // namespace earlier.
 func (n *Node) Serves(ctx context.Context, namespace string) error {
-	return n.table.serves(ctx, namespace)
+	return n.table.Serves(ctx, namespace)
 }
 
 // Close releases the resources that Open acquired. Run must have returned.

@@ -250,7 +250,7 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 		for i := range 10 {
 			must(t, client.Set(ctx, "k", i, 0).Err())
 		}
-		r := n.table.lookup("default").replicas[0].Load()
+		r := n.table.Lookup("default").Replicas[0].Load()
 		state, _ := r.State()
 		must(t, r.SetConsumer(ctx, "head", state.LastEvent))
 		must(t, r.SetConsumer(ctx, "behind", event.Position{Term: state.LastEvent.Term, Index: state.LastEvent.Index - 4}))
@@ -297,7 +297,7 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 		for range 40 {
 			must(t, client.Set(ctx, "k", strings.Repeat("x", 100<<10), 0).Err())
 		}
-		r := n.table.lookup("default").replicas[0].Load()
+		r := n.table.Lookup("default").Replicas[0].Load()
 		state, _ := r.State()
 		must(t, r.SetConsumer(ctx, "head", state.LastEvent))
 		writeElsewhere(t, n, (pinSegments+1)*segment)

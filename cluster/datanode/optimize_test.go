@@ -252,7 +252,7 @@ func TestOptimizeSkipsRemovedReplicas(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		answered := o.post("/kv/optimize", "")
 		o.next()
-		must(o.t, o.n.table.lookup("default").replicas[0].Swap(nil).Close())
+		must(o.t, o.n.table.Lookup("default").Replicas[0].Swap(nil).Close())
 		o.complete(1)
 		p := o.expect(answered, http.StatusOK, "")
 		if !slices.Equal(p.Skipped, []string{"default-0"}) || p.PartitionsDone != 1 {
@@ -285,7 +285,7 @@ func TestOptimizeNeedsRoom(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		o.stored.Store(math.MaxInt64)
 		full := optimize.New(optimize.Options{
-			Replica: o.n.table.replicaNamed, Work: func() uint64 { return 0 }, Room: func() uint64 { return 100 << 20 },
+			Replica: o.n.table.ReplicaNamed, Work: func() uint64 { return 0 }, Room: func() uint64 { return 100 << 20 },
 			Logger: o.n.opts.Logger,
 		})
 		go full.Run(o.t.Context())

@@ -19,7 +19,7 @@ import (
 // exist. Without metadata, clients get that answer after a while.
 func (n *Node) awaitRoutes(ctx context.Context) {
 	select {
-	case <-n.table.routed:
+	case <-n.table.Routed:
 	case <-time.After(2 * metaPatience):
 	case <-ctx.Done():
 	}

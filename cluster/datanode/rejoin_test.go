@@ -92,8 +92,8 @@ func TestNodeThatLostAFolder(t *testing.T) {
 		c.nodes[0].end(t)
 		must(t, os.RemoveAll(filepath.Join(dir, "default-1")))
 		c.nodes[0] = c.start(dir, false)
-		<-c.nodes[0].table.placed
-		if here := c.nodes[0].table.lookup("default"); here.replicas[0].Load() == nil || here.replicas[1].Load() != nil {
+		<-c.nodes[0].table.Placed
+		if here := c.nodes[0].table.Lookup("default"); here.Replicas[0].Load() == nil || here.Replicas[1].Load() != nil {
 			t.Fatal("want partition 0 open, and 1 not")
 		}
 		c.reports(c.nodes[0], " rebuild-stuck ")

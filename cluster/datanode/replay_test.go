@@ -393,7 +393,7 @@ func TestConflictPolicyChanges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return top.ConflictPolicy + fmt.Sprint(leader.table.lookup("default").meta.ConflictPolicy)
+			return top.ConflictPolicy + fmt.Sprint(leader.table.Lookup("default").Meta.ConflictPolicy)
 		}, meta.ConflictElement+meta.ConflictElement)
 		if done, err := f.send(0, remove()); err != nil || done.Applied != 1 {
 			t.Errorf("by element: %v, %v", done, err)

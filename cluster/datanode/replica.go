@@ -33,8 +33,8 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 
 // namesKeys reports whether a client or a changefeed needs each removed key of a namespace by name.
 func (n *Node) namesKeys(name string) bool {
-	ns := n.table.lookup(name)
-	return ns != nil && n.front.Followed(&ns.config) || n.feeds.namesKeys(name)
+	ns := n.table.Lookup(name)
+	return ns != nil && n.front.Followed(&ns.Config) || n.feeds.namesKeys(name)
 }
 
 // Settings returns the settings for a namespace's replicas: the node's, overridden by those that
