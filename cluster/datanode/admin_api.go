@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -27,7 +28,7 @@ type adminOptions struct {
 	ID        meta.NodeID
 	ClusterID string
 	DataDir   string
-	Meta      *knownMeta
+	Meta      *metacache.Cache
 	Table     *replicas.Table
 	Log       *wal.Log
 	Raft      *multiraft.Node

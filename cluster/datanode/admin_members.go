@@ -68,7 +68,7 @@ func (a raftGroups) changeGroup(ctx context.Context, kind multiraft.ChangeKind,
 	if a.o.Table.GroupID(r) != c.Group {
 		return conf, fmt.Errorf("%w: %s isn't raft group %d", multiraft.ErrInvalid, c.Partition, c.Group)
 	}
-	if err := a.o.Meta.refuseStale(replicas.PartitionID(c.Partition).Namespace); err != nil {
+	if err := a.o.Meta.RefuseStale(replicas.PartitionID(c.Partition).Namespace); err != nil {
 		return conf, err
 	}
 	if kind != multiraft.Remove && r.Leading() {

@@ -29,7 +29,7 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 			Partition: r.Name(), GroupID: r.Namespace.Meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
-			Known: a.o.Meta.knownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
+			Known: a.o.Meta.KnownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
 		})
 	}
 	return all

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -95,7 +96,7 @@ func (a timeRepairs) repairTimes(w http.ResponseWriter, req *http.Request) {
 
 func partitionsToRepair(view *meta.View, query url.Values) ([]meta.PartitionID, error) {
 	name, number := query.Get("namespace"), query.Get("partition")
-	ids, err := partitionsNamed(view, name)
+	ids, err := metacache.PartitionsNamed(view, name)
 	if err != nil || !query.Has("partition") {
 		return ids, err
 	}

@@ -15,12 +15,13 @@ import (
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 )
 
 // authOptions configures a Guard.
 type authOptions struct {
-	Meta     *knownMeta
+	Meta     *metacache.Cache
 	Table    *replicas.Table
 	Logger   *slog.Logger
 	Audit    *audit.Log
@@ -51,7 +52,7 @@ func openAccess(o authOptions) (*guard, error) {
 		}
 	}
 	g.rules = access.New(access.Options{
-		Mode:    func() secure.Mode { return o.Meta.tlsModes().Nodes },
+		Mode:    func() secure.Mode { return o.Meta.TLSModes().Nodes },
 		Cluster: o.ClusterID, Hosts: g.hosts, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
 		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit,
 	})

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
@@ -36,7 +37,7 @@ func (d *catalog) tellDatabases(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("this node hasn't reached its metadata yet"))
 		return
 	}
-	nodeapi.Reply(w, databasesReply{databasesOf(view, req.PathValue("namespace"))})
+	nodeapi.Reply(w, databasesReply{metacache.DatabasesOf(view, req.PathValue("namespace"))})
 }
 
 // absentAtNodes reports whether no node knows a database. It returns an error if too many are silent.
@@ -44,7 +45,7 @@ func (u *unused) absentAtNodes(ctx context.Context, home *meta.Namespace, number
 	ctx, cancel := context.WithTimeout(ctx, absenceWait)
 	defer cancel()
 	view := u.catalog.Meta.View()
-	known := databasesOf(view, home.Name)
+	known := metacache.DatabasesOf(view, home.Name)
 	var silent []error
 	var mu sync.Mutex
 	var group sync.WaitGroup

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
@@ -76,7 +77,7 @@ func (u *unused) Absent(ctx context.Context, home string, number int) (bool, err
 // ask asks one question. If the nodes can't tell, the store gets all of ctx's time.
 func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, number int) (absent bool, err error) {
 	inStore := func(ctx context.Context) (bool, error) {
-		_, err := storedNamespace(ctx, u.catalog.Meta, database.Name(home.Name, number))
+		_, err := metacache.StoredNamespace(ctx, u.catalog.Meta, database.Name(home.Name, number))
 		if errors.Is(err, meta.ErrNotFound) {
 			return true, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -149,7 +150,7 @@ func (j *paceJudge) noteHang() {
 type latencyOptions struct {
 	ID      meta.NodeID
 	DataDir string
-	Meta    *knownMeta
+	Meta    *metacache.Cache
 	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node

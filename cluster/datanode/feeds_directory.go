@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -48,9 +49,9 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	parts := make([]feed.Partition, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		parts[i] = feed.Partition{Number: uint32(i), Leader: grpcAddress(view, d.feeds.o.Table.LeaderOf(namespace, i, p))}
+		parts[i] = feed.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, d.feeds.o.Table.LeaderOf(namespace, i, p))}
 		for _, id := range p.Placement.Nodes {
-			if addr := grpcAddress(view, id); addr != "" {
+			if addr := metacache.GRPCAddress(view, id); addr != "" {
 				parts[i].Replicas = append(parts[i].Replicas, addr)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
@@ -120,7 +121,7 @@ func (sv *changefeeds) openChangefeeds() error {
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{
 		Registry: o.Sessions, Cluster: o.ClusterID, Logger: o.Logger,
-		Nodes: func() []string { return grpcAddresses(o.Meta.View()) },
+		Nodes: func() []string { return metacache.GRPCAddresses(o.Meta.View()) },
 	})
 	if o.Off || o.LogOnly {
 		return nil

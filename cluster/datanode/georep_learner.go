@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -153,7 +154,7 @@ func (l *learner) syncOnce(ctx context.Context, normalInit bool) (err error) {
 	defer cancel()
 	// This node isn't among them, because the claims of a process that dies are free at once if
 	// another node holds them.
-	nodes := grpcAddresses(l.o.Meta.View())
+	nodes := metacache.GRPCAddresses(l.o.Meta.View())
 	if len(nodes) == 0 {
 		return errors.New("no data node of the cluster is up")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -43,7 +44,7 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 	if ns.Deleted() {
 		return nil, "", deletedTarget(&ns.Namespace)
 	}
-	leader := grpcAddress(view, d.table.LeaderOf(name, int(number), &ns.Partitions[number]))
+	leader := metacache.GRPCAddress(view, d.table.LeaderOf(name, int(number), &ns.Partitions[number]))
 	here := d.table.Lookup(name)
 	if here == nil || here.Meta.MagicCode != ns.MagicCode {
 		return nil, leader, nil
@@ -86,9 +87,9 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		one := &replaypb.Partition{Number: uint32(i), Leader: grpcAddress(view, d.table.LeaderOf(name, i, p))}
+		one := &replaypb.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, d.table.LeaderOf(name, i, p))}
 		for _, id := range p.Placement.Nodes {
-			if addr := grpcAddress(view, id); addr != "" {
+			if addr := metacache.GRPCAddress(view, id); addr != "" {
 				one.Replicas = append(one.Replicas, addr)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -92,7 +93,7 @@ func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ids, err := partitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
+	ids, err := metacache.PartitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusNotFound, err)
 		return
@@ -228,7 +229,7 @@ func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 	default:
 		if id, err := meta.ParsePartitionID(got.Partition); err == nil {
-			got.Databases = databasesOf(s.meta.View(), id.Namespace)
+			got.Databases = metacache.DatabasesOf(s.meta.View(), id.Namespace)
 		}
 		nodeapi.Reply(w, got)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -50,7 +51,7 @@ func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 		if ns := view.Namespaces[home]; ns == nil || ns.Database != 0 {
 			continue
 		}
-		known := told[home] | databasesOf(view, home)
+		known := told[home] | metacache.DatabasesOf(view, home)
 		for number := 1; number < database.Count; number++ {
 			name := database.Name(home, number)
 			if partitions[name] > 0 {
@@ -59,7 +60,7 @@ func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 			group.Go(func() error {
 				exists := known&(1<<number) != 0
 				if !exists && want.change {
-					stored, err := storedNamespace(ctx, s.meta, name)
+					stored, err := metacache.StoredNamespace(ctx, s.meta, name)
 					exists = err == nil && stored.Database == number
 				}
 				mu.Lock()

@@ -73,12 +73,12 @@ func (k *keeper) openPastGroups() {
 		g.mu.givenUp, g.mu.dirty = map[uint64]map[int]uint64{}, true
 	}
 	if missing || k.o.Rejoin.asked {
-		for _, ns := range k.o.Meta.savedNamespaces() {
+		for _, ns := range k.o.Meta.SavedNamespaces() {
 			g.addLocked(ns.MinGID) // no other goroutine runs yet
 		}
 	}
-	g.mu.blank = k.o.Rejoin.asked || missing && k.o.Meta.savedView().Revision == 0
-	k.o.Meta.onFirst = g.begin
+	g.mu.blank = k.o.Rejoin.asked || missing && k.o.Meta.SavedView().Revision == 0
+	k.o.Meta.OnFirst = g.begin
 }
 
 // begin takes the store's first view, before that is saved.

@@ -127,7 +127,7 @@ func (k *keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView
 // etcd was restored from an older backup.
 func (k *keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
 	if l := r.Leadership(); l.Leading && l.Term > shown.Leader.Term {
-		k.o.Meta.announcer.announce(meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
+		k.o.Meta.Announcer.Announce(meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
 	}
 }
 
@@ -263,7 +263,7 @@ func (k *keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
 		return
 	}
 	k.o.Logger.Info("leads", "partition", id.String(), "term", l.Term)
-	k.o.Meta.announcer.announce(meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
+	k.o.Meta.Announcer.Announce(meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
 }
 
 // withHomeLock returns a namespace's settings. A database is locked while its home namespace is, even if it was

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
 )
@@ -27,7 +28,7 @@ import (
 type logOptions struct {
 	ID      meta.NodeID
 	DataDir string
-	Meta    *knownMeta
+	Meta    *metacache.Cache
 	Logger  *slog.Logger
 	WAL     wal.Options // without Dir, Bound and Existing
 }
@@ -45,7 +46,7 @@ func openLog(o logOptions) (*wal.Log, *rejoin, error) {
 		if moved || !errors.Is(err, wal.ErrLost) && !errors.Is(err, wal.ErrCorrupt) {
 			return nil, nil, j.withRemedy(err)
 		}
-		refusal := j.othersHaveAll(o.Meta.savedView())
+		refusal := j.othersHaveAll(o.Meta.SavedView())
 		switch {
 		case unmounted:
 			refusal = fmt.Errorf("%s has no segments, as if its disk weren't mounted", dir)

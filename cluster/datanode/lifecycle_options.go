@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
@@ -19,7 +20,7 @@ type keeperOptions struct {
 	ID         meta.NodeID
 	DataDir    string
 	LogOnly    bool // the node keeps logs and no keys
-	Meta       *knownMeta
+	Meta       *metacache.Cache
 	Table      *replicas.Table
 	Log        *wal.Log
 	Raft       *multiraft.Node

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -136,7 +137,7 @@ func (p *purger) delete(dir string, group uint64) error {
 
 // confirm tells metadata that the node has no data left of the namespace.
 func (p *purger) confirm(ctx context.Context, order *meta.Purge) {
-	err := persist(ctx, p.k.o.Logger, "a namespace's deletion isn't confirmed there yet", func() error {
+	err := metacache.Persist(ctx, p.k.o.Logger, "a namespace's deletion isn't confirmed there yet", func() error {
 		return p.k.o.Meta.ConfirmPurge(ctx, order.MagicCode, p.k.o.ID)
 	})
 	if err != nil && ctx.Err() == nil {

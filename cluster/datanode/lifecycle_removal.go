@@ -196,7 +196,7 @@ func deleteFolder(ctx context.Context, dir string) error {
 // saved placement has it. Otherwise a node couldn't follow an order to delete a replica that it has
 // never opened with this release. Damaged files are reported when the replica is opened.
 func (rm *removals) nameReplicas() error {
-	for _, ns := range rm.o.Meta.savedView().Namespaces {
+	for _, ns := range rm.o.Meta.SavedView().Namespaces {
 		for i := range ns.Partitions {
 			p := &ns.Partitions[i].Placement
 			dir := datadir.ReplicaDir(rm.o.DataDir, p.Partition)

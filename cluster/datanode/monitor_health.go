@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
@@ -40,7 +41,7 @@ const (
 // healthOptions configures a Health.
 type healthOptions struct {
 	Self    meta.Node // as it registers
-	Meta    *knownMeta
+	Meta    *metacache.Cache
 	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node
@@ -219,8 +220,8 @@ func (m *monitor) look(ctx context.Context) *health.Picture {
 		lookAtCluster(p, view)
 		m.lookAtPlacement(p, view)
 	}
-	p.StaleNamespaces = m.o.Meta.staleMetadata(groups)
-	p.LostNamespaces = m.o.Meta.lostNow()
+	p.StaleNamespaces = m.o.Meta.StaleMetadata(groups)
+	p.LostNamespaces = m.o.Meta.Lost()
 	return p
 }
 

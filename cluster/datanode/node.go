@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -39,7 +40,7 @@ type Node struct {
 
 	// The parts, in the order in which Open makes them.
 	table     *replicas.Table
-	known     *knownMeta
+	known     *metacache.Cache
 	auth      *guard
 	rejoin    *rejoin
 	space     *space

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -47,18 +48,18 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 	if err = markEmptied(o.DataDir); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	allocate := func() (meta.NodeID, error) { return allocateID(ctx, o.Meta, o.Logger) }
+	allocate := func() (meta.NodeID, error) { return metacache.AllocateID(ctx, o.Meta, o.Logger) }
 	n.id, err = datadir.Identify(o.DataDir, o.ClusterID, allocate)
 	return err
 }
 
 func (n *Node) openMetadata() (err error) {
 	o := &n.opts
-	if n.known, err = openKnownMeta(o.Meta, n.id, o.DataDir, o.ClusterID, o.Logger); err != nil {
+	if n.known, err = metacache.Open(o.Meta, n.id, o.DataDir, o.ClusterID, o.Logger); err != nil {
 		return err
 	}
 	n.audit, err = audit.Open(cmp.Or(o.AuditFile, filepath.Join(o.DataDir, "audit.log")), o.Logger.Error)
-	n.known.audit, n.known.firstTLS = n.audit, o.TLSMode
+	n.known.Audit, n.known.FirstTLS = n.audit, o.TLSMode
 	return err
 }
 

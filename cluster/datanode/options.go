@@ -130,7 +130,7 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// grpcAddress returns the address under which others reach the node's gRPC port.
+// GRPCAddress returns the address under which others reach the node's gRPC port.
 func (o *Options) grpcAddress() string {
 	return net.JoinHostPort(o.Advertise, strconv.Itoa(port(o.Listeners.GRPC)))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
@@ -20,7 +21,7 @@ import (
 func (n *Node) awaitRoutes(ctx context.Context) {
 	select {
 	case <-n.table.Routed:
-	case <-time.After(2 * metaPatience):
+	case <-time.After(2 * metacache.Patience):
 	case <-ctx.Done():
 	}
 }
@@ -68,7 +69,7 @@ func ignoreClosed(err error) error {
 // routes returns the node's HTTP API. Paths and JSON follow the original ZanKV where it has them.
 func (n *Node) routes() http.Handler {
 	mux := http.NewServeMux()
-	n.known.routes(mux)
+	n.known.Routes(mux)
 	n.users.routes(mux)
 	n.keeper.routes(mux)
 	n.feeds.routes(mux)

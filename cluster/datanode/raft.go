@@ -36,7 +36,7 @@ func (n *Node) newTransport() *transport.Transport {
 		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, LogSyncs: n.logSyncs, QueueBytes: o.Memory.Queue,
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
-	o.Snapshots.configure(&link, o.DataDir, n.known.tlsModes)
+	o.Snapshots.configure(&link, o.DataDir, n.known.TLSModes)
 	return transport.New(link, handler{n})
 }
 

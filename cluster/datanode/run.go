@@ -38,7 +38,7 @@ func (n *Node) Run(asked context.Context) error {
 			return nil
 		}
 	})
-	group.Go(func() error { return n.known.register(member, n.self) })
+	group.Go(func() error { return n.known.Register(member, n.self) })
 	group.Go(func() error { return n.handover.returnLeaderships(member) })
 	for _, loop := range n.loops() {
 		group.Go(func() error { return loop(ctx) })
@@ -56,8 +56,8 @@ func (n *Node) Run(asked context.Context) error {
 // loops returns the parts' work for as long as the node serves. An error of one ends the node.
 func (n *Node) loops() []func(context.Context) error {
 	return append(n.keeper.loops(),
-		n.known.run, n.known.correct, n.known.correctTLS,
-		func(ctx context.Context) error { return n.known.announcer.run(ctx, n.known, n.opts.Logger) },
+		n.known.Run, n.known.Correct, n.known.CorrectTLS,
+		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.rules.Watch,
 		n.space.watchSpace, n.latency.probeDisk, n.reclaimer.keepLog, n.reclaimer.reclaimLog, n.reclaimer.reclaimStores,
 		n.feeds.runChangefeeds, n.feeds.keepChildFeeds, n.roles.inherit, n.clusters.run,

@@ -12,7 +12,7 @@ import (
 func (n *Node) openGate() (err error) {
 	o := &n.opts
 	n.gate, err = secure.NewGate(secure.GateOptions{
-		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.tlsModes, Dial: o.Dial, Logger: o.Logger,
+		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.TLSModes, Dial: o.Dial, Logger: o.Logger,
 	})
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"log/slog"
@@ -29,12 +29,12 @@ func TestSavedPlacement(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k, err := openKnownMeta(store, 1, dir, "c", slog.Default())
+	k, err := Open(store, 1, dir, "c", slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
 	k.publish(store.View())
-	if k, err = openKnownMeta(store, 1, dir, "c", slog.Default()); err != nil {
+	if k, err = Open(store, 1, dir, "c", slog.Default()); err != nil {
 		t.Fatal(err)
 	}
 	want.Revision = 0 // isn't saved
@@ -51,7 +51,7 @@ func TestSavedPlacementOfV1(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, datadir.PlacementFile), []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k, err := openKnownMeta(memmeta.New(), 1, dir, "c", slog.Default())
+	k, err := Open(memmeta.New(), 1, dir, "c", slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

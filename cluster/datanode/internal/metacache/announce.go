@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -10,21 +10,21 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// announcer writes to metadata which node leads each partition. Only the latest announcement of a
+// Announcer writes to metadata which node leads each partition. Only the latest announcement of a
 // partition is queued. So the queue is bounded by the number of partitions, however long etcd is
 // away.
-type announcer struct {
+type Announcer struct {
 	sync.Mutex
 	waiting map[meta.PartitionID]meta.Leader
 	wake    chan struct{}
 }
 
-func (a *announcer) init() {
+func (a *Announcer) init() {
 	a.waiting = make(map[meta.PartitionID]meta.Leader)
 	a.wake = make(chan struct{}, 1)
 }
 
-func (a *announcer) announce(l meta.Leader) {
+func (a *Announcer) Announce(l meta.Leader) {
 	a.Lock()
 	a.waiting[l.Partition] = l
 	a.Unlock()
@@ -32,14 +32,14 @@ func (a *announcer) announce(l meta.Leader) {
 }
 
 // poke makes run check the queue.
-func (a *announcer) poke() {
+func (a *Announcer) poke() {
 	select {
 	case a.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (a *announcer) takeQueued() map[meta.PartitionID]meta.Leader {
+func (a *Announcer) takeQueued() map[meta.PartitionID]meta.Leader {
 	a.Lock()
 	defer a.Unlock()
 	taken := a.waiting
@@ -47,9 +47,9 @@ func (a *announcer) takeQueued() map[meta.PartitionID]meta.Leader {
 	return taken
 }
 
-// run sends announcements until ctx ends. If one fails, it and the rest of the batch wait for
+// Run sends announcements until ctx ends. If one fails, it and the rest of the batch wait for
 // retryMeta. So while etcd is away, only one partition at a time is tried.
-func (a *announcer) run(ctx context.Context, registry meta.Announcer, logger *slog.Logger) error {
+func (a *Announcer) Run(ctx context.Context, registry meta.Announcer, logger *slog.Logger) error {
 	well := true
 	for {
 		select {
@@ -74,7 +74,7 @@ func (a *announcer) run(ctx context.Context, registry meta.Announcer, logger *sl
 }
 
 // announceAll stops at the first announcement that fails, and queues the remaining ones again.
-func (a *announcer) announceAll(ctx context.Context, registry meta.Announcer) error {
+func (a *Announcer) announceAll(ctx context.Context, registry meta.Announcer) error {
 	taken := a.takeQueued()
 	for id, l := range taken {
 		err := registry.SetLeader(ctx, l)
@@ -88,7 +88,7 @@ func (a *announcer) announceAll(ctx context.Context, registry meta.Announcer) er
 }
 
 // requeue queues announcements again, except where a newer one is queued.
-func (a *announcer) requeue(all map[meta.PartitionID]meta.Leader) {
+func (a *Announcer) requeue(all map[meta.PartitionID]meta.Leader) {
 	a.Lock()
 	defer a.Unlock()
 	for id, l := range all {

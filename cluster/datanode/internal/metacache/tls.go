@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -16,20 +16,20 @@ import (
 const tlsMark = " with TLS: this data needs a release that has it"
 
 // newestTLS returns the modes that hold with a view of the store.
-func (k *knownMeta) newestTLS(stored *meta.View) secure.Modes {
+func (k *Cache) newestTLS(stored *meta.View) secure.Modes {
 	modes := *k.tls.Load()
 	if stored.TLS.Changed >= modes.Changed {
 		modes = stored.TLS
 	}
-	if first := modes.Or(k.firstTLS); modes.Changed == 0 && len(stored.Namespaces) == 0 && first.NeedCertificates() {
+	if first := modes.Or(k.FirstTLS); modes.Changed == 0 && len(stored.Namespaces) == 0 && first.NeedCertificates() {
 		modes = first
 		modes.Changed = 1 // older than the modes that another node may remember of an emptied store
 	}
 	return modes
 }
 
-// correctTLS writes the modes to the store whenever it has older ones, until ctx ends.
-func (k *knownMeta) correctTLS(ctx context.Context) error {
+// CorrectTLS writes the modes to the store whenever it has older ones, until ctx ends.
+func (k *Cache) CorrectTLS(ctx context.Context) error {
 	views := k.Watch(ctx)
 	var again <-chan time.Time
 	for {
@@ -54,5 +54,5 @@ func (k *knownMeta) correctTLS(ctx context.Context) error {
 	}
 }
 
-// tlsModes returns the modes of TLS that are in force on this node.
-func (k *knownMeta) tlsModes() secure.Modes { return k.tls.Load().Or(k.firstTLS) }
+// TLSModes returns the modes of TLS that are in force on this node.
+func (k *Cache) TLSModes() secure.Modes { return k.tls.Load().Or(k.FirstTLS) }

@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type lostNamespace struct {
 }
 
 // noteLost finds the lost namespaces, logs new ones, and keeps their saved settings.
-func (k *knownMeta) noteLost(v *meta.View) {
+func (k *Cache) noteLost(v *meta.View) {
 	found, err := findLost(k.dir, v)
 	if err != nil {
 		k.logger.Error("can't look for partitions that metadata doesn't know", "err", err)
@@ -83,7 +83,7 @@ func findLost(dir string, v *meta.View) ([]lostNamespace, error) {
 
 // lostNames returns the names of the lost namespaces. It waits until the store has been reached.
 // lostChanged signals later changes.
-func (k *knownMeta) lostNames(ctx context.Context) []string {
+func (k *Cache) lostNames(ctx context.Context) []string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for v := range k.Watch(ctx) {
@@ -95,11 +95,11 @@ func (k *knownMeta) lostNames(ctx context.Context) []string {
 	case <-k.lostChanged:
 	default:
 	}
-	return k.lostNow()
+	return k.Lost()
 }
 
-// lostNow returns the names of the namespaces that have data here but are unknown to metadata.
-func (k *knownMeta) lostNow() []string { return names(*k.lost.Load()) }
+// Lost returns the names of the namespaces that have data here but are unknown to metadata.
+func (k *Cache) Lost() []string { return names(*k.lost.Load()) }
 
 func names(all []lostNamespace) (names []string) {
 	for i := range all {
@@ -108,14 +108,14 @@ func names(all []lostNamespace) (names []string) {
 	return names
 }
 
-// routes adds the routes about lost namespaces.
-func (k *knownMeta) routes(mux *http.ServeMux) {
+// Routes adds the routes about lost namespaces.
+func (k *Cache) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /namespaces/lost", k.lostNamespaces)
 	mux.HandleFunc("POST /namespaces/lost/{namespace}", k.restoreNamespace)
 }
 
 // lostNamespaces answers GET /namespaces/lost.
-func (k *knownMeta) lostNamespaces(w http.ResponseWriter, _ *http.Request) {
+func (k *Cache) lostNamespaces(w http.ResponseWriter, _ *http.Request) {
 	nodeapi.Reply(w, *k.lost.Load())
 }
 
@@ -125,7 +125,7 @@ const maxPlacements = 4 << 20
 // restoreNamespace answers POST /namespaces/lost/{namespace}. It puts the namespace back into
 // metadata with the settings saved on this node. The body may have the placements that other nodes
 // remember, as a JSON array.
-func (k *knownMeta) restoreNamespace(w http.ResponseWriter, req *http.Request) {
+func (k *Cache) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	lost := *k.lost.Load()
 	i := slices.IndexFunc(lost, func(l lostNamespace) bool { return l.Name == name })

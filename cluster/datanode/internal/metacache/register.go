@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 // retryMeta is the pause between attempts to reach metadata.
 const retryMeta = time.Second
 
-// persist repeats ask until metadata could be reached. what tells the log's reader what the wait is
+// Persist repeats ask until metadata could be reached. what tells the log's reader what the wait is
 // for.
-func persist(ctx context.Context, logger *slog.Logger, what string, ask func() error) error {
+func Persist(ctx context.Context, logger *slog.Logger, what string, ask func() error) error {
 	trouble := ""
 	for {
 		err := ask()
@@ -37,17 +37,17 @@ func persist(ctx context.Context, logger *slog.Logger, what string, ask func() e
 	}
 }
 
-// allocateID returns the id for a new node. It waits for the store as long as necessary.
-func allocateID(ctx context.Context, store meta.Store, logger *slog.Logger) (id meta.NodeID, err error) {
-	err = persist(ctx, logger, "a new node needs an id from etcd", func() (err error) {
+// AllocateID returns the id for a new node. It waits for the store as long as necessary.
+func AllocateID(ctx context.Context, store meta.Store, logger *slog.Logger) (id meta.NodeID, err error) {
+	err = Persist(ctx, logger, "a new node needs an id from etcd", func() (err error) {
 		id, err = store.AllocateNodeID(ctx)
 		return err
 	})
 	return id, err
 }
 
-// register keeps the node registered in metadata until ctx ends.
-func (k *knownMeta) register(ctx context.Context, node meta.Node) error {
+// Register keeps the node registered in metadata until ctx ends.
+func (k *Cache) Register(ctx context.Context, node meta.Node) error {
 	for ctx.Err() == nil {
 		node.Lost = k.lostNames(ctx)
 		if again, err := k.present(ctx, node); err != nil || !again {
@@ -59,9 +59,9 @@ func (k *knownMeta) register(ctx context.Context, node meta.Node) error {
 
 // present registers the node and holds the registration. It returns true if the node must be
 // registered again with other content.
-func (k *knownMeta) present(ctx context.Context, node meta.Node) (again bool, err error) {
+func (k *Cache) present(ctx context.Context, node meta.Node) (again bool, err error) {
 	var session meta.Session
-	err = persist(ctx, k.logger, "this node isn't registered there yet, so that it gets no new partitions", func() (err error) {
+	err = Persist(ctx, k.logger, "this node isn't registered there yet, so that it gets no new partitions", func() (err error) {
 		session, err = k.RegisterNode(ctx, node)
 		return err
 	})

@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -38,19 +38,19 @@ type savedNamespace struct {
 }
 
 const (
-	// metaPatience is how long a starting node waits for metadata before it uses the saved view.
-	metaPatience = 2 * time.Second
+	// Patience is how long a starting node waits for metadata before it uses the saved view.
+	Patience = 2 * time.Second
 	// saveLeadersEvery is how often changed leaders are saved. They are hints, and change more
 	// often than the rest.
 	saveLeadersEvery = time.Minute
 )
 
-// knownMeta is a meta.Store that saves its latest view on disk. It publishes the store's views,
-// without what is older than its own knowledge (newest.go). If the store has none after metaPatience,
+// Cache is a meta.Store that saves its latest view on disk. It publishes the store's views,
+// without what is older than its own knowledge (newest.go). If the store has none after Patience,
 // it publishes the saved view until then.
-type knownMeta struct {
+type Cache struct {
 	meta.Store
-	announcer announcer
+	Announcer Announcer
 	views     *meta.Publisher
 	dir       string
 	logger    *slog.Logger
@@ -61,13 +61,13 @@ type knownMeta struct {
 	// some. It has room for one signal.
 	behind     atomic.Pointer[map[string]correction]
 	fellBehind chan struct{}
-	// onFirst is called with the store's first view, before that is saved.
-	onFirst func(*meta.View)
-	// audit gets the edits that the node sees for the first time. It may be nil.
-	audit *audit.Log
-	// tls holds the newest modes of TLS, from the start on (knowntls.go). firstTLS is Options.TLSMode.
+	// OnFirst is called with the store's first view, before that is saved.
+	OnFirst func(*meta.View)
+	// Audit gets the edits that the node sees for the first time. It may be nil.
+	Audit *audit.Log
+	// tls holds the newest modes of TLS, from the start on (knowntls.go). FirstTLS is Options.TLSMode.
 	tls      atomic.Pointer[secure.Modes]
-	firstTLS secure.Mode
+	FirstTLS secure.Mode
 
 	// The goroutine of run owns the fields below.
 	memory recollection
@@ -76,13 +76,13 @@ type knownMeta struct {
 	dirty  bool       // shown isn't saved yet
 }
 
-func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*knownMeta, error) {
-	k := &knownMeta{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
-	k.announcer.init()
+func Open(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*Cache, error) {
+	k := &Cache{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
+	k.Announcer.init()
 	k.lost.Store(&[]lostNamespace{})
 	k.tls.Store(new(secure.Modes))
 	k.behind.Store(&map[string]correction{})
-	k.fellBehind, k.onFirst = make(chan struct{}, 1), func(*meta.View) {}
+	k.fellBehind, k.OnFirst = make(chan struct{}, 1), func(*meta.View) {}
 	k.memory = recollection{self: self, known: k.saved.view()}
 	k.views = meta.NewPublication(&meta.View{Namespaces: map[string]*meta.NamespaceView{}, Nodes: map[meta.NodeID]*meta.NodeView{}}, func(v *meta.View) int64 {
 		if v.Saved || v.Revision == 0 {
@@ -112,13 +112,13 @@ func openKnownMeta(store meta.Store, self meta.NodeID, dir, cluster string, logg
 }
 
 // View implements meta.Watcher.
-func (k *knownMeta) View() *meta.View { return k.views.View() }
+func (k *Cache) View() *meta.View { return k.views.View() }
 
-// savedView returns the view on disk. It is for the time before Run.
-func (k *knownMeta) savedView() *meta.View { return k.saved.view() }
+// SavedView returns the view on disk. It is for the time before Run.
+func (k *Cache) SavedView() *meta.View { return k.saved.view() }
 
-// savedNamespaces returns the namespaces on disk, lost ones included. It is for the time before Run.
-func (k *knownMeta) savedNamespaces() (all []meta.Namespace) {
+// SavedNamespaces returns the namespaces on disk, lost ones included. It is for the time before Run.
+func (k *Cache) SavedNamespaces() (all []meta.Namespace) {
 	for _, saved := range []map[string]savedNamespace{k.saved.Namespaces, k.saved.Lost} {
 		for _, ns := range saved {
 			all = append(all, ns.Settings)
@@ -128,13 +128,13 @@ func (k *knownMeta) savedNamespaces() (all []meta.Namespace) {
 }
 
 // Watch implements meta.Watcher.
-func (k *knownMeta) Watch(ctx context.Context) <-chan *meta.View { return k.views.Watch(ctx) }
+func (k *Cache) Watch(ctx context.Context) <-chan *meta.View { return k.views.Watch(ctx) }
 
-// run follows the store until ctx ends.
-func (k *knownMeta) run(ctx context.Context) error {
+// Run follows the store until ctx ends.
+func (k *Cache) Run(ctx context.Context) error {
 	defer k.views.Close()
 	views := k.Store.Watch(ctx)
-	late := time.After(metaPatience)
+	late := time.After(Patience)
 	leaders := time.NewTicker(saveLeadersEvery)
 	defer leaders.Stop()
 	for {
@@ -154,7 +154,7 @@ func (k *knownMeta) run(ctx context.Context) error {
 }
 
 // startAlone publishes the saved view if the store has provided none yet.
-func (k *knownMeta) startAlone() {
+func (k *Cache) startAlone() {
 	switch {
 	case k.shown != nil:
 	case k.saved.Revision == 0:
@@ -168,17 +168,17 @@ func (k *knownMeta) startAlone() {
 
 // publish publishes a view of the store. If placements have changed, the view is saved first, because
 // this node may then create data for them.
-func (k *knownMeta) publish(stored *meta.View) {
+func (k *Cache) publish(stored *meta.View) {
 	known := k.memory.known
 	before, v := k.shown, k.memory.combine(stored, k.saved.Lost)
 	v.TLS = k.newestTLS(stored)
 	k.tls.Store(new(v.TLS))
 	if before == nil {
-		k.onFirst(v)
+		k.OnFirst(v)
 	}
 	k.shown, k.dirty = v, true
 	if before == nil || !samePlacement(before, v) {
-		recordEdits(k.audit, known, v)
+		recordEdits(k.Audit, known, v)
 		k.noteLost(v)
 		k.save()
 	}
@@ -187,14 +187,14 @@ func (k *knownMeta) publish(stored *meta.View) {
 }
 
 // save writes the latest view to disk if that hasn't been done.
-func (k *knownMeta) save() {
+func (k *Cache) save() {
 	if !k.dirty {
 		return
 	}
 	next := saveView(k.saved.Cluster, k.shown)
 	next.Lost = k.saved.Lost
 	written := *next
-	if next.TLS.Or(k.firstTLS).NeedCertificates() {
+	if next.TLS.Or(k.FirstTLS).NeedCertificates() {
 		written.Cluster += tlsMark
 	}
 	b, err := json.Marshal(written)

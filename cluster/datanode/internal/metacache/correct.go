@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 // their order doesn't matter, and a node with less knowledge undoes nothing.
 
 // noteBehind hands the corrections that the store needs to correct.
-func (k *knownMeta) noteBehind(behind map[string]correction) {
+func (k *Cache) noteBehind(behind map[string]correction) {
 	before := *k.behind.Swap(&behind)
 	for name, c := range behind {
 		if _, said := before[name]; !said {
@@ -39,8 +39,8 @@ func (k *knownMeta) noteBehind(behind map[string]correction) {
 	}
 }
 
-// correct corrects the store whenever it is behind, until ctx ends.
-func (k *knownMeta) correct(ctx context.Context) error {
+// Correct corrects the store whenever it is behind, until ctx ends.
+func (k *Cache) Correct(ctx context.Context) error {
 	var again <-chan time.Time
 	trouble := false
 	for {
@@ -65,7 +65,7 @@ func (k *knownMeta) correct(ctx context.Context) error {
 	}
 }
 
-func (k *knownMeta) correctNamespace(ctx context.Context, c *correction) error {
+func (k *Cache) correctNamespace(ctx context.Context, c *correction) error {
 	if c.missing {
 		return k.putBack(ctx, c)
 	}
@@ -95,7 +95,7 @@ func (k *knownMeta) correctNamespace(ctx context.Context, c *correction) error {
 
 // putBack restores a namespace that the store lacks. An outdated order to delete it stands in the
 // way until all of its nodes have confirmed it.
-func (k *knownMeta) putBack(ctx context.Context, c *correction) error {
+func (k *Cache) putBack(ctx context.Context, c *correction) error {
 	if c.purged {
 		if err := k.ConfirmPurge(ctx, c.ns.MagicCode, k.memory.self); err != nil {
 			return err
@@ -111,18 +111,18 @@ func (k *knownMeta) putBack(ctx context.Context, c *correction) error {
 	return nil
 }
 
-// refuseStale returns an error if the store has older metadata of a namespace than this node. A
+// RefuseStale returns an error if the store has older metadata of a namespace than this node. A
 // placement driver of an earlier release doesn't check that before it changes a raft group.
-func (k *knownMeta) refuseStale(namespace string) error {
+func (k *Cache) RefuseStale(namespace string) error {
 	if _, stale := (*k.behind.Load())[namespace]; stale {
 		return fmt.Errorf("%w: etcd has older metadata of %s than this node", multiraft.ErrNotNow, namespace)
 	}
 	return nil
 }
 
-// staleMetadata names the namespaces of which the store has older metadata than this node, or than
+// StaleMetadata names the namespaces of which the store has older metadata than this node, or than
 // one of the groups that it leads.
-func (k *knownMeta) staleMetadata(groups []multiraft.GroupState) []string {
+func (k *Cache) StaleMetadata(groups []multiraft.GroupState) []string {
 	stale, view := slices.Collect(maps.Keys(*k.behind.Load())), k.View()
 	for i := range groups {
 		for _, f := range groups[i].Followers {
@@ -138,8 +138,8 @@ func (k *knownMeta) staleMetadata(groups []multiraft.GroupState) []string {
 	return slices.Compact(stale)
 }
 
-// knownOf returns nil if the partition is unknown.
-func (k *knownMeta) knownOf(namespace string, number int) *nodeapi.KnownMetadata {
+// KnownOf returns nil if the partition is unknown.
+func (k *Cache) KnownOf(namespace string, number int) *nodeapi.KnownMetadata {
 	ns := k.View().Namespaces[namespace]
 	if ns == nil || number >= len(ns.Partitions) {
 		return nil

@@ -1,4 +1,4 @@
-package datanode
+package metacache
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-func grpcAddress(view *meta.View, id meta.NodeID) string {
+func GRPCAddress(view *meta.View, id meta.NodeID) string {
 	node := view.Nodes[id]
 	if node == nil {
 		return ""
@@ -19,19 +19,19 @@ func grpcAddress(view *meta.View, id meta.NodeID) string {
 	return net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(node.GRPCPort))
 }
 
-// grpcAddresses returns the addresses of the cluster's running nodes that hold data.
-func grpcAddresses(view *meta.View) []string {
+// GRPCAddresses returns the addresses of the cluster's running nodes that hold data.
+func GRPCAddresses(view *meta.View) []string {
 	var all []string
 	for id, node := range view.Nodes {
 		if node.Live && node.Role == "" {
-			all = append(all, grpcAddress(view, id))
+			all = append(all, GRPCAddress(view, id))
 		}
 	}
 	return all
 }
 
-// databasesOf returns a bit for each database that a view has of a namespace.
-func databasesOf(view *meta.View, home string) (bits uint16) {
+// DatabasesOf returns a bit for each database that a view has of a namespace.
+func DatabasesOf(view *meta.View, home string) (bits uint16) {
 	for number := 1; number < database.Count; number++ {
 		if ns := view.Namespaces[database.Name(home, number)]; ns != nil && ns.Database == number {
 			bits |= 1 << number
@@ -40,9 +40,9 @@ func databasesOf(view *meta.View, home string) (bits uint16) {
 	return bits
 }
 
-// partitionsNamed returns the partitions of a namespace and its databases in order, or those of all
+// PartitionsNamed returns the partitions of a namespace and its databases in order, or those of all
 // namespaces if the name is empty.
-func partitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, error) {
+func PartitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, error) {
 	var ids []meta.PartitionID
 	for name, ns := range view.Namespaces {
 		if namespace != "" && name != namespace && database.Home(name, ns.Database) != namespace {
@@ -59,8 +59,8 @@ func partitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, err
 	return ids, nil
 }
 
-// storedNamespace reads a namespace from the metadata store itself. Unlike a view, it misses nothing
+// StoredNamespace reads a namespace from the metadata store itself. Unlike a view, it misses nothing
 // that was stored before the call. The error is meta.ErrNotFound if there is none.
-func storedNamespace(ctx context.Context, store meta.Catalog, name string) (meta.Namespace, error) {
+func StoredNamespace(ctx context.Context, store meta.Catalog, name string) (meta.Namespace, error) {
 	return store.Update(ctx, name, func(*meta.Namespace) error { return nil })
 }
