@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
@@ -33,7 +34,7 @@ type adminOptions struct {
 	Log       *wal.Log
 	Raft      *multiraft.Node
 	Transport *transport.Transport
-	Space     *space
+	Space     *disk.Space
 	Front     *resp.Server
 	Clock     *wallclock.Guard
 	Now       func() time.Time // the wall clock
@@ -60,7 +61,7 @@ func openAdmin(o adminOptions) *adminAPI {
 	a := &adminAPI{o: &o, scrubs: &scrubs{o: &o, scrubber: openScrubber(&o)}}
 	a.surveys = &surveys{o: &o, running: make(chan struct{}, surveysAtOnce)}
 	a.optimizer = optimize.New(optimize.Options{
-		Replica: o.Table.ReplicaNamed, Room: o.Space.room, Logger: o.Logger, Work: a.work,
+		Replica: o.Table.ReplicaNamed, Room: o.Space.Room, Logger: o.Logger, Work: a.work,
 	})
 	return a
 }

@@ -30,7 +30,7 @@ func (d directory) Source(namespace string, number uint32) (feed.Source, error) 
 		return nil, deletedFeed(&ns.Meta)
 	}
 	r := ns.Replica(int(number))
-	if r == nil || d.feeds.o.Latency.replacement(ns, int(number)) != 0 {
+	if r == nil || d.feeds.o.Latency.Replacement(ns, int(number)) != 0 {
 		return nil, feed.ErrNotHere
 	}
 	return source{r, d.feeds}, nil
@@ -75,7 +75,7 @@ type source struct {
 func (s source) ClusterID() string { return s.feeds.o.ClusterID }
 
 // Led implements feed.LedSource. While the disk hangs, the replica may miss entries and elections.
-func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.feeds.o.Latency.hung() }
+func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.feeds.o.Latency.Hung() }
 
 // State implements feed.Source.
 func (s source) State() (feed.State, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
@@ -41,8 +42,8 @@ type feedsOptions struct {
 	Address   string // of the node's gRPC port
 	LogOnly   bool   // the node keeps logs and no keys
 	Table     *replicas.Table
-	Space     *space
-	Latency   *diskPace
+	Space     *disk.Space
+	Latency   *disk.Latency
 	Guard     *memory.Guard
 	Dial      direct.Dial
 	Logger    *slog.Logger
@@ -72,7 +73,7 @@ type changefeeds struct {
 func newFeeds(o feedsOptions) (*changefeeds, error) {
 	sv := &changefeeds{o: o}
 	sv.server = feed.NewServer(directory{sv}, feed.Options{PeerDial: []grpc.DialOption{o.Dial.Option()}})
-	sv.copies = psync.New(directory{sv}, o.DataDir, o.Space.hasRoom, o.Logger, o.Dial.Option())
+	sv.copies = psync.New(directory{sv}, o.DataDir, o.Space.HasRoom, o.Logger, o.Dial.Option())
 	return sv, sv.openChangefeeds()
 }
 

@@ -114,7 +114,7 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
 func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
-	if r := s.feeds.o.Table.Replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.hung() {
+	if r := s.feeds.o.Table.Replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.Hung() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err

@@ -27,7 +27,7 @@ var (
 func (sv *changefeeds) Collect(out metric.Scrape) {
 	sv.collectFeed(out)
 	sv.collectChangefeeds(out)
-	sv.o.Latency.eachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectConsumers(r, out) })
+	sv.o.Latency.EachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectConsumers(r, out) })
 }
 
 // memoryUsed returns the bytes that this node's changefeeds hold.

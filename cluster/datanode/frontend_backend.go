@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -17,7 +18,7 @@ import (
 type backend struct {
 	ID        meta.NodeID
 	Table     *replicas.Table
-	Latency   *diskPace
+	Latency   *disk.Latency
 	Transport *transport.Transport
 	Meta      meta.Store
 	Stats     *nodeStats
@@ -49,7 +50,7 @@ func (b *backend) Executor(c *resp.Namespace, number int) resp.Executor {
 			return nil
 		}
 	}
-	if r := ns.Replica(number); r != nil && b.Latency.replacement(ns, number) == 0 {
+	if r := ns.Replica(number); r != nil && b.Latency.Replacement(ns, number) == 0 {
 		return r
 	}
 	return nil
@@ -64,9 +65,9 @@ func (b *backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 		return resp.Node{}, false
 	}
 	leader := b.Table.LeaderOf(c.Name, number, &ns.Partitions[number])
-	if b.Latency.hung() {
+	if b.Latency.Hung() {
 		if here := b.Table.Lookup(c.Name); here != nil && number < len(here.Replicas) {
-			leader = cmp.Or(b.Latency.replacement(here, number), leader)
+			leader = cmp.Or(b.Latency.Replacement(here, number), leader)
 		}
 	}
 	return b.node(view, leader, c.Name)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -23,7 +24,7 @@ type georepOptions struct {
 	Address   string // of the node's gRPC port
 	Table     *replicas.Table
 	Raft      *multiraft.Node
-	Latency   *diskPace
+	Latency   *disk.Latency
 	Now       func() time.Time // the wall clock
 	Logger    *slog.Logger
 	Meta      meta.Watcher

@@ -72,7 +72,7 @@ func (c *clusters) Collect(out metric.Scrape) {
 	out <- latency(replayNet, &m.Net)
 	out <- latency(replayAll, &m.All)
 	active := c.activities()
-	c.o.Latency.eachReadable(func(ns *replicas.Namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
+	c.o.Latency.EachReadable(func(ns *replicas.Namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
 	if c.learner != nil {
 		c.learner.Collect(out)
 	}

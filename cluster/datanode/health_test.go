@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -254,7 +255,7 @@ func TestHealthOfADisk(t *testing.T) {
 			"200 disk-low.":  func(free uint64) uint64 { return 2 * free },
 		} {
 			c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-				free, _ := statfs(o.DataDir)
+				free, _ := disk.Statfs(o.DataDir)
 				o.DiskReserveBytes = int64(reserve(free))
 			})
 			c.reports(c.nodes[0], want)

@@ -61,7 +61,7 @@ func TestNodeEndsWhenAHangEndsInAnError(t *testing.T) {
 			}
 		case <-time.After(limit):
 			t.Error("the node still runs")
-			n.latency.dismissClients()
+			n.latency.DismissClients()
 		}
 	})
 }

@@ -48,7 +48,7 @@ func openKeeper(o keeperOptions) (*keeper, error) {
 
 // loops returns the Keeper's background work. Each function needs a goroutine, and runs until its context ends.
 func (k *keeper) loops() []func(context.Context) error {
-	bound := func(ctx context.Context) error { return k.o.Rejoin.quarantine.boundKept(ctx, k.o.Space.disk) }
+	bound := func(ctx context.Context) error { return k.o.Rejoin.quarantine.boundKept(ctx, k.o.Space.Disk) }
 	return []func(context.Context) error{k.followPlacement, k.openLateStores, k.removals.deleteRemoved, bound}
 }
 

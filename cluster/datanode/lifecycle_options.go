@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
@@ -24,7 +25,7 @@ type keeperOptions struct {
 	Table      *replicas.Table
 	Log        *wal.Log
 	Raft       *multiraft.Node
-	Space      *space
+	Space      *disk.Space
 	Logger     *slog.Logger
 	Rejoin     *rejoin
 	Host       Host

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -45,8 +46,8 @@ type healthOptions struct {
 	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node
-	Space   *space
-	Latency *diskPace
+	Space   *disk.Space
+	Latency *disk.Latency
 	Front   *resp.Server
 	Gate    *secure.Gate
 	Keeper  *keeper
@@ -166,7 +167,7 @@ func (m *monitor) health() *health.Report {
 		return m.last.Load().report
 	case <-timeout.C:
 	}
-	pace := m.o.Latency.now() // the check may wait for the disk itself
+	pace := m.o.Latency.Now() // the check may wait for the disk itself
 	if time.Since(s.picture.Now) < outdated*m.o.Raft.ElectionTimeout() && (pace.Hung == "" || s.picture.Pace.Hung != "") {
 		return s.report
 	}
@@ -201,8 +202,8 @@ func (m *monitor) ping(w http.ResponseWriter, _ *http.Request) {
 
 // look makes a new picture of the node.
 func (m *monitor) look(ctx context.Context) *health.Picture {
-	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.disk(), Etcd: *m.etcd.Load()}
-	p.Pace, p.LogCutTo = m.o.Latency.now(), m.o.Space.logCutTo()
+	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(), Etcd: *m.etcd.Load()}
+	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
 	p.ClientsRefused = m.o.Front.LackedMemory()
 	p.Opening = m.o.Table.Opening()
 	surveying, cancel := context.WithTimeout(ctx, healthWait/2)

@@ -75,7 +75,7 @@ func (st *nodeStats) Collect(out metric.Scrape) {
 	st.collectMemory(out)
 	st.collectLog(out)
 	st.collectFrontEnd(out)
-	st.Latency.eachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectPartition(r, out) })
+	st.Latency.EachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectPartition(r, out) })
 	st.Parts.Collect(out)
 }
 

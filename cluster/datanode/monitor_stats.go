@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
@@ -23,8 +24,8 @@ type nodeStats struct {
 	Table     *replicas.Table
 	Log       *wal.Log
 	Transport *transport.Transport
-	Space     *space
-	Latency   *diskPace
+	Space     *disk.Space
+	Latency   *disk.Latency
 	Front     *resp.Server
 	Guard     *memory.Guard
 	Now       func() time.Time // the wall clock
@@ -106,7 +107,7 @@ func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 	for i, keys := range st.Surveys.keyStatsOf(req, local) {
 		parts[i].KeyStats = keys
 	}
-	disk := st.Space.disk()
+	disk := st.Space.Disk()
 	return nodeapi.Stats{
 		Version: st.Self.Version, UpTime: int64(time.Since(st.Started).Seconds()),
 		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free},

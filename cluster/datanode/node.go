@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -43,8 +44,8 @@ type Node struct {
 	known     *metacache.Cache
 	auth      *guard
 	rejoin    *rejoin
-	space     *space
-	latency   *diskPace
+	space     *disk.Space
+	latency   *disk.Latency
 	clocks    *clocks
 	feeds     *changefeeds
 	roles     *roles
@@ -54,7 +55,7 @@ type Node struct {
 	backend   *backend
 	admin     *adminAPI
 	keeper    *keeper
-	reclaimer *reclaimer
+	reclaimer *disk.Reclaimer
 	handover  *mover
 	health    *monitor
 	stats     nodeStats

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -234,7 +235,7 @@ func checkConsumerStats(t *testing.T, n *testNode, want event.Position) int {
 
 const (
 	// pinBytes is how far a partition may be behind the log's head.
-	pinBytes = pinSegments * segmentBytes
+	pinBytes = disk.PinSegments * segmentBytes
 	// quietBytes is enough log to make a quiet partition's old segments count as pinned.
 	quietBytes = pinBytes + segmentBytes
 )
@@ -259,7 +260,7 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 		if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < pinBytes {
 			t.Fatalf("nothing is behind: %+v", pins)
 		}
-		must(t, n.reclaimer.unpin())
+		must(t, n.reclaimer.Unpin())
 		writeElsewhere(t, n, segmentBytes/64)
 		if pins := n.log.Pinning(); len(pins) > 0 && pins[0].Behind >= pinBytes {
 			t.Errorf("%+v: the partition still holds old segments, of %d", pins, before)
@@ -289,7 +290,7 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		const segment = 8 << 20 // the partition's entries fit into one
 		c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-			o.LogSegmentBytes, o.LogDiskBytes = segment, farShare*pinSegments*segment
+			o.LogSegmentBytes, o.LogDiskBytes = segment, disk.FarShare*disk.PinSegments*segment
 			o.Retention.Age = time.Nanosecond
 		})
 		client := c.client()
@@ -300,12 +301,12 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 		r := n.table.Lookup("default").Replicas[0].Load()
 		state, _ := r.State()
 		must(t, r.SetConsumer(ctx, "head", state.LastEvent))
-		writeElsewhere(t, n, (pinSegments+1)*segment)
+		writeElsewhere(t, n, (disk.PinSegments+1)*segment)
 		testkit.Await(t, "the old segments to be freed", func() error {
-			if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < pinSegments*segment {
+			if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < disk.PinSegments*segment {
 				return nil
 			}
-			must(t, n.reclaimer.unpin())
+			must(t, n.reclaimer.Unpin())
 			writeElsewhere(t, n, 1) // a truncation is written with the next entry
 			return fmt.Errorf("%+v, %+v", n.log.Pinning(), r.LogStats())
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -34,7 +35,7 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 	}
 	if o.LogSegmentBytes == 0 {
 		_, size := o.DiskSpace(o.DataDir)
-		o.LogSegmentBytes = segmentBytesFor(size)
+		o.LogSegmentBytes = disk.SegmentBytesFor(size)
 	}
 	if n.lock, err = datadir.Lock(o.DataDir); err != nil {
 		return err
@@ -86,18 +87,18 @@ func (n *Node) openRaft() (err error) {
 	if err != nil {
 		return err
 	}
-	n.space = openSpace(spaceOptions{
+	n.space = disk.OpenSpace(disk.SpaceOptions{
 		DataDir: o.DataDir, Log: n.log, Logger: o.Logger, DiskSpace: o.DiskSpace,
 		DiskReserveBytes: o.DiskReserveBytes, LogDiskBytes: o.LogDiskBytes, LogSegmentBytes: o.LogSegmentBytes,
 	})
 	n.transport = n.newTransport()
 	n.raft = multiraft.New(multiraft.Options{
 		Log: n.log, Transport: &sender{Transport: n.transport, Table: n.table}, Logger: o.Logger,
-		Tick: o.Tick, ElectionTicks: o.ElectionTicks, Space: n.space.now,
+		Tick: o.Tick, ElectionTicks: o.ElectionTicks, Space: n.space.Now,
 		LostHistory: n.rejoin.asked, OnLostHistory: n.rejoin.noteLostHistory,
 		MaxBacklog: o.Memory.Writes / 2, MaxCatchUp: o.Memory.Queue / 2, Memory: o.Guard,
 	})
-	n.latency = newLatency(latencyOptions{
+	n.latency = disk.NewLatency(disk.LatencyOptions{
 		ID: n.id, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space,
 		Logger: o.Logger, ProbeDisk: o.ProbeDisk, LogFS: o.LogFS,
 	})
@@ -155,7 +156,7 @@ func (n *Node) openFrontEnd() (err error) {
 		MemoryBudget: o.Memory.Clients, SearchBytes: o.Memory.Searches,
 		Memory: o.Guard, MemoryBound: o.Memory.Limit.Bytes,
 		Backend: n.backend, SetNotify: n.backend.setNotify, OpenLine: n.backend.openLine, Save: n.backend.save,
-		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.hungLong,
+		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.HungLong,
 		Guard: n.auth.rules, Throttle: n.auth.rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.changeUsers, UsersRefusal: n.users.usersRefusal,
 		OpenDatabase: n.databases.openDatabase, Unused: n.databases.newUnused(),
@@ -187,7 +188,7 @@ func (n *Node) openReplicas() (err error) {
 	n.cache, n.large = store.NewCache(int(o.Memory.RowCache)), partition.NewLargeWrites(o.Guard)
 	n.cache.LimitRankings(o.Memory.Rankings)
 	n.builds.Work = n.admin.work
-	n.reclaimer = &reclaimer{
+	n.reclaimer = &disk.Reclaimer{
 		Table: n.table, Log: n.log, Space: n.space,
 		Repairs: n.keeper.rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/memory"
@@ -126,7 +127,7 @@ func (o *Options) setDefaults() {
 		o.Replication.ConflictBytes = 256 << 20
 	}
 	if o.DiskSpace == nil {
-		o.DiskSpace = statfs
+		o.DiskSpace = disk.Statfs
 	}
 }
 

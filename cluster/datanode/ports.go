@@ -79,7 +79,7 @@ func (n *Node) routes() http.Handler {
 	n.admin.routes(mux)
 	n.health.routes(mux)
 	n.stats.routes(mux)
-	return n.gate.Labeled(n.latency.unlessStuck(n.auth.HTTP(mux)))
+	return n.gate.Labeled(n.latency.UnlessStuck(n.auth.HTTP(mux)))
 }
 
 // services returns the server with the node's gRPC services.

@@ -23,7 +23,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Cut:             store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)},
 		SinglePartition: m.Partitions == 1, HashTags: m.PartitionHash == meta.HashCRC16,
 		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed, HomeRole: n.roles.homeRole(m),
-		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.refusal,
+		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.Refusal,
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.surveys.topKeysOff(m.Name),
 		Compactor: replicaCompactor{optimizer: n.admin.optimizer, partition: id.String()},

@@ -16,7 +16,7 @@ func (n *Node) Run(asked context.Context) error {
 	n.raftCtx = inner
 	core.Go(func() error { return n.raft.Run(inner) })
 	core.Go(func() error { return n.transport.Run(inner) })
-	core.Go(func() error { return n.latency.watchPace(inner) })
+	core.Go(func() error { return n.latency.Run(inner) })
 
 	serving, stop := context.WithCancel(context.WithoutCancel(asked))
 	defer stop()
@@ -59,7 +59,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.rules.Watch,
-		n.space.watchSpace, n.latency.probeDisk, n.reclaimer.keepLog, n.reclaimer.reclaimLog, n.reclaimer.reclaimStores,
+		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
 		n.feeds.runChangefeeds, n.feeds.keepChildFeeds, n.roles.inherit, n.clusters.run,
 		n.admin.scrubs.runScrubber, func(ctx context.Context) error { n.admin.optimizer.Run(ctx); return nil },
 		n.health.watchHealth, n.health.watchEtcd, n.clocks.watchClock,

@@ -1,4 +1,4 @@
-package datanode
+package disk
 
 import (
 	"context"
@@ -15,11 +15,11 @@ const (
 	// pinEvery is the interval at which the log is checked for quiet partitions that keep old
 	// segments.
 	pinEvery = 10 * time.Second
-	// pinSegments is how many segments a partition may be behind the log's head before it is flushed
+	// PinSegments is how many segments a partition may be behind the log's head before it is flushed
 	// or rewritten.
-	pinSegments = 2
-	// A partition is far behind if it lags by 1/farShare of the log's disk cap.
-	farShare = 4
+	PinSegments = 2
+	// A partition is far behind if it lags by 1/FarShare of the log's disk cap.
+	FarShare = 4
 )
 
 // Repairs are the node's replicas that are rebuilt or rejoin their groups.
@@ -30,20 +30,20 @@ type Repairs interface {
 	MaybeRejoined() error
 }
 
-// reclaimer frees the disk space that the log and the stores don't need.
-type reclaimer struct {
+// Reclaimer frees the disk space that the log and the stores don't need.
+type Reclaimer struct {
 	Table   *replicas.Table
 	Log     *wal.Log
-	Space   *space
+	Space   *Space
 	Repairs Repairs
 	// RangeDeleted has a range of a partition's store compacted.
 	RangeDeleted func(partition string, start, end []byte)
 }
 
-// keepLog stops quiet partitions from keeping old segments of the log. It flushes their stores, so
+// KeepLog stops quiet partitions from keeping old segments of the log. It flushes their stores, so
 // that their old entries aren't needed, and rewrites their few remaining records at the log's head.
 // It also notices when the replicas have rejoined.
-func (c *reclaimer) keepLog(ctx context.Context) error {
+func (c *Reclaimer) KeepLog(ctx context.Context) error {
 	ticker := time.NewTicker(pinEvery)
 	defer ticker.Stop()
 	for {
@@ -52,23 +52,23 @@ func (c *reclaimer) keepLog(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		if err := errors.Join(c.unpin(), c.Repairs.MaybeRejoined()); err != nil {
+		if err := errors.Join(c.Unpin(), c.Repairs.MaybeRejoined()); err != nil {
 			return err
 		}
 	}
 }
 
-func (c *reclaimer) unpin() error {
+func (c *Reclaimer) Unpin() error {
 	for _, pin := range c.Log.Pinning() {
-		if pin.Behind < pinSegments*c.Space.o.LogSegmentBytes {
+		if pin.Behind < PinSegments*c.Space.o.LogSegmentBytes {
 			return nil // the list is sorted, the furthest behind first
 		}
 		if r := c.Table.ReplicaOfGroup(pin.Group); r != nil {
 			if err := r.Flush(); err != nil && !partition.IsDamage(err) { // the replica notices damage itself
 				return err
 			}
-			r.Release(pin.Behind >= c.Space.logCap.bytes.Load()/farShare)
-		} else if pin.Behind >= c.Space.logCap.bytes.Load()/farShare {
+			r.Release(pin.Behind >= c.Space.logCap.bytes.Load()/FarShare)
+		} else if pin.Behind >= c.Space.logCap.bytes.Load()/FarShare {
 			c.Repairs.ReleaseDamaged(pin.Group)
 		}
 		if !pin.Rewritable {
@@ -82,8 +82,8 @@ func (c *reclaimer) unpin() error {
 	return nil
 }
 
-// reclaimLog frees the segments above the cap until ctx ends. No write may come that would do it.
-func (c *reclaimer) reclaimLog(ctx context.Context) error {
+// ReclaimLog frees the segments above the cap until ctx ends. No write may come that would do it.
+func (c *Reclaimer) ReclaimLog(ctx context.Context) error {
 	ticker := time.NewTicker(reclaimEvery)
 	defer ticker.Stop()
 	for {
@@ -101,9 +101,9 @@ func (c *reclaimer) reclaimLog(ctx context.Context) error {
 	}
 }
 
-// reclaimStores has the stores compacted while the disk is full, until ctx ends: each of them at first,
+// ReclaimStores has the stores compacted while the disk is full, until ctx ends: each of them at first,
 // and then those that change. RocksDB frees deleted rows only in the course of further writes.
-func (c *reclaimer) reclaimStores(ctx context.Context) error {
+func (c *Reclaimer) ReclaimStores(ctx context.Context) error {
 	type change struct {
 		index uint64
 		at    time.Time
@@ -118,7 +118,7 @@ func (c *reclaimer) reclaimStores(ctx context.Context) error {
 		case <-ticker.C:
 		}
 		before := changes
-		if changes = nil; c.Space.now() == multiraft.SpaceEnough {
+		if changes = nil; c.Space.Now() == multiraft.SpaceEnough {
 			continue
 		}
 		changes = map[string]change{}

@@ -1,4 +1,4 @@
-package datanode
+package disk
 
 import (
 	"context"
@@ -146,49 +146,49 @@ func (j *paceJudge) noteHang() {
 	j.hangs++
 }
 
-// latencyOptions configures a Latency.
-type latencyOptions struct {
+// LatencyOptions configures a Latency.
+type LatencyOptions struct {
 	ID      meta.NodeID
 	DataDir string
 	Meta    *metacache.Cache
 	Table   *replicas.Table
 	Log     *wal.Log
 	Raft    *multiraft.Node
-	Space   *space
+	Space   *Space
 	Logger  *slog.Logger
 	// datanode.Options describes the rest.
 	ProbeDisk bool
 	LogFS     wal.FS
 }
 
-// diskPace is the state of the data folder's disk, as it decides who leads and serves.
-type diskPace struct {
-	o     latencyOptions
+// Latency is the state of the data folder's disk, as it decides who leads and serves.
+type Latency struct {
+	o     LatencyOptions
 	last  atomic.Pointer[health.Pace] // nil while the disk is well
 	probe calls
 }
 
-// newLatency returns a Latency that takes the disk for healthy until Run finds otherwise.
-func newLatency(o latencyOptions) *diskPace { return &diskPace{o: o} }
+// NewLatency returns a Latency that takes the disk for healthy until Run finds otherwise.
+func NewLatency(o LatencyOptions) *Latency { return &Latency{o: o} }
 
-func (lt *diskPace) now() health.Pace {
+func (lt *Latency) Now() health.Pace {
 	if last := lt.last.Load(); last != nil {
 		return *last
 	}
 	return health.Pace{}
 }
 
-// hung reports whether an operation is overdue at this moment.
-func (lt *diskPace) hung() bool {
+// Hung reports whether an operation is overdue at this moment.
+func (lt *Latency) Hung() bool {
 	last := lt.last.Load()
 	return last != nil && last.Hung != ""
 }
 
 // hangLimit returns the age at which an operation hangs.
-func (lt *diskPace) hangLimit() time.Duration { return max(leastHang, 2*lt.o.Raft.ElectionTimeout()) }
+func (lt *Latency) hangLimit() time.Duration { return max(leastHang, 2*lt.o.Raft.ElectionTimeout()) }
 
-// watchPace judges the disk until ctx ends, which it does together with the raft loop.
-func (lt *diskPace) watchPace(ctx context.Context) error {
+// Run judges the disk until ctx ends, which it does together with the raft loop.
+func (lt *Latency) Run(ctx context.Context) error {
 	ticker := time.NewTicker(paceEvery)
 	defer ticker.Stop()
 	judge := paceJudge{limit: lt.hangLimit()}
@@ -196,7 +196,7 @@ func (lt *diskPace) watchPace(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			lt.dismissClients()
+			lt.DismissClients()
 			return nil
 		case <-ticker.C:
 		}
@@ -218,7 +218,7 @@ func (lt *diskPace) watchPace(ctx context.Context) error {
 }
 
 // operations returns the operations that wait for the disk, and the size of the write to the log.
-func (lt *diskPace) operations() (all []operation, logBytes int64) {
+func (lt *Latency) operations() (all []operation, logBytes int64) {
 	add := func(op operation) {
 		if op.number != 0 {
 			all = append(all, op)
@@ -240,7 +240,7 @@ func (lt *diskPace) operations() (all []operation, logBytes int64) {
 	return all, logBytes
 }
 
-func (lt *diskPace) actOn(v verdict) {
+func (lt *Latency) actOn(v verdict) {
 	lt.o.Raft.SetStrained(v.strained)
 	lt.o.Raft.SetUnfit(multiraft.UnfitDisk, v.unfit)
 	if v.Pace == (health.Pace{}) {
@@ -250,7 +250,7 @@ func (lt *diskPace) actOn(v verdict) {
 	lt.last.Store(&v.Pace)
 }
 
-func (lt *diskPace) logPace(was, now *verdict) {
+func (lt *Latency) logPace(was, now *verdict) {
 	switch log := lt.o.Logger; {
 	case now.Hung != "" && was.Hung == "":
 		log.Error("the disk doesn't answer: this node gives up the leaderships that others can take", "operation", now.Hung)

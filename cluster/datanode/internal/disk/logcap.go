@@ -1,4 +1,4 @@
-package datanode
+package disk
 
 import (
 	"math/bits"
@@ -32,9 +32,9 @@ const (
 	compactAfter = 30 * time.Second
 )
 
-// segmentBytesFor returns the size of the log's files on a disk. It is a power of two, so that it rarely
+// SegmentBytesFor returns the size of the log's files on a disk. It is a power of two, so that it rarely
 // changes between starts.
-func segmentBytesFor(diskSize uint64) int64 {
+func SegmentBytesFor(diskSize uint64) int64 {
 	if diskSize == 0 {
 		return mostSegmentBytes
 	}
@@ -46,7 +46,7 @@ type logCap struct {
 	bytes atomic.Int64
 	cut   atomic.Pointer[logCut] // the latest one
 
-	// rooms has the space for the log at the last looks of watchSpace, which owns it. The largest counts:
+	// rooms has the space for the log at the last looks of Run, which owns it. The largest counts:
 	// a file that is being removed is neither the log's nor free for a moment.
 	rooms [10]int64
 	looks int
@@ -60,7 +60,7 @@ type logCut struct {
 
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
 // The log leaves half as much again as writes need.
-func (c *logCap) next(o *spaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
+func (c *logCap) next(o *SpaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
 	wanted := o.LogDiskBytes
 	if wanted == 0 {
 		wanted = mostLogBytes
@@ -79,8 +79,8 @@ func (c *logCap) next(o *spaceOptions, d *health.Disk, log *wal.Stats) (bytes in
 	return min(wanted, room), room < wanted
 }
 
-// logCutTo returns the cap if the free space has cut the log lately, or else 0.
-func (s *space) logCutTo() uint64 {
+// LogCutTo returns the cap if the free space has cut the log lately, or else 0.
+func (s *Space) LogCutTo() uint64 {
 	if cut := s.logCap.cut.Load(); cut != nil && time.Since(cut.at) < cutShown {
 		return uint64(cut.to)
 	}
@@ -88,7 +88,7 @@ func (s *space) logCutTo() uint64 {
 }
 
 // fitLog gives the log its cap.
-func (s *space) fitLog(d *health.Disk) {
+func (s *Space) fitLog(d *health.Disk) {
 	log := s.o.Log.Stats()
 	bytes, lowered := s.logCap.next(&s.o, d, &log)
 	s.logCap.bytes.Store(bytes)
@@ -96,7 +96,7 @@ func (s *space) fitLog(d *health.Disk) {
 	if !lowered || log.DiskBytes <= bytes {
 		return
 	}
-	known := s.logCutTo() != 0
+	known := s.LogCutTo() != 0
 	s.logCap.cut.Store(&logCut{at: time.Now(), to: bytes})
 	if !known {
 		s.o.Logger.Warn("the disk is short of space: the log keeps less than configured, even for consumers",

@@ -1,4 +1,4 @@
-package datanode
+package disk
 
 import (
 	"context"
@@ -28,9 +28,9 @@ const (
 	longHang = 5
 )
 
-// probeDisk writes probeFile until ctx ends. It ignores errors: those end at once, and the log reports
+// Probe writes probeFile until ctx ends. It ignores errors: those end at once, and the log reports
 // its own.
-func (lt *diskPace) probeDisk(ctx context.Context) error {
+func (lt *Latency) Probe(ctx context.Context) error {
 	if !lt.o.ProbeDisk {
 		return nil
 	}
@@ -69,18 +69,18 @@ func (lt *diskPace) probeDisk(ctx context.Context) error {
 	}
 }
 
-// hungLong reports whether the disk has hung for so long that nothing which reads it should be waited
+// HungLong reports whether the disk has hung for so long that nothing which reads it should be waited
 // for.
-func (lt *diskPace) hungLong() bool {
-	p := lt.now()
+func (lt *Latency) HungLong() bool {
+	p := lt.Now()
 	return p.Hung != "" && time.Since(p.Since) > longHang*lt.hangLimit()
 }
 
-// eachReadable visits the replicas whose stores are open, for a scrape. It stops if the disk has hung for
+// EachReadable visits the replicas whose stores are open, for a scrape. It stops if the disk has hung for
 // long: reading a store would keep the findings from Prometheus.
-func (lt *diskPace) eachReadable(visit func(*replicas.Namespace, *partition.Replica)) {
+func (lt *Latency) EachReadable(visit func(*replicas.Namespace, *partition.Replica)) {
 	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
-		hung := lt.hungLong()
+		hung := lt.HungLong()
 		if !hung && !r.Late() {
 			visit(ns, r)
 		}
@@ -88,13 +88,13 @@ func (lt *diskPace) eachReadable(visit func(*replicas.Namespace, *partition.Repl
 	})
 }
 
-// replacement returns the node that leads a partition instead of this one while the disk hangs, or 0.
+// Replacement returns the node that leads a partition instead of this one while the disk hangs, or 0.
 //
 // The replica here may not have heard of the election. The node's own view may be old, too, because
 // it is saved before it is used. So the store's view is asked. Like any news of a leader it is only a
 // hint: the node that gets a command decides whether it may answer.
-func (lt *diskPace) replacement(ns *replicas.Namespace, number int) meta.NodeID {
-	if !lt.hung() {
+func (lt *Latency) Replacement(ns *replicas.Namespace, number int) meta.NodeID {
+	if !lt.Hung() {
 		return 0
 	}
 	r, shown := ns.Replica(number), lt.o.Meta.Store.View().Namespaces[ns.Meta.Name]
@@ -115,10 +115,10 @@ func (lt *diskPace) replacement(ns *replicas.Namespace, number int) meta.NodeID 
 }
 
 // tellReplicas tells the replicas that the disk still hangs, or that it has answered.
-func (lt *diskPace) tellReplicas(hung bool) {
+func (lt *Latency) tellReplicas(hung bool) {
 	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if hung {
-			r.DiskHangs(lt.replacement(ns, int(r.Partition())) != 0)
+			r.DiskHangs(lt.Replacement(ns, int(r.Partition())) != 0)
 		} else {
 			r.DiskWorks()
 		}
@@ -126,9 +126,9 @@ func (lt *diskPace) tellReplicas(hung bool) {
 	})
 }
 
-// dismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
+// DismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
 // ends in an error. The node can't end before its clients have their answers.
-func (lt *diskPace) dismissClients() {
+func (lt *Latency) DismissClients() {
 	lt.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		r.DiskHangs(true)
 		return true
@@ -137,14 +137,14 @@ func (lt *diskPace) dismissClients() {
 
 var errStuck = errors.New("this node waits for its disk: see GET /health")
 
-// unlessStuck refuses requests while the raft loop is stuck, except those of monitoring. Most others ask
+// UnlessStuck refuses requests while the raft loop is stuck, except those of monitoring. Most others ask
 // the loop or a store, and would pile up until the disk answers.
-func (lt *diskPace) unlessStuck(next http.Handler) http.Handler {
+func (lt *Latency) UnlessStuck(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/ping", "/health", "/metrics", "/info":
 		default:
-			if lt.hung() && lt.o.Raft.Stuck() {
+			if lt.Hung() && lt.o.Raft.Stuck() {
 				nodeapi.Refuse(w, http.StatusServiceUnavailable, errStuck)
 				return
 			}

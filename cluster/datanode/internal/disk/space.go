@@ -1,4 +1,4 @@
-package datanode
+package disk
 
 import (
 	"context"
@@ -23,8 +23,8 @@ const (
 	lastBytes = 256 << 20
 )
 
-// spaceOptions configures a Space.
-type spaceOptions struct {
+// SpaceOptions configures a Space.
+type SpaceOptions struct {
 	DataDir string
 	Log     *wal.Log
 	Logger  *slog.Logger
@@ -33,17 +33,17 @@ type spaceOptions struct {
 	DiskReserveBytes, LogDiskBytes, LogSegmentBytes int64
 }
 
-// space is the state of the data folder's disk, as it decides what may be written.
-type space struct {
-	o      spaceOptions
+// Space is the state of the data folder's disk, as it decides what may be written.
+type Space struct {
+	o      SpaceOptions
 	last   atomic.Pointer[spaceState]
 	logCap logCap
 	statfs calls
 }
 
-// openSpace reads the free space, and gives the log its cap.
-func openSpace(o spaceOptions) *space {
-	s := &space{o: o}
+// OpenSpace reads the free space, and gives the log its cap.
+func OpenSpace(o SpaceOptions) *Space {
+	s := &Space{o: o}
 	s.lookAtSpace()
 	return s
 }
@@ -54,16 +54,16 @@ type spaceState struct {
 	refusal string
 }
 
-func (s *space) now() multiraft.Space { return s.last.Load().space }
+func (s *Space) Now() multiraft.Space { return s.last.Load().space }
 
-// refusal returns the reply to a write that the disk has no space for, or "".
-func (s *space) refusal() string { return s.last.Load().refusal }
+// Refusal returns the reply to a write that the disk has no space for, or "".
+func (s *Space) Refusal() string { return s.last.Load().refusal }
 
-// disk returns the latest state of the data folder's file system; zero if it can't be read. It never
+// Disk returns the latest state of the data folder's file system; zero if it can't be read. It never
 // waits.
-func (s *space) disk() health.Disk { return s.last.Load().disk }
+func (s *Space) Disk() health.Disk { return s.last.Load().disk }
 
-func (s *space) askDisk() health.Disk {
+func (s *Space) askDisk() health.Disk {
 	var free, size uint64
 	s.statfs.do(func() { free, size = s.o.DiskSpace(s.o.DataDir) })
 	if size == 0 {
@@ -72,8 +72,8 @@ func (s *space) askDisk() health.Disk {
 	return health.Disk{Folder: s.o.DataDir, Free: free, Size: size, Reserve: uint64(s.o.DiskReserveBytes)}
 }
 
-// statfs is the default of Options.DiskSpace.
-func statfs(dir string) (free, size uint64) {
+// Statfs is the default of Options.DiskSpace.
+func Statfs(dir string) (free, size uint64) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0
@@ -81,8 +81,8 @@ func statfs(dir string) (free, size uint64) {
 	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
 }
 
-// watchSpace reads the free space until ctx ends.
-func (s *space) watchSpace(ctx context.Context) error {
+// Run reads the free space until ctx ends.
+func (s *Space) Run(ctx context.Context) error {
 	ticker := time.NewTicker(spaceEvery)
 	defer ticker.Stop()
 	for {
@@ -95,7 +95,7 @@ func (s *space) watchSpace(ctx context.Context) error {
 	}
 }
 
-func (s *space) lookAtSpace() {
+func (s *Space) lookAtSpace() {
 	disk, was := s.askDisk(), s.last.Load()
 	s.fitLog(&disk)
 	before := multiraft.SpaceEnough
@@ -138,17 +138,17 @@ func spaceOf(d *health.Disk, before multiraft.Space) multiraft.Space {
 	return multiraft.SpaceNone
 }
 
-// hasRoom reports whether the data folder's disk is far from full, so that a file that isn't needed for
+// HasRoom reports whether the data folder's disk is far from full, so that a file that isn't needed for
 // long may grow.
-func (s *space) hasRoom() bool {
-	d := s.disk()
+func (s *Space) HasRoom() bool {
+	d := s.Disk()
 	return d.Free > 2*d.Full()
 }
 
-// room returns the free bytes above those that deletes need. So a node that refuses writes can still
+// Room returns the free bytes above those that deletes need. So a node that refuses writes can still
 // compact what its clients delete.
-func (s *space) room() uint64 {
-	disk := s.disk()
+func (s *Space) Room() uint64 {
+	disk := s.Disk()
 	if disk.Size == 0 {
 		return math.MaxUint64
 	}
