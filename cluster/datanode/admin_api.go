@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -43,7 +44,7 @@ type adminOptions struct {
 	Dial      direct.Dial
 	Logger    *slog.Logger
 	LogLevel  *slog.LevelVar // may be nil
-	Auth      *guard
+	Auth      *auth.Guard
 	Databases *catalog
 	Scrub     scrub.Settings
 }

@@ -37,7 +37,7 @@ func (a ranges) deleteRange(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no namespace %.80q in this cluster", name))
 		return
 	}
-	switch err := a.o.Auth.mayWrite(req, ns); {
+	switch err := a.o.Auth.MayWrite(req, ns); {
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="zankv"`)
 		nodeapi.Refuse(w, http.StatusUnauthorized, err)

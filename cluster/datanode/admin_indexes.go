@@ -58,7 +58,7 @@ func (a indexes) indexedNamespace(req *http.Request, name string) (*replicas.Nam
 	case ns.Meta.Deleted():
 		return nil, http.StatusConflict, errors.New(ns.Meta.WhyDeleted())
 	}
-	return ns, http.StatusForbidden, a.o.Auth.mayRead(req, ns)
+	return ns, http.StatusForbidden, a.o.Auth.MayRead(req, ns)
 }
 
 // errIndexRequest marks a mistake in a request.

@@ -93,7 +93,7 @@ func (sv *surveys) keyStatsOf(req *http.Request, local []replicas.Held) []nodeap
 	ctx, refused := req.Context(), map[*replicas.Namespace]error{}
 	for _, r := range local {
 		if _, known := refused[r.Namespace]; !known {
-			refused[r.Namespace] = sv.o.Auth.mayRead(req, r.Namespace)
+			refused[r.Namespace] = sv.o.Auth.MayRead(req, r.Namespace)
 		}
 	}
 	all := make([]nodeapi.KeyStats, len(local))

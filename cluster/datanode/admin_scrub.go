@@ -95,7 +95,7 @@ func (a *scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, in
 		ns := a.o.Table.Lookup(replicas.PartitionID(r.Name()).Namespace)
 		if ns == nil {
 			nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", r.Name()))
-		} else if err := a.o.Auth.mayRead(req, ns); err != nil {
+		} else if err := a.o.Auth.MayRead(req, ns); err != nil {
 			nodeapi.Refuse(w, http.StatusForbidden, err)
 		} else if v, status, err := answer(req, scrubbed(ns, r)); err != nil {
 			nodeapi.Refuse(w, status, err)
@@ -129,7 +129,7 @@ func (a *scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) 
 func (a *scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	all := []scrub.Status{}
 	a.eachScrub(func(ns *replicas.Namespace, s *scrub.Status) {
-		if a.o.Auth.mayRead(req, ns) != nil {
+		if a.o.Auth.MayRead(req, ns) != nil {
 			s.HideKeys()
 		}
 		all = append(all, *s)

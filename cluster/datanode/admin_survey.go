@@ -110,7 +110,7 @@ func (sv *surveys) scopeOf(req *http.Request, name string, only map[meta.Partiti
 	var refusal error
 	admitted := false
 	for _, ns := range namespaces {
-		refused := sv.o.Auth.mayRead(req, ns)
+		refused := sv.o.Auth.MayRead(req, ns)
 		for number := range ns.Replicas {
 			id := meta.PartitionID{Namespace: ns.Meta.Name, Number: number}
 			if only != nil && !only[id] {

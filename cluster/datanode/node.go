@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -42,7 +43,7 @@ type Node struct {
 	// The parts, in the order in which Open makes them.
 	table     *replicas.Table
 	known     *metacache.Cache
-	auth      *guard
+	auth      *auth.Guard
 	rejoin    *rejoin
 	space     *disk.Space
 	latency   *disk.Latency
@@ -51,7 +52,7 @@ type Node struct {
 	roles     *roles
 	databases *catalog
 	clusters  *clusters
-	users     *userChanges
+	users     *auth.Users
 	backend   *backend
 	admin     *adminAPI
 	keeper    *keeper

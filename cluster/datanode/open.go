@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -66,7 +67,7 @@ func (n *Node) openMetadata() (err error) {
 
 func (n *Node) openAuth() (err error) {
 	o := &n.opts
-	n.auth, err = openAccess(authOptions{
+	n.auth, err = auth.Open(auth.Options{
 		Meta: n.known, Table: n.table, Logger: o.Logger, Audit: n.audit, Registry: o.Changefeeds.Registry,
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Advertise: o.Advertise,
 		OperatorToken: o.OperatorToken, Allow: o.Allow,
@@ -118,7 +119,7 @@ func (n *Node) openStreams() (err error) {
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.Dial,
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
-		Sessions: n.auth.sessions(), IsOperator: n.auth.isOperator,
+		Sessions: n.auth.Sessions(), IsOperator: n.auth.IsOperator,
 	})
 	if err != nil {
 		return fmt.Errorf("changefeeds: %w", err)
@@ -146,7 +147,7 @@ func (n *Node) openFrontEnd() (err error) {
 	o := &n.opts
 	may := o.connections()
 	o.Listeners.HTTP, o.Listeners.GRPC = may.bounded(o.Listeners.HTTP), may.bounded(o.Listeners.GRPC)
-	n.users = &userChanges{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
+	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
 	n.backend = &backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
 	}
@@ -157,8 +158,8 @@ func (n *Node) openFrontEnd() (err error) {
 		Memory: o.Guard, MemoryBound: o.Memory.Limit.Bytes,
 		Backend: n.backend, SetNotify: n.backend.setNotify, OpenLine: n.backend.openLine, Save: n.backend.save,
 		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.HungLong,
-		Guard: n.auth.rules, Throttle: n.auth.rules.Throttle, Audit: n.audit,
-		ChangeUsers: n.users.changeUsers, UsersRefusal: n.users.usersRefusal,
+		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
+		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.openDatabase, Unused: n.databases.newUnused(),
 		Feed: n.feeds, Source: n.feeds.copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
 	})

@@ -70,7 +70,7 @@ func ignoreClosed(err error) error {
 func (n *Node) routes() http.Handler {
 	mux := http.NewServeMux()
 	n.known.Routes(mux)
-	n.users.routes(mux)
+	n.users.Routes(mux)
 	n.keeper.routes(mux)
 	n.feeds.routes(mux)
 	n.roles.routes(mux)
@@ -85,7 +85,7 @@ func (n *Node) routes() http.Handler {
 // services returns the server with the node's gRPC services.
 func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
-	s := grpc.NewServer(append(options, n.auth.guardGRPC()...)...)
+	s := grpc.NewServer(append(options, n.auth.GRPC()...)...)
 	n.front.RegisterForward(s)
 	n.feeds.register(s)
 	n.clusters.register(s)

@@ -32,7 +32,7 @@ func (s *Snapshots) configure(o *transport.Options, dataDir string, modes func()
 func (n *Node) newTransport() *transport.Transport {
 	o := &n.opts
 	link := transport.Options{
-		Self: transport.NodeID(n.id), Cluster: o.ClusterID, Listener: n.auth.rules.Listener(o.Listeners.Raft),
+		Self: transport.NodeID(n.id), Cluster: o.ClusterID, Listener: n.auth.Rules.Listener(o.Listeners.Raft),
 		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, LogSyncs: n.logSyncs, QueueBytes: o.Memory.Queue,
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}

@@ -58,7 +58,7 @@ func (n *Node) loops() []func(context.Context) error {
 	return append(n.keeper.loops(),
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
-		n.gate.Run, n.auth.rules.Watch,
+		n.gate.Run, n.auth.Rules.Watch,
 		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
 		n.feeds.runChangefeeds, n.feeds.keepChildFeeds, n.roles.inherit, n.clusters.run,
 		n.admin.scrubs.runScrubber, func(ctx context.Context) error { n.admin.optimizer.Run(ctx); return nil },

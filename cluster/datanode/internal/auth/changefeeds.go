@@ -1,4 +1,4 @@
-package datanode
+package auth
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func isLink(s changefeed.Spec) bool {
 }
 
 // isForSyncers is false for a message that changes or claims a changefeed that is no link, or won't be one.
-func (g *guard) isForSyncers(m any) bool {
+func (g *Guard) isForSyncers(m any) bool {
 	switch m := m.(type) {
 	case *adminpb.CreateRequest:
 		s := m.GetSpec()
@@ -58,7 +58,7 @@ func (g *guard) isForSyncers(m any) bool {
 }
 
 // definitionOf returns a changefeed's definition, or the zero Spec.
-func (g *guard) definitionOf(id string) changefeed.Spec {
+func (g *Guard) definitionOf(id string) changefeed.Spec {
 	if r := g.o.Registry; r != nil {
 		if f := r.View().Feeds[id]; f != nil {
 			return f.Spec
@@ -68,7 +68,7 @@ func (g *guard) definitionOf(id string) changefeed.Spec {
 }
 
 // subjectOf returns the definition that a request of a session brings or is about, or the zero Spec.
-func (g *guard) subjectOf(req *remotepb.Request) (s changefeed.Spec) {
+func (g *Guard) subjectOf(req *remotepb.Request) (s changefeed.Spec) {
 	switch what := req.GetWhat().(type) {
 	case *remotepb.Request_Create:
 		_ = json.Unmarshal(what.Create, &s) // the registry refuses what isn't a definition
@@ -93,23 +93,23 @@ func (c *grpcCall) keepVisible(list *adminpb.ListResponse) {
 	}
 }
 
-// isOperator reports whether a gRPC call comes from the operator.
-func (g *guard) isOperator(ctx context.Context) bool { return g.rules.OfCall(ctx).Has(access.Operate) }
+// IsOperator reports whether a gRPC call comes from the operator.
+func (g *Guard) IsOperator(ctx context.Context) bool { return g.Rules.OfCall(ctx).Has(access.Operate) }
 
-// sessions returns the registry for processes outside the cluster.
-func (g *guard) sessions() changefeed.Registry { return sessionRegistry{g.o.Registry, g} }
+// Sessions returns the registry for processes outside the cluster.
+func (g *Guard) Sessions() changefeed.Registry { return sessionRegistry{g.o.Registry, g} }
 
 // sessionRegistry is the registry behind the sessions of processes outside the cluster. Its methods get
 // a session's context.
 type sessionRegistry struct {
 	changefeed.Registry
-	guard *guard
+	guard *Guard
 }
 
 // Watch shows a syncer only links. Other definitions have secrets: a webhook's path, the key of masks.
 func (r sessionRegistry) Watch(ctx context.Context) <-chan *changefeed.View {
 	all := r.Registry.Watch(ctx)
-	if r.guard.isOperator(ctx) {
+	if r.guard.IsOperator(ctx) {
 		return all
 	}
 	links := make(chan *changefeed.View, 1)
@@ -151,7 +151,7 @@ func (r sessionRegistry) SetProgress(ctx context.Context, id string, partition u
 
 // record writes a change to the audit log, and returns its error.
 func (r sessionRegistry) record(ctx context.Context, what string, s changefeed.Spec, err error) error {
-	c := r.guard.rules.OfCall(ctx)
+	c := r.guard.Rules.OfCall(ctx)
 	e := audit.Entry{Who: c.Who, From: c.From, What: "Registry/" + what, Details: map[string]string{"id": s.ID}}
 	if s.SinkURI != "" {
 		e.Details["sink_uri"] = s.SinkURI

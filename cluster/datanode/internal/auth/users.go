@@ -1,4 +1,4 @@
-package datanode
+package auth
 
 import (
 	"context"
@@ -29,21 +29,21 @@ const (
 	absentWait = 500 * time.Millisecond
 )
 
-// userChanges changes the users of namespaces, and waits until all nodes apply the change.
-type userChanges struct {
+// Users changes the users of namespaces, and waits until all nodes apply the change.
+type Users struct {
 	ID    meta.NodeID
 	Table *replicas.Table
 	Peers *http.Client // for the other nodes' HTTP APIs
 	Meta  meta.Store
 }
 
-// routes adds the route by which other nodes await a change.
-func (us *userChanges) routes(mux *http.ServeMux) {
+// Routes adds the route by which other nodes await a change.
+func (us *Users) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/settings/{namespace}", us.tellSettings)
 }
 
-// changeUsers is resp.Options.ChangeUsers.
-func (us *userChanges) changeUsers(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
+// Change is resp.Options.ChangeUsers.
+func (us *Users) Change(ctx context.Context, name string, change func(*acl.Directory) error) (resp.Applied, error) {
 	here := us.Table.Lookup(name)
 	if here == nil {
 		return nil, fmt.Errorf("namespace %s: %w", name, meta.ErrNotFound)
@@ -111,8 +111,8 @@ func switchDatabases(ctx context.Context, store meta.Catalog, home *meta.Namespa
 	return err
 }
 
-// usersRefusal is resp.Options.UsersRefusal.
-func (us *userChanges) usersRefusal() error {
+// Refusal is resp.Options.UsersRefusal.
+func (us *Users) Refusal() error {
 	if older := us.Meta.View().WithoutSecurity(); len(older) > 0 {
 		return fmt.Errorf("nodes %v run an earlier release, which knows no users: upgrade or remove them", older)
 	}
@@ -126,20 +126,20 @@ type settingsReply struct {
 	Version   uint64 `json:"settings_version"`
 }
 
-func (us *userChanges) settingsOf(name string) settingsReply {
+func (us *Users) settingsOf(name string) settingsReply {
 	if ns := us.Table.Lookup(name); ns != nil {
 		return settingsReply{ns.Meta.MagicCode, ns.Meta.Version}
 	}
 	return settingsReply{}
 }
 
-func (us *userChanges) tellSettings(w http.ResponseWriter, req *http.Request) {
+func (us *Users) tellSettings(w http.ResponseWriter, req *http.Request) {
 	nodeapi.Reply(w, us.settingsOf(req.PathValue("namespace")))
 }
 
 // awaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
 // Otherwise the error names the others.
-func (us *userChanges) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
+func (us *Users) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
 	ctx, cancel := context.WithTimeout(ctx, usersWait)
 	defer cancel()
 	nodes := us.Meta.View().Nodes
@@ -164,7 +164,7 @@ func (us *userChanges) awaitSettings(ctx context.Context, ns *meta.Namespace) er
 
 // applies waits until a node applies the given settings or later ones. It is also true for a node that neither
 // is live nor answers: such a node reads the store when it starts.
-func (us *userChanges) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namespace) bool {
+func (us *Users) applies(ctx context.Context, node *meta.NodeView, ns *meta.Namespace) bool {
 	ask := func(ctx context.Context) (got settingsReply, err error) {
 		if node.ID == us.ID {
 			return us.settingsOf(ns.Name), nil

@@ -1,4 +1,4 @@
-package datanode
+package auth
 
 import "github.com/zankv/zankv/cluster/auth/access"
 

@@ -1,4 +1,4 @@
-package datanode
+package auth
 
 import (
 	"context"
@@ -22,30 +22,30 @@ import (
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 )
 
-// guardGRPC returns the options that hold each call of the gRPC server against grpcRules.
-func (g *guard) guardGRPC() []grpc.ServerOption {
+// GRPC returns the options that hold each call of the gRPC server against grpcRules.
+func (g *Guard) GRPC() []grpc.ServerOption {
 	return []grpc.ServerOption{grpc.UnaryInterceptor(g.guardCall), grpc.StreamInterceptor(g.guardStream)}
 }
 
 // grpcCall is a call whose sender has the rights that its method needs.
 type grpcCall struct {
-	guard  *guard
+	guard  *Guard
 	ctx    context.Context // has the caller
 	method string
 	caller access.Caller
 	rule   access.Rule
 }
 
-func (g *guard) beginCall(ctx context.Context, method string) (*grpcCall, error) {
-	caller := g.rules.OfCall(ctx)
-	rule, err := g.rules.Admit(caller, grpcRules, method)
+func (g *Guard) beginCall(ctx context.Context, method string) (*grpcCall, error) {
+	caller := g.Rules.OfCall(ctx)
+	rule, err := g.Rules.Admit(caller, grpcRules, method)
 	if err != nil {
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	return &grpcCall{guard: g, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
 }
 
-func (g *guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
+func (g *Guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	handle grpc.UnaryHandler) (any, error) {
 	call, err := g.beginCall(ctx, info.FullMethod)
 	if err == nil {
@@ -64,7 +64,7 @@ func (g *guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerIn
 	return answer, err
 }
 
-func (g *guard) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
+func (g *Guard) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
 	handle grpc.StreamHandler) error {
 	call, err := g.beginCall(stream.Context(), info.FullMethod)
 	if err != nil {
@@ -129,13 +129,13 @@ func (c *grpcCall) admit(m any) error {
 	}
 	if !c.caller.Has(access.Operate) && !c.guard.isForSyncers(m) {
 		return status.Error(codes.PermissionDenied, "a syncer may use only the changefeeds of syncers; "+
-			c.guard.rules.NoOperator().Error())
+			c.guard.Rules.NoOperator().Error())
 	}
 	return c.mayUse(c.guard.namespaceOf(m))
 }
 
 func (c *grpcCall) mayUse(name string) error {
-	switch err := c.guard.rules.MayUse(c.ctx, c.caller, c.guard.guarded(name), c.rule); {
+	switch err := c.guard.Rules.MayUse(c.ctx, c.caller, c.guard.guarded(name), c.rule); {
 	case err == nil:
 		return nil
 	case errors.Is(err, access.ErrPassword):
@@ -146,14 +146,14 @@ func (c *grpcCall) mayUse(name string) error {
 		return status.Errorf(codes.Unauthenticated, "namespace %s: %v: see the environment variables %s and %s",
 			name, err, direct.UserEnv, direct.PasswordEnv)
 	case errors.Is(err, access.ErrAddress):
-		return status.Error(codes.PermissionDenied, c.guard.rules.Refusal(c.caller))
+		return status.Error(codes.PermissionDenied, c.guard.Rules.Refusal(c.caller))
 	default:
 		return status.Error(codes.PermissionDenied, err.Error())
 	}
 }
 
 // namespaceOf returns the namespace that a message is about, or "".
-func (g *guard) namespaceOf(m any) string {
+func (g *Guard) namespaceOf(m any) string {
 	switch m := m.(type) {
 	case interface{ GetNamespace() string }:
 		return m.GetNamespace()

@@ -1,4 +1,4 @@
-package datanode
+package auth
 
 import (
 	"errors"
@@ -19,8 +19,8 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 )
 
-// authOptions configures a Guard.
-type authOptions struct {
+// Options configures a Guard.
+type Options struct {
 	Meta     *metacache.Cache
 	Table    *replicas.Table
 	Logger   *slog.Logger
@@ -31,15 +31,15 @@ type authOptions struct {
 	Allow                                        []netip.Prefix
 }
 
-// guard decides who may use the node's routes, gRPC methods and namespaces.
-type guard struct {
-	o     authOptions
-	rules *access.Rules
+// Guard decides who may use the node's routes, gRPC methods and namespaces.
+type Guard struct {
+	o     Options
+	Rules *access.Rules
 }
 
-// openAccess reads from the data folder what applies if the options don't say who is allowed.
-func openAccess(o authOptions) (*guard, error) {
-	g := &guard{o: o}
+// Open reads from the data folder what applies if the options don't say who is allowed.
+func Open(o Options) (*Guard, error) {
+	g := &Guard{o: o}
 	unguarded := false
 	if o.Allow == nil {
 		_, err := os.Stat(filepath.Join(o.DataDir, datadir.GuardedFile))
@@ -51,7 +51,7 @@ func openAccess(o authOptions) (*guard, error) {
 				`add the networks of your clients to the configuration, as in "allow": ["10.1.0.0/16"], or "allow": "all" if it is to stay so`)
 		}
 	}
-	g.rules = access.New(access.Options{
+	g.Rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return o.Meta.TLSModes().Nodes },
 		Cluster: o.ClusterID, Hosts: g.hosts, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
 		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit,
@@ -60,12 +60,12 @@ func openAccess(o authOptions) (*guard, error) {
 }
 
 // HTTP returns a handler that holds each request against httpRules.
-func (g *guard) HTTP(mux *http.ServeMux) http.Handler {
-	return g.rules.HTTP(g.o.Advertise, httpRules, mux)
+func (g *Guard) HTTP(mux *http.ServeMux) http.Handler {
+	return g.Rules.HTTP(g.o.Advertise, httpRules, mux)
 }
 
 // hosts returns the addresses under which the cluster's nodes registered.
-func (g *guard) hosts() (all []string) {
+func (g *Guard) hosts() (all []string) {
 	for _, node := range g.o.Meta.View().Nodes {
 		all = append(all, node.BroadcastAddr)
 		if raft, _, _ := net.SplitHostPort(node.RaftAddr); raft != node.BroadcastAddr {
@@ -76,14 +76,14 @@ func (g *guard) hosts() (all []string) {
 }
 
 // guarded returns what the rules need to know of a namespace, which may not exist.
-func (g *guard) guarded(name string) access.Namespace {
+func (g *Guard) guarded(name string) access.Namespace {
 	if ns := g.o.Table.Lookup(name); ns != nil {
 		return g.guardedOf(ns)
 	}
 	return access.Namespace{Name: name}
 }
 
-func (g *guard) guardedOf(ns *replicas.Namespace) access.Namespace {
+func (g *Guard) guardedOf(ns *replicas.Namespace) access.Namespace {
 	home := database.Home(ns.Config.Name, ns.Config.Database)
 	user := func(name string) access.User {
 		if of := g.o.Table.Lookup(home); of != nil && of.Config.Users[name] != nil {
@@ -94,14 +94,14 @@ func (g *guard) guardedOf(ns *replicas.Namespace) access.Namespace {
 	return access.Namespace{Name: ns.Config.Name, Password: ns.Config.Password, Home: home, User: user}
 }
 
-func (g *guard) passwords() []string { return g.o.Meta.View().Passwords() }
+func (g *Guard) passwords() []string { return g.o.Meta.View().Passwords() }
 
-// mayRead returns an error if the sender of a request may not see a namespace's keys.
-func (g *guard) mayRead(req *http.Request, ns *replicas.Namespace) error {
-	return g.rules.MayRead(g.o.Advertise, req, g.guardedOf(ns))
+// MayRead returns an error if the sender of a request may not see a namespace's keys.
+func (g *Guard) MayRead(req *http.Request, ns *replicas.Namespace) error {
+	return g.Rules.MayRead(g.o.Advertise, req, g.guardedOf(ns))
 }
 
-// mayWrite returns an error if the sender of a request may not change a namespace's keys.
-func (g *guard) mayWrite(req *http.Request, ns *replicas.Namespace) error {
-	return g.rules.MayWrite(req, g.guardedOf(ns))
+// MayWrite returns an error if the sender of a request may not change a namespace's keys.
+func (g *Guard) MayWrite(req *http.Request, ns *replicas.Namespace) error {
+	return g.Rules.MayWrite(req, g.guardedOf(ns))
 }
