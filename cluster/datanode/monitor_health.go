@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -50,7 +51,7 @@ type healthOptions struct {
 	Latency *disk.Latency
 	Front   *resp.Server
 	Gate    *secure.Gate
-	Keeper  *keeper
+	Keeper  *lifecycle.Keeper
 	Scrubs  *scrubs
 	Clocks  *clocks
 }
@@ -212,7 +213,7 @@ func (m *monitor) look(ctx context.Context) *health.Picture {
 	p.Stalled = err != nil
 	m.lookAtReplicas(p, groups)
 	p.Clock, p.Certificate = m.o.Clocks.lookAtClock(), m.o.Gate.Certificate()
-	p.Damaged = m.o.Keeper.rebuilds.lookAtDamage(groups)
+	p.Damaged = m.o.Keeper.Rebuilds.Damaged(groups)
 	if d := m.driver.Load(); d != nil {
 		p.Driver = *d
 	}

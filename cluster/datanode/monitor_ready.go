@@ -55,7 +55,7 @@ func (m *monitor) waitsFor(ctx context.Context) error {
 			}
 		}
 	}
-	if m.o.Keeper.removing() {
+	if m.o.Keeper.Removing() {
 		return errors.New("a replica is being removed")
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -44,7 +45,7 @@ type Node struct {
 	table     *replicas.Table
 	known     *metacache.Cache
 	auth      *auth.Guard
-	rejoin    *rejoin
+	rejoin    *lifecycle.Rejoin
 	space     *disk.Space
 	latency   *disk.Latency
 	clocks    *clocks
@@ -55,7 +56,7 @@ type Node struct {
 	users     *auth.Users
 	backend   *backend
 	admin     *adminAPI
-	keeper    *keeper
+	keeper    *lifecycle.Keeper
 	reclaimer *disk.Reclaimer
 	handover  *mover
 	health    *monitor

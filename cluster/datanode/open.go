@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -47,7 +48,7 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 	if err := private.Tighten(o.DataDir); err != nil {
 		o.Logger.Warn("other users of this machine may be able to read the data directory", "err", err)
 	}
-	if err = markEmptied(o.DataDir); err != nil {
+	if err = lifecycle.MarkEmptied(o.DataDir); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
 	allocate := func() (meta.NodeID, error) { return metacache.AllocateID(ctx, o.Meta, o.Logger) }
@@ -78,7 +79,7 @@ func (n *Node) openAuth() (err error) {
 // openRaft recovers the log, and makes the raft loop with the parts that judge the disk and the clock for it.
 func (n *Node) openRaft() (err error) {
 	o := &n.opts
-	n.log, n.rejoin, err = openLog(logOptions{
+	n.log, n.rejoin, err = lifecycle.OpenLog(lifecycle.LogOptions{
 		ID: n.id, DataDir: o.DataDir, Meta: n.known, Logger: o.Logger,
 		WAL: wal.Options{
 			SegmentBytes: o.LogSegmentBytes, CacheBytes: o.Memory.LogCache, IndexBytes: o.Memory.LogIndex,
@@ -94,9 +95,9 @@ func (n *Node) openRaft() (err error) {
 	})
 	n.transport = n.newTransport()
 	n.raft = multiraft.New(multiraft.Options{
-		Log: n.log, Transport: &sender{Transport: n.transport, Table: n.table}, Logger: o.Logger,
+		Log: n.log, Transport: &lifecycle.Sender{Transport: n.transport, Table: n.table}, Logger: o.Logger,
 		Tick: o.Tick, ElectionTicks: o.ElectionTicks, Space: n.space.Now,
-		LostHistory: n.rejoin.asked, OnLostHistory: n.rejoin.noteLostHistory,
+		LostHistory: n.rejoin.Asked, OnLostHistory: n.rejoin.NoteLostHistory,
 		MaxBacklog: o.Memory.Writes / 2, MaxCatchUp: o.Memory.Queue / 2, Memory: o.Guard,
 	})
 	n.latency = disk.NewLatency(disk.LatencyOptions{
@@ -178,7 +179,7 @@ func (n *Node) openReplicas() (err error) {
 		Clock: n.clocks.wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
 		Logger: o.Logger, LogLevel: o.LogLevel,
 	})
-	n.keeper, err = openKeeper(keeperOptions{
+	n.keeper, err = lifecycle.Open(lifecycle.Options{
 		ID: n.id, DataDir: o.DataDir, LogOnly: o.SyncRole != nil, Meta: n.known, Table: n.table, Log: n.log,
 		Raft: n.raft, Space: n.space, Rejoin: n.rejoin, Host: replicaHost{n}, Front: n.front,
 		OpenEngine: o.OpenEngine, Logger: o.Logger,
@@ -191,7 +192,7 @@ func (n *Node) openReplicas() (err error) {
 	n.builds.Work = n.admin.work
 	n.reclaimer = &disk.Reclaimer{
 		Table: n.table, Log: n.log, Space: n.space,
-		Repairs: n.keeper.rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
+		Repairs: n.keeper.Rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
 	}
 	n.handover = &mover{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,

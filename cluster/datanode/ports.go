@@ -71,7 +71,7 @@ func (n *Node) routes() http.Handler {
 	mux := http.NewServeMux()
 	n.known.Routes(mux)
 	n.users.Routes(mux)
-	n.keeper.routes(mux)
+	n.keeper.Routes(mux)
 	n.feeds.routes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux)

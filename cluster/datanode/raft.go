@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
@@ -22,7 +23,7 @@ type Snapshots struct {
 
 // configure sets the options of a transport.
 func (s *Snapshots) configure(o *transport.Options, dataDir string, modes func() secure.Modes) {
-	o.SnapshotRate, o.Stored = s.KiBPerSecond<<10, storedFile
+	o.SnapshotRate, o.Stored = s.KiBPerSecond<<10, lifecycle.StoredFile
 	if s.RsyncModule != "" {
 		o.Rsync = &transport.Rsync{Port: s.RsyncPort, Module: s.RsyncModule, Root: dataDir}
 		o.Rsync.Off = func() bool { return modes().Nodes != secure.Accept } // rsync sends clear text
@@ -68,7 +69,7 @@ func (h handler) BeginSnapshot(_ transport.NodeID, s transport.SnapshotHeader) (
 }
 
 func (h handler) FinishSnapshot(_ transport.NodeID, s transport.SnapshotHeader, dir string) error {
-	return h.n.keeper.rebuilds.takeCopy(h.n.raftCtx, s, dir)
+	return h.n.keeper.Rebuilds.TakeCopy(h.n.raftCtx, s, dir)
 }
 
 func (h handler) AbortSnapshot(from transport.NodeID, s transport.SnapshotHeader, _ string, err error) {

@@ -68,7 +68,7 @@ func TestNodeThatLostItsLog(t *testing.T) {
 		must(t, os.WriteFile(marker, nil, 0o600))
 		c.nodes[2] = c.start(dir, false)
 		eventuallyHas(t, "the folder", func() string {
-			must(t, c.nodes[2].keeper.rebuilds.MaybeRejoined())
+			must(t, c.nodes[2].keeper.Rebuilds.MaybeRejoined())
 			_, err := os.Stat(marker)
 			return fmt.Sprint(err)
 		}, "no such file")
@@ -131,7 +131,7 @@ func TestNewNamespaceAfterRejoining(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(dir, datadir.LogFolder)))
 			c.nodes[i] = c.start(dir, false)
 			testkit.Eventually(t, "the node has rejoined", func() bool {
-				must(t, c.nodes[i].keeper.rebuilds.MaybeRejoined())
+				must(t, c.nodes[i].keeper.Rebuilds.MaybeRejoined())
 				return !datadir.HasFile(dir, datadir.RejoinFile)
 			})
 		}

@@ -49,13 +49,13 @@ func (n *Node) Run(asked context.Context) error {
 	if cerr := core.Wait(); cerr != nil {
 		err = cerr // this is the cause if the ports stopped because of it
 	}
-	n.keeper.closePartitions()
+	n.keeper.Close()
 	return err
 }
 
 // loops returns the parts' work for as long as the node serves. An error of one ends the node.
 func (n *Node) loops() []func(context.Context) error {
-	return append(n.keeper.loops(),
+	return append(n.keeper.Loops(),
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.Rules.Watch,

@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -22,22 +22,22 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-// keeper makes the node's replicas those that metadata places here.
-type keeper struct {
+// Keeper makes the node's replicas those that metadata places here.
+type Keeper struct {
 	*shared
-	rebuilds *rebuilds
+	Rebuilds *Rebuilds
 	removals *removals
 	past     pastGroups
 }
 
-// openKeeper continues the removals that a crash interrupted. It opens no replica yet, and must be called
+// Open continues the removals that a crash interrupted. It opens no replica yet, and must be called
 // before o.Meta runs.
-func openKeeper(o keeperOptions) (*keeper, error) {
+func Open(o Options) (*Keeper, error) {
 	s := &shared{o: o}
 	s.stores.init(o.OpenEngine)
-	k := &keeper{
+	k := &Keeper{
 		shared: s, removals: &removals{shared: s},
-		rebuilds: &rebuilds{shared: s, wake: make(chan struct{}, 1), byGroup: map[uint64]*rebuild{}},
+		Rebuilds: &Rebuilds{shared: s, wake: make(chan struct{}, 1), byGroup: map[uint64]*rebuild{}},
 	}
 	k.openPastGroups()
 	if err := k.removals.resumeRemovals(); err != nil {
@@ -46,22 +46,22 @@ func openKeeper(o keeperOptions) (*keeper, error) {
 	return k, nil
 }
 
-// loops returns the Keeper's background work. Each function needs a goroutine, and runs until its context ends.
-func (k *keeper) loops() []func(context.Context) error {
+// Loops returns the Keeper's background work. Each function needs a goroutine, and runs until its context ends.
+func (k *Keeper) Loops() []func(context.Context) error {
 	bound := func(ctx context.Context) error { return k.o.Rejoin.quarantine.boundKept(ctx, k.o.Space.Disk) }
 	return []func(context.Context) error{k.followPlacement, k.openLateStores, k.removals.deleteRemoved, bound}
 }
 
 // followPlacement opens the replicas that metadata places here, and removes those that it wants
 // deleted, until ctx ends.
-func (k *keeper) followPlacement(ctx context.Context) error {
+func (k *Keeper) followPlacement(ctx context.Context) error {
 	routed := sync.OnceFunc(func() { close(k.o.Table.Routed) })
 	placed := sync.OnceFunc(func() { close(k.o.Table.Placed) })
 	ctx, cancel := context.WithCancel(ctx)
 	purger := purger{k: k, done: map[int64]bool{}}
 	defer purger.confirming.Wait()
 	defer cancel()
-	for view := range k.rebuilds.viewsToFollow(ctx) {
+	for view := range k.Rebuilds.viewsToFollow(ctx) {
 		before := k.o.Table.Generation()
 		if err := purger.follow(ctx, view); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (k *keeper) followPlacement(ctx context.Context) error {
 
 // route updates the table, and returns the namespaces of the view that this node serves. From then
 // on it forwards commands to the partitions' leaders.
-func (k *keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceView {
+func (k *Keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceView {
 	served := make(map[*replicas.Namespace]*meta.NamespaceView, len(view.Namespaces))
 	for _, nv := range view.Namespaces {
 		if k.removals.purged[nv.MagicCode] {
@@ -105,7 +105,7 @@ func (k *keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceV
 
 // holdReplicas makes this node's replicas those that a view places here. saved means that the view
 // comes from this node's disk.
-func (k *keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView, saved bool) error {
+func (k *Keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView, saved bool) error {
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for ns, nv := range served {
@@ -125,7 +125,7 @@ func (k *keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView
 
 // remindOfLeader announces this leader again if metadata shows an older term. That happens after
 // etcd was restored from an older backup.
-func (k *keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
+func (k *Keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
 	if l := r.Leadership(); l.Leading && l.Term > shown.Leader.Term {
 		k.o.Meta.Announcer.Announce(meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
 	}
@@ -133,7 +133,7 @@ func (k *keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView)
 
 // holdReplica removes, opens or updates this node's replica of one partition. Only a view from the
 // store can order a removal, and tell the replica for certain who the others are.
-func (k *keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
+func (k *Keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
 	if order, ok := p.Removings[k.o.ID]; ok && !saved {
 		if err := k.removeReplica(ns, number, order.RaftID); err != nil {
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
@@ -145,7 +145,7 @@ func (k *keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
-	if closed := k.rebuilds.tendDamage(ns, number, p, saved); !closed && ns.Replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
+	if closed := k.Rebuilds.tendDamage(ns, number, p, saved); !closed && ns.Replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
 		if err := k.openReplica(ns, number, p, saved); err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (k *keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 	return nil
 }
 
-func (k *keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
+func (k *Keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
 	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
 	if err := k.checkNotGivenUp(ns, p); err != nil {
 		k.refuseReplica(filepath.Base(dir), err)
@@ -171,11 +171,11 @@ func (k *keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 	log := k.o.Log.Group(ns.Meta.GroupID(number))
 	recoverIn := k.recoverIn(p, saved)
 	known := logKnows(log)
-	err := checkMagic(dir, ns.Meta.MagicCode, known && !k.o.Rejoin.asked)
+	err := checkMagic(dir, ns.Meta.MagicCode, known && !k.o.Rejoin.Asked)
 	if err == nil && recoverIn == 0 {
 		err = datadir.CheckReplica(dir, datadir.ReplicaID{Raft: p.RaftIDs[k.o.ID], Group: log.ID()})
 	}
-	if k.rebuilds.awaitsCopy(ns, number, p, saved, err) {
+	if k.Rebuilds.awaitsCopy(ns, number, p, saved, err) {
 		return nil
 	}
 	if errors.Is(err, errOtherNamespace) || errors.Is(err, datadir.ErrOtherReplica) {
@@ -191,17 +191,17 @@ func (k *keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 	o.Voters, o.Preferred = k.founders(ns, p), p.Nodes[0] == k.o.ID
 	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.Meta, recoverIn), recoverIn
 	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(id, l) }
-	o.OnDamage, o.Replaceable = k.rebuilds.poke, func() bool { return k.rebuilds.replaceable(id) }
+	o.OnDamage, o.Replaceable = k.Rebuilds.poke, func() bool { return k.Rebuilds.replaceable(id) }
 	o.Fatal = func(err error) { k.o.Host.Fail(k.o.Rejoin.withRemedy(err)) }
 	r, err := partition.Open(o)
-	if err != nil && k.rebuilds.awaitsCopy(ns, number, p, saved, err) {
+	if err != nil && k.Rebuilds.awaitsCopy(ns, number, p, saved, err) {
 		return nil
 	}
 	if err != nil {
 		return k.o.Rejoin.withRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
 	ns.Replicas[number].Store(r)
-	k.rebuilds.noteOpened(r, log.ID(), dir)
+	k.Rebuilds.noteOpened(r, log.ID(), dir)
 	if recoverIn > 0 {
 		return k.noteRecovered(dir, p, log.ID())
 	}
@@ -240,7 +240,7 @@ func checkMagic(dir string, code int64, known bool) error {
 	return nil
 }
 
-func (k *keeper) closePartitions() {
+func (k *Keeper) Close() {
 	var group sync.WaitGroup
 	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		group.Go(func() {
@@ -254,7 +254,7 @@ func (k *keeper) closePartitions() {
 }
 
 // noteLeadership is called by a replica when its leader changes.
-func (k *keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
+func (k *Keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
 	if l.Leader != 0 {
 		k.o.Front.LeaderChanged(id.Namespace, id.Number)
 	}
@@ -279,7 +279,7 @@ func withHomeLock(view *meta.View, ns *meta.Namespace) *meta.Namespace {
 }
 
 // takeSettings passes a namespace's changed settings to its replicas.
-func (k *keeper) takeSettings(was, ns *replicas.Namespace) {
+func (k *Keeper) takeSettings(was, ns *replicas.Namespace) {
 	switch {
 	case ns.Meta.Deleted() && !was.Meta.Deleted():
 		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.Meta.Name,

@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -43,15 +43,15 @@ func (s *stores) open(dir string) (engine.Engine, error) {
 
 // storeTurns returns the channel on which a replica waits for its turn, or nil if it must open its store
 // at once. That is so if its log may end before its store.
-func (k *keeper) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{} {
-	if k.o.Rejoin.asked || ns.OptimizedFsync || recoverIn > 0 {
+func (k *Keeper) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{} {
+	if k.o.Rejoin.Asked || ns.OptimizedFsync || recoverIn > 0 {
 		return nil
 	}
 	return k.stores.turns
 }
 
 // allLed reports whether every replica here follows a leader, or is one and has its store.
-func (k *keeper) allLed() bool {
+func (k *Keeper) allLed() bool {
 	led := true
 	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		led = r.Leadership().Leader != 0
@@ -61,7 +61,7 @@ func (k *keeper) allLed() bool {
 }
 
 // openLateStores gives the replicas their turns until ctx ends.
-func (k *keeper) openLateStores(ctx context.Context) error {
+func (k *Keeper) openLateStores(ctx context.Context) error {
 	select {
 	case <-k.o.Table.Placed:
 	case <-ctx.Done():

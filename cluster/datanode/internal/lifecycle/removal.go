@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -41,13 +41,13 @@ type removals struct {
 	purged map[int64]bool
 }
 
-// removing reports whether a replica is being removed.
-func (k *keeper) removing() bool { return k.removals.running.Load() > 0 }
+// Removing reports whether a replica is being removed.
+func (k *Keeper) Removing() bool { return k.removals.running.Load() > 0 }
 
 // removeReplica deletes this node's replica of a partition if its raft id is upTo or lower. Ids only
 // grow, and a node has one replica of a partition at a time. So an order to delete a newer replica
 // than the one here means that this one was to go earlier, and the node has missed that view.
-func (k *keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) error {
+func (k *Keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) error {
 	dir := datadir.ReplicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.Meta.Name, Number: number})
 	magic, err := datadir.ReadMagic(dir)
 	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.Meta.MagicCode {
@@ -69,8 +69,8 @@ func (k *keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) 
 }
 
 // closeReplica closes a replica that is to be deleted, if it is open.
-func (k *keeper) closeReplica(ns *replicas.Namespace, number int) {
-	k.rebuilds.endRebuild(ns.Meta.GroupID(number))
+func (k *Keeper) closeReplica(ns *replicas.Namespace, number int) {
+	k.Rebuilds.endRebuild(ns.Meta.GroupID(number))
 	if r := ns.Replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
 			k.o.Logger.Warn("a replica that is to be deleted closed with an error", "partition", r.Name(), "error", err)
@@ -94,7 +94,7 @@ func (rm *removals) removeFolder(dir string, id datadir.ReplicaID) error {
 
 // noteStray logs once that the node has data of a partition that metadata neither places here nor
 // wants deleted. That happens after etcd was restored from an older backup.
-func (k *keeper) noteStray(ns *replicas.Namespace, p *meta.Placement) {
+func (k *Keeper) noteStray(ns *replicas.Namespace, p *meta.Placement) {
 	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
 	if magic, err := datadir.ReadMagic(dir); err != nil || magic != ns.Meta.MagicCode {
 		return

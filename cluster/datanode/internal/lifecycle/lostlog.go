@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"errors"
@@ -24,8 +24,8 @@ import (
 // The node leaves two cases to the operator. A partition without another replica would go on without the
 // log's writes. And an empty directory or a link in the log's place looks like a disk that isn't mounted.
 
-// logOptions configures openLog.
-type logOptions struct {
+// LogOptions configures OpenLog.
+type LogOptions struct {
 	ID      meta.NodeID
 	DataDir string
 	Meta    *metacache.Cache
@@ -33,9 +33,9 @@ type logOptions struct {
 	WAL     wal.Options // without Dir, Bound and Existing
 }
 
-// openLog opens the log, and gives up a damaged one if that is safe.
-func openLog(o logOptions) (*wal.Log, *rejoin, error) {
-	j := &rejoin{o: o, quarantine: quarantine{dataDir: o.DataDir, logger: o.Logger}}
+// OpenLog opens the log, and gives up a damaged one if that is safe.
+func OpenLog(o LogOptions) (*wal.Log, *Rejoin, error) {
+	j := &Rejoin{o: o, quarantine: quarantine{dataDir: o.DataDir, logger: o.Logger}}
 	dir := filepath.Join(o.DataDir, datadir.LogFolder)
 	unmounted := looksUnmounted(dir) // wal.Open creates the directory
 	for moved := false; ; {
@@ -51,7 +51,7 @@ func openLog(o logOptions) (*wal.Log, *rejoin, error) {
 		case unmounted:
 			refusal = fmt.Errorf("%s has no segments, as if its disk weren't mounted", dir)
 		case refusal != nil:
-		case !j.asked:
+		case !j.Asked:
 			o.Logger.Error("this node's log is damaged or lost; its replicas rejoin", "reason", err)
 			refusal = datadir.Write(o.DataDir, datadir.RejoinFile, err.Error()+"\n")
 		default:
@@ -77,7 +77,7 @@ func looksUnmounted(dir string) bool {
 
 // keepLogFiles moves the log to the kept files. It fails for a log on a disk of its own: the next one
 // would be created on the wrong disk.
-func (j *rejoin) keepLogFiles(dir string, reason error) error {
+func (j *Rejoin) keepLogFiles(dir string, reason error) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return errors.Join(fmt.Errorf("%s is no plain directory", dir), err)
 	}
@@ -86,7 +86,7 @@ func (j *rejoin) keepLogFiles(dir string, reason error) error {
 
 // othersHaveAll returns an error unless every partition that has data or a place on this node has a
 // voter on another one.
-func (j *rejoin) othersHaveAll(view *meta.View) error {
+func (j *Rejoin) othersHaveAll(view *meta.View) error {
 	if view.Revision == 0 {
 		return errors.New("it knows no placement")
 	}
@@ -112,12 +112,12 @@ func (j *rejoin) othersHaveAll(view *meta.View) error {
 }
 
 // loseHistory makes the replicas of a running node rejoin, if that is safe. reason says what the log lacks.
-func (rs *rebuilds) loseHistory(reason error) error {
-	if refusal := rs.o.Rejoin.othersHaveAll(rs.o.Meta.View()); refusal != nil && !rs.o.Rejoin.asked {
+func (rs *Rebuilds) loseHistory(reason error) error {
+	if refusal := rs.o.Rejoin.othersHaveAll(rs.o.Meta.View()); refusal != nil && !rs.o.Rejoin.Asked {
 		return rs.o.Rejoin.withRemedy(fmt.Errorf("%w. The node doesn't repair that by itself: %w", reason, refusal))
 	}
 	if err := rs.o.Raft.LoseHistory(reason.Error()); err != nil {
 		return err
 	}
-	return rs.o.Rejoin.noteLostHistory() // raft has it written only at the first loss in a process
+	return rs.o.Rejoin.NoteLostHistory() // raft has it written only at the first loss in a process
 }

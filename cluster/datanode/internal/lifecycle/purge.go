@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -25,7 +25,7 @@ import (
 // namespace, and confirms the order. Until then metadata has the order, so a node that was
 // interrupted or away gets it again.
 type purger struct {
-	k          *keeper
+	k          *Keeper
 	done       map[int64]bool // by magic code; followPlacement owns it
 	confirming sync.WaitGroup
 }

@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"log/slog"
@@ -16,8 +16,8 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
-// keeperOptions configures a Keeper.
-type keeperOptions struct {
+// Options configures a Keeper.
+type Options struct {
 	ID         meta.NodeID
 	DataDir    string
 	LogOnly    bool // the node keeps logs and no keys
@@ -27,7 +27,7 @@ type keeperOptions struct {
 	Raft       *multiraft.Node
 	Space      *disk.Space
 	Logger     *slog.Logger
-	Rejoin     *rejoin
+	Rejoin     *Rejoin
 	Host       Host
 	Front      Router
 	OpenEngine func(dir string) (engine.Engine, error)
@@ -51,7 +51,7 @@ type Router interface {
 
 // shared is the state that the Keeper shares with its removals and rebuilds.
 type shared struct {
-	o       keeperOptions
+	o       Options
 	stores  stores
 	refused sync.Map // partitions and namespaces whose refusal has been logged
 }

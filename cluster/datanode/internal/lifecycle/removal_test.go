@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func TestFoldersAreDeletedWhileOthersAreFreed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		o := keeperOptions{Log: log, DataDir: dir, Logger: slog.New(slog.DiscardHandler)}
+		o := Options{Log: log, DataDir: dir, Logger: slog.New(slog.DiscardHandler)}
 		n := &removals{shared: &shared{o: o}, wake: make(chan struct{}, 1)}
 		ctx, end := context.WithCancel(t.Context())
 		deleted := make(chan error, 1)

@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"errors"
@@ -14,28 +14,28 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
-// rejoin is the node's state after it has lost a part of its folder.
-type rejoin struct {
-	o          logOptions
+// Rejoin is the node's state after it has lost a part of its folder.
+type Rejoin struct {
+	o          LogOptions
 	log        *wal.Log
 	quarantine quarantine
-	asked      bool // RejoinFile existed at the start
+	Asked      bool // RejoinFile existed at the start
 	mu         sync.Mutex
 }
 
 // openLogOnce opens the log. It refuses a log that has lost records, unless the replicas are to rejoin.
-func (j *rejoin) openLogOnce() error {
+func (j *Rejoin) openLogOnce() error {
 	dir := j.o.DataDir
 	partitions, err := hasPartitions(dir)
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	j.asked, err = datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
+	j.Asked, err = datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
 	bound := filepath.Join(dir, datadir.BoundFile)
-	if j.asked {
+	if j.Asked {
 		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
 			"file", filepath.Join(dir, datadir.RejoinFile))
 		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -43,7 +43,7 @@ func (j *rejoin) openLogOnce() error {
 		}
 	}
 	o := j.o.WAL
-	o.Dir, o.Bound, o.Existing = filepath.Join(dir, datadir.LogFolder), bound, partitions && !j.asked
+	o.Dir, o.Bound, o.Existing = filepath.Join(dir, datadir.LogFolder), bound, partitions && !j.Asked
 	j.log, err = wal.Open(o)
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
@@ -53,7 +53,7 @@ func (j *rejoin) openLogOnce() error {
 
 // withRemedy adds instructions for the operator to an error about a lost or damaged part of the
 // folder.
-func (j *rejoin) withRemedy(err error) error {
+func (j *Rejoin) withRemedy(err error) error {
 	marker := filepath.Join(j.o.DataDir, datadir.RejoinFile)
 	const take = "the node takes what it lost from the other replicas. Writes of partitions that have no other replica are lost"
 	damaged, _ := errors.AsType[*wal.CorruptError](err)
@@ -87,18 +87,18 @@ func hasPartitions(dir string) (bool, error) {
 	return false, nil
 }
 
-// noteLostHistory creates RejoinFile, so that the replicas also rejoin at the next start. The raft
+// NoteLostHistory creates RejoinFile, so that the replicas also rejoin at the next start. The raft
 // loop calls it.
-func (j *rejoin) noteLostHistory() error {
+func (j *Rejoin) NoteLostHistory() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return datadir.Write(j.o.DataDir, datadir.RejoinFile, "another node remembers more of this node's log than there was\n")
 }
 
 // MaybeRejoined removes RejoinFile when every replica placed here has caught up. This can't hide a
-// loss found meanwhile: noteLostHistory is called after the replicas are marked, and it waits for
+// loss found meanwhile: NoteLostHistory is called after the replicas are marked, and it waits for
 // the lock before it writes the file.
-func (rs *rebuilds) MaybeRejoined() error {
+func (rs *Rebuilds) MaybeRejoined() error {
 	if rs.o.Table.Opening() {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (rs *rebuilds) MaybeRejoined() error {
 
 // acceptsLoss reports whether an operator created RejoinFile, and so lets a partition whose only
 // replica is lost go on empty. The node itself never leaves that file empty.
-func (j *rejoin) acceptsLoss() bool {
+func (j *Rejoin) acceptsLoss() bool {
 	info, err := os.Stat(filepath.Join(j.o.DataDir, datadir.RejoinFile))
-	return j.asked && err == nil && info.Size() == 0
+	return j.Asked && err == nil && info.Size() == 0
 }

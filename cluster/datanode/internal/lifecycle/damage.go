@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"errors"
@@ -51,7 +51,7 @@ func hasOthers(self meta.NodeID, p *meta.Placement) bool {
 }
 
 // replaceable reports whether this node's replica of a partition should make way when it is damaged.
-func (rs *rebuilds) replaceable(id meta.PartitionID) bool {
+func (rs *Rebuilds) replaceable(id meta.PartitionID) bool {
 	p := rs.o.Meta.View().Partition(id)
 	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)
 }
@@ -77,7 +77,7 @@ func markedDamage(dir string) error {
 
 // awaitsCopy begins a repair, and returns true, if a replica can't be opened because of damage. err is
 // the outcome of the opening so far. With nil, the directory's damagedFile decides.
-func (rs *rebuilds) awaitsCopy(ns *replicas.Namespace, number int, p *meta.Placement, saved bool, err error) bool {
+func (rs *Rebuilds) awaitsCopy(ns *replicas.Namespace, number int, p *meta.Placement, saved bool, err error) bool {
 	group := ns.Meta.GroupID(number)
 	switch {
 	case err == nil:
@@ -103,7 +103,7 @@ func (rs *rebuilds) awaitsCopy(ns *replicas.Namespace, number int, p *meta.Place
 }
 
 // noteOpened ends a rebuild. If the replica was opened although it is marked, it is told so.
-func (rs *rebuilds) noteOpened(r *partition.Replica, group uint64, dir string) {
+func (rs *Rebuilds) noteOpened(r *partition.Replica, group uint64, dir string) {
 	if reason := markedDamage(dir); reason != nil {
 		r.NoteDamage(reason)
 	}
@@ -112,7 +112,7 @@ func (rs *rebuilds) noteOpened(r *partition.Replica, group uint64, dir string) {
 
 // prepareDir marks a replica's directory as damaged, and restores the files that name the replica. The
 // mark comes first: a directory with those files and without a store would pass for a new replica.
-func (rs *rebuilds) prepareDir(dir string, magic int64, id datadir.ReplicaID, reason error) error {
+func (rs *Rebuilds) prepareDir(dir string, magic int64, id datadir.ReplicaID, reason error) error {
 	mark := func() error {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -152,8 +152,8 @@ func countCopy(dir string) error {
 	return datadir.Write(dir, copiesFile, strings.Join(lines, "\n")+"\n")
 }
 
-// lookAtDamage returns the damaged replicas for a picture of the node.
-func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Damaged) {
+// Damaged returns the damaged replicas for a picture of the node.
+func (rs *Rebuilds) Damaged(groups []multiraft.GroupState) (all []health.Damaged) {
 	rs.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
@@ -183,7 +183,7 @@ func (rs *rebuilds) lookAtDamage(groups []multiraft.GroupState) (all []health.Da
 // ReleaseDamaged drops the committed entries of a replica that waits for a copy, because they keep the
 // node's log from shrinking. Votes need only the end of a log. If no other replica leads, the entries
 // stay: together with the old store they may be the last copy.
-func (rs *rebuilds) ReleaseDamaged(group uint64) {
+func (rs *Rebuilds) ReleaseDamaged(group uint64) {
 	b, _ := rs.get(group)
 	if b.standIn != nil && b.led && b.arrived == "" && b.obstacle != health.LastCopy {
 		_ = rs.o.Log.Group(group).Truncate(b.standIn.Group().Reported()) // the replica may have been removed meanwhile

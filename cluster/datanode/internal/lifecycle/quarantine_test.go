@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"fmt"

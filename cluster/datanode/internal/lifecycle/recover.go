@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ func (s *shared) ordersRecovery(p *meta.Placement) bool {
 }
 
 // closeToRecover closes a replica that is to go on under another raft id.
-func (k *keeper) closeToRecover(ns *replicas.Namespace, number int, p *meta.Placement) {
+func (k *Keeper) closeToRecover(ns *replicas.Namespace, number int, p *meta.Placement) {
 	if ns.Replicas[number].Load() == nil || !k.ordersRecovery(p) {
 		return
 	}
@@ -55,19 +55,19 @@ func (s *shared) recoverIn(p *meta.Placement, saved bool) uint64 {
 }
 
 // noteRecovered completes the recovery of a replica.
-func (k *keeper) noteRecovered(dir string, p *meta.Placement, group uint64) error {
+func (k *Keeper) noteRecovered(dir string, p *meta.Placement, group uint64) error {
 	k.o.Logger.Warn("a partition that had lost its quorum goes on with this node's replica alone; what only the others had is lost",
 		"partition", p.Partition.String(), "replica", p.Recovery.Replica)
 	return datadir.Write(dir, datadir.ReplicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }
 
-// routes adds the route that a recovery is planned with.
-func (k *keeper) routes(mux *http.ServeMux) {
+// Routes adds the route that a recovery is planned with.
+func (k *Keeper) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/raft/end/{partition}", k.tellEnd)
 }
 
 // tellEnd answers GET /cluster/raft/end/<namespace>-<n>.
-func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
+func (k *Keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 	id, err := meta.ParsePartitionID(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
@@ -84,7 +84,7 @@ func (k *keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	log := k.o.Log.Group(ns.Meta.GroupID(id.Number))
-	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: k.o.ID, Replica: have.Raft, LostHistory: k.o.Rejoin.asked}
+	end := nodeapi.ReplicaEnd{Partition: id.String(), Node: k.o.ID, Replica: have.Raft, LostHistory: k.o.Rejoin.Asked}
 	last, hard := event.Position{Index: log.LastIndex()}, log.HardState()
 	last.Term, _ = log.Term(last.Index) // 0 in an empty log
 	end.Last, end.Term, end.Commit, end.Time = last, hard.Term, hard.Commit, lastTime(log)

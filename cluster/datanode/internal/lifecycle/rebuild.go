@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -35,8 +35,8 @@ import (
 //
 // followPlacement does all steps but the fourth, so they never meet a removal or a recovery.
 
-// rebuilds holds the replicas that are closed because of damage.
-type rebuilds struct {
+// Rebuilds holds the replicas that are closed because of damage.
+type Rebuilds struct {
 	*shared
 	wake chan struct{}
 	open atomic.Bool // an open replica is damaged
@@ -61,27 +61,27 @@ type rebuild struct {
 const tendEvery = time.Second
 
 // poke makes followPlacement look after the damaged replicas.
-func (rs *rebuilds) poke() {
+func (rs *Rebuilds) poke() {
 	select {
 	case rs.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (rs *rebuilds) any() bool {
+func (rs *Rebuilds) any() bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	return len(rs.byGroup) > 0
 }
 
 // get returns a copy of a group's state.
-func (rs *rebuilds) get(group uint64) (b rebuild, ok bool) {
+func (rs *Rebuilds) get(group uint64) (b rebuild, ok bool) {
 	ok = rs.change(group, func(now *rebuild) { b = *now })
 	return b, ok
 }
 
 // change calls f with a group's state, and reports whether there is one.
-func (rs *rebuilds) change(group uint64, f func(*rebuild)) bool {
+func (rs *Rebuilds) change(group uint64, f func(*rebuild)) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	b := rs.byGroup[group]
@@ -92,7 +92,7 @@ func (rs *rebuilds) change(group uint64, f func(*rebuild)) bool {
 }
 
 // viewsToFollow yields the views of metadata. It repeats the latest one when a damaged replica needs care.
-func (rs *rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
+func (rs *Rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 	return func(yield func(*meta.View) bool) {
 		views := rs.o.Meta.Watch(ctx)
 		for view, ok := <-views; ok && yield(view); {
@@ -111,7 +111,7 @@ func (rs *rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 
 // tendDamage takes the next step for a partition's replica, if that is damaged. It reports whether the
 // replica has to stay closed.
-func (rs *rebuilds) tendDamage(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) (closed bool) {
+func (rs *Rebuilds) tendDamage(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) (closed bool) {
 	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	if r := ns.Replicas[number].Load(); r != nil {
 		if r.Damage() == nil {
@@ -143,7 +143,7 @@ func (rs *rebuilds) tendDamage(ns *replicas.Namespace, number int, p *meta.Place
 
 // serveDamaged marks the directory of a damaged replica that goes on because it is the last copy. So the
 // finding outlasts a restart.
-func (rs *rebuilds) serveDamaged(r *partition.Replica, dir string) {
+func (rs *Rebuilds) serveDamaged(r *partition.Replica, dir string) {
 	rs.open.Store(true)
 	if _, said := rs.refused.LoadOrStore(filepath.Join(dir, damagedFile), true); said {
 		return
@@ -155,7 +155,7 @@ func (rs *rebuilds) serveDamaged(r *partition.Replica, dir string) {
 	}
 }
 
-func (rs *rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error) {
+func (rs *Rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error) {
 	rs.o.Logger.Error("a replica is damaged and doesn't serve; it is rebuilt if another one is healthy",
 		"partition", id.String(), "reason", reason)
 	b := &rebuild{id: id, reason: reason, kept: datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)}
@@ -167,7 +167,7 @@ func (rs *rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error
 }
 
 // closeDamaged is step 1. Without the handover, the others would wait for an election timeout.
-func (rs *rebuilds) closeDamaged(ns *replicas.Namespace, number int, r *partition.Replica) {
+func (rs *Rebuilds) closeDamaged(ns *replicas.Namespace, number int, r *partition.Replica) {
 	ctx, cancel := context.WithTimeout(context.Background(), rs.o.Raft.ElectionTimeout())
 	defer cancel()
 	_ = r.Group().Resign(ctx) // most replicas don't lead
@@ -178,7 +178,7 @@ func (rs *rebuilds) closeDamaged(ns *replicas.Namespace, number int, r *partitio
 }
 
 // tendStandIn does steps 2 and 3, and decides whether the stand-in asks for a copy.
-func (rs *rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) {
+func (rs *Rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) {
 	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	b, _ := rs.get(group)
 	s, obstacle := b.standIn, health.NoObstacle
@@ -212,7 +212,7 @@ func (rs *rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Plac
 	})
 }
 
-func (rs *rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
+func (rs *Rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
 	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
 	// A voter's log that knows nothing of the group may have lost promises.
 	if p.Has(rs.o.ID) && !logKnows(rs.o.Log.Group(group)) {
@@ -231,7 +231,7 @@ func (rs *rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Plac
 
 // adopt does step 5 and the first half of step 6, and reports whether it could. If not, the rebuild goes
 // on with step 3.
-func (rs *rebuilds) adopt(group uint64, dir string) bool {
+func (rs *Rebuilds) adopt(group uint64, dir string) bool {
 	b := rs.closeStandIn(group)
 	err := b.standIn.Adopt(b.arrived, func(old string) error {
 		if err := rs.o.Rejoin.quarantine.keep(old, b.id.String(), b.reason); err != nil {
@@ -251,7 +251,7 @@ func (rs *rebuilds) adopt(group uint64, dir string) bool {
 }
 
 // closeStandIn closes a group's stand-in, if it has one, and returns the state before that.
-func (rs *rebuilds) closeStandIn(group uint64) (was rebuild) {
+func (rs *Rebuilds) closeStandIn(group uint64) (was rebuild) {
 	rs.change(group, func(b *rebuild) { was, b.standIn, b.arrived = *b, nil, "" })
 	if was.standIn != nil {
 		rs.o.Table.StandIns.Delete(was.id)
@@ -261,7 +261,7 @@ func (rs *rebuilds) closeStandIn(group uint64) (was rebuild) {
 }
 
 // endRebuild forgets a replica that is open again, or is no longer wanted.
-func (rs *rebuilds) endRebuild(group uint64) {
+func (rs *Rebuilds) endRebuild(group uint64) {
 	rs.closeStandIn(group)
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

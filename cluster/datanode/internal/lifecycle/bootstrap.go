@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"encoding/json"
@@ -44,13 +44,13 @@ type pastGroups struct {
 	}
 }
 
-// markEmptied makes the replicas rejoin if the data folder has an id and no log. It must be called
+// MarkEmptied makes the replicas rejoin if the data folder has an id and no log. It must be called
 // before a new folder gets its id.
-func markEmptied(dir string) error {
+func MarkEmptied(dir string) error {
 	hasID, err1 := datadir.Exists(filepath.Join(dir, "myid"))
 	hasLog, err2 := datadir.Exists(filepath.Join(dir, datadir.LogFolder))
 	marked, err3 := datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
-	partitions, err4 := hasPartitions(dir) // then openLog notices the loss
+	partitions, err4 := hasPartitions(dir) // then OpenLog notices the loss
 	if err := errors.Join(err1, err2, err3, err4); err != nil || !hasID || hasLog || marked || partitions {
 		return err
 	}
@@ -58,7 +58,7 @@ func markEmptied(dir string) error {
 }
 
 // openPastGroups reads groupsFile. The saved placement stands in for a file that is missing or damaged.
-func (k *keeper) openPastGroups() {
+func (k *Keeper) openPastGroups() {
 	g := &k.past
 	g.dir, g.logger = k.o.DataDir, k.o.Logger
 	data, err := os.ReadFile(filepath.Join(g.dir, groupsFile))
@@ -72,12 +72,12 @@ func (k *keeper) openPastGroups() {
 	if missing {
 		g.mu.givenUp, g.mu.dirty = map[uint64]map[int]uint64{}, true
 	}
-	if missing || k.o.Rejoin.asked {
+	if missing || k.o.Rejoin.Asked {
 		for _, ns := range k.o.Meta.SavedNamespaces() {
 			g.addLocked(ns.MinGID) // no other goroutine runs yet
 		}
 	}
-	g.mu.blank = k.o.Rejoin.asked || missing && k.o.Meta.SavedView().Revision == 0
+	g.mu.blank = k.o.Rejoin.Asked || missing && k.o.Meta.SavedView().Revision == 0
 	k.o.Meta.OnFirst = g.begin
 }
 
@@ -141,7 +141,7 @@ func (g *pastGroups) forget(namespace uint64) {
 }
 
 // noteFounded ends the founding of the namespaces whose replicas are all open.
-func (k *keeper) noteFounded(served map[*replicas.Namespace]*meta.NamespaceView) {
+func (k *Keeper) noteFounded(served map[*replicas.Namespace]*meta.NamespaceView) {
 	g := &k.past
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -156,7 +156,7 @@ func (k *keeper) noteFounded(served map[*replicas.Namespace]*meta.NamespaceView)
 	}
 }
 
-func (k *keeper) holdsAll(ns *replicas.Namespace, nv *meta.NamespaceView) bool {
+func (k *Keeper) holdsAll(ns *replicas.Namespace, nv *meta.NamespaceView) bool {
 	for i := range nv.Partitions {
 		if nv.Partitions[i].Placement.HasReplica(k.o.ID) && ns.Replicas[i].Load() == nil {
 			return false
@@ -167,7 +167,7 @@ func (k *keeper) holdsAll(ns *replicas.Namespace, nv *meta.NamespaceView) bool {
 
 // founders returns the voters with which a replica without a state founds its group, or nil if it has to
 // join. A group's first voters have the raft ids from 1 on.
-func (k *keeper) founders(ns *replicas.Namespace, p *meta.Placement) (voters []uint64) {
+func (k *Keeper) founders(ns *replicas.Namespace, p *meta.Placement) (voters []uint64) {
 	if !p.Has(k.o.ID) {
 		return nil
 	}
@@ -191,7 +191,7 @@ var errGivenUp = errors.New("this node gave the replica up, so etcd was restored
 
 // checkNotGivenUp refuses a replica that this node has deleted. A folder that is still there was
 // noted just before a crash, and opens until the order comes again.
-func (k *keeper) checkNotGivenUp(ns *replicas.Namespace, p *meta.Placement) error {
+func (k *Keeper) checkNotGivenUp(ns *replicas.Namespace, p *meta.Placement) error {
 	givenUp, _ := k.past.look(ns.Meta.MinGID, p.Partition.Number)
 	if p.RaftIDs[k.o.ID] > givenUp {
 		return nil
@@ -204,7 +204,7 @@ func (k *keeper) checkNotGivenUp(ns *replicas.Namespace, p *meta.Placement) erro
 
 // closeGone closes a replica that has left its group without an order to delete it: the node opened it
 // under old metadata. It deletes the replica if that never got any state.
-func (k *keeper) closeGone(ns *replicas.Namespace, number int, p *meta.Placement) error {
+func (k *Keeper) closeGone(ns *replicas.Namespace, number int, p *meta.Placement) error {
 	r := ns.Replicas[number].Load()
 	if r == nil {
 		return nil

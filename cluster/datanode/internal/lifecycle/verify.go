@@ -1,4 +1,4 @@
-package datanode
+package lifecycle
 
 import (
 	"context"
@@ -33,8 +33,8 @@ type copyTo struct {
 	node  transport.NodeID
 }
 
-// takeCopy verifies a snapshot that has arrived in dir, and passes it to raft or to a rebuild.
-func (rs *rebuilds) takeCopy(ctx context.Context, s transport.SnapshotHeader, dir string) error {
+// TakeCopy verifies a snapshot that has arrived in dir, and passes it to raft or to a rebuild.
+func (rs *Rebuilds) TakeCopy(ctx context.Context, s transport.SnapshotHeader, dir string) error {
 	b, _ := rs.get(s.Group)
 	group := rs.o.Raft.Group(s.Group)
 	err := partition.VerifyCopy(ctx, rs.stores.open, dir)
@@ -69,23 +69,23 @@ func (rs *rebuilds) takeCopy(ctx context.Context, s transport.SnapshotHeader, di
 	return err
 }
 
-// storedFile is transport.Options.Stored. A copy shares no file with a damaged store.
-func storedFile(dir, name string) string {
+// StoredFile is transport.Options.Stored. A copy shares no file with a damaged store.
+func StoredFile(dir, name string) string {
 	if datadir.HasFile(filepath.Dir(dir), damagedFile) {
 		return ""
 	}
 	return partition.StoredFile(dir, name)
 }
 
-// sender is the transport as raft uses it.
-type sender struct {
+// Sender is the transport as raft uses it.
+type Sender struct {
 	*transport.Transport
 	Table  *replicas.Table
 	pauses sync.Map // copyTo → the last time.Duration
 }
 
 // SendSnapshot implements multiraft.Sender. Raft makes no further attempt before it returns.
-func (s *sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transport.SnapshotHeader, dir string) error {
+func (s *Sender) SendSnapshot(ctx context.Context, to transport.NodeID, h transport.SnapshotHeader, dir string) error {
 	err := s.Transport.SendSnapshot(ctx, to, h, dir)
 	pauses, key := &s.pauses, copyTo{h.Group, to}
 	if err == nil {
