@@ -159,10 +159,10 @@ func TestPreferredLeaders(t *testing.T) {
 			return true
 		}
 		testkit.Eventually(t, "each partition has its preferred leader", home)
-		for _, l := range preferred[0].handover.leaderships(t.Context()) {
-			for _, id := range l.placement.Nodes[1:] {
-				if preferred[0].handover.ready(&l, id) {
-					preferred[0].handover.transfer(t.Context(), &l, id)
+		for _, l := range preferred[0].handover.Leaderships(t.Context()) {
+			for _, id := range l.Placement.Nodes[1:] {
+				if preferred[0].handover.Ready(&l, id) {
+					preferred[0].handover.Transfer(t.Context(), &l, id)
 					break
 				}
 			}

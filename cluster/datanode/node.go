@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -58,7 +59,7 @@ type Node struct {
 	admin     *adminAPI
 	keeper    *lifecycle.Keeper
 	reclaimer *disk.Reclaimer
-	handover  *mover
+	handover  *handover.Mover
 	health    *monitor
 	stats     nodeStats
 

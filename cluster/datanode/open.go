@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
@@ -194,7 +195,7 @@ func (n *Node) openReplicas() (err error) {
 		Table: n.table, Log: n.log, Space: n.space,
 		Repairs: n.keeper.Rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
 	}
-	n.handover = &mover{
+	n.handover = &handover.Mover{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,
 		Differs: n.admin.scrubs.scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,
 	}

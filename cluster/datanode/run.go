@@ -26,7 +26,7 @@ func (n *Node) Run(asked context.Context) error {
 	defer context.AfterFunc(inner, func() { n.fail(context.Cause(inner)) })()
 	group.Go(func() error {
 		<-member.Done()
-		n.handover.leave(ctx)
+		n.handover.Leave(ctx)
 		stop()
 		return nil
 	})
@@ -39,7 +39,7 @@ func (n *Node) Run(asked context.Context) error {
 		}
 	})
 	group.Go(func() error { return n.known.Register(member, n.self) })
-	group.Go(func() error { return n.handover.returnLeaderships(member) })
+	group.Go(func() error { return n.handover.ReturnLeaderships(member) })
 	for _, loop := range n.loops() {
 		group.Go(func() error { return loop(ctx) })
 	}

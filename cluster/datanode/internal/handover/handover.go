@@ -1,4 +1,4 @@
-package datanode
+package handover
 
 import (
 	"cmp"
@@ -24,15 +24,15 @@ import (
 // elections at once would each take longer.
 const handOversAtOnce = 8
 
-// leadership is a partition that this node leads.
-type leadership struct {
+// Leadership is a partition that this node leads.
+type Leadership struct {
 	replica   *partition.Replica
-	placement *meta.Placement
+	Placement *meta.Placement
 	state     *multiraft.GroupState
 }
 
-// mover moves one node's leaderships.
-type mover struct {
+// Mover moves one node's leaderships.
+type Mover struct {
 	ID     meta.NodeID
 	Table  *replicas.Table
 	Raft   *multiraft.Node
@@ -44,8 +44,8 @@ type mover struct {
 	HandOver, LeaderReturn time.Duration
 }
 
-// leaderships returns the partitions that this node leads, in order.
-func (h *mover) leaderships(ctx context.Context) (all []leadership) {
+// Leaderships returns the partitions that this node leads, in order.
+func (h *Mover) Leaderships(ctx context.Context) (all []Leadership) {
 	states, err := h.Raft.Survey(ctx)
 	if err != nil {
 		return nil // the node is stopping already
@@ -58,17 +58,17 @@ func (h *mover) leaderships(ctx context.Context) (all []leadership) {
 	h.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		p := view.Partition(meta.PartitionID{Namespace: ns.Meta.Name, Number: int(r.Partition())})
 		if s := byGroup[ns.Meta.GroupID(int(r.Partition()))]; s != nil && s.Leading && p != nil {
-			all = append(all, leadership{r, &p.Placement, s})
+			all = append(all, Leadership{r, &p.Placement, s})
 		}
 		return true
 	})
-	slices.SortFunc(all, func(a, b leadership) int { return a.placement.Partition.Compare(b.placement.Partition) })
+	slices.SortFunc(all, func(a, b Leadership) int { return a.Placement.Partition.Compare(b.Placement.Partition) })
 	return all
 }
 
-// ready reports whether a node can take a partition over without delay: it runs, votes, answers, is fit
+// Ready reports whether a node can take a partition over without delay: it runs, votes, answers, is fit
 // to lead, and has everything that is committed.
-func (h *mover) ready(l *leadership, id meta.NodeID) bool {
+func (h *Mover) Ready(l *Leadership, id meta.NodeID) bool {
 	if !h.hopeful(l, id) {
 		return false
 	}
@@ -79,10 +79,10 @@ func (h *mover) ready(l *leadership, id meta.NodeID) bool {
 }
 
 // hopeful reports whether a node may be ready soon.
-func (h *mover) hopeful(l *leadership, id meta.NodeID) bool {
+func (h *Mover) hopeful(l *Leadership, id meta.NodeID) bool {
 	view := h.Meta.View()
 	node := view.Nodes[id]
-	return id != h.ID && l.placement.Has(id) && node != nil && (node.Live || view.Saved)
+	return id != h.ID && l.Placement.Has(id) && node != nil && (node.Live || view.Saved)
 }
 
 // successors counts the leaderships that each node was given, so that they are spread. moved has the
@@ -96,15 +96,15 @@ type successors struct {
 
 // choose returns the node that should lead next. It returns 0 if none is ready, and no hope if none will
 // be.
-func (s *successors) choose(h *mover, l *leadership) (to meta.NodeID, hope bool) {
+func (s *successors) choose(h *Mover, l *Leadership) (to meta.NodeID, hope bool) {
 	s.Lock()
 	defer s.Unlock()
-	if s.moved[l.placement.Partition] {
+	if s.moved[l.Placement.Partition] {
 		return 0, false
 	}
-	for _, id := range l.placement.Nodes {
+	for _, id := range l.Placement.Nodes {
 		hope = hope || h.hopeful(l, id)
-		if h.ready(l, id) && (to == 0 || s.given[id] < s.given[to]) {
+		if h.Ready(l, id) && (to == 0 || s.given[id] < s.given[to]) {
 			to = id
 		}
 	}
@@ -114,10 +114,10 @@ func (s *successors) choose(h *mover, l *leadership) (to meta.NodeID, hope bool)
 	return to, hope
 }
 
-// leave hands over the leaderships of this node, which is about to stop. It leaves out the partitions
+// Leave hands over the leaderships of this node, which is about to stop. It leaves out the partitions
 // that no other node can take over: waiting would only prolong the stop. Meanwhile the node serves its
 // clients as usual.
-func (h *mover) leave(ctx context.Context) {
+func (h *Mover) Leave(ctx context.Context) {
 	if h.HandOver == 0 || ctx.Err() != nil {
 		return
 	}
@@ -127,7 +127,7 @@ func (h *mover) leave(ctx context.Context) {
 	to := &successors{given: map[meta.NodeID]int{}, moved: map[meta.PartitionID]bool{}}
 	given, kept := 0, 0
 	for ctx.Err() == nil {
-		led := h.leaderships(ctx)
+		led := h.Leaderships(ctx)
 		patient := time.Since(began) < h.Raft.ElectionTimeout() // a follower that lags may still catch up
 		moved, waits := h.handOver(ctx, led, to)
 		given, kept = given+moved, len(led)-moved
@@ -143,17 +143,17 @@ func (h *mover) leave(ctx context.Context) {
 
 // handOver hands leaderships over to nodes that are ready. It returns how many were, and for how many a
 // node may be ready soon.
-func (h *mover) handOver(ctx context.Context, led []leadership, to *successors) (moved, waits int) {
+func (h *Mover) handOver(ctx context.Context, led []Leadership, to *successors) (moved, waits int) {
 	var group errgroup.Group
 	group.SetLimit(handOversAtOnce)
 	for i := range led {
 		group.Go(func() error {
 			next, hope := to.choose(h, &led[i])
-			done := next != 0 && h.transfer(ctx, &led[i], next)
+			done := next != 0 && h.Transfer(ctx, &led[i], next)
 			to.Lock()
 			defer to.Unlock()
 			if done {
-				to.moved[led[i].placement.Partition] = true
+				to.moved[led[i].Placement.Partition] = true
 				moved++
 			} else if hope {
 				waits++
@@ -165,12 +165,12 @@ func (h *mover) handOver(ctx context.Context, led []leadership, to *successors) 
 	return moved, waits
 }
 
-// transfer makes another node lead a partition, and waits until it does. It returns false if that
+// Transfer makes another node lead a partition, and waits until it does. It returns false if that
 // doesn't happen within the time that raft allows.
-func (h *mover) transfer(ctx context.Context, l *leadership, to meta.NodeID) bool {
+func (h *Mover) Transfer(ctx context.Context, l *Leadership, to meta.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*h.Raft.ElectionTimeout())
 	defer cancel()
-	if err := l.replica.HandOver(ctx, l.placement.RaftIDs[to]); err != nil {
+	if err := l.replica.HandOver(ctx, l.Placement.RaftIDs[to]); err != nil {
 		h.Logger.Warn("a leadership wasn't handed over", "partition", l.replica.Name(), "to", to, "error", err)
 		return false
 	}
@@ -187,8 +187,8 @@ type returning struct {
 // it over. Such an attempt stops its writes for an election timeout.
 const returnAfterFailure = 60
 
-// returnLeaderships gives partitions back to their preferred leaders until ctx ends: one, then a pause.
-func (h *mover) returnLeaderships(ctx context.Context) error {
+// ReturnLeaderships gives partitions back to their preferred leaders until ctx ends: one, then a pause.
+func (h *Mover) ReturnLeaderships(ctx context.Context) error {
 	if h.LeaderReturn == 0 {
 		return nil
 	}
@@ -198,13 +198,13 @@ func (h *mover) returnLeaderships(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		l := r.choose(h, h.leaderships(ctx), time.Now())
+		l := r.choose(h, h.Leaderships(ctx), time.Now())
 		if l == nil {
 			continue
 		}
-		id, to := l.placement.Partition, l.placement.Nodes[0]
+		id, to := l.Placement.Partition, l.Placement.Nodes[0]
 		delete(r.ready, id)
-		if !h.transfer(ctx, l, to) {
+		if !h.Transfer(ctx, l, to) {
 			r.failed[id] = time.Now()
 			continue
 		}
@@ -214,16 +214,16 @@ func (h *mover) returnLeaderships(ctx context.Context) error {
 
 // choose returns the leadership whose preferred leader has been ready for longest, and for at least a
 // pause. It returns nil if there is none.
-func (r *returning) choose(h *mover, led []leadership, now time.Time) *leadership {
+func (r *returning) choose(h *Mover, led []Leadership, now time.Time) *Leadership {
 	since := map[meta.PartitionID]time.Time{}
-	var able []*leadership
+	var able []*Leadership
 	for i := range led {
 		l := &led[i]
-		id := l.placement.Partition
+		id := l.Placement.Partition
 		if h.Differs(id.String()) { // the preferred leader may be the odd one
 			continue
 		}
-		if to := l.placement.Nodes[0]; to == h.ID || !h.ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
+		if to := l.Placement.Nodes[0]; to == h.ID || !h.Ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
 			continue
 		}
 		if since[id] = now; !r.ready[id].IsZero() {
@@ -235,7 +235,7 @@ func (r *returning) choose(h *mover, led []leadership, now time.Time) *leadershi
 	if len(able) == 0 {
 		return nil
 	}
-	return slices.MinFunc(able, func(a, b *leadership) int {
-		return cmp.Or(since[a.placement.Partition].Compare(since[b.placement.Partition]), a.placement.Partition.Compare(b.placement.Partition))
+	return slices.MinFunc(able, func(a, b *Leadership) int {
+		return cmp.Or(since[a.Placement.Partition].Compare(since[b.Placement.Partition]), a.Placement.Partition.Compare(b.Placement.Partition))
 	})
 }

@@ -1,0 +1,3 @@
+// Package handover moves leaderships on purpose: all of them away from a node that stops, and later one
+// after the other back to the partitions' preferred leaders.
+package handover
