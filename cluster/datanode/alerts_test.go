@@ -82,7 +82,7 @@ func TestAlerts(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.fill(n, 0, 3)
-		if err := n.feeds.source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
+		if err := n.feeds.Source.Hold(t.Context(), "default", 0, "f", c.applied(0)); err != nil {
 			t.Fatal(err)
 		}
 		seen := checkAlerts(t, alertFile, exported(t, n))

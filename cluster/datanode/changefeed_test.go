@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/sink/redisstream"
 	"github.com/zankv/zankv/cdc/sink/sinktest"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/meta/metatest"
 )
 
@@ -190,7 +191,7 @@ func TestChangefeedsOff(t *testing.T) {
 		if err != nil || s.Partitions != 1 {
 			t.Fatalf("got %+v, %v", s, err)
 		}
-		if c.nodes[0].feeds.manager != nil {
+		if c.nodes[0].feeds.Manager != nil {
 			t.Fatal("it has a manager")
 		}
 		_, err = client.Create(t.Context(), changefeed.Spec{ID: "g", Namespace: "default", SinkURI: "ftp://h"})
@@ -248,7 +249,7 @@ func TestNearStreamFallsBack(t *testing.T) {
 		if err := follower.replica("default", 0).WaitApplied(t.Context(), last.Index-1); err != nil {
 			t.Fatal(err)
 		}
-		s, err := follower.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{From: "earliest"})
+		s, err := follower.feeds.Source.Open(t.Context(), "default", 0, changefeed.Place{From: "earliest"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -284,7 +285,7 @@ func TestNearStreamAhead(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 1)
 		n := c.nodes[0]
 		c.fill(n, 0, 3)
-		s, err := n.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{After: event.Position{Term: 2, Index: 999}})
+		s, err := n.feeds.Source.Open(t.Context(), "default", 0, changefeed.Place{After: event.Position{Term: 2, Index: 999}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -310,7 +311,7 @@ func TestNearStreamLeaderless(t *testing.T) {
 		if err := follower.replica("default", 0).WaitApplied(t.Context(), c.applied(0).Index-1); err != nil {
 			t.Fatal(err)
 		}
-		s, err := follower.feeds.source.Open(t.Context(), "default", 0, changefeed.Place{From: "latest"})
+		s, err := follower.feeds.Source.Open(t.Context(), "default", 0, changefeed.Place{From: "latest"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -350,7 +351,7 @@ func TestNearStreamBookmarks(t *testing.T) {
 		last := c.applied(0)
 		open := func(at changefeed.Place) changefeed.Stream {
 			t.Helper()
-			s, err := n.feeds.source.Open(t.Context(), "default", 0, at)
+			s, err := n.feeds.Source.Open(t.Context(), "default", 0, at)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -366,7 +367,7 @@ func TestNearStreamBookmarks(t *testing.T) {
 		if item, err = s.Next(t.Context()); err != nil || item.Event != nil || item.Position != at {
 			t.Fatalf("still at the end: %+v, %v", item, err)
 		}
-		if err := n.feeds.source.Hold(t.Context(), "default", 0, "somebody", last); err != nil {
+		if err := n.feeds.Source.Hold(t.Context(), "default", 0, "somebody", last); err != nil {
 			t.Fatal(err)
 		}
 		if item, err = s.Next(t.Context()); err != nil || item.Event != nil || item.Position.Compare(at) <= 0 || item.Position.Term == 0 {
@@ -408,7 +409,7 @@ func TestHeadAndHold(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		for _, n := range c.nodes {
-			if err := n.feeds.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{Term: last.Term, Index: last.Index - 3}); err != nil {
+			if err := n.feeds.Source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{Term: last.Term, Index: last.Index - 3}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -417,7 +418,7 @@ func TestHeadAndHold(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range c.nodes {
-			h, err := n.feeds.source.Head(ctx, "default", 0)
+			h, err := n.feeds.Source.Head(ctx, "default", 0)
 			if err != nil || h.Applied.Index < last.Index || h.BytesPerEntry <= 0 || len(h.Headroom) != 3 {
 				t.Fatalf("got %+v, %v", h, err)
 			}
@@ -428,29 +429,29 @@ func TestHeadAndHold(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
-			if err := n.feeds.source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{}); err != nil {
+			if err := n.feeds.Source.Hold(ctx, "default", 0, "f/"+n.grpc, event.Position{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if h, err := leader.feeds.source.Head(ctx, "default", 0); err != nil || len(h.Headroom) != 0 {
+		if h, err := leader.feeds.Source.Head(ctx, "default", 0); err != nil || len(h.Headroom) != 0 {
 			t.Fatalf("still held: %+v, %v", h, err)
 		}
 		delays := map[*testNode]time.Duration{}
 		for _, n := range c.nodes {
-			delays[n] = n.feeds.source.Preference("default", 0)
+			delays[n] = n.feeds.Source.Preference("default", 0)
 		}
-		if delays[follower] != 0 || delays[leader] != leaderDelay {
+		if delays[follower] != 0 || delays[leader] != feeds.LeaderDelay {
 			t.Fatalf("delays %v", delays)
 		}
 		for n, d := range delays {
-			if n != leader && n != follower && d != noReplicaDelay {
+			if n != leader && n != follower && d != feeds.NoReplicaDelay {
 				t.Fatalf("a node without a replica waits %s", d)
 			}
 		}
-		if n, err := leader.feeds.source.Partitions(ctx, "default"); n != 1 || err != nil {
+		if n, err := leader.feeds.Source.Partitions(ctx, "default"); n != 1 || err != nil {
 			t.Fatalf("%d partitions, %v", n, err)
 		}
-		if _, err := leader.feeds.source.Partitions(ctx, "none"); !errors.Is(err, feed.ErrUnknown) {
+		if _, err := leader.feeds.Source.Partitions(ctx, "none"); !errors.Is(err, feed.ErrUnknown) {
 			t.Fatalf("got %v, want %v", err, feed.ErrUnknown)
 		}
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/meta"
 	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -107,7 +108,7 @@ func (c *etcdCluster) startNode(h *home) {
 		must(c.t, err)
 	}
 	c.tune = func(o *Options) {
-		o.Meta, o.Changefeeds = h.store, Changefeeds{}
+		o.Meta, o.Changefeeds = h.store, feeds.Changefeeds{}
 		listen("redis", &o.Listeners.Redis)
 		listen("http", &o.Listeners.HTTP)
 		listen("grpc", &o.Listeners.GRPC)

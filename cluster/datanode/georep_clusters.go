@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -28,7 +29,7 @@ type georepOptions struct {
 	Now       func() time.Time // the wall clock
 	Logger    *slog.Logger
 	Meta      meta.Watcher
-	Feeds     *changefeeds
+	Feeds     *feeds.Service
 	SyncRole  *SyncRole   // nil on a node that holds data
 	Dial      direct.Dial // connects to the nodes of any cluster
 	// ConflictBytes bounds a partition's conflict log.

@@ -25,7 +25,7 @@ func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	sizes := m.Sizes.Counts()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
-		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.logSent(),
+		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.LogSent(),
 	}
 	active := c.activities()
 	c.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {

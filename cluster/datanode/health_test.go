@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -309,7 +310,7 @@ func TestHealthOfEtcd(t *testing.T) {
 	must(t, err)
 	defer store.Close()
 	c := onSockets(t).newCluster(func(o *Options) {
-		o.Meta, o.Changefeeds = store, Changefeeds{}
+		o.Meta, o.Changefeeds = store, feeds.Changefeeds{}
 		o.Tick, o.ElectionTicks = 2*time.Millisecond, 10 // it has no replicas, and asks etcd every askEtcdEvery timeouts
 	})
 	n := c.start(t.TempDir(), true)

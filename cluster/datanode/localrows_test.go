@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 )
 
 // TestNearRows checks that single keys come from this node's replica, with the same rows and the
@@ -25,15 +26,15 @@ func TestNearRows(t *testing.T) {
 			t.Fatal(got)
 		}
 		want := changefeed.Want{AtLeast: last, Keys: [][]byte{[]byte("t:2"), []byte("t:5"), []byte("t:99"), []byte("t:hash")}}
-		near, err := n.feeds.source.Snapshot(t.Context(), "default", 0, want)
+		near, err := n.feeds.Source.Snapshot(t.Context(), "default", 0, want)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer near.Close()
-		if _, ok := near.(*nearRows); !ok {
+		if _, ok := near.(*feeds.NearRows); !ok {
 			t.Errorf("the keys come from a %T", near)
 		}
-		far, err := n.feeds.source.far.Snapshot(t.Context(), "default", 0, want)
+		far, err := n.feeds.Source.Far.Snapshot(t.Context(), "default", 0, want)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +47,7 @@ func TestNearRows(t *testing.T) {
 			t.Errorf("got %s\nover gRPC %s", got, over)
 		}
 		want.MostBytes = 5
-		for _, source := range []changefeed.Source{n.feeds.source, n.feeds.source.far} {
+		for _, source := range []changefeed.Source{n.feeds.Source, n.feeds.Source.Far} {
 			rows, err := source.Snapshot(t.Context(), "default", 0, want)
 			if err != nil {
 				t.Fatal(err)
@@ -57,7 +58,7 @@ func TestNearRows(t *testing.T) {
 			rows.Close()
 		}
 		want.AtLeast = event.Position{Term: 1, Index: c.applied(0).Index + 100}
-		if n.feeds.source.openKeys("default", 0, want) != nil {
+		if n.feeds.Source.OpenKeys("default", 0, want) != nil {
 			t.Error("a replica that lacks changes is read")
 		}
 	})

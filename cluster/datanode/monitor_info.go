@@ -35,7 +35,7 @@ func (st *nodeStats) infoSection(c *resp.Namespace, section string) []resp.InfoF
 	case "raft":
 		return st.raftInfo(c)
 	case "cdc":
-		return st.Feeds.cdcInfo(c)
+		return st.Feeds.Info(c)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 		}
 		followed++
 	})
-	replicas := st.Feeds.copies.Info(context.Background(), nameOf(c))
+	replicas := st.Feeds.Copies.Info(context.Background(), nameOf(c))
 	return slices.Concat(replicas, []resp.InfoField{
 		{Name: "partitions_led", Value: strconv.Itoa(led)}, {Name: "partitions_followed", Value: strconv.Itoa(followed)},
 		// 1 if clients can't write to any partition of this node
@@ -156,7 +156,7 @@ func role(l multiraft.Leadership) string {
 func (st *nodeStats) glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
 	switch section {
 	case "replication": // a script runs at a leader
-		replicas := strconv.Itoa(st.Feeds.copies.Replicas(nameOf(home)))
+		replicas := strconv.Itoa(st.Feeds.Copies.Replicas(nameOf(home)))
 		return []resp.InfoField{{Name: "role", Value: "master"}, {Name: "connected_slaves", Value: replicas}}
 	case "keyspace":
 		var databases [database.Count]struct{ keys, expires int64 }

@@ -50,7 +50,7 @@ func (st *nodeStats) memoryParts() []memoryPart {
 		{"gathered", p.Gathered, engine.Gathered},
 		{"log_cache", p.LogCache, log.CacheBytes},
 		{"log_index", p.LogIndex, log.IndexBytes},
-		{"changefeeds", p.Changefeeds, st.Feeds.memoryUsed()},
+		{"changefeeds", p.Changefeeds, st.Feeds.MemoryUsed()},
 		{"replay", replayLimit, replay},
 		{"partition_writes", p.Writes, backlog},
 		{"node_queues", p.Queue * peers, int64(st.Transport.Metrics().QueuedBytes)},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
@@ -32,7 +33,7 @@ type nodeStats struct {
 	Started   time.Time
 	Meta      meta.Watcher
 	Cache     *store.Cache
-	Feeds     *changefeeds
+	Feeds     *feeds.Service
 	Clusters  *clusters
 	Surveys   *surveys
 	Health    *monitor
@@ -113,7 +114,7 @@ func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free},
 		Stats: nodeapi.Sections{
 			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
-			CDC: st.Feeds.cdcStats(), Replay: st.Clusters.stats(),
+			CDC: st.Feeds.Stats(), Replay: st.Clusters.stats(),
 		},
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -50,7 +51,7 @@ type Node struct {
 	space     *disk.Space
 	latency   *disk.Latency
 	clocks    *clocks
-	feeds     *changefeeds
+	feeds     *feeds.Service
 	roles     *roles
 	databases *catalog
 	clusters  *clusters

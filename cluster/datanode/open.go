@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -117,7 +118,7 @@ func (n *Node) openRaft() (err error) {
 // openStreams makes the parts through which changes leave the node, and those of other clusters arrive.
 func (n *Node) openStreams() (err error) {
 	o := &n.opts
-	n.feeds, err = newFeeds(feedsOptions{
+	n.feeds, err = feeds.New(feeds.Options{
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.Dial,
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
@@ -163,7 +164,7 @@ func (n *Node) openFrontEnd() (err error) {
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.openDatabase, Unused: n.databases.newUnused(),
-		Feed: n.feeds, Source: n.feeds.copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
+		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
 	})
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/memory"
@@ -185,3 +186,6 @@ func ports(ls map[string]net.Listener) map[string]int {
 	}
 	return m
 }
+
+// Changefeeds configures the node's part in changefeeds.
+type Changefeeds = feeds.Changefeeds

@@ -51,7 +51,7 @@ func (n *Node) serve(ctx context.Context, group *errgroup.Group) {
 	group.Go(func() error { return ignoreClosed(n.grpc.Serve(l.GRPC)) })
 	group.Go(func() error {
 		<-ctx.Done()
-		n.feeds.endSessions()
+		n.feeds.EndSessions()
 		_ = n.front.Close() // answers what other nodes have forwarded here; it returns no error
 		n.grpc.Stop()
 		n.clusters.server.Wait()
@@ -72,7 +72,7 @@ func (n *Node) routes() http.Handler {
 	n.known.Routes(mux)
 	n.users.Routes(mux)
 	n.keeper.Routes(mux)
-	n.feeds.routes(mux)
+	n.feeds.Routes(mux)
 	n.roles.routes(mux)
 	n.clusters.routes(mux)
 	n.databases.routes(mux)
@@ -87,7 +87,7 @@ func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
 	s := grpc.NewServer(append(options, n.auth.GRPC()...)...)
 	n.front.RegisterForward(s)
-	n.feeds.register(s)
+	n.feeds.Register(s)
 	n.clusters.register(s)
 	return s
 }

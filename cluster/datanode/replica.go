@@ -31,10 +31,10 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 	}
 }
 
-// namesKeys reports whether a client or a changefeed needs each removed key of a namespace by name.
+// NamesKeys reports whether a client or a changefeed needs each removed key of a namespace by name.
 func (n *Node) namesKeys(name string) bool {
 	ns := n.table.Lookup(name)
-	return ns != nil && n.front.Followed(&ns.Config) || n.feeds.namesKeys(name)
+	return ns != nil && n.front.Followed(&ns.Config) || n.feeds.NamesKeys(name)
 }
 
 // Settings returns the settings for a namespace's replicas: the node's, overridden by those that

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -121,7 +122,7 @@ func TestSyncRole(t *testing.T) {
 				t.Error("it read events from before the node joined in the node's own log")
 			}
 			c.fill(c.nodes[0], 50*int(i+1), 50*int(i+2))
-			time.Sleep(homeEvery + tick)
+			time.Sleep(feeds.HomeEvery + tick)
 			read(c.applied(i).Index)
 			if head, err := s.from.Feed.Head(t.Context(), "default", i); err != nil || head.Oldest.Index >= n.replica("default", i).FirstIndex()-1 {
 				t.Errorf("the oldest event is at %s, %v; the node's own log begins at %d", head.Oldest, err, n.replica("default", i).FirstIndex())

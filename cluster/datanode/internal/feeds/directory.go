@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 )
 
 // directory gives the feed's server this node's replicas.
-type directory struct{ feeds *changefeeds }
+type directory struct{ feeds *Service }
 
 // Source implements feed.Directory.
 func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
@@ -68,7 +68,7 @@ func deletedFeed(m *meta.Namespace) error {
 // source gives the feed's server one replica.
 type source struct {
 	*partition.Replica
-	feeds *changefeeds
+	feeds *Service
 }
 
 // ClusterID implements feed.Source.

@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"fmt"
@@ -24,22 +24,22 @@ var (
 )
 
 // Collect exports the figures of the feed, its consumers and the changefeeds.
-func (sv *changefeeds) Collect(out metric.Scrape) {
+func (sv *Service) Collect(out metric.Scrape) {
 	sv.collectFeed(out)
 	sv.collectChangefeeds(out)
 	sv.o.Latency.EachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectConsumers(r, out) })
 }
 
-// memoryUsed returns the bytes that this node's changefeeds hold.
-func (sv *changefeeds) memoryUsed() int64 {
+// MemoryUsed returns the bytes that this node's changefeeds hold.
+func (sv *Service) MemoryUsed() int64 {
 	if sv.budget == nil {
 		return 0
 	}
 	return sv.budget.Used()
 }
 
-func (sv *changefeeds) collectChangefeeds(out metric.Scrape) {
-	if sv.source == nil {
+func (sv *Service) collectChangefeeds(out metric.Scrape) {
+	if sv.Source == nil {
 		return
 	}
 	for id, s := range sv.standings() {
@@ -60,7 +60,7 @@ type standing struct {
 	unowned int
 }
 
-func (sv *changefeeds) standings() map[string]standing {
+func (sv *Service) standings() map[string]standing {
 	all := map[string]standing{}
 	now := time.Now()
 	for id, f := range sv.o.Registry.View().Feeds {
@@ -78,16 +78,16 @@ func (sv *changefeeds) standings() map[string]standing {
 	return all
 }
 
-// cdcInfo returns INFO's section: the figures of the feed's server, and a line for each partition
+// Info returns INFO's section: the figures of the feed's server, and a line for each partition
 // that this node runs. If c isn't nil, only its namespace counts.
-func (sv *changefeeds) cdcInfo(c *resp.Namespace) []resp.InfoField {
+func (sv *Service) Info(c *resp.Namespace) []resp.InfoField {
 	m := sv.server.Metrics()
 	fields := []resp.InfoField{
 		{Name: "feed_streams", Value: strconv.FormatInt(m.Streams.Load(), 10)},
 		{Name: "feed_events_sent", Value: strconv.FormatUint(m.Events.Load(), 10)},
 		{Name: "feed_bytes_sent", Value: strconv.FormatUint(m.Bytes.Load(), 10)},
 	}
-	if sv.source == nil {
+	if sv.Source == nil {
 		return fields
 	}
 	defined := 0
@@ -122,7 +122,7 @@ func infoOf(r *worker.Running) resp.InfoField {
 	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text}
 }
 
-func (sv *changefeeds) cdcStats() any {
+func (sv *Service) Stats() any {
 	m := sv.server.Metrics()
 	running := []metrics.Stats{}
 	for _, r := range sv.running() {
@@ -138,8 +138,8 @@ func (sv *changefeeds) cdcStats() any {
 	return stats
 }
 
-// logSent returns the partitions that this node sends to other clusters.
-func (sv *changefeeds) logSent() []nodeapi.LogSent {
+// LogSent returns the partitions that this node sends to other clusters.
+func (sv *Service) LogSent() []nodeapi.LogSent {
 	all := []nodeapi.LogSent{}
 	for _, r := range sv.running() {
 		if !sv.toCluster(r.Feed) {
@@ -158,7 +158,7 @@ func (sv *changefeeds) logSent() []nodeapi.LogSent {
 }
 
 // toCluster reports whether a changefeed's sink is another cluster.
-func (sv *changefeeds) toCluster(id string) bool {
+func (sv *Service) toCluster(id string) bool {
 	f := sv.o.Registry.View().Feeds[id]
 	return f != nil && strings.HasPrefix(f.Spec.SinkURI, "zankv://")
 }
@@ -171,7 +171,7 @@ var (
 	feedRows      = metric.Desc("feed_snapshot_rows_total", "Rows of snapshots sent")
 )
 
-func (sv *changefeeds) collectFeed(out metric.Scrape) {
+func (sv *Service) collectFeed(out metric.Scrape) {
 	m := sv.server.Metrics()
 	out.Gauge(feedStreams, float64(m.Streams.Load()))
 	out.Gauge(feedSnapshots, float64(m.Snapshots.Load()))

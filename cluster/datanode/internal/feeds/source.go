@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -13,21 +13,21 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-// feedSource is how this node's changefeeds read the cluster. A partition with a replica here is
+// Source is how this node's changefeeds read the cluster. A partition with a replica here is
 // read from that replica. That costs a third of a gRPC stream, because there is no gRPC, no second
 // decoding and no check of the chain. All others are read over gRPC.
-type feedSource struct {
-	feeds *changefeeds
-	far   *worker.FeedSource
+type Source struct {
+	feeds *Service
+	Far   *worker.FeedSource
 }
 
-var _ changefeed.Source = (*feedSource)(nil)
+var _ changefeed.Source = (*Source)(nil)
 
 // Cluster implements changefeed.Source.
-func (s *feedSource) Cluster() string { return s.feeds.o.ClusterID }
+func (s *Source) Cluster() string { return s.feeds.o.ClusterID }
 
 // Partitions implements changefeed.Source.
-func (s *feedSource) Partitions(_ context.Context, namespace string) (uint32, error) {
+func (s *Source) Partitions(_ context.Context, namespace string) (uint32, error) {
 	if ns := s.feeds.o.Meta.View().Namespaces[namespace]; ns != nil && ns.Deleted() {
 		return 0, deletedFeed(&ns.Namespace)
 	}
@@ -42,35 +42,35 @@ func (s *feedSource) Partitions(_ context.Context, namespace string) (uint32, er
 // first. A follower is best: it reads from its own replica and spares the leader. The leader is
 // next, as it also has a replica. A node without a replica needs gRPC.
 const (
-	leaderDelay    = 100 * time.Millisecond
-	noReplicaDelay = 400 * time.Millisecond
+	LeaderDelay    = 100 * time.Millisecond
+	NoReplicaDelay = 400 * time.Millisecond
 )
 
 // Preference implements changefeed.Source.
-func (s *feedSource) Preference(namespace string, number uint32) time.Duration {
+func (s *Source) Preference(namespace string, number uint32) time.Duration {
 	r := s.feeds.o.Table.Replica(namespace, number)
 	switch {
 	case r == nil:
-		return noReplicaDelay
+		return NoReplicaDelay
 	case r.Leading():
-		return leaderDelay
+		return LeaderDelay
 	}
 	return 0
 }
 
 // Open implements changefeed.Source.
-func (s *feedSource) Open(ctx context.Context, namespace string, number uint32, at changefeed.Place) (changefeed.Stream, error) {
+func (s *Source) Open(ctx context.Context, namespace string, number uint32, at changefeed.Place) (changefeed.Stream, error) {
 	from, err := worker.ReadFrom(at)
 	if err != nil {
 		return nil, err
 	}
 	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
-		return s.far.Open(ctx, namespace, number, at)
+		return s.Far.Open(ctx, namespace, number, at)
 	}
 	local, err := s.feeds.server.Local(namespace, number, from)
 	if err != nil {
-		return s.far.Open(ctx, namespace, number, at)
+		return s.Far.Open(ctx, namespace, number, at)
 	}
 	now := time.Now()
 	return &nearStream{source: s, replica: r, namespace: namespace, number: number, at: at, local: local, led: now, opened: now}, nil
@@ -78,26 +78,26 @@ func (s *feedSource) Open(ctx context.Context, namespace string, number uint32, 
 
 // Snapshot implements changefeed.Source. Single keys are read from the replica here, if it has
 // the changes asked for.
-func (s *feedSource) Snapshot(ctx context.Context, namespace string, number uint32, want changefeed.Want) (changefeed.Rows, error) {
+func (s *Source) Snapshot(ctx context.Context, namespace string, number uint32, want changefeed.Want) (changefeed.Rows, error) {
 	if len(want.Keys) > 0 {
-		if rows := s.openKeys(namespace, number, want); rows != nil {
+		if rows := s.OpenKeys(namespace, number, want); rows != nil {
 			return rows, nil
 		}
 	}
-	return s.far.Snapshot(ctx, namespace, number, want)
+	return s.Far.Snapshot(ctx, namespace, number, want)
 }
 
 // Head implements changefeed.Source. If this node has a replica, it answers without gRPC, and for
 // the replica that is read from.
-func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
+func (s *Source) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
 	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
-		return s.far.Head(ctx, namespace, number)
+		return s.Far.Head(ctx, namespace, number)
 	}
 	state, ok := r.State()
 	h, err := r.Holding()
 	if !ok || err != nil {
-		return s.far.Head(ctx, namespace, number)
+		return s.Far.Head(ctx, namespace, number)
 	}
 	head := changefeed.Head{Applied: state.Applied, Oldest: h.Oldest, HeadroomBytes: -1, Headroom: make(map[string]int64, len(h.Consumers)),
 		Held: make(map[string]uint64, len(h.Consumers))}
@@ -113,14 +113,14 @@ func (s *feedSource) Head(ctx context.Context, namespace string, number uint32) 
 
 // Hold implements changefeed.Source. Only the leader can do this. If this node leads, no gRPC is
 // needed.
-func (s *feedSource) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
+func (s *Source) Hold(ctx context.Context, namespace string, number uint32, consumer string, p event.Position) error {
 	if r := s.feeds.o.Table.Replica(namespace, number); r != nil && r.Leading() && !s.feeds.o.Latency.Hung() {
 		err := r.MoveConsumer(ctx, consumer, p)
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrClosed) {
 			return err
 		}
 	}
-	return s.far.Hold(ctx, namespace, number, consumer, p)
+	return s.Far.Hold(ctx, namespace, number, consumer, p)
 }
 
 const (
@@ -134,7 +134,7 @@ const (
 // nearStream reads this node's replica. It switches to gRPC if the replica no longer has the next
 // event, is removed, or has lost its leader.
 type nearStream struct {
-	source    *feedSource
+	source    *Source
 	replica   *partition.Replica
 	namespace string
 	number    uint32
@@ -172,7 +172,7 @@ func (s *nearStream) Next(ctx context.Context) (*changefeed.Item, error) {
 		s.local = nil
 	}
 	if s.far == nil {
-		far, err := s.source.far.Open(ctx, s.namespace, s.number, s.at)
+		far, err := s.source.Far.Open(ctx, s.namespace, s.number, s.at)
 		if err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 // Databases implements psync.Directory.
 func (d directory) Databases(namespace string) []int {

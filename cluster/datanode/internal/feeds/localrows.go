@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -7,19 +7,19 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// nearRows reads single keys from this node's replica. A changefeed with records of state does so
+// NearRows reads single keys from this node's replica. A changefeed with records of state does so
 // many times a second, and a gRPC connection for each would cost more than the keys.
-type nearRows struct {
+type NearRows struct {
 	reader stateReader
 	base   changefeed.Base
 	ev     event.Event
 	names  event.Names
 }
 
-var _ changefeed.Rows = (*nearRows)(nil)
+var _ changefeed.Rows = (*NearRows)(nil)
 
-// openKeys opens the keys of want. It returns nil if this node has no replica that can serve them.
-func (s *feedSource) openKeys(namespace string, number uint32, want changefeed.Want) *nearRows {
+// OpenKeys opens the keys of want. It returns nil if this node has no replica that can serve them.
+func (s *Source) OpenKeys(namespace string, number uint32, want changefeed.Want) *NearRows {
 	r := s.feeds.o.Table.Replica(namespace, number)
 	if r == nil {
 		return nil
@@ -37,17 +37,17 @@ func (s *feedSource) openKeys(namespace string, number uint32, want changefeed.W
 	reader.Only(want.Keys)
 	reader.Truncate(want.MostBytes)
 	stamp := event.Stamp{Cluster: s.Cluster(), Namespace: namespace, Partition: number, Position: cut.LastEvent, Chain: cut.Chain, History: cut.History}
-	return &nearRows{
+	return &NearRows{
 		reader: reader, names: cut.Names, ev: event.Event{Time: cut.Time, Wall: cut.Wall, Term: cut.Applied.Term},
 		base: changefeed.Base{Stamp: stamp, Time: cut.Time, Horizons: cut.Horizons, Keys: cut.Keys, Gaps: cut.Gaps},
 	}
 }
 
 // Base implements changefeed.Rows.
-func (n *nearRows) Base() *changefeed.Base { return &n.base }
+func (n *NearRows) Base() *changefeed.Base { return &n.base }
 
 // Next implements changefeed.Rows.
-func (n *nearRows) Next(ctx context.Context) (*event.Event, event.Names, error) {
+func (n *NearRows) Next(ctx context.Context) (*event.Event, event.Names, error) {
 	for ctx.Err() == nil {
 		rows, err := n.reader.Next()
 		if err != nil {
@@ -62,7 +62,7 @@ func (n *nearRows) Next(ctx context.Context) (*event.Event, event.Names, error) 
 }
 
 // Close implements changefeed.Rows.
-func (n *nearRows) Close() error {
+func (n *NearRows) Close() error {
 	n.reader.Close()
 	return nil
 }

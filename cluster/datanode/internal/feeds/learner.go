@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -16,14 +16,14 @@ const standbyDelay = 3 * time.Second
 // learnerFeed is how a node with a SyncRole reads its cluster. It reads the node's own log
 // whenever that has the next change.
 type learnerFeed struct {
-	*feedSource
+	*Source
 	self meta.NodeID
 	role string
 }
 
-// forLearner returns the source for the syncer of a node with a learner role.
-func (sv *changefeeds) forLearner(self meta.NodeID, role string) changefeed.Source {
-	return learnerFeed{sv.source, self, role}
+// ForLearner returns the source for the syncer of a node with a learner role.
+func (sv *Service) ForLearner(self meta.NodeID, role string) changefeed.Source {
+	return learnerFeed{sv.Source, self, role}
 }
 
 // Preference implements changefeed.Source. It leaves partitions to the active node as long as that
@@ -44,31 +44,31 @@ func (f learnerFeed) Preference(namespace string, number uint32) time.Duration {
 // Open implements changefeed.Source. The earliest event is that of the other nodes, whose logs
 // reach further back.
 func (f learnerFeed) Open(ctx context.Context, namespace string, number uint32, at changefeed.Place) (changefeed.Stream, error) {
-	open := f.feedSource.Open
+	open := f.Source.Open
 	if at.After.IsZero() {
-		open = f.far.Open
+		open = f.Far.Open
 	}
 	s, err := open(ctx, namespace, number, at)
 	if err != nil {
 		return nil, err
 	}
-	return &learnerStream{Stream: s, source: f.feedSource, namespace: namespace, number: number, tried: time.Now()}, nil
+	return &learnerStream{Stream: s, source: f.Source, namespace: namespace, number: number, tried: time.Now()}, nil
 }
 
 // Head implements changefeed.Source. It asks the leader: whether a place is lost doesn't depend on
 // this node's log, which may begin later.
 func (f learnerFeed) Head(ctx context.Context, namespace string, number uint32) (changefeed.Head, error) {
-	return f.far.Head(ctx, namespace, number)
+	return f.Far.Head(ctx, namespace, number)
 }
 
-// homeEvery is the time between two checks whether a stream from another node can continue here.
-const homeEvery = 10 * time.Second
+// HomeEvery is the time between two checks whether a stream from another node can continue here.
+const HomeEvery = 10 * time.Second
 
 // learnerStream returns to this node's log if it had to begin at another node. That is usual: a
 // learner's log begins when it joins.
 type learnerStream struct {
 	changefeed.Stream
-	source    *feedSource
+	source    *Source
 	namespace string
 	number    uint32
 	at        changefeed.Place // where another stream would continue
@@ -77,7 +77,7 @@ type learnerStream struct {
 
 // Next implements changefeed.Stream.
 func (s *learnerStream) Next(ctx context.Context) (*changefeed.Item, error) {
-	if now := time.Now(); now.Sub(s.tried) > homeEvery {
+	if now := time.Now(); now.Sub(s.tried) > HomeEvery {
 		s.tried = now
 		s.maybeReturn(ctx)
 	}

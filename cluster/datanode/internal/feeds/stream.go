@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -17,12 +17,12 @@ import (
 const feedPatience = 5 * time.Second
 
 // OpenFeed implements resp.Feed.
-func (sv *changefeeds) OpenFeed(ctx context.Context, namespace string, partition int, from command.FeedFrom) resp.FeedReader {
+func (sv *Service) OpenFeed(ctx context.Context, namespace string, partition int, from command.FeedFrom) resp.FeedReader {
 	return &stream{feeds: sv, ctx: ctx, namespace: namespace, partition: uint32(partition), from: feedFrom(from)}
 }
 
 // FeedEnds implements resp.Feed. It asks the partition's leader.
-func (sv *changefeeds) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
+func (sv *Service) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
 	own := sv.o.Address
 	asked := feed.NewConsumers([]string{own}, sv.o.Dial.Option())
 	defer asked.Close()
@@ -48,7 +48,7 @@ func feedFrom(f command.FeedFrom) feed.From {
 // stream implements resp.FeedReader. It reads a partition's events from this node's replica as long
 // as that has them, and then from other nodes.
 type stream struct {
-	feeds     *changefeeds
+	feeds     *Service
 	ctx       context.Context
 	namespace string
 	partition uint32

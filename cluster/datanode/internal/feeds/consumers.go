@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"errors"
@@ -15,8 +15,8 @@ import (
 // maxConsumerID bounds a consumer's name in bytes.
 const maxConsumerID = 255
 
-// routes adds the route that registers consumers.
-func (sv *changefeeds) routes(mux *http.ServeMux) {
+// Routes adds the route that registers consumers.
+func (sv *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /cdc/consumer/{partition}", sv.setConsumer)
 }
 
@@ -24,7 +24,7 @@ func (sv *changefeeds) routes(mux *http.ServeMux) {
 // /cdc/consumer/<namespace>-<n>?id=<name>&position=<term-index>[@<history>] on the partition's
 // leader. The log then keeps all events after the position for that consumer. Without a position
 // the consumer is removed.
-func (sv *changefeeds) setConsumer(w http.ResponseWriter, req *http.Request) {
+func (sv *Service) setConsumer(w http.ResponseWriter, req *http.Request) {
 	r, status, err := sv.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)

@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -35,8 +35,8 @@ type Changefeeds struct {
 	Off bool
 }
 
-// feedsOptions configures a Service.
-type feedsOptions struct {
+// Options configures a Service.
+type Options struct {
 	ClusterID string
 	DataDir   string
 	Address   string // of the node's gRPC port
@@ -56,29 +56,29 @@ type feedsOptions struct {
 	IsOperator func(context.Context) bool
 }
 
-// changefeeds serves a node's change stream.
-type changefeeds struct {
-	o      feedsOptions
+// Service serves a node's change stream.
+type Service struct {
+	o      Options
 	server *feed.Server
-	copies *psync.Source
+	Copies *psync.Source
 	// Without a Registry the rest is nil. manager and budget are nil if this node runs no partitions.
-	source  *feedSource
+	Source  *Source
 	admin   *admin.Server
 	remote  *remote.Server
-	manager *worker.Manager
+	Manager *worker.Manager
 	budget  *changefeed.Budget
 }
 
-// newFeeds returns a Service. The caller must close it, also after an error.
-func newFeeds(o feedsOptions) (*changefeeds, error) {
-	sv := &changefeeds{o: o}
+// New returns a Service. The caller must close it, also after an error.
+func New(o Options) (*Service, error) {
+	sv := &Service{o: o}
 	sv.server = feed.NewServer(directory{sv}, feed.Options{PeerDial: []grpc.DialOption{o.Dial.Option()}})
-	sv.copies = psync.New(directory{sv}, o.DataDir, o.Space.HasRoom, o.Logger, o.Dial.Option())
+	sv.Copies = psync.New(directory{sv}, o.DataDir, o.Space.HasRoom, o.Logger, o.Dial.Option())
 	return sv, sv.openChangefeeds()
 }
 
-// register adds the gRPC services.
-func (sv *changefeeds) register(s *grpc.Server) {
+// Register adds the gRPC services.
+func (sv *Service) Register(s *grpc.Server) {
 	sv.server.Register(s)
 	if sv.admin != nil {
 		sv.admin.Register(s)
@@ -86,24 +86,24 @@ func (sv *changefeeds) register(s *grpc.Server) {
 	}
 }
 
-// endSessions ends the sessions of processes outside the cluster. Call it before the gRPC server stops, so
+// EndSessions ends the sessions of processes outside the cluster. Call it before the gRPC server stops, so
 // that their last messages go out.
-func (sv *changefeeds) endSessions() {
+func (sv *Service) EndSessions() {
 	if sv.remote != nil {
 		sv.remote.Close()
 	}
 }
 
 // Close ends the sessions and the connections to other nodes.
-func (sv *changefeeds) Close() error {
-	if sv.endSessions(); sv.source == nil {
+func (sv *Service) Close() error {
+	if sv.EndSessions(); sv.Source == nil {
 		return nil
 	}
-	return sv.source.far.Close()
+	return sv.Source.Far.Close()
 }
 
-// openChangefeeds creates the manager for runChangefeeds and the services for the gRPC port.
-func (sv *changefeeds) openChangefeeds() error {
+// openChangefeeds creates the manager for RunChangefeeds and the services for the gRPC port.
+func (sv *Service) openChangefeeds() error {
 	o := &sv.o
 	if o.Registry == nil {
 		return nil
@@ -115,9 +115,9 @@ func (sv *changefeeds) openChangefeeds() error {
 	if err != nil {
 		return err
 	}
-	sv.source = &feedSource{feeds: sv, far: far}
+	sv.Source = &Source{feeds: sv, Far: far}
 	sv.admin = admin.NewServer(admin.Options{
-		Registry: o.Registry, Source: sv.source, Partitions: sv.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
+		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
 		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{
@@ -128,36 +128,36 @@ func (sv *changefeeds) openChangefeeds() error {
 		return nil
 	}
 	sv.budget = changefeed.NewBudget(o.MemoryBytes)
-	sv.manager, err = worker.New(worker.Options{
-		Registry: o.Registry, Source: sv.source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
+	sv.Manager, err = worker.New(worker.Options{
+		Registry: o.Registry, Source: sv.Source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
 		Budget: sv.budget, Logger: o.Logger,
 	})
 	return err
 }
 
-// runChangefeeds runs the partitions that this node claims, once its own replicas are open. Before
+// RunChangefeeds runs the partitions that this node claims, once its own replicas are open. Before
 // it returns, they are flushed, saved and released.
-func (sv *changefeeds) runChangefeeds(ctx context.Context) error {
-	if sv.manager == nil {
+func (sv *Service) RunChangefeeds(ctx context.Context) error {
+	if sv.Manager == nil {
 		return nil
 	}
 	select {
 	case <-sv.o.Table.Placed:
-		return sv.manager.Run(ctx)
+		return sv.Manager.Run(ctx)
 	case <-ctx.Done():
 		return nil
 	}
 }
 
 // running returns the changefeeds' partitions that this node runs.
-func (sv *changefeeds) running() []worker.Running {
-	if sv.manager == nil {
+func (sv *Service) running() []worker.Running {
+	if sv.Manager == nil {
 		return nil
 	}
-	return sv.manager.Feeds()
+	return sv.Manager.Feeds()
 }
 
-func (sv *changefeeds) partitionsOf(namespace string) (uint32, bool) {
+func (sv *Service) partitionsOf(namespace string) (uint32, bool) {
 	ns := sv.o.Meta.View().Namespaces[namespace]
 	if ns == nil || ns.Deleted() {
 		return 0, false
@@ -166,7 +166,7 @@ func (sv *changefeeds) partitionsOf(namespace string) (uint32, bool) {
 }
 
 // deletesLocally reports whether a namespace's feed lacks the removals of expired keys.
-func (sv *changefeeds) deletesLocally(namespace string) bool {
+func (sv *Service) deletesLocally(namespace string) bool {
 	ns := sv.o.Meta.View().Namespaces[namespace]
 	return ns != nil && ns.LocalDeletion()
 }

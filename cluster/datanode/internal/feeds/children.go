@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 // childrenRetry is the pause before the node tries again to make children agree with their parents.
 const childrenRetry = 5 * time.Second
 
-// keepChildFeeds gives each database a child of each changefeed that covers all databases of its
+// KeepChildFeeds gives each database a child of each changefeed that covers all databases of its
 // namespace. Every node does this, so it depends on none.
-func (sv *changefeeds) keepChildFeeds(ctx context.Context) error {
+func (sv *Service) KeepChildFeeds(ctx context.Context) error {
 	if sv.admin == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (sv *changefeeds) keepChildFeeds(ctx context.Context) error {
 }
 
 // furtherDatabases returns the numbers of a namespace's databases that exist, without 0.
-func (sv *changefeeds) furtherDatabases(namespace string) (numbers []int) {
+func (sv *Service) furtherDatabases(namespace string) (numbers []int) {
 	all := sv.o.Meta.View().Namespaces
 	for number := 1; number < database.Count; number++ {
 		ns := all[database.Name(namespace, number)]

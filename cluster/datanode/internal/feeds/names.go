@@ -1,4 +1,4 @@
-package datanode
+package feeds
 
 import (
 	"net/url"
@@ -7,9 +7,9 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// namesKeys reports whether a changefeed of a namespace needs each removed key by name. A reader that the
+// NamesKeys reports whether a changefeed of a namespace needs each removed key by name. A reader that the
 // node doesn't know of yet meets a range, and takes the whole state again.
-func (sv *changefeeds) namesKeys(namespace string) bool {
+func (sv *Service) NamesKeys(namespace string) bool {
 	if registry := sv.o.Registry; registry != nil {
 		for _, f := range registry.View().Feeds {
 			if f.Spec.Namespace == namespace && needsNames(&f.Spec) {
