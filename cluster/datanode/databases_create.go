@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
@@ -29,7 +30,7 @@ type catalog struct {
 	Clock      *wallclock.Guard
 	Limits     *command.Limits
 	Meta       meta.Store
-	Roles      *roles
+	Roles      *georep.Roles
 	SyncerOnly bool // the role of partitions that were never switched
 
 	creating sync.Mutex
@@ -58,13 +59,13 @@ func (d *catalog) openDatabaseForPeer(ctx context.Context, namespace string, num
 	case home == nil:
 		return problem.New(problem.Unknown, "replay: cluster %s has no namespace %.80q", d.ClusterID, namespace)
 	case home.Deleted():
-		return deletedTarget(&home.Namespace)
+		return georep.DeletedTarget(&home.Namespace)
 	case home.Database != 0:
 		return problem.New(problem.Invalid, "replay: namespace %s is a database, and has none of its own", namespace)
 	case len(name) > meta.MaxNamespaceName:
 		return problem.New(problem.Invalid, "replay: the name of namespace %s is too long for databases", namespace)
 	case db != nil && db.Deleted():
-		return deletedTarget(&db.Namespace)
+		return georep.DeletedTarget(&db.Namespace)
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerDatabaseWait)
 	defer cancel()

@@ -123,7 +123,7 @@ func isLost(view *meta.View, name string) bool {
 
 // Closed implements resp.Unused.
 func (u *unused) Closed(ctx context.Context, home string) (bool, error) {
-	role, err := u.catalog.Roles.ofHome(ctx, home)
+	role, err := u.catalog.Roles.OfHome(ctx, home)
 	return role == partition.HomeClosed || role == partition.HomeUnswitched && u.catalog.SyncerOnly, err
 }
 

@@ -64,7 +64,7 @@ func TestDeletedNamespace(t *testing.T) {
 		if problem, ok := errors.AsType[*feed.Error](err); !ok || problem.Kind != feed.Unknown || !strings.Contains(err.Error(), "undelete default") {
 			t.Errorf("the reader of the feed gets %v", err)
 		}
-		if _, _, err := c.nodes[0].clusters.directory.Target("default", 0); err == nil || !strings.Contains(err.Error(), "undelete default") {
+		if _, _, err := c.nodes[0].clusters.Directory.Target("default", 0); err == nil || !strings.Contains(err.Error(), "undelete default") {
 			t.Errorf("another cluster that sends changes gets %v", err)
 		}
 		restarted := c.nodes[2]

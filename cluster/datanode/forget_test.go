@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 )
 
 // relay sends a write that dc-c made a moment from now, with a list of origins.
@@ -72,7 +73,7 @@ func TestForgetOrigin(t *testing.T) {
 			t.Errorf("%v, want that %v is missing", s, missing)
 		}
 
-		var got forgetReply
+		var got georep.ForgetReply
 		askJSON(t, c.nodes[0], "POST", "/syncer/forget/dc-c?namespace=default", 200, &got)
 		if got.Senders != 1 || !slices.Equal(got.FullSyncs, []string{"dc-b"}) ||
 			!strings.Contains(got.Message, "full sync") {

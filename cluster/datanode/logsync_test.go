@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
@@ -116,7 +117,7 @@ func TestRunnings(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		c := startCluster(t, 1, 1, 1, 0)
 		n, _ := c.leading(0, nil)
-		var all []runningSender
+		var all []georep.RunningSender
 		askJSON(t, n, "GET", "/syncer/runnings", 200, &all)
 		if all == nil || len(all) != 0 {
 			t.Errorf("at first: %+v", all)
@@ -184,7 +185,7 @@ func TestNormalInit(t *testing.T) {
 			both(t, key, fa, fb)
 		}
 		path := "/syncer/normalinit?namespace=default&source=" + na.grpc
-		var got initReply
+		var got georep.InitReply
 		askJSON(t, nb, "GET", "/syncer/normalinit", 200, &got)
 		if got.Running || got.Begun != nil {
 			t.Errorf("at first: %+v", got)
@@ -209,12 +210,12 @@ func TestNormalInit(t *testing.T) {
 			t.Errorf("peers of the source: %+v, %v", p.Peers, err)
 		}
 		a.fill(na, 0, 1)
-		got = initReply{}
+		got = georep.InitReply{}
 		askJSON(t, nb, "POST", path, http.StatusConflict, &got)
 		if got.Done || !strings.Contains(got.Message, "differ") || got.Result.Differing != 1 || len(got.Result.Places) != 0 {
 			t.Errorf("%+v, %+v", got, got.Result)
 		}
-		got = initReply{}
+		got = georep.InitReply{}
 		askJSON(t, nb, "POST", path+"&force=true", 200, &got)
 		if !got.Done || got.Message != "" || got.Result.Equal || got.Result.Differing != 1 || got.Result.Places[0].Position.Compare(r.Places[0].Position) <= 0 {
 			t.Errorf("%+v, %+v", got, got.Result)
@@ -256,7 +257,7 @@ func TestForget(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		var got forgetReply
+		var got georep.ForgetReply
 		askJSON(t, c.nodes[1], "POST", "/syncer/forget/dc-b?namespace=default", 200, &got)
 		if got.Senders != 2 || got.Peers != 2 {
 			t.Errorf("%+v", got)

@@ -89,7 +89,7 @@ func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 		// 1 if clients can't write to any partition of this node
 		{Name: "syncer_write_only", Value: strconv.Itoa(int(metric.Bool(closed > 0 && closed == led+followed)))},
 		{Name: "partitions_syncer_only", Value: strconv.Itoa(closed)},
-	}, st.Clusters.info(c))
+	}, st.Clusters.Info(c))
 }
 
 // askedForTTL bounds the partitions that are asked for their keys' average TTL. A hash spreads the keys, so

@@ -32,7 +32,7 @@ func (st *nodeStats) memoryParts() []memoryPart {
 	}
 	var backlog int64
 	st.Table.EachOf(nil, func(r *partition.Replica) { backlog = max(backlog, r.Backlog()) })
-	replay, replayLimit := st.Clusters.server.Memory()
+	replay, replayLimit := st.Clusters.Server.Memory()
 	peers := int64(max(len(st.Meta.View().Nodes)-1, 1))
 	connections, connectionsLimit := st.Front.ConnectionBytes()
 	heap, heapLimit := memory.Heap()

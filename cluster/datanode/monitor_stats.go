@@ -7,6 +7,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
@@ -34,7 +35,7 @@ type nodeStats struct {
 	Meta      meta.Watcher
 	Cache     *store.Cache
 	Feeds     *feeds.Service
-	Clusters  *clusters
+	Clusters  *georep.Clusters
 	Surveys   *surveys
 	Health    *monitor
 	// Parts export the metrics of the node's other parts.
@@ -76,7 +77,7 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 	engine, _ := r.EngineMetrics()
 	p.DiskBytes, p.IncomingBytes = engine.DiskBytes, r.IncomingBytes()
 	if role, ok := r.Role(); ok {
-		p.SyncerWriteOnly, p.RolePosition = role.SyncerOnly, since(role)
+		p.SyncerWriteOnly, p.RolePosition = role.SyncerOnly, georep.Since(role)
 	}
 	h, err := r.Holding()
 	if err != nil {
@@ -89,7 +90,7 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 	for _, c := range h.Consumers {
 		p.Consumers = append(p.Consumers, nodeapi.ConsumerJSON(c))
 	}
-	p.Replication = replicationOf(r, now)
+	p.Replication = georep.ReplicationOf(r, now)
 	return p, true
 }
 
@@ -114,7 +115,7 @@ func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free},
 		Stats: nodeapi.Sections{
 			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
-			CDC: st.Feeds.Stats(), Replay: st.Clusters.stats(),
+			CDC: st.Feeds.Stats(), Replay: st.Clusters.Stats(),
 		},
 	}
 }

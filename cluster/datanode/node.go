@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -52,9 +53,9 @@ type Node struct {
 	latency   *disk.Latency
 	clocks    *clocks
 	feeds     *feeds.Service
-	roles     *roles
+	roles     *georep.Roles
 	databases *catalog
-	clusters  *clusters
+	clusters  *georep.Clusters
 	users     *auth.Users
 	backend   *backend
 	admin     *adminAPI

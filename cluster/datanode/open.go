@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -127,13 +128,13 @@ func (n *Node) openStreams() (err error) {
 	if err != nil {
 		return fmt.Errorf("changefeeds: %w", err)
 	}
-	n.peers = direct.HTTP(rolesAtOnce, o.Dial)
-	n.roles = newRoles(n.id, n.known, n.table, n.peers)
+	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
+	n.roles = georep.NewRoles(n.id, n.known, n.table, n.peers)
 	n.databases = &catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
 	}
-	n.clusters = newClusters(georepOptions{
+	n.clusters = georep.NewClusters(georep.Options{
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
 		Latency: n.latency, Feeds: n.feeds, SyncRole: o.SyncRole, Dial: n.gate.DialAny(nil),
 		ConflictBytes: o.Replication.ConflictBytes, Now: o.clock(), Logger: o.Logger,

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/memory"
@@ -189,3 +190,10 @@ func ports(ls map[string]net.Listener) map[string]int {
 
 // Changefeeds configures the node's part in changefeeds.
 type Changefeeds = feeds.Changefeeds
+
+// These make a node a learner that sends changes to another cluster.
+type (
+	SyncRole   = georep.SyncRole
+	SyncSource = georep.SyncSource
+	Syncer     = georep.Syncer
+)

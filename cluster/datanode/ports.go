@@ -54,7 +54,7 @@ func (n *Node) serve(ctx context.Context, group *errgroup.Group) {
 		n.feeds.EndSessions()
 		_ = n.front.Close() // answers what other nodes have forwarded here; it returns no error
 		n.grpc.Stop()
-		n.clusters.server.Wait()
+		n.clusters.Server.Wait()
 		return n.http.Close()
 	})
 }
@@ -73,8 +73,8 @@ func (n *Node) routes() http.Handler {
 	n.users.Routes(mux)
 	n.keeper.Routes(mux)
 	n.feeds.Routes(mux)
-	n.roles.routes(mux)
-	n.clusters.routes(mux)
+	n.roles.Routes(mux)
+	n.clusters.Routes(mux)
 	n.databases.routes(mux)
 	n.admin.routes(mux)
 	n.health.routes(mux)
@@ -88,6 +88,6 @@ func (n *Node) services() *grpc.Server {
 	s := grpc.NewServer(append(options, n.auth.GRPC()...)...)
 	n.front.RegisterForward(s)
 	n.feeds.Register(s)
-	n.clusters.register(s)
+	n.clusters.Register(s)
 	return s
 }

@@ -22,7 +22,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Cluster: o.ClusterID, Database: m.Database, Logger: o.Logger, Wall: n.clocks.wall,
 		Cut:             store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)},
 		SinglePartition: m.Partitions == 1, HashTags: m.PartitionHash == meta.HashCRC16,
-		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed, HomeRole: n.roles.homeRole(m),
+		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed, HomeRole: n.roles.HomeRole(m),
 		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.Refusal,
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.surveys.topKeysOff(m.Name),

@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -25,15 +25,15 @@ const (
 	// roleWait bounds a request for all partitions. Partitions without a leader by then are listed
 	// in the answer.
 	roleWait = 10 * time.Second
-	// rolesAtOnce bounds the partitions that are asked in parallel.
-	rolesAtOnce = 32
+	// RolesAtOnce bounds the partitions that are asked in parallel.
+	RolesAtOnce = 32
 	// rolePause is the pause before a partition's leader is asked again.
 	rolePause = 50 * time.Millisecond
 )
 
-// roles shows and switches who may write to the cluster's partitions: clients, or only the syncer.
+// Roles shows and switches who may write to the cluster's partitions: clients, or only the syncer.
 // Each partition keeps its role in its log, so roles asks the leaders.
-type roles struct {
+type Roles struct {
 	self  meta.NodeID
 	meta  meta.Store
 	table *replicas.Table
@@ -44,20 +44,20 @@ type roles struct {
 	}
 }
 
-func newRoles(self meta.NodeID, m meta.Store, t *replicas.Table, nodes *http.Client) *roles {
-	s := &roles{self: self, meta: m, table: t, nodes: nodes}
+func NewRoles(self meta.NodeID, m meta.Store, t *replicas.Table, nodes *http.Client) *Roles {
+	s := &Roles{self: self, meta: m, table: t, nodes: nodes}
 	s.mu.homes = map[int64]partition.HomeRole{}
 	return s
 }
 
-func (s *roles) routes(mux *http.ServeMux) {
+func (s *Roles) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /synceronly", s.role)
 	mux.HandleFunc("POST /synceronly", s.role)
 	mux.HandleFunc("GET /synceronly/{partition}", s.roleHere)
 	mux.HandleFunc("POST /synceronly/{partition}", s.roleHere)
 }
 
-func since(role store.Role) string {
+func Since(role store.Role) string {
 	if role.Since.IsZero() {
 		return ""
 	}
@@ -87,7 +87,7 @@ func parseRole(req *http.Request) (want roleRequest, err error) {
 // and its databases. POST with enable=true|false switches who may write; GET returns the current
 // role. A repeated request changes nothing, and any node can be asked. Status 503 means that some
 // partitions couldn't be reached; the others have been switched.
-func (s *roles) role(w http.ResponseWriter, req *http.Request) {
+func (s *Roles) role(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
@@ -111,12 +111,12 @@ func (s *roles) role(w http.ResponseWriter, req *http.Request) {
 }
 
 // rolesOf asks several partitions in parallel.
-func (s *roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []nodeapi.Role {
+func (s *Roles) rolesOf(ctx context.Context, ids []meta.PartitionID, want roleRequest) []nodeapi.Role {
 	ctx, cancel := context.WithTimeout(ctx, roleWait)
 	defer cancel()
 	all := make([]nodeapi.Role, len(ids))
 	var group errgroup.Group
-	group.SetLimit(rolesAtOnce)
+	group.SetLimit(RolesAtOnce)
 	for i, id := range ids {
 		group.Go(func() error {
 			all[i] = s.roleOf(ctx, id, want)
@@ -149,7 +149,7 @@ func summarize(all []nodeapi.Role) nodeapi.Roles {
 
 // roleOf asks a partition's leader, and tries again until ctx ends. The request can safely be
 // repeated.
-func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) nodeapi.Role {
+func (s *Roles) roleOf(ctx context.Context, id meta.PartitionID, want roleRequest) nodeapi.Role {
 	for {
 		got, err := s.askLeader(ctx, id, want)
 		if err == nil {
@@ -163,7 +163,7 @@ func (s *roles) roleOf(ctx context.Context, id meta.PartitionID, want roleReques
 	}
 }
 
-func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (nodeapi.Role, error) {
+func (s *Roles) askLeader(ctx context.Context, id meta.PartitionID, want roleRequest) (nodeapi.Role, error) {
 	view := s.meta.View()
 	ns := view.Namespaces[id.Namespace]
 	if ns == nil || id.Number >= len(ns.Partitions) {
@@ -195,7 +195,7 @@ func (s *roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 	return got, err
 }
 
-func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (nodeapi.Role, error) {
+func (s *Roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (nodeapi.Role, error) {
 	role := r.LeaderRole
 	if want.change {
 		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.syncerOnly) }
@@ -204,12 +204,12 @@ func (s *roles) askReplica(ctx context.Context, r *partition.Replica, want roleR
 	if err != nil {
 		return nodeapi.Role{}, err
 	}
-	return nodeapi.Role{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: since(got), Leader: s.self}, nil
+	return nodeapi.Role{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: Since(got), Leader: s.self}, nil
 }
 
 // roleHere answers /synceronly/<namespace>-<n> like role, for one partition that is led here. On
 // any other node the status is 421.
-func (s *roles) roleHere(w http.ResponseWriter, req *http.Request) {
+func (s *Roles) roleHere(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)

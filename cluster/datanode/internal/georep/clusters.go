@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 	"github.com/zankv/zankv/cluster/peer/serve"
 )
 
-// georepOptions configures Clusters.
-type georepOptions struct {
+// Options configures Clusters.
+type Options struct {
 	ID        meta.NodeID
 	ClusterID string
 	Address   string // of the node's gRPC port
@@ -38,43 +38,43 @@ type georepOptions struct {
 	Serve serve.Options
 }
 
-// clusters is the node's part in replication with other clusters. It receives their changes
+// Clusters is the node's part in replication with other clusters. It receives their changes
 // (replay.go), reports the progress in both directions (logsync.go, stats.go), and begins and
 // ends the replication from one of them (normalinit.go, forget.go).
-type clusters struct {
-	o          georepOptions
-	directory  replayDirectory
-	server     *serve.Server
+type Clusters struct {
+	o          Options
+	Directory  replayDirectory
+	Server     *serve.Server
 	learner    *learner // nil without a SyncRole
 	normalInit initState
 }
 
-// newClusters returns a node's Clusters.
-func newClusters(o georepOptions) *clusters {
+// NewClusters returns a node's Clusters.
+func NewClusters(o Options) *Clusters {
 	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: o.Table, logOnly: o.SyncRole != nil}
-	c := &clusters{o: o, directory: directory, server: serve.NewServer(directory, o.Serve)}
+	c := &Clusters{o: o, Directory: directory, Server: serve.NewServer(directory, o.Serve)}
 	if o.SyncRole != nil {
 		c.learner = newLearner(&c.o)
 	}
 	return c
 }
 
-// run runs the syncer of a node with a SyncRole until ctx ends. On other nodes it returns at once.
-func (c *clusters) run(ctx context.Context) error {
+// Run runs the syncer of a node with a SyncRole until ctx ends. On other nodes it returns at once.
+func (c *Clusters) Run(ctx context.Context) error {
 	if c.learner == nil {
 		return nil
 	}
 	return c.learner.run(ctx, c.o.Table.Placed)
 }
 
-// register adds the gRPC services.
-func (c *clusters) register(s *grpc.Server) {
-	c.server.Register(s)
-	compare.NewServer(compareDirectory(c.directory)).Register(s)
+// Register adds the gRPC services.
+func (c *Clusters) Register(s *grpc.Server) {
+	c.Server.Register(s)
+	compare.NewServer(compareDirectory(c.Directory)).Register(s)
 }
 
-// routes adds the routes about other clusters.
-func (c *clusters) routes(mux *http.ServeMux) {
+// Routes adds the routes about other clusters.
+func (c *Clusters) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /syncer/forget/{cluster}", c.forget)
 	mux.HandleFunc("POST /syncer/setindex/{cluster}", setIndex)
 	if c.learner != nil {

@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -34,7 +34,7 @@ const metaWait = 2 * time.Second
 //
 // This node's view may be behind. So a switch asks the metadata store. A switch must also work without
 // that store, and then relies on the views of the homes' leaders.
-func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []nodeapi.Role,
+func (s *Roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []nodeapi.Role,
 	want roleRequest) (missed []meta.PartitionID) {
 	partitions, told := map[string]int{}, map[string]uint16{}
 	for i, id := range asked {
@@ -45,7 +45,7 @@ func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 	defer cancel()
 	var mu sync.Mutex
 	var group errgroup.Group
-	group.SetLimit(rolesAtOnce)
+	group.SetLimit(RolesAtOnce)
 	view := s.meta.View()
 	for home, count := range partitions {
 		if ns := view.Namespaces[home]; ns == nil || ns.Database != 0 {
@@ -77,9 +77,9 @@ func (s *roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 	return missed
 }
 
-// ofHome returns a namespace's current role, as the first of its partitions that answers has it. The
+// OfHome returns a namespace's current role, as the first of its partitions that answers has it. The
 // partitions differ only before a switch is complete, and that switch covers the databases too.
-func (s *roles) ofHome(ctx context.Context, home string) (partition.HomeRole, error) {
+func (s *Roles) OfHome(ctx context.Context, home string) (partition.HomeRole, error) {
 	for number := 0; ; number++ {
 		ns := s.meta.View().Namespaces[home]
 		if ns == nil {
@@ -104,8 +104,8 @@ func (s *roles) ofHome(ctx context.Context, home string) (partition.HomeRole, er
 	}
 }
 
-// homeRole returns partition.Options.HomeRole for a namespace.
-func (s *roles) homeRole(ns *meta.Namespace) func() partition.HomeRole {
+// HomeRole returns partition.Options.HomeRole for a namespace.
+func (s *Roles) HomeRole(ns *meta.Namespace) func() partition.HomeRole {
 	if ns.Database == 0 {
 		return nil
 	}
@@ -117,9 +117,9 @@ func (s *roles) homeRole(ns *meta.Namespace) func() partition.HomeRole {
 	}
 }
 
-// inherit asks once for the home's role of each database, until ctx ends. The answer may grow old,
+// Inherit asks once for the home's role of each database, until ctx ends. The answer may grow old,
 // because every later switch covers the database.
-func (s *roles) inherit(ctx context.Context) error {
+func (s *Roles) Inherit(ctx context.Context) error {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for view := range s.meta.Watch(ctx) {
@@ -136,8 +136,8 @@ func (s *roles) inherit(ctx context.Context) error {
 	return nil
 }
 
-func (s *roles) inheritFor(ctx context.Context, db *meta.Namespace) {
-	role, err := s.ofHome(ctx, database.Home(db.Name, db.Database))
+func (s *Roles) inheritFor(ctx context.Context, db *meta.Namespace) {
+	role, err := s.OfHome(ctx, database.Home(db.Name, db.Database))
 	if err != nil {
 		return // the node stops
 	}

@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 
 // learner runs the syncer of a node with a SyncRole.
 type learner struct {
-	o  *georepOptions
+	o  *Options
 	mu struct {
 		sync.Mutex
 		running    Syncer // nil while there is none
@@ -32,7 +32,7 @@ type learner struct {
 	}
 }
 
-func newLearner(o *georepOptions) *learner {
+func newLearner(o *Options) *learner {
 	l := &learner{o: o}
 	l.mu.normalInit, l.mu.changed = o.SyncRole.NormalInit, make(chan struct{})
 	return l

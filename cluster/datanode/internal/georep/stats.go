@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"fmt"
@@ -53,10 +53,10 @@ var (
 )
 
 // Collect exports the figures of the node, its partitions and its syncer.
-func (c *clusters) Collect(out metric.Scrape) {
-	m := c.server.Metrics()
-	out.Gauge(replayCalls, float64(c.server.Calls()))
-	used, total := c.server.Memory()
+func (c *Clusters) Collect(out metric.Scrape) {
+	m := c.Server.Metrics()
+	out.Gauge(replayCalls, float64(c.Server.Calls()))
+	used, total := c.Server.Memory()
 	out.Gauge(replayMemory, float64(total))
 	out.Gauge(replayUsed, float64(used))
 	out.Counter(replayRanges, m.Ranges.Load(), "log")
@@ -93,7 +93,7 @@ func latency(d *prometheus.Desc, l *writestats.Latency) prometheus.Metric {
 }
 
 // collectPartition exports the figures of one partition.
-func (c *clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
+func (c *Clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
 	if !r.Leading() {
 		return
 	}
@@ -144,8 +144,8 @@ func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderSta
 	}
 }
 
-// replicationOf returns a partition's replication figures, or nil if it doesn't replicate.
-func replicationOf(r *partition.Replica, now time.Time) *nodeapi.ReplicationStats {
+// ReplicationOf returns a partition's replication figures, or nil if it doesn't replicate.
+func ReplicationOf(r *partition.Replica, now time.Time) *nodeapi.ReplicationStats {
 	p, err := r.ReplicationStatus()
 	if err != nil || !p.Replicates {
 		return nil
@@ -167,10 +167,10 @@ func replicationOf(r *partition.Replica, now time.Time) *nodeapi.ReplicationStat
 	return out
 }
 
-// stats returns the node's figures about changes from other clusters, for /stats.
-func (c *clusters) stats() any {
-	m := c.server.Metrics()
-	used, total := c.server.Memory()
+// Stats returns the node's figures about changes from other clusters, for /stats.
+func (c *Clusters) Stats() any {
+	m := c.Server.Metrics()
+	used, total := c.Server.Memory()
 	refusals := map[string]uint64{}
 	for kind, calls := range m.Refusals() {
 		if calls > 0 {
@@ -178,7 +178,7 @@ func (c *clusters) stats() any {
 		}
 	}
 	return map[string]any{
-		"memory_used": used, "memory_max": total, "calls": c.server.Calls(), "ranges": m.Ranges.Load(), "chunks": m.Chunks.Load(),
+		"memory_used": used, "memory_max": total, "calls": c.Server.Calls(), "ranges": m.Ranges.Load(), "chunks": m.Chunks.Load(),
 		"bytes": m.Bytes.Load(), "plain_bytes": m.Plain.Load(), "applied": m.Applied.Load(), "skipped": m.Skipped.Load(), "conflicts": m.Conflicts.Load(),
 		"refusals": refusals,
 	}
@@ -204,9 +204,9 @@ func (s *clusterSum) add(p *intake.SenderState, watermark int64) {
 	}
 }
 
-// info returns the lines about other clusters in INFO's section "replication", summed over the
+// Info returns the lines about other clusters in INFO's section "replication", summed over the
 // partitions that this node leads. If only isn't nil, only that namespace counts.
-func (c *clusters) info(only *resp.Namespace) []resp.InfoField {
+func (c *Clusters) Info(only *resp.Namespace) []resp.InfoField {
 	replicating, rows, size, diverged := 0, uint64(0), uint64(0), uint64(0)
 	reasons, senders, peers := map[string]uint64{}, map[string]*clusterSum{}, map[string]int64{}
 	c.o.Table.EachOf(only, func(r *partition.Replica) {

@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"encoding/json"
@@ -19,9 +19,9 @@ import (
 // logSync answers GET /logsync/stats?cluster=<id>&leader_only=true|false. log_synced shows changes
 // received from other clusters. log_confirmed, log_consumers and log_sent show how far they have
 // this cluster's changes.
-func (c *clusters) logSync(w http.ResponseWriter, req *http.Request) {
+func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	cluster := req.URL.Query().Get("cluster")
-	m := c.server.Metrics()
+	m := c.Server.Metrics()
 	sizes := m.Sizes.Counts()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
@@ -45,9 +45,9 @@ type activityKey struct {
 	sender    store.SenderID
 }
 
-func (c *clusters) activities() map[activityKey]*serve.Activity {
+func (c *Clusters) activities() map[activityKey]*serve.Activity {
 	all := map[activityKey]*serve.Activity{}
-	list := c.server.Senders()
+	list := c.Server.Senders()
 	for i := range list {
 		a := &list[i]
 		all[activityKey{a.Namespace, a.Partition, a.Sender}] = a
@@ -55,7 +55,7 @@ func (c *clusters) activities() map[activityKey]*serve.Activity {
 	return all
 }
 
-func (c *clusters) logPlaces(ns *replicas.Namespace, r *partition.Replica, cluster string,
+func (c *Clusters) logPlaces(ns *replicas.Namespace, r *partition.Replica, cluster string,
 	active map[activityKey]*serve.Activity, answer *nodeapi.LogSync) {
 	p, err := r.ReplicationStatus()
 	if err != nil {
@@ -126,8 +126,8 @@ func eta(a *serve.Activity) float64 {
 	return a.ETA.Seconds()
 }
 
-// runningSender is a sender that was active within the last minute, with the results of its calls.
-type runningSender struct {
+// RunningSender is a sender that was active within the last minute, with the results of its calls.
+type RunningSender struct {
 	Name       string    `json:"name"` // the partition in this cluster
 	Cluster    string    `json:"cluster"`
 	Source     string    `json:"source"`
@@ -150,14 +150,14 @@ type runningSender struct {
 
 // runnings answers GET /syncer/runnings with the senders that are active in this node's
 // partitions.
-func (c *clusters) runnings(w http.ResponseWriter, _ *http.Request) {
-	all := []runningSender{}
+func (c *Clusters) runnings(w http.ResponseWriter, _ *http.Request) {
+	all := []RunningSender{}
 	now := c.o.Now()
-	for _, a := range c.server.Senders() {
+	for _, a := range c.Server.Senders() {
 		if now.Sub(a.Last) > serve.Running {
 			continue
 		}
-		one := runningSender{
+		one := RunningSender{
 			Name: metrics.PartitionName(a.Namespace, a.Partition), Cluster: a.Sender.Cluster, Source: metrics.PartitionName(a.Sender.Namespace, a.Sender.Partition),
 			From: a.From, Since: a.Since, Last: a.Last, Calls: a.Calls, Applied: a.Applied, Skipped: a.Skipped, Conflicts: a.Conflicts,
 			Syncing: a.Syncing, LagSeconds: lag(a.Time, now), ETASeconds: eta(&a),

@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 		return nil, "", serve.ErrUnknown
 	}
 	if ns.Deleted() {
-		return nil, "", deletedTarget(&ns.Namespace)
+		return nil, "", DeletedTarget(&ns.Namespace)
 	}
 	leader := metacache.GRPCAddress(view, d.table.LeaderOf(name, int(number), &ns.Partitions[number]))
 	here := d.table.Lookup(name)
@@ -82,7 +82,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 		return nil, serve.ErrUnknown
 	}
 	if ns.Deleted() {
-		return nil, deletedTarget(&ns.Namespace)
+		return nil, DeletedTarget(&ns.Namespace)
 	}
 	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
 	for i := range ns.Partitions {
@@ -98,8 +98,8 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	return resp, nil
 }
 
-// deletedTarget returns the error for other clusters that send changes for a deleted namespace.
-func deletedTarget(m *meta.Namespace) error {
+// DeletedTarget returns the error for other clusters that send changes for a deleted namespace.
+func DeletedTarget(m *meta.Namespace) error {
 	return problem.New(problem.Unknown, "replay: %s", m.WhyDeleted())
 }
 

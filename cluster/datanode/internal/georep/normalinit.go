@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"errors"
@@ -18,11 +18,11 @@ import (
 // initState holds the latest normal init that was started on this node.
 type initState struct {
 	sync.Mutex
-	last initReply
+	last InitReply
 }
 
-// initReply describes a normal init.
-type initReply struct {
+// InitReply describes a normal init.
+type InitReply struct {
 	Running bool           `json:"running"`
 	Source  string         `json:"source,omitempty"`
 	Begun   *time.Time     `json:"begun,omitempty"`
@@ -33,7 +33,7 @@ type initReply struct {
 }
 
 // tellNormalInit answers GET /syncer/normalinit with the latest normal init that was started here.
-func (c *clusters) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
+func (c *Clusters) tellNormalInit(w http.ResponseWriter, _ *http.Request) {
 	c.normalInit.Lock()
 	defer c.normalInit.Unlock()
 	nodeapi.Reply(w, c.normalInit.last)
@@ -46,11 +46,11 @@ func (s *initState) begin(source string, now time.Time) bool {
 	if s.last.Running {
 		return false
 	}
-	s.last = initReply{Running: true, Source: source, Begun: &now}
+	s.last = InitReply{Running: true, Source: source, Begun: &now}
 	return true
 }
 
-func (s *initState) end(done *equal.Adopted, err error, now time.Time) initReply {
+func (s *initState) end(done *equal.Adopted, err error, now time.Time) InitReply {
 	s.Lock()
 	defer s.Unlock()
 	s.last.Running, s.last.Ended, s.last.Result, s.last.Done = false, &now, done, err == nil
@@ -90,7 +90,7 @@ func parseInit(req *http.Request) (r initRequest, err error) {
 // It is for two clusters with equal content: this one then continues from the source's current
 // positions, without a full sync. Any node can be asked. Status 409 means that the contents differ.
 // Then nothing was adopted, unless force was given.
-func (c *clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
+func (c *Clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	want, err := parseInit(req)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
@@ -124,7 +124,7 @@ func initStatus(err error) int {
 	return http.StatusServiceUnavailable
 }
 
-func (c *clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
+func (c *Clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted, err error) {
 	source, err := equal.DialWith(c.o.Dial, want.source)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (c *clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted
 }
 
 // dialSelf connects to this cluster in the same way as another cluster does.
-func (c *clusters) dialSelf() (*equal.Cluster, error) {
+func (c *Clusters) dialSelf() (*equal.Cluster, error) {
 	return equal.DialWith(c.o.Dial, []string{c.o.Address})
 }
 

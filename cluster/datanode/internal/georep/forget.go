@@ -1,4 +1,4 @@
-package datanode
+package georep
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
-// forgetReply reports what was removed about a cluster.
-type forgetReply struct {
+// ForgetReply reports what was removed about a cluster.
+type ForgetReply struct {
 	Cluster   string `json:"cluster"`
 	Namespace string `json:"namespace"`
 	// Senders counts the removed positions of the cluster's partitions. Peers counts the partitions
@@ -33,8 +33,8 @@ type forgetReply struct {
 // cluster that no longer exists: nothing in the namespace and its databases waits for it any more.
 // If it comes back, it needs a full sync. Its syncers should have ended, because a running one
 // registers itself again. The request can be repeated.
-func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
-	answer := forgetReply{Cluster: req.PathValue("cluster"), Namespace: req.URL.Query().Get("namespace")}
+func (c *Clusters) forget(w http.ResponseWriter, req *http.Request) {
+	answer := ForgetReply{Cluster: req.PathValue("cluster"), Namespace: req.URL.Query().Get("namespace")}
 	if err := errors.Join(meta.ValidateClusterID(answer.Cluster), meta.ValidateNamespaceName(answer.Namespace)); err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
@@ -53,7 +53,7 @@ func (c *clusters) forget(w http.ResponseWriter, req *http.Request) {
 	nodeapi.Reply(w, answer)
 }
 
-func (c *clusters) forgetCluster(ctx context.Context, answer *forgetReply) (err error) {
+func (c *Clusters) forgetCluster(ctx context.Context, answer *ForgetReply) (err error) {
 	here, err := c.dialSelf()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *clusters) forgetCluster(ctx context.Context, answer *forgetReply) (err 
 }
 
 // forgetIn removes the cluster from one database, and notes the full syncs that follow.
-func (a *forgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespace string) error {
+func (a *ForgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespace string) error {
 	places, err := here.Places(ctx, namespace)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *forgetReply) forgetIn(ctx context.Context, here *equal.Cluster, namespa
 }
 
 // forgetAt removes the cluster from one partition.
-func (a *forgetReply) forgetAt(ctx context.Context, here *equal.Cluster, namespace string, number uint32,
+func (a *ForgetReply) forgetAt(ctx context.Context, here *equal.Cluster, namespace string, number uint32,
 	p *replaypb.PlacesResponse) error {
 	leader, _, err := here.Leader(ctx, namespace, number)
 	if err != nil {
