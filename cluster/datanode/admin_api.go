@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
+	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -45,7 +46,7 @@ type adminOptions struct {
 	Logger    *slog.Logger
 	LogLevel  *slog.LevelVar // may be nil
 	Auth      *auth.Guard
-	Databases *catalog
+	Databases *databases.Catalog
 	Scrub     scrub.Settings
 }
 

@@ -103,7 +103,7 @@ func (a ranges) currentDatabases(ctx context.Context, home *resp.Namespace, only
 		all[0] = home
 	}
 	var group errgroup.Group
-	unused := a.o.Databases.newUnused()
+	unused := a.o.Databases.NewUnused()
 	for number := 1; number < database.Count; number++ {
 		if only != allDatabases && only != number {
 			continue

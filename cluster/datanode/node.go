@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
+	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
@@ -54,7 +55,7 @@ type Node struct {
 	clocks    *clocks
 	feeds     *feeds.Service
 	roles     *georep.Roles
-	databases *catalog
+	databases *databases.Catalog
 	clusters  *georep.Clusters
 	users     *auth.Users
 	backend   *backend

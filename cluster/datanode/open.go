@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
+	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
@@ -130,7 +131,7 @@ func (n *Node) openStreams() (err error) {
 	}
 	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
 	n.roles = georep.NewRoles(n.id, n.known, n.table, n.peers)
-	n.databases = &catalog{
+	n.databases = &databases.Catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
 	}
@@ -140,7 +141,7 @@ func (n *Node) openStreams() (err error) {
 		ConflictBytes: o.Replication.ConflictBytes, Now: o.clock(), Logger: o.Logger,
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
-			OpenDatabase: n.databases.openDatabaseForPeer,
+			OpenDatabase: n.databases.CreateForPeer,
 		},
 	})
 	return nil
@@ -164,7 +165,7 @@ func (n *Node) openFrontEnd() (err error) {
 		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.HungLong,
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
-		OpenDatabase: n.databases.openDatabase, Unused: n.databases.newUnused(),
+		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(),
 		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
 	})
 	if err != nil {

@@ -155,7 +155,7 @@ func keyRows(partition, start, end string) (all []string) {
 func TestOptimizeScopes(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t := o.t
-		must(t, o.n.databases.openDatabase(t.Context(), "default", 1))
+		must(t, o.n.databases.Create(t.Context(), "default", 1))
 		testkit.Await(t, "the database is open", func() error { return o.n.health.waitsFor(t.Context()) })
 		all := []string{"default-0", "default-1", "default_db1-0", "default_db1-1"}
 		whole := func(p string) []string { return []string{p + ` "\x00"-"\xff"`} }

@@ -75,7 +75,7 @@ func (n *Node) routes() http.Handler {
 	n.feeds.Routes(mux)
 	n.roles.Routes(mux)
 	n.clusters.Routes(mux)
-	n.databases.routes(mux)
+	n.databases.Routes(mux)
 	n.admin.routes(mux)
 	n.health.routes(mux)
 	n.stats.routes(mux)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -140,7 +141,7 @@ func TestUnusedDatabaseWithoutMetadata(t *testing.T) {
 		began := time.Now()
 		reader.want("nil", "GET a")
 		reader.want("0", "DBSIZE")
-		if took := time.Since(began); took >= 2*absenceWait {
+		if took := time.Since(began); took >= 2*databases.AbsenceWait {
 			t.Errorf("two reads took %s", took)
 		}
 		talk(t, c.nodes[1], c.nodes[1].bound, "SELECT 1").want("OK", "SET a v")

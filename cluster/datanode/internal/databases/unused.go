@@ -1,4 +1,4 @@
-package datanode
+package databases
 
 import (
 	"context"
@@ -20,13 +20,13 @@ import (
 
 // unused implements resp.Unused.
 type unused struct {
-	catalog  *catalog
+	catalog  *Catalog
 	empty    partition.Empty
 	absences sync.Map // *absence by the database's name
 }
 
-// newUnused returns a resp.Unused with no memory of earlier questions.
-func (d *catalog) newUnused() resp.Unused {
+// NewUnused returns a resp.Unused with no memory of earlier questions.
+func (d *Catalog) NewUnused() resp.Unused {
 	u := &unused{catalog: d}
 	u.empty.Limits = d.Limits
 	return u
@@ -84,7 +84,7 @@ func (u *unused) ask(ctx context.Context, a *absence, home *meta.Namespace, numb
 		return false, err
 	}
 	if time.Since(a.away) > awayFor {
-		soon, cancel := context.WithTimeout(ctx, absenceWait)
+		soon, cancel := context.WithTimeout(ctx, AbsenceWait)
 		defer cancel()
 		if absent, err = inStore(soon); err == nil {
 			return absent, nil

@@ -1,4 +1,4 @@
-package datanode
+package databases
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 // placement before it creates a replica. So a database with an acknowledged write is known to a majority
 // of some partition's nodes, and it is enough that fewer nodes than that are silent.
 
-// absenceWait bounds the first question to the metadata store, and the one to the nodes.
-const absenceWait = time.Second
+// AbsenceWait bounds the first question to the metadata store, and the one to the nodes.
+const AbsenceWait = time.Second
 
 // databasesReply is the answer of GET /cluster/databases/{namespace}.
 type databasesReply struct {
@@ -26,12 +26,12 @@ type databasesReply struct {
 	Databases uint16 `json:"database_bits"`
 }
 
-// routes adds the route by which other nodes ask for databases.
-func (d *catalog) routes(mux *http.ServeMux) {
+// Routes adds the route by which other nodes ask for databases.
+func (d *Catalog) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/databases/{namespace}", d.tellDatabases)
 }
 
-func (d *catalog) tellDatabases(w http.ResponseWriter, req *http.Request) {
+func (d *Catalog) tellDatabases(w http.ResponseWriter, req *http.Request) {
 	view := d.Meta.View()
 	if view.Revision == 0 {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, errors.New("this node hasn't reached its metadata yet"))
@@ -42,7 +42,7 @@ func (d *catalog) tellDatabases(w http.ResponseWriter, req *http.Request) {
 
 // absentAtNodes reports whether no node knows a database. It returns an error if too many are silent.
 func (u *unused) absentAtNodes(ctx context.Context, home *meta.Namespace, number int) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, absenceWait)
+	ctx, cancel := context.WithTimeout(ctx, AbsenceWait)
 	defer cancel()
 	view := u.catalog.Meta.View()
 	known := metacache.DatabasesOf(view, home.Name)

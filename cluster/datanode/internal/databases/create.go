@@ -1,4 +1,4 @@
-package datanode
+package databases
 
 import (
 	"context"
@@ -21,8 +21,8 @@ import (
 // peerDatabaseWait bounds the creation of a database for another cluster.
 const peerDatabaseWait = 20 * time.Second
 
-// catalog creates databases.
-type catalog struct {
+// Catalog creates databases.
+type Catalog struct {
 	ID         meta.NodeID
 	ClusterID  string
 	Table      *replicas.Table
@@ -36,8 +36,8 @@ type catalog struct {
 	creating sync.Mutex
 }
 
-// openDatabase creates a database of a namespace, unless it exists. It returns when this node serves it.
-func (d *catalog) openDatabase(ctx context.Context, namespace string, number int) error {
+// Create creates a database of a namespace, unless it exists. It returns when this node serves it.
+func (d *Catalog) Create(ctx context.Context, namespace string, number int) error {
 	d.creating.Lock()
 	defer d.creating.Unlock()
 	home := d.Table.Lookup(namespace)
@@ -50,8 +50,8 @@ func (d *catalog) openDatabase(ctx context.Context, namespace string, number int
 	return d.Table.Serves(ctx, database.Name(namespace, number))
 }
 
-// openDatabaseForPeer is serve.Options.OpenDatabase.
-func (d *catalog) openDatabaseForPeer(ctx context.Context, namespace string, number int) error {
+// CreateForPeer is serve.Options.OpenDatabase.
+func (d *Catalog) CreateForPeer(ctx context.Context, namespace string, number int) error {
 	view, name := d.Meta.View(), database.Name(namespace, number)
 	switch home, db := view.Namespaces[namespace], view.Namespaces[name]; {
 	case view.Revision == 0:
@@ -69,7 +69,7 @@ func (d *catalog) openDatabaseForPeer(ctx context.Context, namespace string, num
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerDatabaseWait)
 	defer cancel()
-	err := d.openDatabase(ctx, namespace, number)
+	err := d.Create(ctx, namespace, number)
 	if err == nil {
 		return nil
 	}
