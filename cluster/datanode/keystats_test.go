@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
@@ -139,13 +140,13 @@ func TestTableStats(t *testing.T) {
 				shows(t, c.web, address+bad, 400, "message")
 			}
 		}
-		for range surveysAtOnce {
-			must(t, c.nodes[0].admin.surveys.turn(ctx, time.Now()))
+		for range admin.SurveysAtOnce {
+			must(t, c.nodes[0].admin.Surveys.Turn(ctx, time.Now()))
 		}
 		shows(t, c.web, node+"/tablestats", 503, "try again")
 		shows(t, c.web, driver+"/querytable/stats/t?leader_only=false", 200, `"complete":false`, "try again")
-		for range surveysAtOnce {
-			c.nodes[0].admin.surveys.done()
+		for range admin.SurveysAtOnce {
+			c.nodes[0].admin.Surveys.Done()
 		}
 
 		c.nodes[1].end(t)

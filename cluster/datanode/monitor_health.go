@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -52,7 +53,7 @@ type healthOptions struct {
 	Front   *resp.Server
 	Gate    *secure.Gate
 	Keeper  *lifecycle.Keeper
-	Scrubs  *scrubs
+	Scrubs  *admin.Scrubs
 	Clocks  *clocks
 }
 
@@ -217,7 +218,7 @@ func (m *monitor) look(ctx context.Context) *health.Picture {
 	if d := m.driver.Load(); d != nil {
 		p.Driver = *d
 	}
-	m.o.Scrubs.lookAtScrubs(p)
+	m.o.Scrubs.AddTo(p)
 	if view := m.o.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
 		m.lookAtPlacement(p, view)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
@@ -36,7 +37,7 @@ type nodeStats struct {
 	Cache     *store.Cache
 	Feeds     *feeds.Service
 	Clusters  *georep.Clusters
-	Surveys   *surveys
+	Surveys   *admin.Surveys
 	Health    *monitor
 	// Parts export the metrics of the node's other parts.
 	Parts metric.Collectors
@@ -106,7 +107,7 @@ func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
 		}
 		return true
 	})
-	for i, keys := range st.Surveys.keyStatsOf(req, local) {
+	for i, keys := range st.Surveys.KeyStatsOf(req, local) {
 		parts[i].KeyStats = keys
 	}
 	disk := st.Space.Disk()

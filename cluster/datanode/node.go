@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
@@ -59,7 +60,7 @@ type Node struct {
 	clusters  *georep.Clusters
 	users     *auth.Users
 	backend   *backend
-	admin     *adminAPI
+	admin     *admin.API
 	keeper    *lifecycle.Keeper
 	reclaimer *disk.Reclaimer
 	handover  *handover.Mover

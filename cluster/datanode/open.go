@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
@@ -177,7 +178,7 @@ func (n *Node) openFrontEnd() (err error) {
 // openReplicas makes the parts that open replicas and look after them.
 func (n *Node) openReplicas() (err error) {
 	o := &n.opts
-	n.admin = openAdmin(adminOptions{
+	n.admin = admin.Open(admin.Options{
 		ID: n.id, ClusterID: o.ClusterID, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft,
 		Transport: n.transport, Space: n.space, Front: n.front, Auth: n.auth, Databases: n.databases,
 		Clock: n.clocks.wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
@@ -193,14 +194,14 @@ func (n *Node) openReplicas() (err error) {
 	}
 	n.cache, n.large = store.NewCache(int(o.Memory.RowCache)), partition.NewLargeWrites(o.Guard)
 	n.cache.LimitRankings(o.Memory.Rankings)
-	n.builds.Work = n.admin.work
+	n.builds.Work = n.admin.Work
 	n.reclaimer = &disk.Reclaimer{
 		Table: n.table, Log: n.log, Space: n.space,
-		Repairs: n.keeper.Rebuilds, RangeDeleted: n.admin.optimizer.RangeDeleted,
+		Repairs: n.keeper.Rebuilds, RangeDeleted: n.admin.Optimizer.RangeDeleted,
 	}
 	n.handover = &handover.Mover{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,
-		Differs: n.admin.scrubs.scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,
+		Differs: n.admin.Scrubs.Scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,
 	}
 	return nil
 }
@@ -210,13 +211,13 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.self = o.registration(n.id)
 	n.health = newHealth(healthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
-		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.scrubs, Clocks: n.clocks,
+		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks,
 	})
 	n.stats = nodeStats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
 		Log: n.log, Transport: n.transport, Space: n.space, Latency: n.latency, Front: n.front, Cache: n.cache,
-		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.surveys, Health: n.health,
+		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health,
 		Guard: o.Guard, Memory: o.Memory, EngineName: o.EngineName, EngineMemory: o.EngineMemory,
-		Parts: metric.Collectors{n.admin.scrubs.collectScrubs, n.clusters.Collect, n.feeds.Collect},
+		Parts: metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect},
 	}
 }

@@ -300,7 +300,7 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t := o.t
 		for _, page := range [][2]string{{"a", "b"}, {"b", "c"}, {"small:", "small;"}} {
-			o.n.admin.optimizer.RangeDeleted("default-1", []byte(page[0]), []byte(page[1]))
+			o.n.admin.Optimizer.RangeDeleted("default-1", []byte(page[0]), []byte(page[1]))
 		}
 		o.next()
 		o.expect(o.post("/kv/disable_optimize", ""), http.StatusOK, "")
@@ -320,7 +320,7 @@ func TestDeletedRangesAreCompacted(t *testing.T) {
 func TestLitterIsCompacted(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		for _, rows := range [][2]string{{"a", "b"}, {"b", "c"}, {"a", "b"}, {"small:", "small;"}} {
-			o.n.admin.optimizer.Littered("default-1", engine.Range{Lower: []byte(rows[0]), Upper: []byte(rows[1])})
+			o.n.admin.Optimizer.Littered("default-1", engine.Range{Lower: []byte(rows[0]), Upper: []byte(rows[1])})
 		}
 		got, want := o.complete(2), []string{`default-1 "a"-"c"`, `default-1 "small:"-"small;"`}
 		if time.Sleep(time.Minute); !slices.Equal(got, want) || len(o.began) > 0 {

@@ -76,7 +76,7 @@ func (n *Node) routes() http.Handler {
 	n.roles.Routes(mux)
 	n.clusters.Routes(mux)
 	n.databases.Routes(mux)
-	n.admin.routes(mux)
+	n.admin.Routes(mux)
 	n.health.routes(mux)
 	n.stats.routes(mux)
 	return n.gate.Labeled(n.latency.UnlessStuck(n.auth.HTTP(mux)))

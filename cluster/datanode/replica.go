@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -25,8 +26,8 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed, HomeRole: n.roles.HomeRole(m),
 		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.Refusal,
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
-		Observer: front, ScriptHost: front, TopKeysOff: n.admin.surveys.topKeysOff(m.Name),
-		Compactor: replicaCompactor{optimizer: n.admin.optimizer, partition: id.String()},
+		Observer: front, ScriptHost: front, TopKeysOff: n.admin.Surveys.TopKeysOff(m.Name),
+		Compactor: admin.Compactor{Optimizer: n.admin.Optimizer, Partition: id.String()},
 		NamesKeys: func() bool { return n.namesKeys(id.Namespace) },
 	}
 }

@@ -61,7 +61,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.gate.Run, n.auth.Rules.Watch,
 		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.clusters.Run,
-		n.admin.scrubs.runScrubber, func(ctx context.Context) error { n.admin.optimizer.Run(ctx); return nil },
+		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
 		n.health.watchHealth, n.health.watchEtcd, n.clocks.watchClock,
 		func(ctx context.Context) error { return n.backend.watchLeaders(ctx, n.front) },
 	)

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 )
 
 // indexes shows and changes secondary indexes.
-type indexes struct{ o *adminOptions }
+type indexes struct{ o *Options }
 
 // routes adds the routes about secondary indexes. Those under /cluster are for placement drivers.
 func (a indexes) routes(mux *http.ServeMux) {

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"fmt"
@@ -26,8 +26,8 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
-// adminOptions configures an API.
-type adminOptions struct {
+// Options configures an API.
+type Options struct {
 	ID        meta.NodeID
 	ClusterID string
 	DataDir   string
@@ -50,41 +50,41 @@ type adminOptions struct {
 	Scrub     scrub.Settings
 }
 
-// adminAPI holds the node's operations. Each kind has its own type and file.
-type adminAPI struct {
-	o         *adminOptions
-	optimizer *optimize.Optimizer
-	scrubs    *scrubs
-	surveys   *surveys
+// API holds the node's operations. Each kind has its own type and file.
+type API struct {
+	o         *Options
+	Optimizer *optimize.Optimizer
+	Scrubs    *Scrubs
+	Surveys   *Surveys
 }
 
-// openAdmin reads the progress of comparing replicas, and starts nothing.
-func openAdmin(o adminOptions) *adminAPI {
-	a := &adminAPI{o: &o, scrubs: &scrubs{o: &o, scrubber: openScrubber(&o)}}
-	a.surveys = &surveys{o: &o, running: make(chan struct{}, surveysAtOnce)}
-	a.optimizer = optimize.New(optimize.Options{
-		Replica: o.Table.ReplicaNamed, Room: o.Space.Room, Logger: o.Logger, Work: a.work,
+// Open reads the progress of comparing replicas, and starts nothing.
+func Open(o Options) *API {
+	a := &API{o: &o, Scrubs: &Scrubs{o: &o, Scrubber: openScrubber(&o)}}
+	a.Surveys = &Surveys{o: &o, running: make(chan struct{}, SurveysAtOnce)}
+	a.Optimizer = optimize.New(optimize.Options{
+		Replica: o.Table.ReplicaNamed, Room: o.Space.Room, Logger: o.Logger, Work: a.Work,
 	})
 	return a
 }
 
-// work returns a number that changes whenever the node serves a command or logs an entry.
-func (a *adminAPI) work() uint64 {
+// Work returns a number that changes whenever the node serves a command or logs an entry.
+func (a *API) Work() uint64 {
 	front := a.o.Front.Stats()
 	return front.Commands + front.Served + a.o.Log.Stats().Entries
 }
 
-// routes adds the routes of all operations.
-func (a *adminAPI) routes(mux *http.ServeMux) {
+// Routes adds the routes of all operations.
+func (a *API) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/checksum/{partition}", a.checksum)
 	mux.HandleFunc("GET /rsynclimit", a.snapshotLimit)
 	mux.HandleFunc("POST /rsynclimit", a.snapshotLimit)
 	mux.Handle("GET /loglevel", loglevel.Handler(a.o.LogLevel, a.o.Logger))
 	mux.Handle("POST /loglevel/set", loglevel.Handler(a.o.LogLevel, a.o.Logger))
 	mux.HandleFunc("POST /kv/delrange/{namespace}/{table}", ranges{a.o}.deleteRange)
-	a.surveys.routes(mux)
-	a.scrubs.routes(mux)
-	compactions{a.o, a.optimizer}.routes(mux)
+	a.Surveys.routes(mux)
+	a.Scrubs.routes(mux)
+	compactions{a.o, a.Optimizer}.routes(mux)
 	indexes{a.o}.routes(mux)
 	raftGroups{a.o}.routes(mux)
 	compat{a.o}.routes(mux)
@@ -93,7 +93,7 @@ func (a *adminAPI) routes(mux *http.ServeMux) {
 
 // snapshotLimit answers /rsynclimit. POST with ?limit=<KiB/s> changes the limit until the node
 // restarts.
-func (a *adminAPI) snapshotLimit(w http.ResponseWriter, req *http.Request) {
+func (a *API) snapshotLimit(w http.ResponseWriter, req *http.Request) {
 	if req.Method == http.MethodPost {
 		text := req.URL.Query().Get("limit")
 		v, err := strconv.ParseInt(text, 10, 64)

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 )
 
 // routes adds the routes about tables, hot keys and large collections.
-func (sv *surveys) routes(mux *http.ServeMux) {
+func (sv *Surveys) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /tablestats", sv.tableStats)
 	mux.HandleFunc("GET /topn/{namespace}", sv.topKeys)
 	mux.HandleFunc("POST /topn/enable/{namespace}", sv.switchTopKeys(true))
@@ -23,7 +23,7 @@ func (sv *surveys) routes(mux *http.ServeMux) {
 }
 
 // tableStats answers GET /tablestats. A placement driver names the partitions that it wants.
-func (sv *surveys) tableStats(w http.ResponseWriter, req *http.Request) {
+func (sv *Surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 	params := req.URL.Query()
 	q, err := tablestats.ParseQuery(params)
 	only, badOnly := partitionsParam(params.Get("partitions"))
@@ -37,7 +37,7 @@ func (sv *surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	end := time.Now().Add(q.Timeout)
-	if err := sv.turn(req.Context(), end); err != nil {
+	if err := sv.Turn(req.Context(), end); err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
@@ -50,7 +50,7 @@ func (sv *surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 		}
 		return err
 	}))
-	sv.done()
+	sv.Done()
 	report.Missing = s.missing
 	answer := struct {
 		Table map[string]tablestats.Table `json:"table_stats,omitzero"`
@@ -88,8 +88,8 @@ const (
 	leastDetailTables = 10
 )
 
-// keyStatsOf returns the nodeapi.KeyStats of each replica for a request of /stats.
-func (sv *surveys) keyStatsOf(req *http.Request, local []replicas.Held) []nodeapi.KeyStats {
+// KeyStatsOf returns the nodeapi.KeyStats of each replica for a request of /stats.
+func (sv *Surveys) KeyStatsOf(req *http.Request, local []replicas.Held) []nodeapi.KeyStats {
 	ctx, refused := req.Context(), map[*replicas.Namespace]error{}
 	for _, r := range local {
 		if _, known := refused[r.Namespace]; !known {
@@ -120,9 +120,9 @@ func (sv *surveys) keyStatsOf(req *http.Request, local []replicas.Held) []nodeap
 		return all
 	}
 	end := time.Now().Add(tablestats.DefaultTimeout)
-	busy := sv.turn(ctx, end)
+	busy := sv.Turn(ctx, end)
 	if busy == nil {
-		defer sv.done()
+		defer sv.Done()
 	}
 	q := tablestats.Query{Limit: max(detailTables/max(len(local), 1), leastDetailTables)}
 	each(end, func(r replicas.Held, into *nodeapi.KeyStats, enough func() bool) error {

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 
 // compactions compacts stores on request.
 type compactions struct {
-	o         *adminOptions
+	o         *Options
 	optimizer *optimize.Optimizer
 }
 
@@ -137,14 +137,14 @@ func (a compactions) optimize(w http.ResponseWriter, req *http.Request, part str
 	}
 }
 
-// replicaCompactor is the optimizer as one replica's partition.Compactor.
-type replicaCompactor struct {
-	optimizer *optimize.Optimizer
-	partition string
+// Compactor is the optimizer as one replica's partition.Compactor.
+type Compactor struct {
+	Optimizer *optimize.Optimizer
+	Partition string
 }
 
-func (c replicaCompactor) OnRangeDeleted(start, end []byte) {
-	c.optimizer.RangeDeleted(c.partition, start, end)
+func (c Compactor) OnRangeDeleted(start, end []byte) {
+	c.Optimizer.RangeDeleted(c.Partition, start, end)
 }
 
-func (c replicaCompactor) OnLitter(rows engine.Range) { c.optimizer.Littered(c.partition, rows) }
+func (c Compactor) OnLitter(rows engine.Range) { c.Optimizer.Littered(c.Partition, rows) }

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -26,7 +26,7 @@ const (
 )
 
 // ranges removes ranges of keys.
-type ranges struct{ o *adminOptions }
+type ranges struct{ o *Options }
 
 // deleteRange answers POST /kv/delrange/<namespace>/<table>, for all partitions of the namespace
 // and its databases. It stops when the client disconnects, and can be repeated.

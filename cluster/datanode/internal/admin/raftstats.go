@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"

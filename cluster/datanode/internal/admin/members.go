@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 )
 
 // raftGroups shows and changes the members and leaders of raft groups.
-type raftGroups struct{ o *adminOptions }
+type raftGroups struct{ o *Options }
 
 // routes adds the routes by which a placement driver moves replicas.
 func (a raftGroups) routes(mux *http.ServeMux) {

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -34,7 +34,7 @@ const (
 var errClocksDiffer = errors.New("no majority of the nodes agrees on the time: correct their clocks first")
 
 // timeRepairs sets partitions' clocks back.
-type timeRepairs struct{ o *adminOptions }
+type timeRepairs struct{ o *Options }
 
 func (a timeRepairs) routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /cluster/time/repair", a.repairTimes)

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -20,8 +20,8 @@ import (
 // divides its time among them.
 
 const (
-	// surveysAtOnce bounds the cores that surveys take from clients.
-	surveysAtOnce = 2
+	// SurveysAtOnce bounds the cores that surveys take from clients.
+	SurveysAtOnce = 2
 	// overtime is how long a survey goes on after its time, because each replica does some work even
 	// without any. Then the remaining replicas are missing.
 	overtime = 2 * time.Second
@@ -34,21 +34,21 @@ var (
 	errOvertime = errors.New("no time was left: raise the parameter timeout")
 )
 
-// surveys is the state that a node's surveys share.
-type surveys struct {
-	o       *adminOptions
+// Surveys is the state that a node's surveys share.
+type Surveys struct {
+	o       *Options
 	running chan struct{} // holds a token for each survey with a turn
 	topOff  sync.Map      // *atomic.Bool by namespace
 }
 
-// topKeysOff returns a namespace'sv partition.Options.TopKeysOff.
-func (sv *surveys) topKeysOff(namespace string) *atomic.Bool {
+// TopKeysOff returns a namespace'sv partition.Options.TopKeysOff.
+func (sv *Surveys) TopKeysOff(namespace string) *atomic.Bool {
 	off, _ := sv.topOff.LoadOrStore(namespace, new(atomic.Bool))
 	return off.(*atomic.Bool)
 }
 
-// turn waits for a turn until end. After nil the caller must call done.
-func (sv *surveys) turn(ctx context.Context, end time.Time) error {
+// Turn waits for a turn until end. After nil the caller must call done.
+func (sv *Surveys) Turn(ctx context.Context, end time.Time) error {
 	select {
 	case sv.running <- struct{}{}:
 		return nil
@@ -64,7 +64,7 @@ func (sv *surveys) turn(ctx context.Context, end time.Time) error {
 	}
 }
 
-func (sv *surveys) done() { <-sv.running }
+func (sv *Surveys) Done() { <-sv.running }
 
 // survey calls look for each replica, with a function that tells when the replica's share of the time
 // until end is used up. The shares follow the numbers of keys. It returns each replica's error.
@@ -100,7 +100,7 @@ type scope struct {
 // scopeOf returns the replicas of a namespace and its databases, or of all namespaces if name is "".
 // If only isn't nil, it selects partitions, and those that this node can't answer for are missing.
 // An error comes with its HTTP status.
-func (sv *surveys) scopeOf(req *http.Request, name string, only map[meta.PartitionID]bool) (scope, int, error) {
+func (sv *Surveys) scopeOf(req *http.Request, name string, only map[meta.PartitionID]bool) (scope, int, error) {
 	namespaces, err := sv.o.Table.Family(name)
 	if err != nil {
 		return scope{}, http.StatusNotFound, err

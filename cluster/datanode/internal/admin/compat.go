@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"errors"
@@ -39,7 +39,7 @@ var replaced = map[string][]string{
 }
 
 // compat answers the original ZanKV's routes.
-type compat struct{ o *adminOptions }
+type compat struct{ o *Options }
 
 // routes adds the routes that exist only because operators know them from the original ZanKV.
 func (a compat) routes(mux *http.ServeMux) {

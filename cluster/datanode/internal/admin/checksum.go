@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const checksumWait = 30 * time.Second
 // checksum answers GET /cluster/checksum/<namespace>-<n>?at=<term-index>. Without at, it is the
 // checksum of the current state. watermark (ns) and wall (ms) can be given so that the checksums of
 // two clusters use the same ones.
-func (a *adminAPI) checksum(w http.ResponseWriter, req *http.Request) {
+func (a *API) checksum(w http.ResponseWriter, req *http.Request) {
 	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"encoding/base64"
@@ -55,7 +55,7 @@ func wholeRunes(s string) string {
 }
 
 // topKeys answers GET /topn/<namespace> with one pair of lists for all its replicas here.
-func (sv *surveys) topKeys(w http.ResponseWriter, req *http.Request) {
+func (sv *Surveys) topKeys(w http.ResponseWriter, req *http.Request) {
 	timeout, err := tablestats.ParseTimeout(req.URL.Query())
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
@@ -68,12 +68,12 @@ func (sv *surveys) topKeys(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	end := time.Now().Add(timeout)
-	if err := sv.turn(req.Context(), end); err != nil {
+	if err := sv.Turn(req.Context(), end); err != nil {
 		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	sum := nodeapi.TopLists{
-		Hot: []nodeapi.TopKey{}, Large: []nodeapi.TopKey{}, Enabled: !sv.topKeysOff(name).Load(), Complete: true,
+		Hot: []nodeapi.TopKey{}, Large: []nodeapi.TopKey{}, Enabled: !sv.TopKeysOff(name).Load(), Complete: true,
 	}
 	key := func(k *nodeapi.TopKey) *topkeys.Key { return &k.Tracked }
 	s.noteErrors(survey(req.Context(), s.replicas, end, func(i int, enough func() bool) error {
@@ -86,14 +86,14 @@ func (sv *surveys) topKeys(w http.ResponseWriter, req *http.Request) {
 		sum.Complete = sum.Complete && one.Complete
 		return nil
 	}))
-	sv.done()
+	sv.Done()
 	sum.Complete = sum.Complete && len(s.missing) == 0
 	nodeapi.Reply(w, nodeapi.TopKeys{TopLists: sum, Missing: s.missing, Elsewhere: s.elsewhere})
 }
 
 // switchTopKeys answers POST /topn/enable/<namespace> and /topn/disable/<namespace>. The switch also
 // holds for replicas and databases that come later.
-func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
+func (sv *Surveys) switchTopKeys(on bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("namespace")
 		namespaces, err := sv.o.Table.Family(name)
@@ -103,7 +103,7 @@ func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 		}
 		changed := map[string]bool{}
 		for _, one := range sv.withDatabases(namespaces[0]) {
-			changed[one] = sv.topKeysOff(one).Swap(!on) == on
+			changed[one] = sv.TopKeysOff(one).Swap(!on) == on
 		}
 		for _, ns := range namespaces {
 			if changed[ns.Meta.Name] {
@@ -115,7 +115,7 @@ func (sv *surveys) switchTopKeys(on bool) http.HandlerFunc {
 }
 
 // withDatabases returns the names of a namespace and of all databases that it has or may get.
-func (sv *surveys) withDatabases(ns *replicas.Namespace) []string {
+func (sv *Surveys) withDatabases(ns *replicas.Namespace) []string {
 	names := []string{ns.Meta.Name}
 	for number := 1; number < database.Count && ns.Config.Database == 0; number++ {
 		name := database.Name(ns.Meta.Name, number)
@@ -127,7 +127,7 @@ func (sv *surveys) withDatabases(ns *replicas.Namespace) []string {
 }
 
 // clearTopKeys answers POST /topn/clear/<namespace>.
-func (sv *surveys) clearTopKeys(w http.ResponseWriter, req *http.Request) {
+func (sv *Surveys) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	namespaces, err := sv.o.Table.Family(name)
 	if err != nil {
@@ -137,7 +137,7 @@ func (sv *surveys) clearTopKeys(w http.ResponseWriter, req *http.Request) {
 	for _, ns := range namespaces {
 		resetTopKeys(ns)
 	}
-	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !sv.topKeysOff(name).Load()})
+	nodeapi.Reply(w, map[string]any{"namespace": name, "top_n_enabled": !sv.TopKeysOff(name).Load()})
 }
 
 func resetTopKeys(ns *replicas.Namespace) {

@@ -1,4 +1,4 @@
-package datanode
+package admin
 
 import (
 	"context"
@@ -24,13 +24,13 @@ import (
 // scrubFile holds the progress and the results of comparing replicas.
 const scrubFile = "scrub.json"
 
-// scrubs connects the comparison of replicas to routes, metrics and the node's health.
-type scrubs struct {
-	o        *adminOptions
-	scrubber *scrub.Scrubber
+// Scrubs connects the comparison of replicas to routes, metrics and the node's health.
+type Scrubs struct {
+	o        *Options
+	Scrubber *scrub.Scrubber
 }
 
-func openScrubber(o *adminOptions) *scrub.Scrubber {
+func openScrubber(o *Options) *scrub.Scrubber {
 	return scrub.Open(scrub.Options{
 		Settings: o.Scrub, Node: o.ID, Dial: o.Dial, Logger: o.Logger,
 		Rebuild: func(r *partition.Replica, reason error) { r.NoteDamage(reason) },
@@ -66,18 +66,18 @@ func scrubbed(ns *replicas.Namespace, r *partition.Replica) scrub.Replica {
 	return scrub.Replica{Replica: r, Magic: ns.Meta.MagicCode}
 }
 
-// runScrubber compares replicas until ctx ends.
-func (a *scrubs) runScrubber(ctx context.Context) error {
+// Run compares replicas until ctx ends.
+func (a *Scrubs) Run(ctx context.Context) error {
 	select {
 	case <-a.o.Table.Placed:
-		a.scrubber.Run(ctx)
+		a.Scrubber.Run(ctx)
 	case <-ctx.Done():
 	}
 	return nil
 }
 
 // routes adds the routes that compare replicas.
-func (a *scrubs) routes(mux *http.ServeMux) {
+func (a *Scrubs) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/scrub", a.tellScrubs)
 	mux.HandleFunc("POST /cluster/scrub/{partition}", a.withScrubbed(a.askScrub))
 	mux.HandleFunc("POST /cluster/scrub/{partition}/replica", a.withScrubbed(a.answerScrub))
@@ -85,7 +85,7 @@ func (a *scrubs) routes(mux *http.ServeMux) {
 
 // withScrubbed makes the handler of a route whose answers can hold keys of the partition in its
 // path.
-func (a *scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int, error)) http.HandlerFunc {
+func (a *Scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, int, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
 		if err != nil {
@@ -105,28 +105,28 @@ func (a *scrubs) withScrubbed(answer func(*http.Request, scrub.Replica) (any, in
 	}
 }
 
-func (a *scrubs) answerScrub(req *http.Request, r scrub.Replica) (any, int, error) {
-	return a.scrubber.Answer(req.Context(), r, req.Body)
+func (a *Scrubs) answerScrub(req *http.Request, r scrub.Replica) (any, int, error) {
+	return a.Scrubber.Answer(req.Context(), r, req.Body)
 }
 
 // askScrub answers POST /cluster/scrub/<namespace>-<n>?keep=<node> on the partition's leader.
-func (a *scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) {
+func (a *Scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) {
 	query := req.URL.Query()
 	keep, err := strconv.ParseUint(query.Get("keep"), 10, 64)
 	if req.URL.RawQuery != "" && (err != nil || keep == 0 || len(query) > 1 || len(query["keep"]) > 1) {
 		return nil, http.StatusBadRequest, fmt.Errorf("parameters %.80q: want none, or keep=NODE", req.URL.RawQuery)
 	}
-	switch err := a.scrubber.Ask(req.Context(), r, meta.NodeID(keep)); {
+	switch err := a.Scrubber.Ask(req.Context(), r, meta.NodeID(keep)); {
 	case errors.Is(err, scrub.ErrNoVoter):
 		return nil, http.StatusNotFound, err
 	case err != nil:
 		return nil, http.StatusMisdirectedRequest, err
 	}
-	return a.scrubber.Status(r), 0, nil
+	return a.Scrubber.Status(r), 0, nil
 }
 
 // tellScrubs answers GET /cluster/scrub with the partitions that this node leads.
-func (a *scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
+func (a *Scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 	all := []scrub.Status{}
 	a.eachScrub(func(ns *replicas.Namespace, s *scrub.Status) {
 		if a.o.Auth.MayRead(req, ns) != nil {
@@ -141,20 +141,20 @@ func (a *scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 }
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.
-func (a *scrubs) eachScrub(visit func(*replicas.Namespace, *scrub.Status)) {
+func (a *Scrubs) eachScrub(visit func(*replicas.Namespace, *scrub.Status)) {
 	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if r.Leading() {
-			s := a.scrubber.Status(scrubbed(ns, r))
+			s := a.Scrubber.Status(scrubbed(ns, r))
 			visit(ns, &s)
 		}
 		return true
 	})
 }
 
-// lookAtScrubs adds the comparisons that have something to report. A follower reports only itself.
-func (a *scrubs) lookAtScrubs(p *health.Picture) {
+// AddTo adds the comparisons that have something to report. A follower reports only itself.
+func (a *Scrubs) AddTo(p *health.Picture) {
 	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
-		if !r.Leading() && a.scrubber.Odd(scrubbed(ns, r)) {
+		if !r.Leading() && a.Scrubber.Odd(scrubbed(ns, r)) {
 			p.Comparisons = append(p.Comparisons, health.Comparison{Partition: r.Name(), Odd: []uint64{p.Node}})
 		}
 		return true
@@ -185,9 +185,9 @@ var (
 	scrubDifferences = metric.Desc("scrub_differences_total", "Differences between replicas that this node has found")
 )
 
-// collectScrubs exports the figures of comparing replicas.
-func (a *scrubs) collectScrubs(out metric.Scrape) {
-	bytes, differences := a.scrubber.Totals()
+// Collect exports the figures of comparing replicas.
+func (a *Scrubs) Collect(out metric.Scrape) {
+	bytes, differences := a.Scrubber.Totals()
 	out.Counter(scrubBytes, uint64(bytes))
 	out.Counter(scrubDifferences, uint64(differences))
 	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
