@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -21,7 +22,7 @@ type backend struct {
 	Latency   *disk.Latency
 	Transport *transport.Transport
 	Meta      meta.Store
-	Stats     *nodeStats
+	Stats     *monitor.Stats
 	scanner   scanner
 }
 
@@ -111,7 +112,7 @@ func (b *backend) Replicas(c *resp.Namespace, number int) []resp.Node {
 
 // Info implements resp.Backend.
 func (b *backend) Info(c *resp.Namespace, section string) []resp.InfoField {
-	return b.Stats.infoSection(c, section)
+	return b.Stats.Info(c, section)
 }
 
 var errSaveStopped = errors.New("the node stops, and the save is incomplete")

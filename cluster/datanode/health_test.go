@@ -291,10 +291,10 @@ func TestHealthOfANodeThatHangs(t *testing.T) {
 		n := c.nodes[0]
 		c.reports(n, "200.")
 		n.end(t)
-		if !n.health.look(t.Context()).Stalled {
+		if !n.health.Look(t.Context()).Stalled {
 			t.Error("a new look doesn't see it")
 		}
-		eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health.health()) }, "Status:critical Ready:false Findings:[{Code:stalled")
+		eventuallyHas(t, "health", func() string { return fmt.Sprintf("%+v", n.health.Report()) }, "Status:critical Ready:false Findings:[{Code:stalled")
 		c.fires("[NodeNotReady NodeStalled]", n)
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
+	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -53,7 +54,7 @@ type Node struct {
 	rejoin    *lifecycle.Rejoin
 	space     *disk.Space
 	latency   *disk.Latency
-	clocks    *clocks
+	clocks    *monitor.Clocks
 	feeds     *feeds.Service
 	roles     *georep.Roles
 	databases *databases.Catalog
@@ -64,8 +65,8 @@ type Node struct {
 	keeper    *lifecycle.Keeper
 	reclaimer *disk.Reclaimer
 	handover  *handover.Mover
-	health    *monitor
-	stats     nodeStats
+	health    *monitor.Health
+	stats     monitor.Stats
 
 	// The replicas share these.
 	cache  *store.Cache

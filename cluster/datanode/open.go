@@ -24,6 +24,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
+	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -109,7 +110,7 @@ func (n *Node) openRaft() (err error) {
 		ID: n.id, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space,
 		Logger: o.Logger, ProbeDisk: o.ProbeDisk, LogFS: o.LogFS,
 	})
-	n.clocks = newClocks(clockOptions{
+	n.clocks = monitor.NewClocks(monitor.ClockOptions{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Transport: n.transport, Now: o.clock(), Logger: o.Logger,
 	})
 	if o.ClockOffset != 0 {
@@ -133,7 +134,7 @@ func (n *Node) openStreams() (err error) {
 	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
 	n.roles = georep.NewRoles(n.id, n.known, n.table, n.peers)
 	n.databases = &databases.Catalog{
-		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.wall,
+		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
 	}
 	n.clusters = georep.NewClusters(georep.Options{
@@ -167,7 +168,7 @@ func (n *Node) openFrontEnd() (err error) {
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(),
-		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.resetStats, Glance: n.stats.glance,
+		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
 	})
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)
@@ -181,7 +182,7 @@ func (n *Node) openReplicas() (err error) {
 	n.admin = admin.Open(admin.Options{
 		ID: n.id, ClusterID: o.ClusterID, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft,
 		Transport: n.transport, Space: n.space, Front: n.front, Auth: n.auth, Databases: n.databases,
-		Clock: n.clocks.wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
+		Clock: n.clocks.Wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
 		Logger: o.Logger, LogLevel: o.LogLevel,
 	})
 	n.keeper, err = lifecycle.Open(lifecycle.Options{
@@ -209,11 +210,11 @@ func (n *Node) openReplicas() (err error) {
 func (n *Node) wireMonitor(started time.Time) {
 	o := &n.opts
 	n.self = o.registration(n.id)
-	n.health = newHealth(healthOptions{
+	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks,
 	})
-	n.stats = nodeStats{
+	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
 		Log: n.log, Transport: n.transport, Space: n.space, Latency: n.latency, Front: n.front, Cache: n.cache,
 		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health,

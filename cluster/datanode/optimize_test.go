@@ -156,7 +156,7 @@ func TestOptimizeScopes(t *testing.T) {
 	withOptimizing(t, func(o *optimizing) {
 		t := o.t
 		must(t, o.n.databases.Create(t.Context(), "default", 1))
-		testkit.Await(t, "the database is open", func() error { return o.n.health.waitsFor(t.Context()) })
+		testkit.Await(t, "the database is open", func() error { return o.n.health.WaitsFor(t.Context()) })
 		all := []string{"default-0", "default-1", "default_db1-0", "default_db1-1"}
 		whole := func(p string) []string { return []string{p + ` "\x00"-"\xff"`} }
 		for _, c := range []struct {

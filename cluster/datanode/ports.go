@@ -77,8 +77,8 @@ func (n *Node) routes() http.Handler {
 	n.clusters.Routes(mux)
 	n.databases.Routes(mux)
 	n.admin.Routes(mux)
-	n.health.routes(mux)
-	n.stats.routes(mux)
+	n.health.Routes(mux)
+	n.stats.Routes(mux)
 	return n.gate.Labeled(n.latency.UnlessStuck(n.auth.HTTP(mux)))
 }
 

@@ -62,7 +62,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.clusters.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
-		n.health.watchHealth, n.health.watchEtcd, n.clocks.watchClock,
+		n.health.Run, n.health.WatchEtcd, n.clocks.Run,
 		func(ctx context.Context) error { return n.backend.watchLeaders(ctx, n.front) },
 	)
 }

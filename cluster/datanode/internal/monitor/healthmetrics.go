@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"strconv"
@@ -28,7 +28,7 @@ var (
 )
 
 // collectDisk exports the size of the disk as the latest picture has it, so that a hung disk blocks nothing.
-func (m *monitor) collectDisk(out metric.Scrape) {
+func (m *Health) collectDisk(out metric.Scrape) {
 	if disk := m.last.Load().picture.Disk; disk.Size > 0 {
 		out.Gauge(diskFree, float64(disk.Free))
 		out.Gauge(diskSize, float64(disk.Size))
@@ -36,8 +36,8 @@ func (m *monitor) collectDisk(out metric.Scrape) {
 }
 
 // collectHealth exports the node's latest picture and report.
-func (m *monitor) collectHealth(out metric.Scrape) {
-	report := m.health()
+func (m *Health) collectHealth(out metric.Scrape) {
+	report := m.Report()
 	out.Gauge(healthReady, metric.Bool(report.Ready))
 	for _, f := range report.Findings {
 		out.Gauge(healthFinding, 1, string(f.Code), string(f.Severity), f.Partition, nodeLabel(f.Node))

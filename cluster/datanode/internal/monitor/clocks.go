@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"context"
@@ -37,8 +37,8 @@ var (
 	versionsAhead = metric.Desc("partition_versions_ahead_seconds", "How far a partition's versions are ahead", "partition")
 )
 
-// clockOptions configures Clocks.
-type clockOptions struct {
+// ClockOptions configures Clocks.
+type ClockOptions struct {
 	ID        meta.NodeID
 	Table     *replicas.Table
 	Raft      *multiraft.Node
@@ -48,18 +48,18 @@ type clockOptions struct {
 	Meta      meta.Watcher
 }
 
-// clocks compares the node's clock with those of the others.
-type clocks struct {
-	o    clockOptions
-	wall *wallclock.Guard // gives the time for versions and expiry
+// Clocks compares the node's clock with those of the others.
+type Clocks struct {
+	o    ClockOptions
+	Wall *wallclock.Guard // gives the time for versions and expiry
 }
 
-// newClocks returns a node's Clocks.
-func newClocks(o clockOptions) *clocks {
-	ck := &clocks{o: o}
+// NewClocks returns a node's Clocks.
+func NewClocks(o ClockOptions) *Clocks {
+	ck := &Clocks{o: o}
 	var seen *meta.View // the Guard's lock covers both
 	var peers []uint64
-	ck.wall = wallclock.New(wallclock.Options{
+	ck.Wall = wallclock.New(wallclock.Options{
 		System: o.Now, Round: o.Raft.ElectionTimeout(), Send: ck.sendClock,
 		Peers: func() []uint64 {
 			if view := o.Meta.View(); view != seen {
@@ -91,7 +91,7 @@ func clockPeers(view *meta.View, self meta.NodeID) (peers []uint64) {
 	return peers
 }
 
-func (ck *clocks) sendClock(to uint64, m wallclock.Message) {
+func (ck *Clocks) sendClock(to uint64, m wallclock.Message) {
 	out := raftpb.Message{
 		Type: raftpb.MsgHeartbeat, LogTerm: m.Life, Index: uint64(m.Sent), Commit: uint64(m.Wall), Reject: m.Steady,
 	}
@@ -101,11 +101,11 @@ func (ck *clocks) sendClock(to uint64, m wallclock.Message) {
 	ck.o.Transport.Send(transport.NodeID(to), []transport.Message{{Group: clockGroup, Message: out}})
 }
 
-// receiveClocks handles those of a node's messages that are about clocks.
-func (ck *clocks) receiveClocks(from transport.NodeID, msgs []transport.Message) {
+// Receive handles those of a node's messages that are about clocks.
+func (ck *Clocks) Receive(from transport.NodeID, msgs []transport.Message) {
 	for i := range msgs {
 		if m := &msgs[i]; m.Group == clockGroup {
-			ck.wall.Receive(uint64(from), wallclock.Message{
+			ck.Wall.Receive(uint64(from), wallclock.Message{
 				Answer: m.Type == raftpb.MsgHeartbeatResp, Life: m.LogTerm, Sent: time.Duration(m.Index),
 				Wall: int64(m.Commit), Steady: m.Reject,
 			})
@@ -113,10 +113,10 @@ func (ck *clocks) receiveClocks(from transport.NodeID, msgs []transport.Message)
 	}
 }
 
-// watchClock compares the clocks until ctx ends, and keeps an outlier from leading.
-func (ck *clocks) watchClock(ctx context.Context) error {
+// Run compares the clocks until ctx ends, and keeps an outlier from leading.
+func (ck *Clocks) Run(ctx context.Context) error {
 	outlier := false
-	ck.wall.Run(ctx, func(s wallclock.Status) {
+	ck.Wall.Run(ctx, func(s wallclock.Status) {
 		ck.o.Raft.SetUnfit(multiraft.UnfitClock, s.Outlier)
 		if s.Outlier && !outlier {
 			ck.o.Logger.Error("this node's clock differs from the others': it uses their time, and stops leading",
@@ -133,8 +133,8 @@ func (ck *clocks) watchClock(ctx context.Context) error {
 	return nil
 }
 
-func (ck *clocks) lookAtClock() health.Clock {
-	s := ck.wall.Status()
+func (ck *Clocks) lookAtClock() health.Clock {
+	s := ck.Wall.Status()
 	c := health.Clock{Outlier: s.Outlier, Disputed: s.Disputed, Offset: s.Offset, Peers: s.Peers}
 	ck.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
 		if t := r.TimeStatus(); r.Leading() {

@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"strconv"
@@ -24,7 +24,7 @@ type memoryPart struct {
 }
 
 // memoryParts returns the parts with their use. It reads no store, so it returns while a disk hangs.
-func (st *nodeStats) memoryParts() []memoryPart {
+func (st *Stats) memoryParts() []memoryPart {
 	p, log := &st.Memory, st.Log.Stats()
 	var engine memory.Parts
 	if st.EngineMemory != nil {
@@ -57,7 +57,7 @@ func (st *nodeStats) memoryParts() []memoryPart {
 	}
 }
 
-func (st *nodeStats) memoryInfo() []resp.InfoField {
+func (st *Stats) memoryInfo() []resp.InfoField {
 	number := func(name string, v int64) resp.InfoField {
 		return resp.InfoField{Name: name, Value: strconv.FormatInt(v, 10)}
 	}
@@ -72,7 +72,7 @@ func (st *nodeStats) memoryInfo() []resp.InfoField {
 	return fields
 }
 
-func (st *nodeStats) collectMemory(out metric.Scrape) {
+func (st *Stats) collectMemory(out metric.Scrape) {
 	limit := st.Memory.Limit
 	out.Gauge(memoryBound, float64(limit.Bytes), string(limit.Source))
 	out.Gauge(memoryShort, metric.Bool(st.Guard.Short()))

@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-// infoSection returns the node's fields of a section of INFO.
-func (st *nodeStats) infoSection(c *resp.Namespace, section string) []resp.InfoField {
+// Info returns the node's fields of a section of INFO.
+func (st *Stats) Info(c *resp.Namespace, section string) []resp.InfoField {
 	switch section {
 	case "server":
 		return []resp.InfoField{
@@ -41,7 +41,7 @@ func (st *nodeStats) infoSection(c *resp.Namespace, section string) []resp.InfoF
 }
 
 // statsInfo sums up what this node's replicas have counted. A command counts where it is evaluated.
-func (st *nodeStats) statsInfo(c *resp.Namespace) []resp.InfoField {
+func (st *Stats) statsInfo(c *resp.Namespace) []resp.InfoField {
 	var sum partition.Figures
 	st.Table.EachOf(c, func(r *partition.Replica) {
 		f := r.Figures()
@@ -55,12 +55,12 @@ func (st *nodeStats) statsInfo(c *resp.Namespace) []resp.InfoField {
 	}
 }
 
-// resetStats sets the counters of statsInfo to 0, for all namespaces.
-func (st *nodeStats) resetStats() {
+// Reset sets the counters of statsInfo to 0, for all namespaces.
+func (st *Stats) Reset() {
 	st.Table.EachOf(nil, (*partition.Replica).ResetFigures)
 }
 
-func (st *nodeStats) persistenceInfo() []resp.InfoField {
+func (st *Stats) persistenceInfo() []resp.InfoField {
 	s := st.Log.Stats()
 	return []resp.InfoField{
 		{Name: "loading", Value: "0"}, {Name: "aof_enabled", Value: "1"},
@@ -71,7 +71,7 @@ func (st *nodeStats) persistenceInfo() []resp.InfoField {
 	}
 }
 
-func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
+func (st *Stats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 	led, followed, closed := 0, 0, 0
 	st.Table.EachOf(c, func(r *partition.Replica) {
 		if w, ok := r.Role(); ok && w.SyncerOnly {
@@ -97,7 +97,7 @@ func (st *nodeStats) replicationInfo(c *resp.Namespace) []resp.InfoField {
 const askedForTTL = 16
 
 // keyspaceInfo has a line for each database with keys. Without a namespace, all keys count as those of one.
-func (st *nodeStats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
+func (st *Stats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 	var databases [database.Count]struct {
 		keys, expires int64
 		asked         int
@@ -129,7 +129,7 @@ func (st *nodeStats) keyspaceInfo(c *resp.Namespace) (fields []resp.InfoField) {
 	return fields
 }
 
-func (st *nodeStats) raftInfo(c *resp.Namespace) []resp.InfoField {
+func (st *Stats) raftInfo(c *resp.Namespace) []resp.InfoField {
 	var fields []resp.InfoField
 	st.Table.EachOf(c, func(r *partition.Replica) {
 		s, ok := r.State()
@@ -152,8 +152,8 @@ func role(l multiraft.Leadership) string {
 	return "follower"
 }
 
-// glance is resp.Options.Glance. The sections raft and cdc stay empty.
-func (st *nodeStats) glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
+// Glance is resp.Options.Glance. The sections raft and cdc stay empty.
+func (st *Stats) Glance(home *resp.Namespace, section string) (fields []resp.InfoField) {
 	switch section {
 	case "replication": // a script runs at a leader
 		replicas := strconv.Itoa(st.Feeds.Copies.Replicas(nameOf(home)))

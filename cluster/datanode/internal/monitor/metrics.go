@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"net/http"
@@ -16,7 +16,7 @@ import (
 
 // metrics serves /metrics. Figures are collected on request, so that they cost the hot path
 // nothing. With ?brief=true the answer's size doesn't depend on the number of partitions.
-func (st *nodeStats) metrics() http.Handler {
+func (st *Stats) metrics() http.Handler {
 	serve := func(own ...prometheus.Collector) http.Handler {
 		r := prometheus.NewRegistry()
 		r.MustRegister(append(own, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))...)
@@ -69,7 +69,7 @@ var (
 )
 
 // Collect exports all figures of the node.
-func (st *nodeStats) Collect(out metric.Scrape) {
+func (st *Stats) Collect(out metric.Scrape) {
 	out.Gauge(up, time.Since(st.Started).Seconds())
 	st.Health.collectHealth(out)
 	st.collectMemory(out)
@@ -79,7 +79,7 @@ func (st *nodeStats) Collect(out metric.Scrape) {
 	st.Parts.Collect(out)
 }
 
-func (st *nodeStats) collectLog(out metric.Scrape) {
+func (st *Stats) collectLog(out metric.Scrape) {
 	s := st.Log.Stats()
 	out.Gauge(walSegments, float64(s.Segments))
 	out.Gauge(walDisk, float64(s.DiskBytes))
@@ -122,7 +122,7 @@ func collectPartition(r *partition.Replica, out metric.Scrape) {
 	out.Gauge(engineStopped, metric.Bool(m.WriteStopped), name)
 }
 
-func (st *nodeStats) collectFrontEnd(out metric.Scrape) {
+func (st *Stats) collectFrontEnd(out metric.Scrape) {
 	s := st.Front.Stats()
 	out.Gauge(clients, float64(s.Clients))
 	for command, calls := range s.Calls {

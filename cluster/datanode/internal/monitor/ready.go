@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"context"
@@ -21,8 +21,8 @@ import (
 //   - No replica waits to be taken over from an earlier node at this address. A node with an empty
 //     disk gets a new id, and metadata places nothing on that id at first.
 //   - No replica is being removed.
-func (m *monitor) allReady(w http.ResponseWriter, req *http.Request) {
-	answerReady(w, m.waitsFor(req.Context()))
+func (m *Health) allReady(w http.ResponseWriter, req *http.Request) {
+	answerReady(w, m.WaitsFor(req.Context()))
 }
 
 func answerReady(w http.ResponseWriter, err error) {
@@ -33,10 +33,10 @@ func answerReady(w http.ResponseWriter, err error) {
 	nodeapi.Reply(w, map[string]bool{"ready": true})
 }
 
-// waitsFor returns an error that says what keeps the node from being ready, or nil.
-func (m *monitor) waitsFor(ctx context.Context) error {
+// WaitsFor returns an error that says what keeps the node from being ready, or nil.
+func (m *Health) WaitsFor(ctx context.Context) error {
 	doubts := health.Doubts{}
-	doubts.Add(m.health())
+	doubts.Add(m.Report())
 	groups, err := replicas.SurveyGroups(ctx, m.o.Raft)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (m *monitor) waitsFor(ctx context.Context) error {
 	return nil
 }
 
-func (m *monitor) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.GroupState, doubts health.Doubts) error {
+func (m *Health) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.GroupState, doubts health.Doubts) error {
 	p := &nv.Partitions[i].Placement
 	if !p.HasReplica(m.o.Self.ID) {
 		return nil
@@ -87,7 +87,7 @@ func (m *monitor) waitsForReplica(nv *meta.NamespaceView, i int, g *multiraft.Gr
 // takesOver returns an error if another node with this node's raft address and role still has
 // replicas. It doesn't matter whether that node counts as live: the registration of a process that
 // was killed lasts for some seconds.
-func (m *monitor) takesOver(view *meta.View) error {
+func (m *Health) takesOver(view *meta.View) error {
 	address := m.o.Self.RaftAddr
 	for id, other := range view.Nodes {
 		if id == m.o.Self.ID || other.RaftAddr != address || other.Role != m.o.Self.Role {
@@ -108,7 +108,7 @@ func (m *monitor) takesOver(view *meta.View) error {
 
 // isSynced answers GET /cluster/israftsynced/<namespace>-<n>: 200 if this node's replica has applied
 // everything that its leader has committed, else 406.
-func (m *monitor) isSynced(w http.ResponseWriter, req *http.Request) {
+func (m *Health) isSynced(w http.ResponseWriter, req *http.Request) {
 	r, status, err := m.o.Table.ReplicaOf(req.PathValue("partition"))
 	if err != nil {
 		nodeapi.Refuse(w, status, err)

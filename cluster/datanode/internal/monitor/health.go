@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"context"
@@ -41,8 +41,8 @@ const (
 	outdated = 10
 )
 
-// healthOptions configures a Health.
-type healthOptions struct {
+// HealthOptions configures a Health.
+type HealthOptions struct {
 	Self    meta.Node // as it registers
 	Meta    *metacache.Cache
 	Table   *replicas.Table
@@ -54,20 +54,20 @@ type healthOptions struct {
 	Gate    *secure.Gate
 	Keeper  *lifecycle.Keeper
 	Scrubs  *admin.Scrubs
-	Clocks  *clocks
+	Clocks  *Clocks
 }
 
-// monitor checks the node and judges the result. One goroutine does the checks. Requests read its
+// Health checks the node and judges the result. One goroutine does the checks. Requests read its
 // latest result or ask it for a new one.
-type monitor struct {
-	o    healthOptions
+type Health struct {
+	o    HealthOptions
 	last atomic.Pointer[checkResult]
 	etcd atomic.Pointer[health.Etcd]
 	wake chan struct{}
 	// driver has the placement driver's last message; nil before the first.
 	driver atomic.Pointer[health.Driver]
 
-	// The goroutine of watchHealth owns the fields below.
+	// The goroutine of Run owns the fields below.
 	watch   health.Watch
 	stores  map[string]storeState
 	storeAt time.Time
@@ -92,9 +92,9 @@ type followerOf struct {
 	node      uint64
 }
 
-// newHealth returns a Health that reports the node as opening until its first check.
-func newHealth(o healthOptions) *monitor {
-	m := &monitor{o: o, wake: make(chan struct{}, 1)}
+// NewHealth returns a Health that reports the node as opening until its first check.
+func NewHealth(o HealthOptions) *Health {
+	m := &Health{o: o, wake: make(chan struct{}, 1)}
 	m.etcd.Store(&health.Etcd{Away: "it hasn't answered since the node started"})
 	m.caught = map[followerOf]time.Time{}
 	first := &health.Picture{Node: uint64(o.Self.ID), Now: time.Now(), Opening: true}
@@ -102,8 +102,8 @@ func newHealth(o healthOptions) *monitor {
 	return m
 }
 
-// routes adds the routes about health and readiness.
-func (m *monitor) routes(mux *http.ServeMux) {
+// Routes adds the routes about health and readiness.
+func (m *Health) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /ping", m.ping)
 	mux.HandleFunc("GET /health", m.healthy)
 	mux.HandleFunc("POST /health/driver", m.hearDriver)
@@ -112,12 +112,12 @@ func (m *monitor) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /tls", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, m.o.Gate.Report()) })
 }
 
-// watchHealth checks the node until ctx ends.
-func (m *monitor) watchHealth(ctx context.Context) error {
+// Run checks the node until ctx ends.
+func (m *Health) Run(ctx context.Context) error {
 	ticker := time.NewTicker(lookEvery * m.o.Raft.ElectionTimeout())
 	defer ticker.Stop()
 	for {
-		p := m.look(ctx)
+		p := m.Look(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -132,8 +132,8 @@ func (m *monitor) watchHealth(ctx context.Context) error {
 	}
 }
 
-// watchEtcd reads etcd's size and alarms until ctx ends.
-func (m *monitor) watchEtcd(ctx context.Context) error {
+// WatchEtcd reads etcd's size and alarms until ctx ends.
+func (m *Health) WatchEtcd(ctx context.Context) error {
 	ticker := time.NewTicker(askEtcdEvery * m.o.Raft.ElectionTimeout())
 	defer ticker.Stop()
 	for {
@@ -151,9 +151,9 @@ func (m *monitor) watchEtcd(ctx context.Context) error {
 	}
 }
 
-// health returns the node's current report. While the node is ready, it is checked once an election
+// Report returns the node's current report. While the node is ready, it is checked once an election
 // timeout at most, however many requests come.
-func (m *monitor) health() *health.Report {
+func (m *Health) Report() *health.Report {
 	s := m.last.Load()
 	if s.report.Ready && time.Since(s.picture.Now) < m.o.Raft.ElectionTimeout() {
 		return s.report
@@ -179,8 +179,8 @@ func (m *monitor) health() *health.Report {
 
 // healthy answers GET /health: 200 if the node can serve clients, else 503. Placement drivers ask
 // with brief=true.
-func (m *monitor) healthy(w http.ResponseWriter, r *http.Request) {
-	report, status := m.health(), http.StatusOK
+func (m *Health) healthy(w http.ResponseWriter, r *http.Request) {
+	report, status := m.Report(), http.StatusOK
 	if r.URL.Query().Get("brief") == "true" {
 		report = report.Brief()
 	}
@@ -193,8 +193,8 @@ func (m *monitor) healthy(w http.ResponseWriter, r *http.Request) {
 // ping answers GET /ping. The status is 200 as long as the process lives; the text says whether the
 // node can serve clients. A supervisor that restarts dead processes must not restart one that waits
 // for the other nodes.
-func (m *monitor) ping(w http.ResponseWriter, _ *http.Request) {
-	report := m.health()
+func (m *Health) ping(w http.ResponseWriter, _ *http.Request) {
+	report := m.Report()
 	if report.Ready {
 		_, _ = w.Write([]byte("OK"))
 		return
@@ -202,8 +202,8 @@ func (m *monitor) ping(w http.ResponseWriter, _ *http.Request) {
 	_, _ = fmt.Fprintf(w, "not ready: %s\n", report.Why())
 }
 
-// look makes a new picture of the node.
-func (m *monitor) look(ctx context.Context) *health.Picture {
+// Look makes a new picture of the node.
+func (m *Health) Look(ctx context.Context) *health.Picture {
 	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(), Etcd: *m.etcd.Load()}
 	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
 	p.ClientsRefused = m.o.Front.LackedMemory()
@@ -228,7 +228,7 @@ func (m *monitor) look(ctx context.Context) *health.Picture {
 	return p
 }
 
-func (m *monitor) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) {
+func (m *Health) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState) {
 	byID := make(map[uint64]*multiraft.GroupState, len(groups))
 	for i := range groups {
 		byID[groups[i].Group] = &groups[i]
@@ -259,7 +259,7 @@ func (m *monitor) lookAtReplicas(p *health.Picture, groups []multiraft.GroupStat
 	m.ends = ends
 }
 
-func (m *monitor) lookAtStores() map[string]storeState {
+func (m *Health) lookAtStores() map[string]storeState {
 	all := map[string]storeState{}
 	m.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		if r.Late() {
@@ -276,7 +276,7 @@ func (m *monitor) lookAtStores() map[string]storeState {
 // followers returns the state of the other replicas of a partition that is led here. The log knows
 // its entries' times only roughly. So the lag is also bounded by the time since the follower had
 // the whole log of an earlier check.
-func (m *monitor) followers(p *health.Picture, r *health.Replica, g *multiraft.GroupState) (all []health.Follower) {
+func (m *Health) followers(p *health.Picture, r *health.Replica, g *multiraft.GroupState) (all []health.Follower) {
 	for _, f := range g.Followers {
 		one := health.Follower{Node: uint64(f.Node), Heard: f.Heard, DiskFull: f.Space == multiraft.SpaceNone}
 		of := followerOf{r.Partition, one.Node}

@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"net/http"
@@ -20,8 +20,8 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
-// nodeStats reports the node's figures in /stats, /metrics and INFO.
-type nodeStats struct {
+// Stats reports the node's figures in /stats, /metrics and INFO.
+type Stats struct {
 	Self      meta.Node // as it registers
 	ClusterID string
 	Table     *replicas.Table
@@ -38,7 +38,7 @@ type nodeStats struct {
 	Feeds     *feeds.Service
 	Clusters  *georep.Clusters
 	Surveys   *admin.Surveys
-	Health    *monitor
+	Health    *Health
 	// Parts export the metrics of the node's other parts.
 	Parts metric.Collectors
 	// datanode.Options describes the rest.
@@ -47,14 +47,14 @@ type nodeStats struct {
 	EngineMemory func() memory.Parts
 }
 
-// routes adds the routes that report figures.
-func (st *nodeStats) routes(mux *http.ServeMux) {
+// Routes adds the routes that report figures.
+func (st *Stats) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /info", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, st.info()) })
 	mux.HandleFunc("GET /stats", func(w http.ResponseWriter, r *http.Request) { nodeapi.Reply(w, st.stats(r)) })
 	mux.Handle("GET /metrics", st.metrics())
 }
 
-func (st *nodeStats) info() nodeapi.Info {
+func (st *Stats) info() nodeapi.Info {
 	return nodeapi.Info{
 		Version: st.Self.Version, RocksDB: st.EngineName, ClusterID: st.ClusterID, NodeID: st.Self.ID,
 		UpTime: int64(time.Since(st.Started).Seconds()), GRPC: st.Self.GRPCPort,
@@ -95,7 +95,7 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 	return p, true
 }
 
-func (st *nodeStats) stats(req *http.Request) nodeapi.Stats {
+func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 	parts, leadersOnly := []nodeapi.PartitionStats{}, nodeapi.LeaderOnly(req)
 	var local []replicas.Held
 	st.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {

@@ -1,4 +1,4 @@
-package datanode
+package monitor
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 const maxDriverMessage = 32 << 20
 
 // hearDriver answers POST /health/driver, by which the elected placement driver tells its findings.
-func (m *monitor) hearDriver(w http.ResponseWriter, r *http.Request) {
+func (m *Health) hearDriver(w http.ResponseWriter, r *http.Request) {
 	var told health.Message
 	err := nodeapi.ReadBody(w, r, maxDriverMessage, &told)
 	if err == nil {
@@ -31,7 +31,7 @@ func (m *monitor) hearDriver(w http.ResponseWriter, r *http.Request) {
 
 // lookAtPlacement compares the replicas with what the metadata wants: those on this node, and the
 // number of each partition's.
-func (m *monitor) lookAtPlacement(p *health.Picture, view *meta.View) {
+func (m *Health) lookAtPlacement(p *health.Picture, view *meta.View) {
 	running := make(map[string]bool, len(p.Replicas))
 	for i := range p.Replicas {
 		running[p.Replicas[i].Partition] = true
