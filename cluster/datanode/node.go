@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
@@ -60,7 +61,7 @@ type Node struct {
 	databases *databases.Catalog
 	clusters  *georep.Clusters
 	users     *auth.Users
-	backend   *backend
+	backend   *frontend.Backend
 	admin     *admin.API
 	keeper    *lifecycle.Keeper
 	reclaimer *disk.Reclaimer

@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
@@ -155,7 +156,7 @@ func (n *Node) openFrontEnd() (err error) {
 	may := o.connections()
 	o.Listeners.HTTP, o.Listeners.GRPC = may.bounded(o.Listeners.HTTP), may.bounded(o.Listeners.GRPC)
 	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
-	n.backend = &backend{
+	n.backend = &frontend.Backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
 	}
 	n.front, err = resp.New(resp.Options{
@@ -163,8 +164,8 @@ func (n *Node) openFrontEnd() (err error) {
 		MaxClients: may.redis, MostClients: may.redis, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
 		MemoryBudget: o.Memory.Clients, SearchBytes: o.Memory.Searches,
 		Memory: o.Guard, MemoryBound: o.Memory.Limit.Bytes,
-		Backend: n.backend, SetNotify: n.backend.setNotify, OpenLine: n.backend.openLine, Save: n.backend.save,
-		OlderNodes: n.backend.olderNodes, OtherScanner: n.backend.scanner.other, DiskHangs: n.latency.HungLong,
+		Backend: n.backend, SetNotify: n.backend.SetNotify, OpenLine: n.backend.OpenLine, Save: n.backend.Save,
+		OlderNodes: n.backend.OlderNodes, OtherScanner: n.backend.Scanner.Other, DiskHangs: n.latency.HungLong,
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(),

@@ -5,6 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
+	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -18,7 +19,7 @@ func (h replicaHost) Fail(err error) { h.n.fail(err) }
 
 func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Options {
 	n, o, id := h.n, &h.n.opts, meta.PartitionID{Namespace: m.Name, Number: number}
-	front := &replicaFront{server: n.front, id: id}
+	front := &frontend.Observer{Server: n.front, ID: id}
 	return partition.Options{
 		Cluster: o.ClusterID, Database: m.Database, Logger: o.Logger, Wall: n.clocks.Wall,
 		Cut:             store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)},

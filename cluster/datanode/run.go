@@ -63,7 +63,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.clusters.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
 		n.health.Run, n.health.WatchEtcd, n.clocks.Run,
-		func(ctx context.Context) error { return n.backend.watchLeaders(ctx, n.front) },
+		func(ctx context.Context) error { return n.backend.WatchLeaders(ctx, n.front) },
 	)
 }
 

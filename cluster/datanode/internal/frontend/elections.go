@@ -1,4 +1,4 @@
-package datanode
+package frontend
 
 import (
 	"context"
@@ -10,13 +10,13 @@ import (
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
-// watchLeaders tells the front end which nodes the cluster has and which leaders were announced, until
+// WatchLeaders tells the front end which nodes the cluster has and which leaders were announced, until
 // ctx ends. The leaders matter for the partitions without a replica here.
-func (b *backend) watchLeaders(ctx context.Context, front *resp.Server) error {
+func (b *Backend) WatchLeaders(ctx context.Context, front *resp.Server) error {
 	before := &meta.View{}
 	for view := range b.Meta.Watch(ctx) {
 		front.SetNodes(nodesOf(view))
-		b.scanner.follow(view, b.ID)
+		b.Scanner.follow(view, b.ID)
 		for name, ns := range view.Namespaces {
 			was := before.Namespaces[name]
 			if was == ns {

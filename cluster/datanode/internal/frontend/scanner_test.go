@@ -1,4 +1,4 @@
-package datanode
+package frontend
 
 import (
 	"slices"
@@ -14,7 +14,7 @@ type scanners struct {
 	t     *testing.T
 	view  meta.View
 	ns    meta.NamespaceView
-	nodes [4]scanner
+	nodes [4]Scanner
 }
 
 func newScanners(t *testing.T, leaders ...meta.NodeID) *scanners {
@@ -44,7 +44,7 @@ func (s *scanners) show() {
 func (s *scanners) want(when string, want ...int) {
 	s.t.Helper()
 	got := slices.DeleteFunc([]int{1, 2, 3}, func(id int) bool {
-		node, partition := s.nodes[id].other("default")
+		node, partition := s.nodes[id].Other("default")
 		if node != 0 && s.ns.Partitions[partition].Leader.Node != meta.NodeID(node) {
 			s.t.Errorf("%s: the scanner %d doesn't lead partition %d", when, node, partition)
 		}

@@ -1,4 +1,4 @@
-package datanode
+package frontend
 
 import (
 	"slices"
@@ -13,10 +13,10 @@ import (
 // just before the change. Meanwhile a scan may get a key twice.
 const scannerOverlap = 30 * time.Second
 
-// scanner knows for which namespaces this node answers the table scans that ZanKV's SDK sends to
+// Scanner knows for which namespaces this node answers the table scans that ZanKV's SDK sends to
 // all leaders (see meta.View.Scanner). In doubt it answers, because the SDK can't notice missing
 // keys.
-type scanner struct {
+type Scanner struct {
 	duties atomic.Pointer[map[string]scanDuty] // by namespace; nil before the first view
 }
 
@@ -27,7 +27,7 @@ type scanDuty struct {
 }
 
 // follow takes the next view. Only one goroutine may call it.
-func (s *scanner) follow(view *meta.View, self meta.NodeID) {
+func (s *Scanner) follow(view *meta.View, self meta.NodeID) {
 	duties := make(map[string]scanDuty, len(view.Namespaces))
 	for name, ns := range view.Namespaces {
 		duty := s.duty(name)
@@ -50,15 +50,15 @@ func (s *scanner) follow(view *meta.View, self meta.NodeID) {
 	s.duties.Store(&duties)
 }
 
-func (s *scanner) duty(namespace string) scanDuty {
+func (s *Scanner) duty(namespace string) scanDuty {
 	if duties := s.duties.Load(); duties != nil {
 		return (*duties)[namespace]
 	}
 	return scanDuty{}
 }
 
-// other is resp.Options.OtherScanner.
-func (s *scanner) other(namespace string) (node uint64, partition int) {
+// Other is resp.Options.OtherScanner.
+func (s *Scanner) Other(namespace string) (node uint64, partition int) {
 	duty := s.duty(namespace)
 	if time.Now().Before(duty.until) {
 		return 0, 0

@@ -1,4 +1,4 @@
-package datanode
+package frontend
 
 import (
 	"cmp"
@@ -15,19 +15,19 @@ import (
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-// backend implements resp.Backend for the node's Redis front end.
-type backend struct {
+// Backend implements resp.Backend for the node's Redis front end.
+type Backend struct {
 	ID        meta.NodeID
 	Table     *replicas.Table
 	Latency   *disk.Latency
 	Transport *transport.Transport
 	Meta      meta.Store
 	Stats     *monitor.Stats
-	scanner   scanner
+	Scanner   Scanner
 }
 
 // Namespace implements resp.Backend.
-func (b *backend) Namespace(name string) (*resp.Namespace, bool) {
+func (b *Backend) Namespace(name string) (*resp.Namespace, bool) {
 	ns := b.Table.Lookup(name)
 	if ns == nil {
 		return nil, false
@@ -36,12 +36,12 @@ func (b *backend) Namespace(name string) (*resp.Namespace, bool) {
 }
 
 // Namespaces implements resp.Backend.
-func (b *backend) Namespaces() iter.Seq[*resp.Namespace] {
+func (b *Backend) Namespaces() iter.Seq[*resp.Namespace] {
 	return b.Table.Configs()
 }
 
 // Executor implements resp.Backend.
-func (b *backend) Executor(c *resp.Namespace, number int) resp.Executor {
+func (b *Backend) Executor(c *resp.Namespace, number int) resp.Executor {
 	ns := b.Table.WithConfig(c)
 	if ns == nil { // the configuration has changed since the front end looked it up
 		ns = b.Table.Lookup(c.Name)
@@ -58,7 +58,7 @@ func (b *backend) Executor(c *resp.Namespace, number int) resp.Executor {
 }
 
 // Leader implements resp.Backend.
-func (b *backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
+func (b *Backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 	view := b.Meta.View()
 	ns, ok := view.Namespaces[c.Name]
 	// The view may already have a later namespace of the name.
@@ -74,7 +74,7 @@ func (b *backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 	return b.node(view, leader, c.Name)
 }
 
-func (b *backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
+func (b *Backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
 	node, ok := view.Nodes[id]
 	if !ok {
 		return resp.Node{}, false
@@ -85,8 +85,8 @@ func (b *backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.
 	}, true
 }
 
-// openLine is resp.Options.OpenLine.
-func (b *backend) openLine(ctx context.Context, to uint64) (resp.Line, error) {
+// OpenLine is resp.Options.OpenLine.
+func (b *Backend) OpenLine(ctx context.Context, to uint64) (resp.Line, error) {
 	line, err := b.Transport.OpenLine(ctx, transport.NodeID(to))
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (b *backend) openLine(ctx context.Context, to uint64) (resp.Line, error) {
 }
 
 // Replicas implements resp.Backend.
-func (b *backend) Replicas(c *resp.Namespace, number int) []resp.Node {
+func (b *Backend) Replicas(c *resp.Namespace, number int) []resp.Node {
 	view := b.Meta.View()
 	ns, ok := view.Namespaces[c.Name]
 	if !ok || number >= len(ns.Partitions) {
@@ -111,15 +111,15 @@ func (b *backend) Replicas(c *resp.Namespace, number int) []resp.Node {
 }
 
 // Info implements resp.Backend.
-func (b *backend) Info(c *resp.Namespace, section string) []resp.InfoField {
+func (b *Backend) Info(c *resp.Namespace, section string) []resp.InfoField {
 	return b.Stats.Info(c, section)
 }
 
 var errSaveStopped = errors.New("the node stops, and the save is incomplete")
 
-// save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
+// Save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
 // store that isn't open yet has applied nothing since the start.
-func (b *backend) save(stop <-chan struct{}) (err error) {
+func (b *Backend) Save(stop <-chan struct{}) (err error) {
 	b.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
 		select {
 		case <-stop:
@@ -134,8 +134,8 @@ func (b *backend) save(stop <-chan struct{}) (err error) {
 	return err
 }
 
-// olderNodes is resp.Options.OlderNodes.
-func (b *backend) olderNodes() bool {
+// OlderNodes is resp.Options.OlderNodes.
+func (b *Backend) OlderNodes() bool {
 	for _, node := range b.Meta.View().Nodes {
 		if !node.SharesLibraries {
 			return true
@@ -144,9 +144,9 @@ func (b *backend) olderNodes() bool {
 	return false
 }
 
-// setNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.
+// SetNotify changes the keyspace notifications of a namespace, and returns when this node knows the change.
 // The other nodes learn it at the same time, by the same way.
-func (b *backend) setNotify(ctx context.Context, namespace, classes string) error {
+func (b *Backend) SetNotify(ctx context.Context, namespace, classes string) error {
 	_, err := b.Meta.Update(ctx, namespace, func(ns *meta.Namespace) error {
 		ns.NotifyEvents = classes
 		return nil
