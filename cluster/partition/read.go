@@ -138,21 +138,3 @@ func (a *applier) untilReplaced(spill func([]byte) error) func([]byte) error {
 		return spill(part)
 	}
 }
-
-// submit is Submit without the bound for large writes.
-func (r *Replica) submit(reqs []*command.Request, done func()) {
-	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
-	added, problem := r.box.addLane(l)
-	if added {
-		return
-	}
-	if problem == "" {
-		l.fail(0)
-		done()
-		return
-	}
-	refuseLane(reqs, problem)
-	done()
-}
-
-const busyText = "BUSY too many commands are waiting for this partition; nothing was changed, try again later"

@@ -4,7 +4,6 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
 	"github.com/zankv/zankv/cluster/multiraft/transport"
-	"github.com/zankv/zankv/wal"
 )
 
 // A large write, or a slow disk, may occupy the log for longer than an election timeout. If the
@@ -30,33 +29,6 @@ import (
 //
 // Answers to the leader's heartbeats renew its lease at once. Raft gets them again in the next
 // round.
-
-// write appends updates to the log. Meanwhile heartbeats and commits go on.
-func (n *Node) write(updates []wal.Update) error {
-	n.writes++
-	n.disks.beginWrite(n.writes, updates)
-	defer n.disks.writing.Store(0)
-	done := make(chan error, 1)
-	go func() { done <- n.opts.Log.Append(updates) }()
-	for seen, ticks := 0, 0; ; {
-		select {
-		case err := <-done:
-			return err
-		case <-n.acked:
-			seen = n.commitBeside(seen)
-		case <-n.ticker:
-			n.ticked = true // raft counts it in the next round
-			ticks++
-			n.tellBeside(ticks)
-			n.beat()
-			n.answerBeats()
-			n.flush()
-		case <-n.applied:
-			n.announceBeside()
-			n.flush()
-		}
-	}
-}
 
 // announceBeside sends the announcements of the groups in the inbox, and leaves everything there.
 func (n *Node) announceBeside() {

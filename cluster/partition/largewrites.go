@@ -11,7 +11,7 @@ import (
 )
 
 // LargeWrites bounds the large writes that all partitions of a node have in hand. Every partition
-// may have some in flight (window.go), but they share the log, the connections and the processor.
+// may have some in flight (flightwindow.go), but they share the log, the connections and the processor.
 // With many partitions a small write, in whichever partition, would wait for a large one of each,
 // and finally nobody would be answered in time. So further large writes wait before their
 // partition gets them, first come, first served. They also wait for memory for their copies.
@@ -59,47 +59,4 @@ func largeBytes(reqs []*command.Request) (n int64) {
 		}
 	}
 	return n
-}
-
-// Submit evaluates requests in order, and calls done when all have an outcome. It calls done from
-// another goroutine, or, if the replica can't accept the requests, before it returns.
-func (r *Replica) Submit(reqs []*command.Request, done func()) {
-	if readsIndex(reqs) {
-		go func() { // ends before done is called
-			r.readIndex(reqs[0])
-			done()
-		}()
-		return
-	}
-	bytes, large := largeBytes(reqs), r.opts.LargeWrites
-	if bytes == 0 || large == nil {
-		r.submit(reqs, done)
-		return
-	}
-	large.memory.Refresh()
-	n := min(bytes, largeWrites)
-	leave := func() {
-		large.room.Release(n)
-		done()
-	}
-	if large.memory.HasRoom(writeCopies*bytes) && large.room.TryAcquire(n) {
-		r.submit(reqs, leave)
-		return
-	}
-	go func() { // ends before done is called
-		if refusal := large.await(n, writeCopies*bytes, r.opts.ProposalTimeout/2); refusal != "" {
-			refuseLane(reqs, refusal)
-			done()
-			return
-		}
-		r.submit(reqs, leave)
-	}()
-}
-
-// refuseLane answers all requests of a lane with an error text.
-func refuseLane(reqs []*command.Request, text string) {
-	for _, req := range reqs {
-		req.Reply.Error(text)
-		req.Outcome = command.Answered
-	}
 }

@@ -1,0 +1,68 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/zankv/zankv/cluster/command"
+)
+
+// Submit evaluates requests in order, and calls done when all have an outcome. It calls done from
+// another goroutine, or, if the replica can't accept the requests, before it returns.
+func (r *Replica) Submit(reqs []*command.Request, done func()) {
+	if readsIndex(reqs) {
+		go func() { // ends before done is called
+			r.readIndex(reqs[0])
+			done()
+		}()
+		return
+	}
+	bytes, large := largeBytes(reqs), r.opts.LargeWrites
+	if bytes == 0 || large == nil {
+		r.submit(reqs, done)
+		return
+	}
+	large.memory.Refresh()
+	n := min(bytes, largeWrites)
+	leave := func() {
+		large.room.Release(n)
+		done()
+	}
+	if large.memory.HasRoom(writeCopies*bytes) && large.room.TryAcquire(n) {
+		r.submit(reqs, leave)
+		return
+	}
+	go func() { // ends before done is called
+		if refusal := large.await(n, writeCopies*bytes, r.opts.ProposalTimeout/2); refusal != "" {
+			refuseLane(reqs, refusal)
+			done()
+			return
+		}
+		r.submit(reqs, leave)
+	}()
+}
+
+// submit is Submit without the bound for large writes.
+func (r *Replica) submit(reqs []*command.Request, done func()) {
+	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
+	added, problem := r.box.addLane(l)
+	if added {
+		return
+	}
+	if problem == "" {
+		l.fail(0)
+		done()
+		return
+	}
+	refuseLane(reqs, problem)
+	done()
+}
+
+// refuseLane answers all requests of a lane with an error text.
+func refuseLane(reqs []*command.Request, text string) {
+	for _, req := range reqs {
+		req.Reply.Error(text)
+		req.Outcome = command.Answered
+	}
+}
+
+const busyText = "BUSY too many commands are waiting for this partition; nothing was changed, try again later"
