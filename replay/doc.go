@@ -29,7 +29,7 @@
 // last key that the target confirmed.
 //
 // The writer of the first partition also carries the libraries of functions, in a goroutine of its
-// own (cluster/peer/libraries).
+// own (cluster/peer/carry).
 //
 // Goroutines: one for each writer does the periodic work (positions without changes,
 // confirmations), and each request in flight has its own. A sink has at most gateSlots requests in

@@ -8,8 +8,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // the source's first partition.
 type libraryWatch struct {
 	w       *Writer
-	carrier libraries.Carrier
+	carrier carry.Carrier
 	// seen are the first partition's versions before the last round, and done is when that round ended.
 	seen     library.Set
 	done     time.Time
@@ -40,7 +41,7 @@ func (w *Writer) startLibraries(partitions uint32) {
 	if !ok || w.target.Partition != 0 {
 		return
 	}
-	watch := &libraryWatch{w: w, again: true, carrier: libraries.Carrier{
+	watch := &libraryWatch{w: w, again: true, carrier: carry.Carrier{
 		From: libraries.Through(source.cluster, w.target.Spec.Namespace, w.target.Partitions, callTimeout),
 		To:   libraries.Through(w.sink.client.cluster, w.sink.namespace, partitions, callTimeout),
 	}}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cdc/message"
-	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
 // librariesWithin bounds the question to the partition's leader. Events are archived without an answer

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // libraryWatch carries a namespace's libraries from the catalog to the target.
 type libraryWatch struct {
 	c         *Consumer
 	namespace string
-	carrier   libraries.Carrier
+	carrier   carry.Carrier
 	// seen are the libraries of the last round, and done is when that ended.
 	seen map[string]library.Library
 	done time.Time

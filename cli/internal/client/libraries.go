@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cdc/client/libraries"
 )
 
 // FirstLibraries returns the function libraries and the definitions of indexes in a namespace's first

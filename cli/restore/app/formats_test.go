@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
@@ -21,7 +22,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // firstFormat creates namespaces as they are before `upgrade formats`.
@@ -117,7 +118,7 @@ func checkIndexFormats(t *testing.T, side *pairtest.Side, source, target *redis.
 		}
 		return live.Libraries()
 	}
-	carrier := libraries.Carrier{From: open("default"), To: open("old")}
+	carrier := carry.Carrier{From: open("default"), To: open("old")}
 	wantIndexes := func(want string) {
 		t.Helper()
 		if got, err := target.Do(ctx, "FT._LIST").StringSlice(); err != nil || strings.Join(got, " ") != want {

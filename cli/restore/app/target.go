@@ -8,12 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // listed is the number of keys that a refusal names. With --skip-too-large, all are named.
@@ -88,7 +89,8 @@ func (j *job) inspectIndexes(p *part) error {
 		}
 		o.Defined, format = first.Versions, first.IndexFormat
 	}
-	o.RefusedIndexes = library.SetOf(slices.DeleteFunc(codes, format.Takes))
+	fits := func(code []byte) bool { return carry.Fits(format, code) }
+	o.RefusedIndexes = library.SetOf(slices.DeleteFunc(codes, fits))
 	if names := o.RefusedIndexes.Names(); len(names) > 0 {
 		j.lacks = append(j.lacks,
 			fmt.Sprintf("the restore lacks the %s, because %v", libraries.Named(names), format.Refusal()))

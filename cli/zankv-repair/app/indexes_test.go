@@ -9,10 +9,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // A definition doesn't reach those who can't use it, and holds up no library.
@@ -44,7 +45,7 @@ func TestIndexesStayApartFromFunctions(t *testing.T) {
 	to.AtLeader = func(ctx context.Context, number uint32, do func(context.Context, *grpc.ClientConn) error) error {
 		return b.Peer.AtLeader(ctx, to.Name, number, func(conn *grpc.ClientConn) error { return do(ctx, conn) })
 	}
-	carrier := libraries.Carrier{From: librariesOf(t, a), To: to}
+	carrier := carry.Carrier{From: librariesOf(t, a), To: to}
 	_, err = carrier.Round(ctx)
 	if !errors.Is(err, libraries.ErrNoIndexes) || !strings.HasPrefix(err.Error(), "index ages: ") {
 		t.Errorf("a round into database 1: %v", err)

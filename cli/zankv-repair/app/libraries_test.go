@@ -13,10 +13,11 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // libraryCode returns a library with one function of the same name, which returns version.
@@ -99,7 +100,7 @@ func TestLibrariesReplicate(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitLibraries(t, map[string]int{"both": 2, "mine": 1, "other": 1}, a, b, c)
-	back := libraries.Carrier{From: librariesOf(t, b), To: librariesOf(t, a)}
+	back := carry.Carrier{From: librariesOf(t, b), To: librariesOf(t, a)}
 	if again, err := back.Round(t.Context()); again || err != nil {
 		t.Fatal(again, err)
 	}
@@ -182,7 +183,7 @@ func evensOut(t *testing.T, from, to *pairtest.Side) {
 	if err := merge("orders", time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	carrier := libraries.Carrier{From: librariesOf(t, from), To: librariesOf(t, to)}
+	carrier := carry.Carrier{From: librariesOf(t, from), To: librariesOf(t, to)}
 	for round, repaired := range []bool{false, true} {
 		again, err := carrier.Round(t.Context())
 		uneven := runs(t.Context(), to, map[string]int{"orders": 9})

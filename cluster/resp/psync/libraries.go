@@ -6,8 +6,8 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
-	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
 // libraryLook is how often the first partition is asked for its libraries.

@@ -7,10 +7,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/peer/libraries"
 )
 
 // Libraries are a side's libraries of functions and definitions of indexes.

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cluster/peer/libraries"
+	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
 // checkAll is check, and also refuses libraries and indexes whose difference the switch can't remove.
@@ -44,7 +45,7 @@ func checkAll(ctx context.Context, r *Run) (string, error) {
 		}
 		var names []string
 		for _, l := range differing {
-			takes, err := target.Takes(ctx, source, l.Name)
+			takes, err := carry.Takes(ctx, target, source, l.Name)
 			if err != nil {
 				return "", client.Wrong("cluster "+from.Cluster(), err)
 			}
@@ -105,7 +106,7 @@ func (r *Run) carryLibraries(ctx context.Context, namespace string) (names []str
 	if err != nil {
 		return nil, err
 	}
-	carrier := libraries.Carrier{From: from.Libraries(), To: to.Libraries()}
+	carrier := carry.Carrier{From: from.Libraries(), To: to.Libraries()}
 	for {
 		again, err := carrier.Round(ctx)
 		if err != nil && !errors.Is(err, libraries.ErrOlder) && !errors.Is(err, libraries.ErrNoIndexes) {

@@ -1,24 +1,18 @@
-// Package libraries carries a namespace's libraries of functions to another cluster. Definitions of
+// Package libraries reads and writes the libraries of functions in a running cluster. Definitions of
 // secondary indexes travel as libraries with the names of library.ForIndex.
 //
 // Every partition has all libraries, each with a version (cdc/event/library). A client's command gives
 // each partition another time. So a cluster's version of a library is the latest in any of its
 // partitions.
-//
-// Invariants:
-//
-//  1. A partition takes a version only if it is later than its own. So rounds may be repeated,
-//     interrupted, and run by several processes at once.
-//  2. A round writes nothing if the target knows the source's versions, and its partitions agree.
-//  3. After two rounds without clients' changes, all partitions of the target have the code of the
-//     latest version in either cluster.
-//  4. A definition that the target refuses holds up no library of functions, and no other definition.
 package libraries
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -191,4 +185,54 @@ func (n *Namespace) each(ctx context.Context, do func(context.Context, uint32) e
 		group.Go(func() error { return do(ctx, number) })
 	}
 	return group.Wait()
+}
+
+// ErrOlder means that libraries differ, and that a node's release can't replicate them.
+var ErrOlder = errors.New("a node runs an earlier release, which doesn't replicate libraries")
+
+// Library returns the latest version of a library with its code. ok is false if the library was
+// changed since the state was read.
+func (s *State) Library(ctx context.Context, name string) (l library.Library, ok bool, err error) {
+	v := s.Latest[name]
+	l = library.Library{Name: name, Time: v.Time}
+	if !v.Exists() {
+		return l, true, nil
+	}
+	number := slices.IndexFunc(s.Partitions, func(p library.Set) bool { return p[name] == v })
+	p, err := s.of.Read(ctx, uint32(number), name)
+	if err != nil {
+		return l, false, err
+	}
+	l.Code = p.Codes[name]
+	return l, l.Version() == v, nil
+}
+
+// Named lists libraries and indexes for a message, at most 8 of each.
+func Named(names []string) string {
+	var functions, indexes []string
+	for _, name := range names {
+		if index, ok := library.IndexOf(name); ok {
+			indexes = append(indexes, index)
+		} else {
+			functions = append(functions, name)
+		}
+	}
+	switch {
+	case len(indexes) == 0:
+		return listed("library", "libraries", functions)
+	case len(functions) == 0:
+		return listed("index", "indexes", indexes)
+	}
+	return listed("library", "libraries", functions) + " and " + listed("index", "indexes", indexes)
+}
+
+func listed(one, many string, names []string) string {
+	const most = 8
+	switch {
+	case len(names) == 1:
+		return one + " " + names[0]
+	case len(names) > most:
+		return fmt.Sprintf("%s %s and %d more", many, strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return many + " " + strings.Join(names, ", ")
 }
