@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
@@ -473,9 +474,4 @@ func (w *Writer) wait(ctx context.Context) error {
 	}
 }
 
-func (w *Writer) signal() {
-	select {
-	case w.progress <- struct{}{}:
-	default:
-	}
-}
+func (w *Writer) signal() { wakeup.Send(w.progress) }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // A new segment is filled with zeros in pieces of zeroPiece bytes. The pauses of zeroPause between
@@ -82,12 +84,7 @@ func (k *keeper) start() {
 	k.kick()
 }
 
-func (k *keeper) kick() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
-}
+func (k *keeper) kick() { wakeup.Send(k.wake) }
 
 func (k *keeper) run() {
 	defer close(k.done)

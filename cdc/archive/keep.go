@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // strayAge is how old a segment must be before it is removed because no other segment names it, or
@@ -45,12 +46,7 @@ func (s *Sink) keep(d *folder, bucket *s3.Bucket, first key) *keeper {
 }
 
 // wake asks for another pass. It never waits.
-func (k *keeper) wake() {
-	select {
-	case k.again <- struct{}{}:
-	default:
-	}
-}
+func (k *keeper) wake() { wakeup.Send(k.again) }
 
 func (k *keeper) close() {
 	k.cancel()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -43,7 +44,7 @@ func (w *Writer) nextBatch(ctx context.Context) *batch {
 		}
 		b, early := w.ready(time.Now())
 		if b != nil {
-			signal(w.progress)
+			wakeup.Send(w.progress)
 			return b
 		}
 		var due <-chan time.Time
@@ -137,7 +138,7 @@ func (w *Writer) written(b *batch) {
 	}
 	w.mu.Unlock()
 	w.release(b)
-	signal(w.progress)
+	wakeup.Send(w.progress)
 }
 
 // release returns the memory of a batch to the budget.
@@ -178,7 +179,7 @@ func (w *Writer) enqueue() {
 	w.mu.Lock()
 	w.mu.queue = append(w.mu.queue, b)
 	w.mu.Unlock()
-	signal(w.wake)
+	wakeup.Send(w.wake)
 }
 
 // enqueueFull queues the current batch, which is full, as soon as no other batch is waiting in the queue.
@@ -263,13 +264,6 @@ func (w *Writer) countWait(all, limited int64) {
 
 // batchTarget is the size at which a batch is full. Two batches must fit into the share.
 func (w *Writer) batchTarget() int64 { return min(int64(w.batchBytes), w.share.Limit()/2) }
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
 
 // limiter limits the bytes sent per second, and measures how long that makes the sender wait.
 type limiter struct {

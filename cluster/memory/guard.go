@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 const (
@@ -164,10 +166,7 @@ func chore(ctx context.Context, working *sync.WaitGroup, pause, rest time.Durati
 	})
 	return func(due bool) {
 		if due {
-			select {
-			case asked <- struct{}{}:
-			default: // one is waiting already
-			}
+			wakeup.Send(asked)
 		}
 	}
 }

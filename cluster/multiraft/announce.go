@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/raft/v3/raftpb"
 	"go.etcd.io/etcd/raft/v3/tracker"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 )
 
@@ -53,7 +54,7 @@ func (g *Group) Applied() {
 		return
 	}
 	g.Wake()
-	signal(g.node.applied) // the loop may be waiting for the log
+	wakeup.Send(g.node.applied) // the loop may be waiting for the log
 }
 
 // limitCommit lowers the commit index in a leader's message to the state machine's applied index. It

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -269,15 +270,7 @@ func (n *Node) touch(g *Group) {
 	n.poke()
 }
 
-func (n *Node) poke() { signal(n.wake) }
-
-// signal leaves a token in c, unless there is one.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (n *Node) poke() { wakeup.Send(n.wake) }
 
 // fail makes Run end with err.
 func (n *Node) fail(err error) {
@@ -314,7 +307,7 @@ func (n *Node) Deliver(from transport.NodeID, msgs []transport.Message) {
 		} else if g != nil {
 			n.inbox.msgs = append(n.inbox.msgs, inbound{group: g, from: from, msg: msgs[i].Message})
 			if msgs[i].Type == raftpb.MsgAppResp {
-				signal(n.acked)
+				wakeup.Send(n.acked)
 			}
 		}
 	}

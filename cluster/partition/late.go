@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/store"
@@ -92,10 +93,7 @@ func (a *applier) need() {
 	if !a.late.Load() {
 		return
 	}
-	select {
-	case a.needed <- struct{}{}:
-	default:
-	}
+	wakeup.Send(a.needed)
 }
 
 // hold takes the state lock shared. If the store isn't open yet, hold asks for it and waits.

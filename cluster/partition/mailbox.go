@@ -3,6 +3,7 @@ package partition
 import (
 	"sync"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/multiraft"
 )
 
@@ -52,12 +53,7 @@ func newMailbox(limit int) *mailbox {
 	return &mailbox{limit: limit, wake: make(chan struct{}, 1)}
 }
 
-func (m *mailbox) poke() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+func (m *mailbox) poke() { wakeup.Send(m.wake) }
 
 // addLane queues a lane. If it doesn't, problem is the error for the lane's requests, or "" if they
 // should go elsewhere.

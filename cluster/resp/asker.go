@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
 )
@@ -128,10 +129,7 @@ func (a *asker) add(to Node, l *lane, done func()) bool {
 	}
 	q.lanes = append(q.lanes, unconfirmed{l, to, place, done})
 	if n := len(q.lanes); n == 1 || n == a.mu.enough {
-		select {
-		case a.kick <- struct{}{}:
-		default:
-		}
+		wakeup.Send(a.kick)
 	}
 	return true
 }

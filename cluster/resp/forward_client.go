@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
@@ -169,12 +170,7 @@ func (fl *flight) unblock(how command.UnblockHow) {
 	p.poke()
 }
 
-func (p *nodeStream) poke() {
-	select {
-	case p.kick <- struct{}{}:
-	default:
-	}
-}
+func (p *nodeStream) poke() { wakeup.Send(p.kick) }
 
 // streamTo returns the stream to a node for large or for small lanes, and makes it if needed.
 func (f *forwarder) streamTo(to Node, large bool) (*nodeStream, error) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
@@ -217,10 +218,7 @@ func (v *servedStream) delivered(n, size int) {
 	for range n {
 		<-v.slots
 	}
-	select {
-	case v.room <- struct{}{}:
-	default:
-	}
+	wakeup.Send(v.room)
 }
 
 // send sends the answers as they come, several in a frame if possible.
@@ -275,10 +273,7 @@ func (v *servedStream) queueAnswer(a queuedAnswer) {
 	v.mu.answers = append(v.mu.answers, a)
 	v.mu.unsent += len(a.Replies) + laneOverhead
 	v.mu.Unlock()
-	select {
-	case v.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(v.kick)
 }
 
 // find returns this node's replica for a lane, or the reason for refusing the lane.

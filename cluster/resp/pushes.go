@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // Limits of what may wait for a client in pushes. They are those of Redis for subscribers.
@@ -176,12 +178,7 @@ func (p *pushes) takeFirst() []byte {
 	return b
 }
 
-func (p *pushes) poke() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *pushes) poke() { wakeup.Send(p.wake) }
 
 // admits reports whether n more bytes may wait. The caller holds the lock.
 func (p *pushes) admits(n, most int) bool {

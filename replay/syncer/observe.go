@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
@@ -172,10 +173,7 @@ func (w *writer) Event(ctx context.Context, st *event.Stamp, ev *event.Event, na
 	}
 	w.mu.Unlock()
 	if first {
-		select {
-		case w.sink.all.pending <- struct{}{}:
-		default:
-		}
+		wakeup.Send(w.sink.all.pending)
 	}
 	return nil
 }

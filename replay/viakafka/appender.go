@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -198,20 +199,13 @@ func (a *appender) putLocked(names event.Names, large int64, item func([]byte) [
 	if large > 0 || len(f.body) >= frameBytes {
 		m.open = nil
 	}
-	signal(a.kick)
+	wakeup.Send(a.kick)
 	return nil
 }
 
 func (a *appender) charge(bytes int64) {
 	a.share.Take(bytes)
 	a.meter.Buffered.Add(bytes)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // take removes all frames from the queue.
@@ -251,7 +245,7 @@ func (a *appender) send(ctx context.Context) error {
 		a.mu.durable = frames[len(frames)-1].reached
 		a.mu.unsent -= len(frames)
 		a.mu.Unlock()
-		signal(a.progress)
+		wakeup.Send(a.progress)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -204,7 +205,7 @@ func (c *Consumer) send(a ack) {
 	c.mu.Lock()
 	c.mu.acks[ackKey{partitionKey{a.Namespace, a.Partition}, a.Request != 0}] = a
 	c.mu.Unlock()
-	signal(c.acked)
+	wakeup.Send(c.acked)
 }
 
 // writeAcks writes acks until that fails. The acks of a failed write are lost, and their senders

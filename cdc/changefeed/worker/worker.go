@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -256,12 +257,7 @@ func backoff(tries int) time.Duration {
 }
 
 // wake has the keeper run a round at once.
-func (w *worker) wake() {
-	select {
-	case w.kick <- struct{}{}:
-	default:
-	}
-}
+func (w *worker) wake() { wakeup.Send(w.kick) }
 
 // saveFinal saves the final state of the partition.
 func (w *worker) saveFinal(err error) {

@@ -27,6 +27,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/auth/password"
 )
@@ -123,10 +124,7 @@ func (m *names) isOf(host string, ip netip.Addr) bool {
 	if slices.Contains(m.known[host], ip) {
 		return true
 	}
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(m.wake)
 	return false
 }
 

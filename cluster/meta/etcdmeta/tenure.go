@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // claimKeeper manages the claims of this process. All of them share one lease, so that a thousand claims
@@ -74,10 +76,7 @@ func (t *claimKeeper) current(ctx context.Context) (*lease, error) {
 	t.mu.Lock()
 	t.mu.lease = l
 	t.mu.Unlock()
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(t.wake)
 	return l, nil
 }
 

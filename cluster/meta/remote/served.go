@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 )
@@ -166,10 +167,7 @@ var errLeft = status.Error(codes.Canceled, "the process ended it")
 // take handles one message.
 func (v *nodeSession) take(m *remotepb.ClientMessage) error {
 	if b := m.GetBeat(); b != nil {
-		select {
-		case v.beat <- struct{}{}:
-		default: // run hasn't handled the last one yet
-		}
+		wakeup.Send(v.beat)
 		v.say(&remotepb.ServerMessage{What: &remotepb.ServerMessage_Beat{Beat: b}})
 		return nil
 	}

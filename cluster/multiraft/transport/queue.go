@@ -2,6 +2,8 @@ package transport
 
 import (
 	"sync"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // Queued frames are stored in chunks of two sizes: a small one first, and large ones if more
@@ -90,10 +92,7 @@ func (q *queue) put(msgs []Message) (dropped, tooLarge int) {
 		msgs = msgs[n:]
 	}
 	if q.mu.count > 0 {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Send(q.wake)
 	}
 	return dropped, tooLarge
 }

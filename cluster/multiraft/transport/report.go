@@ -3,6 +3,8 @@ package transport
 import (
 	"context"
 	"sync"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // reports calls Handler.Unreachable from its own goroutine. Send may be called while the handler
@@ -27,10 +29,7 @@ func (r *reports) add(n NodeID) {
 	r.mu.Lock()
 	r.mu.nodes[n] = struct{}{}
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(r.wake)
 }
 
 func (r *reports) run(ctx context.Context) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
 )
 
@@ -87,13 +88,6 @@ func (b *Broker) connectLocked(n Node) {
 	b.group.Go(func() { l.run(ctx) })
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // send queues a message, or drops it if the node can't be reached or too many wait.
 func (l *link) send(m *pubsubpb.Message) {
 	size := len(m.Topic.Name) + len(m.Payload) + overhead
@@ -106,13 +100,13 @@ func (l *link) send(m *pubsubpb.Message) {
 		l.b.dropped.Add(1)
 		if Kind(m.Topic.Kind) == Changes {
 			l.mu.missed[m.Topic.Namespace] = true
-			signal(l.kick)
+			wakeup.Send(l.kick)
 		}
 		return
 	}
 	l.mu.messages = append(l.mu.messages, m)
 	l.mu.bytes += size
-	signal(l.kick)
+	wakeup.Send(l.kick)
 }
 
 // note marks a topic as changed.
@@ -121,7 +115,7 @@ func (l *link) note(at Topic) {
 	defer l.mu.Unlock()
 	if l.mu.changed != nil { // otherwise the next stream begins with all topics
 		l.mu.changed[at] = struct{}{}
-		signal(l.kick)
+		wakeup.Send(l.kick)
 	}
 }
 

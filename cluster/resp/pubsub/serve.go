@@ -5,6 +5,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
 )
 
@@ -65,7 +66,7 @@ func (b *Broker) connected(from uint64, r *remote) {
 		l.mu.Lock()
 		l.mu.open = true
 		l.mu.Unlock()
-		signal(l.again)
+		wakeup.Send(l.again)
 	}
 }
 
