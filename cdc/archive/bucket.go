@@ -69,24 +69,12 @@ func inBucket(ctx context.Context, b *s3.Bucket) folder {
 	return folder{fs: objects{ctx, b}, path: at.String()}
 }
 
-// below returns the path or URI of a folder in another one.
-func below(above, name string) string {
-	if !s3.Is(above) {
-		return filepath.Join(above, name)
-	}
-	at, _, err := s3.Parse(above)
-	if err != nil {
-		return above // opening it gives the same error
-	}
-	return at.Join(name).String()
-}
-
 // Folders returns the folders in a folder, which is given by its path or s3:// URI. OpenFolder and
 // Partitions take them.
 func Folders(folder string) ([]string, error) {
 	names, err := foldersIn(folder)
 	for i := range names {
-		names[i] = below(folder, names[i])
+		names[i] = s3.Join(folder, names[i])
 	}
 	return names, err
 }

@@ -28,7 +28,7 @@ type bucketLife struct {
 
 func partitionIn(t *testing.T, uri string) *s3.Bucket {
 	t.Helper()
-	b, err := openBucket(below(uri, "default-3"), 0)
+	b, err := openBucket(s3.Join(uri, "default-3"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

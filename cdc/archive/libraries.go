@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/library"
 )
@@ -56,7 +57,7 @@ type libraryChange struct {
 type libraryFiles struct{ folder }
 
 func librariesIn(ctx context.Context, partition string) (libraryFiles, error) {
-	d, err := folderAt(ctx, below(partition, librariesFolder))
+	d, err := folderAt(ctx, s3.Join(partition, librariesFolder))
 	return libraryFiles{d}, err
 }
 

@@ -38,7 +38,7 @@ func Open(uri, namespace string, partition uint32, o ReadOptions) (*Reader, erro
 	if err != nil {
 		return nil, badSource(err)
 	}
-	return OpenFolder(below(above, folderOf(namespace, partition)))
+	return OpenFolder(s3.Join(above, folderOf(namespace, partition)))
 }
 
 // Folder returns the folder that a URI or path names. For an archive in a bucket, it is an s3://
@@ -67,7 +67,7 @@ func Partitions(folder string) ([]Partition, error) {
 		if !ok {
 			continue
 		}
-		d, err := folderAt(context.Background(), below(folder, name))
+		d, err := folderAt(context.Background(), s3.Join(folder, name))
 		if err != nil {
 			return nil, fmt.Errorf("archive: %w", err)
 		}

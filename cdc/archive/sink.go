@@ -102,7 +102,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, badConfig(t.Spec.SinkURI, err)
 	}
-	place := below(above, folderOf(t.Spec.Namespace, t.Partition))
+	place := s3.Join(above, folderOf(t.Spec.Namespace, t.Partition))
 	if s.cfg.inBucket() {
 		return s.openBucket(ctx, t, place)
 	}

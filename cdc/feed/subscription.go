@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
@@ -236,12 +237,5 @@ func (s *subscription) gathering() time.Duration {
 
 // linger waits until the next batch is due, so that a busy partition's events gather in it.
 func (s *subscription) linger(ctx context.Context) error {
-	timer := time.NewTimer(s.gathering() - time.Since(s.batch))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.For(ctx, s.gathering()-time.Since(s.batch))
 }

@@ -60,7 +60,7 @@ func (c *Context) bitOffset(arg []byte, width, most int64) (int64, bool) {
 	if counted {
 		arg = arg[1:]
 	}
-	n, ok := parseInt(arg)
+	n, ok := ParseInt(arg)
 	if counted && ok {
 		if ok = n <= most; ok {
 			n *= width
@@ -78,7 +78,7 @@ func runSetBit(c *Context) error {
 	if !ok {
 		return nil
 	}
-	bit, ok := parseInt(c.Args[3])
+	bit, ok := ParseInt(c.Args[3])
 	if !ok || bit&^1 != 0 {
 		c.Reply.Error(ErrBit)
 		return nil

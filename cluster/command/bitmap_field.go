@@ -117,7 +117,7 @@ func parseFieldType(arg []byte) (signed bool, width int, ok bool) {
 		return false, 0, false
 	}
 	signed = text[0] == 'i'
-	n, ok := parseInt([]byte(text[1:]))
+	n, ok := ParseInt([]byte(text[1:]))
 	if !ok || n < 1 || n > 64 || n > 63 && !signed {
 		return false, 0, false
 	}

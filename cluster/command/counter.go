@@ -65,7 +65,7 @@ func (c *Context) add(n int64) error {
 func (c *Context) increase(old []byte, there bool, n int64, notInteger string) bool {
 	value, ok := int64(0), true
 	if there {
-		value, ok = parseInt(old)
+		value, ok = ParseInt(old)
 	}
 	if !ok {
 		c.Reply.Error(notInteger)

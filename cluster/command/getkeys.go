@@ -93,7 +93,7 @@ func (k *KeySpec) covers(at int, args [][]byte, step int) bool {
 		}
 		first++
 	case k.NumKeys:
-		n, ok := parseInt(args[k.Index])
+		n, ok := ParseInt(args[k.Index])
 		behind := at - k.Index - 1
 		return ok && behind >= 0 && behind%step == 0 && int64(behind/step) < n
 	}

@@ -111,7 +111,7 @@ func unknownArgument(arg []byte) string { return "ERR unknown argument: " + oneL
 
 // fieldTime parses the time at which fields expire. It replies any error.
 func (c *Context) fieldTime(arg []byte, unit, base int64) (when int64, ok bool) {
-	n, ok := parseInt(arg)
+	n, ok := ParseInt(arg)
 	switch {
 	case !ok:
 		c.Reply.Error(ErrNotInteger)
@@ -138,7 +138,7 @@ func (c *Context) fieldsAt(i, per int, again bool, none, number string) (fields 
 		c.Reply.Error(none)
 		return nil, false
 	}
-	n, ok := parseInt(c.Args[i+1])
+	n, ok := ParseInt(c.Args[i+1])
 	switch {
 	case !ok || n < 1 || n > math.MaxInt32:
 		c.Reply.Error(number)

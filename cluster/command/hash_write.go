@@ -152,7 +152,7 @@ const (
 
 // fieldsArg returns the fields of "FIELDS numfields field ...", which begins at Args[at].
 func (c *Context) fieldsArg(at int) (fields [][]byte, ok bool) {
-	n, number := parseInt(c.Args[at+1])
+	n, number := ParseInt(c.Args[at+1])
 	fields = c.Args[at+2:]
 	switch {
 	case !equalFold(c.Args[at], "fields"):

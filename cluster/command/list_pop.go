@@ -35,7 +35,7 @@ func runPop(c *Context) error {
 // rangeArg parses an integer argument. If it isn't within [low, high], it replies problem and
 // returns false.
 func (c *Context) rangeArg(i int, low, high int64, problem string) (int64, bool) {
-	n, ok := parseInt(c.Args[i])
+	n, ok := ParseInt(c.Args[i])
 	if !ok || n < low || n > high {
 		c.Reply.Error(problem)
 		return 0, false

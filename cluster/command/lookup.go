@@ -183,7 +183,7 @@ func (s *Spec) CountedKeys(args [][]byte) (first, last, step int) {
 		return 0, 0, 0
 	}
 	first, step = s.NumKeys+1, s.keyStep()
-	n, ok := parseInt(args[s.NumKeys])
+	n, ok := ParseInt(args[s.NumKeys])
 	if !ok || n <= 0 || n > int64((len(args)-first)/step) {
 		return 0, 0, 0
 	}
@@ -245,7 +245,7 @@ func (s *Spec) keyRun(args [][]byte) (first, n int) {
 		all := s.KeyPositions(nil, args)
 		return all[0], len(all)
 	case s.NumKeys != 0:
-		count, _ := parseInt(args[s.NumKeys])
+		count, _ := ParseInt(args[s.NumKeys])
 		return s.NumKeys + 1, int(count)
 	}
 	first, last, _ := s.Keys(args)

@@ -2,9 +2,9 @@ package command
 
 import "math"
 
-// parseInt parses an integer as Redis does (string2ll): at most one minus sign, then only digits,
+// ParseInt parses an integer as Redis does (string2ll): at most one minus sign, then only digits,
 // without leading zeros. It refuses a plus sign, spaces and numbers beyond 64 bits.
-func parseInt(b []byte) (int64, bool) {
+func ParseInt(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] == '0' {
 		return 0, true
 	}
@@ -41,7 +41,7 @@ func addInt(a, b int64) (int64, bool) {
 
 // intArg parses an integer argument and replies any error.
 func (c *Context) intArg(i int) (int64, bool) {
-	n, ok := parseInt(c.Args[i])
+	n, ok := ParseInt(c.Args[i])
 	if !ok {
 		c.Reply.Error(ErrNotInteger)
 	}

@@ -113,7 +113,7 @@ func runObjectEncoding(c *Context) error {
 }
 
 func stringEncoding(value []byte) string {
-	if _, ok := parseInt(value); ok {
+	if _, ok := ParseInt(value); ok {
 		return "int"
 	}
 	if len(value) <= embedded {
@@ -139,7 +139,7 @@ func (c *Context) encoding(key []byte, m *event.Meta) (string, error) {
 			small = small && len(sub) <= packedBytes && len(e.Value) <= packedBytes
 		}
 		if ints {
-			_, ints = parseInt(sub)
+			_, ints = ParseInt(sub)
 		}
 		return (small || ints) && size <= packedList
 	})

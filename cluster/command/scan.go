@@ -74,7 +74,7 @@ func parseScan(args [][]byte, of event.Type) (q Scan, problem string) {
 		args = args[2:]
 		switch {
 		case equalFold(opt, "count"):
-			n, ok := parseInt(value)
+			n, ok := ParseInt(value)
 			if !ok {
 				return q, ErrNotInteger
 			}

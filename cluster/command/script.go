@@ -106,7 +106,7 @@ func (c *Context) runEval(byName bool) error {
 // ScriptArguments returns the keys and the other arguments of a script. If their number is wrong,
 // it replies the error.
 func (c *Context) ScriptArguments() (keys, args [][]byte, ok bool) {
-	n, ok := parseInt(c.Args[2])
+	n, ok := ParseInt(c.Args[2])
 	rest := c.Args[3:]
 	switch {
 	case !ok && (c.Spec.Name == "fcall" || c.Spec.Name == "fcall_ro"):

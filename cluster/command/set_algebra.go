@@ -249,7 +249,7 @@ func runSInterCard(c *Context) error {
 
 // parseInterCard parses the keys and LIMIT. ok is false if an error was replied.
 func (c *Context) parseInterCard() (keys [][]byte, limit uint64, ok bool) {
-	n, isInt := parseInt(c.Args[1])
+	n, isInt := ParseInt(c.Args[1])
 	switch {
 	case !isInt || n < 1:
 		c.Reply.Error(ErrNumKeys)
@@ -264,7 +264,7 @@ func (c *Context) parseInterCard() (keys [][]byte, limit uint64, ok bool) {
 			c.Reply.Error(ErrSyntax)
 			return nil, 0, false
 		}
-		most, isInt := parseInt(rest[1])
+		most, isInt := ParseInt(rest[1])
 		if !isInt || most < 0 {
 			c.Reply.Error(ErrNegativeLimit)
 			return nil, 0, false

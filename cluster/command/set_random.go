@@ -42,7 +42,7 @@ func runSPop(c *Context) error {
 		c.Reply.Error(ErrSyntax)
 		return nil
 	case counted:
-		if n, ok = parseInt(c.Args[2]); !ok || n < 0 {
+		if n, ok = ParseInt(c.Args[2]); !ok || n < 0 {
 			c.Reply.Error(ErrNotPositive)
 			return nil
 		}

@@ -65,7 +65,7 @@ func ParseXRead(args [][]byte) (q XRead, problem string) {
 			}
 		case equalFold(args[i], "count") && more:
 			i++
-			n, ok := parseInt(args[i])
+			n, ok := ParseInt(args[i])
 			if !ok {
 				return q, ErrNotInteger
 			}
@@ -116,7 +116,7 @@ func SplitXReadGroup(args [][]byte) (q XRead, each [][][]byte, problem string) {
 }
 
 func blockMilliseconds(arg []byte) (ms int64, problem string) {
-	ms, ok := parseInt(arg)
+	ms, ok := ParseInt(arg)
 	switch {
 	case !ok:
 		return 0, errTimeoutNotInt
@@ -170,7 +170,7 @@ func ParseXRange(args [][]byte) (q XRange, problem string) {
 		if i+1 == len(args) || !equalFold(args[i], "count") {
 			return q, ErrSyntax
 		}
-		n, ok := parseInt(args[i+1])
+		n, ok := ParseInt(args[i+1])
 		if !ok {
 			return q, ErrNotInteger
 		}

@@ -28,7 +28,7 @@ func (m *claim) options(c *Context, i int) (ok bool) {
 		arg, more := c.Args[i], i+1 < len(c.Args)
 		number := func(text string) (n int64, ok bool) {
 			i++
-			if n, ok = parseInt(c.Args[i]); !ok {
+			if n, ok = ParseInt(c.Args[i]); !ok {
 				c.Reply.Error(text)
 			}
 			return n, ok
@@ -65,7 +65,7 @@ func (m *claim) options(c *Context, i int) (ok bool) {
 
 // minIdleArg parses the shortest time since the last delivery.
 func (c *Context) minIdleArg() (ms int64, ok bool) {
-	ms, ok = parseInt(c.Args[4])
+	ms, ok = ParseInt(c.Args[4])
 	if !ok {
 		name := "XCLAIM"
 		if c.Spec.Name == "xautoclaim" {
@@ -229,7 +229,7 @@ func (m *claim) autoOptions(c *Context) (from event.StreamID, count int64, ok bo
 		switch {
 		case equalFold(c.Args[i], "count") && i+1 < len(c.Args):
 			i++
-			if count, ok = parseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
+			if count, ok = ParseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
 				c.Reply.Error(errAutoClaimCount)
 				return from, 0, false
 			}

@@ -93,7 +93,7 @@ func (d *deletion) parse(args [][]byte, i int) (problem string) {
 		case d.rule == 0 && equalFold(args[i], "acked"):
 			d.rule = onlyAcknowledged
 		case equalFold(args[i], "ids") && i+1 < len(args):
-			n, ok := parseInt(args[i+1])
+			n, ok := ParseInt(args[i+1])
 			if !ok || n < 1 {
 				return errIDCount
 			}

@@ -285,7 +285,7 @@ func parseReading(args [][]byte) (q reading, problem string) {
 			}
 		case equalFold(args[i], "count") && more > 0:
 			i++
-			n, ok := parseInt(args[i])
+			n, ok := ParseInt(args[i])
 			if !ok {
 				return q, ErrNotInteger
 			}

@@ -10,7 +10,7 @@ const (
 // msetexOptions returns the index of the first option of MSETEX, behind its pairs. problem is the
 // error to reply, or "".
 func msetexOptions(args [][]byte) (at int, problem string) {
-	n, ok := parseInt(args[1])
+	n, ok := ParseInt(args[1])
 	switch {
 	case !ok || n < 1 || n > math.MaxInt32:
 		return 0, errMSetEXKeys

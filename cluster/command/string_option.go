@@ -113,7 +113,7 @@ func (c *Context) expireTime(o *setOptions) (int64, bool) {
 	if o.when == nil {
 		return 0, true
 	}
-	n, ok := parseInt(o.when)
+	n, ok := ParseInt(o.when)
 	if !ok {
 		c.Reply.Error(ErrNotInteger)
 		return 0, false

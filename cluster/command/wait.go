@@ -16,7 +16,7 @@ var waits = []*Spec{
 func ParseWait(args [][]byte) (problem string) {
 	n := len(args)
 	if n == 4 {
-		local, ok := parseInt(args[1])
+		local, ok := ParseInt(args[1])
 		if !ok {
 			return ErrNotInteger
 		}
@@ -24,7 +24,7 @@ func ParseWait(args [][]byte) (problem string) {
 			return "ERR value is out of range, value must between 0 and 1"
 		}
 	}
-	replicas, ok := parseInt(args[n-2])
+	replicas, ok := ParseInt(args[n-2])
 	switch {
 	case !ok:
 		return ErrNotInteger

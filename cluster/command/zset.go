@@ -110,14 +110,4 @@ func runZMScore(c *Context) error {
 	return nil
 }
 
-func runZCard(c *Context) error {
-	r, ok, err := c.lookType(c.Args[1], event.TypeZSet)
-	switch {
-	case !ok:
-	case r.live:
-		c.Reply.Int(int64(r.Count))
-	default:
-		c.Reply.Int(0)
-	}
-	return err
-}
+func runZCard(c *Context) error { return c.replyCount(event.TypeZSet) }

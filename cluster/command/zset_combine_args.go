@@ -69,7 +69,7 @@ func (q *zcombine) options(args [][]byte) (problem string) {
 			args = args[1:]
 		case q.card && len(args) >= 2 && equalFold(arg, "limit"):
 			var ok bool
-			if q.limit, ok = parseInt(args[1]); !ok || q.limit < 0 {
+			if q.limit, ok = ParseInt(args[1]); !ok || q.limit < 0 {
 				return ErrNegativeLimit
 			}
 			args = args[2:]

@@ -46,7 +46,7 @@ func (c *Context) zpop(highest bool) error {
 	}
 	if counted {
 		var ok bool
-		if count, ok = parseInt(c.Args[2]); !ok || count < 0 {
+		if count, ok = ParseInt(c.Args[2]); !ok || count < 0 {
 			c.Reply.Error(ErrNotPositive)
 			return nil
 		}
@@ -92,7 +92,7 @@ type zpops struct {
 // zmpopArgs parses the arguments of ZMPOP and BZMPOP and replies any error. Args[i] is the number
 // of keys.
 func (c *Context) zmpopArgs(i int) (p zpops, ok bool) {
-	n, ok := parseInt(c.Args[i])
+	n, ok := ParseInt(c.Args[i])
 	if !ok || n <= 0 {
 		c.Reply.Error(ErrNumKeys)
 		return p, false
@@ -111,7 +111,7 @@ func (c *Context) zmpopArgs(i int) (p zpops, ok bool) {
 		return p, true
 	case len(rest) == 2 || !equalFold(rest[1], "count"):
 	default:
-		if p.count, ok = parseInt(rest[2]); !ok || p.count <= 0 {
+		if p.count, ok = ParseInt(rest[2]); !ok || p.count <= 0 {
 			c.Reply.Error(errMPopMany)
 			return p, false
 		}

@@ -146,8 +146,8 @@ func (c *Context) zrangeBounds(q *zquery, first int) (problem string) {
 	case q.withScores && q.by == byLex:
 		return errZLexScores
 	case q.by == byRank:
-		if q.start, ok = parseInt(low); ok {
-			q.end, ok = parseInt(high)
+		if q.start, ok = ParseInt(low); ok {
+			q.end, ok = ParseInt(high)
 		}
 		problem = ErrNotInteger
 	case q.by == byScore:

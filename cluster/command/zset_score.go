@@ -13,7 +13,7 @@ const exactInt = 1 << 53
 // strtod accepts, without leading spaces. It refuses NaNs, numbers that overflow, and nonzero
 // numbers that underflow to 0. -0 becomes 0, because a sorted set's order doesn't distinguish them.
 func parseDouble(b []byte) (f float64, ok bool) {
-	if n, ok := parseInt(b); ok && -exactInt <= n && n <= exactInt {
+	if n, ok := ParseInt(b); ok && -exactInt <= n && n <= exactInt {
 		return float64(n), true
 	}
 	f, fits, ok := strtod(b)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
@@ -97,12 +98,7 @@ func (g *Guard) AwaitRoom(ctx context.Context, n int64) error {
 // pause asks for a collection, and waits for the next look.
 func (g *Guard) pause(ctx context.Context) error {
 	g.awaited.Store(true)
-	select {
-	case <-time.After(often):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.For(ctx, often)
 }
 
 // Run watches the process until ctx ends. It sets Go's memory limit, unless GOMEMLIMIT does.
@@ -137,9 +133,7 @@ func (g *Guard) Run(ctx context.Context) {
 		if v.use.resident > g.bound/4 {
 			pause = often
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if wait.For(ctx, pause) != nil {
 			return
 		}
 	}
@@ -158,10 +152,7 @@ func chore(ctx context.Context, working *sync.WaitGroup, pause, rest time.Durati
 			}
 			began := time.Now()
 			do()
-			select {
-			case <-time.After(max(pause, rest*time.Since(began))):
-			case <-ctx.Done():
-			}
+			_ = wait.For(ctx, max(pause, rest*time.Since(began))) // the select above sees the end of ctx
 		}
 	})
 	return func(due bool) {

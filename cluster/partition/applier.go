@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -327,4 +328,17 @@ func (a *applier) EngineMetrics() (engine.Metrics, bool) {
 		return engine.Metrics{}, false
 	}
 	return a.state.engine.Metrics(), true
+}
+
+// untilClosed returns a context that also ends when the replica is closed.
+func (a *applier) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-a.done:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
 }

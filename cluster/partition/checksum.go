@@ -170,15 +170,8 @@ func (a *applier) readAt(
 	if a.logOnly {
 		return ErrLogOnly
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := a.untilClosed(ctx)
 	defer cancel()
-	go func() {
-		select {
-		case <-a.done:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	waiting, stop := ctx, context.CancelFunc(func() {})
 	if wait > 0 {
 		waiting, stop = context.WithTimeout(ctx, wait)

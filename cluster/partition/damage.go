@@ -90,15 +90,8 @@ func (a *applier) lookForDamage() {
 
 // verify reads all files of the store, and notes damage. It ends early when the replica is closed.
 func (a *applier) verify(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := a.untilClosed(ctx)
 	defer cancel()
-	go func() {
-		select {
-		case <-a.done:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	err := a.read(func(*store.Store) error { return verifyEngine(ctx, a.state.engine) })
 	if IsDamage(err) {
 		a.NoteDamage(err)

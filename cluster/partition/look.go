@@ -12,15 +12,8 @@ import (
 // of another node is installed, so read must be short. Its context also ends when the replica is
 // closed.
 func (a *applier) Look(ctx context.Context, read func(context.Context, *store.Snapshot) error) error {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := a.untilClosed(ctx)
 	defer cancel()
-	go func() {
-		select {
-		case <-a.done:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	view, err := a.viewAt(ctx, event.Position{})
 	if err != nil {
 		return fmt.Errorf("partition %s: %w", a.name, err)

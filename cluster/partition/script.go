@@ -204,7 +204,7 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 		}
 		return run, problem, nil
 	}
-	sha := lowerCase(name)
+	sha := script.LowerCase(name)
 	if run = s.eval.memo.scripts[string(sha)]; run != nil {
 		return run, "", nil
 	}
@@ -261,7 +261,7 @@ func (s *scripts) change(name, code string) {
 
 // Exists implements command.Scripts.
 func (s *scripts) Exists(name []byte) (bool, error) {
-	sha := lowerCase(name)
+	sha := script.LowerCase(name)
 	if s.eval.memo.scripts[string(sha)] != nil {
 		return true, nil
 	}
@@ -281,15 +281,4 @@ func (s *scripts) Flush(c *command.Context) error {
 		c.Reply.OK()
 	}
 	return err
-}
-
-func lowerCase(name []byte) []byte {
-	sha := make([]byte, len(name))
-	for i, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		sha[i] = c
-	}
-	return sha
 }

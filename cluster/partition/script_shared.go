@@ -26,7 +26,7 @@ func (s *scripts) Lend(c *command.Context) (answered bool, err error) {
 	if s.req.Scripting.Mode&command.Lend == 0 {
 		return false, nil
 	}
-	body, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, lowerCase(c.Args[2]))
+	body, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, script.LowerCase(c.Args[2]))
 	if ok {
 		c.Reply.Bulk(body)
 	} else {

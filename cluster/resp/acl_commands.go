@@ -233,7 +233,7 @@ func aclCat(_ *session, r *command.Reply, args [][]byte) {
 func aclGenPass(_ *session, r *command.Reply, args [][]byte) {
 	bits, ok := int64(256), true
 	if len(args) > 2 {
-		bits, ok = parseInt(args[2])
+		bits, ok = command.ParseInt(args[2])
 	}
 	switch {
 	case len(args) > 3:

@@ -134,7 +134,7 @@ func aclLog(c *conn, r *command.Reply, args [][]byte) (problem string) {
 		r.OK()
 		return ""
 	case len(args) == 3:
-		if count, ok = parseInt(args[2]); !ok {
+		if count, ok = command.ParseInt(args[2]); !ok {
 			return command.ErrNotInteger
 		}
 	}

@@ -97,7 +97,7 @@ type helloArgs struct {
 
 func parseHello(args [][]byte) (h helloArgs, problem string) {
 	if len(args) > 1 {
-		n, ok := parseInt(args[1])
+		n, ok := command.ParseInt(args[1])
 		if !ok {
 			return h, "ERR Protocol version is not an integer or out of range"
 		}

@@ -276,7 +276,7 @@ func clientUnblock(who *session, r *command.Reply, args [][]byte) {
 		r.Error(unblockReason)
 		return
 	}
-	id, ok := parseInt(args[2])
+	id, ok := command.ParseInt(args[2])
 	if !ok {
 		r.Error(command.ErrNotInteger)
 		return

@@ -149,7 +149,7 @@ func parseClientList(args [][]byte) (ids []uint64, kind, problem string) {
 		return nil, kind, problem
 	case len(args) > 1 && isWord(args[0], "id"):
 		for _, a := range args[1:] {
-			n, ok := parseInt(a)
+			n, ok := command.ParseInt(a)
 			if !ok || n < 1 {
 				return nil, "", "ERR Invalid client ID"
 			}

@@ -12,7 +12,7 @@ func clusterCountKeys(rd *round, args [][]byte) (problem string) {
 	if !rd.session.clusterEnabled() {
 		return noClusterMode
 	}
-	slot, ok := parseInt(args[2])
+	slot, ok := command.ParseInt(args[2])
 	if !ok {
 		return command.ErrNotInteger
 	}
@@ -32,8 +32,8 @@ func clusterGetKeys(rd *round, args [][]byte) (problem string) {
 	if !rd.session.clusterEnabled() {
 		return noClusterMode
 	}
-	slot, ok := parseInt(args[2])
-	most, ok2 := parseInt(args[3])
+	slot, ok := command.ParseInt(args[2])
+	most, ok2 := command.ParseInt(args[3])
 	if !ok || !ok2 {
 		return command.ErrNotInteger
 	}

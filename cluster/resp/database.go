@@ -26,7 +26,7 @@ const databasePatience = 20 * time.Second
 
 func selectDB(c *conn, r *command.Reply, args [][]byte) {
 	who := &c.session
-	switch n, ok := parseInt(args[1]); {
+	switch n, ok := command.ParseInt(args[1]); {
 	case !ok:
 		r.Error(command.ErrNotInteger)
 	case n != int64(int32(n)):
@@ -73,7 +73,7 @@ func (s *session) databases() []*Namespace {
 func (s *session) leavesDatabase(spec *command.Spec, args [][]byte) (problem string) {
 	switch spec.Name {
 	case "select":
-		if n, ok := parseInt(args[1]); ok && s.hasDatabases() && n != int64(s.mu.database) && n >= 0 && n < database.Count {
+		if n, ok := command.ParseInt(args[1]); ok && s.hasDatabases() && n != int64(s.mu.database) && n >= 0 && n < database.Count {
 			return selectInMulti
 		}
 	case "flushall":

@@ -166,7 +166,7 @@ func clientPause(who *session, r *command.Reply, args [][]byte) {
 		r.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
 		return
 	}
-	ms, ok := parseInt(args[2])
+	ms, ok := command.ParseInt(args[2])
 	switch {
 	case !ok || ms > maxPause:
 		r.Error("ERR timeout is not an integer or out of range")

@@ -45,7 +45,7 @@ func parseKill(who *session, args [][]byte) (f *clientFilter, problem string) {
 		value := string(args[1])
 		switch strings.ToLower(string(args[0])) {
 		case "id":
-			n, ok := parseInt(args[1])
+			n, ok := command.ParseInt(args[1])
 			if !ok || n < 1 {
 				return nil, "ERR client-id should be greater than 0"
 			}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"math"
+
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // Limits that Redis fixes in the protocol. Source: Redis 7.2 networking.c and server.h.
@@ -164,34 +166,8 @@ func line(buf []byte, at int, tooBig error) (n int64, ok bool, end int, err erro
 	if cr == 0 { // the type byte itself is the line end
 		return 0, false, at + 2, nil
 	}
-	n, ok = parseInt(rest[1:cr])
+	n, ok = command.ParseInt(rest[1:cr])
 	return n, ok, at + cr + 2, nil
-}
-
-// parseInt parses a decimal number in its shortest form, as Redis's string2ll does: no plus,
-// leading zeros or spaces.
-func parseInt(b []byte) (int64, bool) {
-	negative := len(b) > 1 && b[0] == '-'
-	if negative {
-		b = b[1:]
-	}
-	if len(b) == 0 || len(b) > 19 || b[0] == '0' && (len(b) > 1 || negative) {
-		return 0, false
-	}
-	var n uint64
-	for _, c := range b {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		n = n*10 + uint64(c-'0')
-	}
-	switch {
-	case negative && n <= 1<<63:
-		return -int64(n), true
-	case !negative && n < 1<<63:
-		return int64(n), true
-	}
-	return 0, false
 }
 
 // count returns the number of arguments of the command that next found; arg returns one of them.

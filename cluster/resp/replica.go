@@ -55,14 +55,14 @@ func replconf(c *conn, r *command.Reply, args [][]byte) {
 		value := string(args[i+1][:min(len(args[i+1]), 64)])
 		switch option := strings.ToLower(string(args[i])); option {
 		case "rdb-only":
-			n, ok := parseInt(args[i+1])
+			n, ok := command.ParseInt(args[i+1])
 			if !ok || n < 0 || n > 1 {
 				r.Error("ERR value is out of range, value must between 0 and 1")
 				return
 			}
 			replica.StateOnly = n == 1
 		case "listening-port":
-			replica.Port, _ = parseInt(args[i+1])
+			replica.Port, _ = command.ParseInt(args[i+1])
 		case "ip-address":
 			replica.Announced = value
 		case "version":

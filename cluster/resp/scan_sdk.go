@@ -61,7 +61,7 @@ func anotherNodeScans(rd *round, ns *Namespace) bool {
 // default.
 func withoutEmptyCount(args [][]byte) [][]byte {
 	if hasSDKCount(args) {
-		if n, ok := parseInt(args[4]); ok && n <= 0 {
+		if n, ok := command.ParseInt(args[4]); ok && n <= 0 {
 			return args[:3]
 		}
 	}

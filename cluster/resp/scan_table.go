@@ -243,7 +243,7 @@ func parseTableCursor(text []byte, partitions int, full bool) (at []partitionCur
 	for len(all) > 0 {
 		entry, rest, ended := bytes.Cut(all, []byte{';'})
 		number, place, split := bytes.Cut(entry, []byte{':'})
-		p, known := parseInt(number)
+		p, known := command.ParseInt(number)
 		if !ended || !split || !known || p <= int64(last) || p >= int64(partitions) {
 			return nil, false
 		}

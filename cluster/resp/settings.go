@@ -112,7 +112,7 @@ func (s *Server) parseSettings(args [][]byte) (values map[string]int64, notify *
 			notify = &text
 			continue
 		}
-		n, ok := parseInt(pair[1])
+		n, ok := command.ParseInt(pair[1])
 		switch {
 		case !ok:
 			return failed(pair[0], "argument couldn't be parsed into an integer")

@@ -149,7 +149,7 @@ func slowlogGet(who *session, r *command.Reply, args [][]byte) {
 	}
 	if len(args) > 2 {
 		var ok bool
-		if n, ok = parseInt(args[2]); !ok || n < -1 {
+		if n, ok = command.ParseInt(args[2]); !ok || n < -1 {
 			r.Error("ERR count should be greater than or equal to -1")
 			return
 		}

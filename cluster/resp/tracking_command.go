@@ -72,7 +72,7 @@ func (c *conn) parseTracking(args [][]byte) (m *trackingMode, problem string) {
 			m.prefixes = append(m.prefixes, string(args[i]))
 		case word == "redirect" && i+1 < len(args):
 			i++
-			id, ok := parseInt(args[i])
+			id, ok := command.ParseInt(args[i])
 			switch {
 			case m.redirect != nil:
 				return nil, twoRedirects

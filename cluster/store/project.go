@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -368,7 +370,7 @@ func (a *Apply) putMeta(key []byte, meta *event.Meta) {
 func (p *projector) lastRow() span {
 	end := p.batch.Len()
 	row := end - len(p.row)
-	keyEnd := row - uvarintLen(uint64(len(p.row)))
+	keyEnd := row - protowire.SizeVarint(uint64(len(p.row)))
 	return span{key: keyEnd - len(p.key), keyEnd: keyEnd, row: row, rowEnd: end}
 }
 
@@ -382,13 +384,4 @@ func (a *Apply) deleteMeta(key []byte) {
 func (p *projector) lastRemoved() span {
 	end := p.batch.Len()
 	return span{key: end - len(p.key), keyEnd: end, row: end, rowEnd: end}
-}
-
-func uvarintLen(n uint64) int {
-	size := 1
-	for n >= 0x80 {
-		n >>= 7
-		size++
-	}
-	return size
 }

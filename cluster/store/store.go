@@ -184,10 +184,7 @@ func (s *Store) Own(kind event.OwnKind, visit func(id, value []byte) bool) error
 }
 
 func visitOwn(r engine.Reader, kind event.OwnKind, visit func(id, value []byte) bool) error {
-	prefix := appendOwnKey(nil, kind, nil)
-	return scan(r, prefix, prefixEnd(nil, prefix), func(key, value []byte) (bool, error) {
-		return visit(key[len(prefix):], value), nil
-	})
+	return visitOwnRows(r, kind, func(id, value []byte) (bool, error) { return visit(id, value), nil })
 }
 
 // OwnValue appends the value of one of the partition's own rows to dst. If the row doesn't exist,

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -137,4 +138,16 @@ func (l Location) fromEnvironment() Location {
 		l.Endpoint = "https://s3.amazonaws.com"
 	}
 	return l
+}
+
+// Join returns the path or URI of a file in a directory, which may be local or in a bucket.
+func Join(dir, name string) string {
+	if !Is(dir) {
+		return filepath.Join(dir, name)
+	}
+	at, _, err := Parse(dir)
+	if err != nil {
+		return dir // opening it gives the same error
+	}
+	return at.Join(name).String()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -176,7 +177,7 @@ func report(c *cli.Context, manifest string, made []backupdir.Database, took tim
 		m := b.Manifest
 		s := summary{Bytes: m.Bytes(), Files: len(m.Files), Keys: m.Keys(), Manifest: manifest, Partitions: m.Partitions}
 		if s.Number = &made[i].Number; i > 0 {
-			s.Manifest = backupdir.Join(b.Dir, made[0].Further()[i-1].Manifest)
+			s.Manifest = s3.Join(b.Dir, made[0].Further()[i-1].Manifest)
 		}
 		each = append(each, s)
 		total.Bytes, total.Keys = total.Bytes+s.Bytes, total.Keys+s.Keys

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/test/pairtest"
@@ -28,7 +29,7 @@ func TestBucket(t *testing.T) {
 	if err != nil || len(b.Files) != 1 {
 		t.Fatalf("%+v, %v", b, err)
 	}
-	if code, stdout, stderr := command(t, "print", backupdir.Join(uri, b.Files[0].Name)); code != 0 || stdout != "\"a/b c:1\" = \"Ada\"\n" {
+	if code, stdout, stderr := command(t, "print", s3.Join(uri, b.Files[0].Name)); code != 0 || stdout != "\"a/b c:1\" = \"Ada\"\n" {
 		t.Errorf("print: exit %d: %s%s", code, stdout, stderr)
 	}
 	if code, stdout, stderr := command(t, "verify", uri); code != 0 || !strings.Contains(stdout, "intact") {

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -134,7 +135,7 @@ func databases(dir string, l *backupdir.Listed) ([]backupdir.Database, error) {
 	if l.Err != nil {
 		return nil, l.Err
 	}
-	b, err := backupdir.Open(backupdir.Join(dir, l.Name))
+	b, err := backupdir.Open(s3.Join(dir, l.Name))
 	if err != nil {
 		return nil, err
 	}

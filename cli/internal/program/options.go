@@ -1,6 +1,7 @@
 package program
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -61,6 +62,14 @@ func ConfirmName(c *cli.Context, name, warning string) error {
 	}
 	if typed != name {
 		return failure.New(failure.Unconfirmed, "", "%s: got the name %.255q, want %s: nothing was done", c.Command.Name, typed, name)
+	}
+	return nil
+}
+
+// NoArguments returns an error if there are arguments besides the options.
+func NoArguments(c *cli.Context) error {
+	if c.Args().Present() {
+		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -34,7 +35,7 @@ func lastBefore(path string, to *pitr.Moment, say func(string)) string {
 	if mixed {
 		say(fmt.Sprintf("starting from %s, a backup of cluster %s", last.Name, last.Manifest.Cluster))
 	}
-	return backupdir.Join(path, last.Name)
+	return s3.Join(path, last.Name)
 }
 
 // inspectLatest returns an error if --to latest has chosen an archive that may lack the latest writes. An

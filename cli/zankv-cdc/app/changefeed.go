@@ -55,7 +55,7 @@ func changefeedCommand() *cli.Command {
 
 // call checks the options that all commands have, and calls f with a client of the cluster.
 func call(c *cli.Context, f func(ctx context.Context, client *admin.Client) error) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	all, err := addresses(c)

@@ -142,7 +142,7 @@ func holding(ctx context.Context, client *feed.Consumers, namespace string, numb
 // eachPartition calls f with the partitions in --partition, and with a client that calls their
 // leaders.
 func eachPartition(c *cli.Context, f func(ctx context.Context, client *feed.Consumers, numbers tail.Numbers) error) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	numbers, err := tail.ParseNumbers(c.String("partition"))

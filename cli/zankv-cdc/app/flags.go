@@ -50,14 +50,6 @@ func addresses(c *cli.Context) ([]string, error) {
 	return all, nil
 }
 
-// noArguments returns an error if there are arguments besides the options.
-func noArguments(c *cli.Context) error {
-	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
-	}
-	return nil
-}
-
 // misused returns an error that names the command, its wrong option and the reason.
 func misused(c *cli.Context, flag string, err error) error {
 	return failure.Misuse(fmt.Errorf("%s: --%s: %w", c.Command.Name, flag, err))

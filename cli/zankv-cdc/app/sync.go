@@ -114,7 +114,7 @@ func syncCommand() *cli.Command {
 }
 
 func runSync(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	set, err := syncSettings(c)

@@ -158,7 +158,7 @@ func tailFormat(c *cli.Context, p *tail.Finder) (func() tail.Format, error) {
 }
 
 func tailConfig(c *cli.Context) (cfg tail.Config, p tail.Finder, err error) {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return cfg, p, err
 	}
 	if p, err = tailPlaces(c); err != nil {

@@ -109,7 +109,7 @@ Examples:
 }
 
 func listConflicts(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	f, err := filter(c)

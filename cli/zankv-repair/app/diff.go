@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
@@ -102,7 +103,7 @@ func whole(action cli.ActionFunc) cli.ActionFunc {
 }
 
 func runDiff(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	rules, err := plan.ParseRules(c.StringSlice("prefer"))

@@ -60,14 +60,6 @@ func misused(c *cli.Context, flag string, err error) error {
 	return failure.Misuse(fmt.Errorf("%s: --%s: %w", c.Command.Name, flag, err))
 }
 
-// noArguments returns an error if there are arguments besides the options.
-func noArguments(c *cli.Context) error {
-	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
-	}
-	return nil
-}
-
 func filterFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "table", Usage: "only keys of these tables: `NAMES`, separated by commas; may be repeated"},

@@ -62,7 +62,7 @@ Exit codes:
 }
 
 func runLoss(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	if c.IsSet("file") == c.IsSet("cluster") {

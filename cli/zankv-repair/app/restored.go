@@ -36,7 +36,7 @@ and --keep, the command only shows whether a decision is needed. It never change
 }
 
 func runRestored(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	if c.Bool("keep") && c.Bool("discard") {

@@ -55,7 +55,7 @@ Exit codes:
 }
 
 func runStatus(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	var all []string
@@ -212,7 +212,7 @@ Example:
 }
 
 func runClose(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return err
 	}
 	cluster, err := dial(c, "cluster")

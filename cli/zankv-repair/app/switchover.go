@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 )
 
@@ -175,7 +176,7 @@ func runFailover(c *cli.Context) error {
 }
 
 func switchOptions(c *cli.Context) (o switchover.Options, err error) {
-	if err := noArguments(c); err != nil {
+	if err := program.NoArguments(c); err != nil {
 		return o, err
 	}
 	o = switchover.Options{File: c.String("state"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}

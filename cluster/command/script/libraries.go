@@ -31,7 +31,7 @@ func (all Libraries) find(name string) (first *Library, f *Function) {
 	if first != nil {
 		return first, f
 	}
-	folded := lowerCase([]byte(name))
+	folded := LowerCase([]byte(name))
 	for _, l := range all {
 		if i, ok := l.folded[string(folded)]; ok && (first == nil || l.Name < first.Name) {
 			first, f = l, &l.Functions[i]
@@ -103,9 +103,10 @@ func (all Libraries) Answer(c *command.Context, change func(name, code string)) 
 	}
 }
 
-func isWord(b []byte, word string) bool { return string(lowerCase(b)) == word }
+func isWord(b []byte, word string) bool { return string(LowerCase(b)) == word }
 
-func lowerCase(b []byte) []byte {
+// LowerCase returns a copy with ASCII letters in lower case, as Redis folds digests and names.
+func LowerCase(b []byte) []byte {
 	out := make([]byte, len(b))
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {
@@ -156,7 +157,7 @@ func (all Libraries) list(c *command.Context) {
 				c.Reply.Error(noLibraryName)
 				return
 			}
-			pattern = lowerCase(c.Args[i])
+			pattern = LowerCase(c.Args[i])
 		default:
 			c.Reply.Error("ERR Unknown argument " + flat(string(c.Args[i])))
 			return
@@ -164,7 +165,7 @@ func (all Libraries) list(c *command.Context) {
 	}
 	var found []*Library
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if pattern == nil || glob.Match(pattern, lowerCase([]byte(name))) {
+		if pattern == nil || glob.Match(pattern, LowerCase([]byte(name))) {
 			found = append(found, all[name])
 		}
 	}

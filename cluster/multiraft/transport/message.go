@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // The payload of a frame of messages. The frame's header holds the number of messages, which follow
@@ -29,16 +30,7 @@ type Message struct {
 // encodedSize returns the number of bytes that a message takes in a payload. body is the size of
 // its protobuf.
 func encodedSize(group uint64, body int) int {
-	return uvarintSize(group) + uvarintSize(uint64(body)) + body
-}
-
-func uvarintSize(v uint64) int {
-	n := 1
-	for v >= 0x80 {
-		v >>= 7
-		n++
-	}
-	return n
+	return protowire.SizeVarint(group) + protowire.SizeVarint(uint64(body)) + body
 }
 
 // putMessage encodes m at the start of b and returns the number of bytes written. body is the size

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -50,10 +51,8 @@ func Compare(ctx context.Context, a, b *Cluster, namespace string, o Options) (*
 		if err != nil || r.Equal() || try >= o.Tries {
 			return r, err
 		}
-		select {
-		case <-time.After(o.Pause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := wait.For(ctx, o.Pause); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/s3"
 )
 
 // checksum compares a file with its size and SHA-256 in the manifest.
@@ -16,7 +17,7 @@ func (b *Backup) checksum(name, want string, size int64) error {
 		return err
 	}
 	defer f.Close()
-	path := Join(b.Dir, name)
+	path := s3.Join(b.Dir, name)
 	length, err := f.Size()
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -44,17 +45,17 @@ func (b *Backup) Further() []backupfmt.Database {
 
 // OpenDatabase opens the backup that an entry of Further names.
 func (b *Backup) OpenDatabase(d backupfmt.Database) (*Backup, error) {
-	dir := Join(b.Dir, DatabasesFolder)
+	dir := s3.Join(b.Dir, DatabasesFolder)
 	one, err := openManifest(dir, d.Manifest)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, failure.New(failure.Invalid, "copy the folder "+DatabasesFolder+" with the backup",
-			"the backup lacks database %d: %s is missing%w", d.Number, Join(dir, d.Manifest), errLacking)
+			"the backup lacks database %d: %s is missing%w", d.Number, s3.Join(dir, d.Manifest), errLacking)
 	case err != nil:
 		return nil, err
 	case !one.Manifest.Started.Equal(d.Started):
 		return nil, failure.New(failure.Invalid, "", "the backup lacks database %d: %s belongs to another backup%w",
-			d.Number, Join(dir, d.Manifest), errLacking)
+			d.Number, s3.Join(dir, d.Manifest), errLacking)
 	}
 	return one, nil
 }

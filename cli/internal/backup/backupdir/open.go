@@ -122,7 +122,7 @@ func withoutManifest(dir string) (*Backup, error) {
 	}
 	if len(data) == 0 {
 		if partial, err := names(dir, workEnd); err == nil && len(partial) > 0 {
-			return nil, incomplete(Join(dir, partial[0]))
+			return nil, incomplete(s3.Join(dir, partial[0]))
 		}
 		return nil, failure.New(failure.Invalid, "", "%s isn't a backup: it has neither a manifest (.json) nor ZANKV files (.db)", dir)
 	}
@@ -187,9 +187,9 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 		return nil, err
 	}
 	if data, err = textfile.Clean(data); err != nil {
-		return nil, failure.New(failure.Invalid, "", "%s: %w", Join(dir, name), err)
+		return nil, failure.New(failure.Invalid, "", "%s: %w", s3.Join(dir, name), err)
 	}
-	m, err := backupfmt.ParseManifest(data, Join(dir, name))
+	m, err := backupfmt.ParseManifest(data, s3.Join(dir, name))
 	if err != nil {
 		return nil, failure.New(failure.Invalid, "", "%w", err)
 	}
@@ -197,11 +197,11 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 		f := &m.Files[i]
 		for _, file := range []string{f.Name, f.Facts.Name} {
 			if file != "" && filepath.Base(file) != file {
-				return nil, failure.New(failure.Invalid, "", "%s names a file in another folder: %q", Join(dir, name), file)
+				return nil, failure.New(failure.Invalid, "", "%s names a file in another folder: %q", s3.Join(dir, name), file)
 			}
 		}
 	}
-	if err := checkDatabases(m, Join(dir, name)); err != nil {
+	if err := checkDatabases(m, s3.Join(dir, name)); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -271,7 +271,7 @@ func (b *Backup) Open(f *File) (in *Input, err error) {
 func (b *Backup) open(name string) (source, error) {
 	f, err := openSource(b.Dir, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failure.New(failure.Invalid, "", "%s is missing, but the manifest has it", Join(b.Dir, name))
+		return nil, failure.New(failure.Invalid, "", "%s is missing, but the manifest has it", s3.Join(b.Dir, name))
 	}
 	return f, err
 }

@@ -52,18 +52,6 @@ func bucket(uri string) (*s3.Bucket, error) {
 	return b, nil
 }
 
-// Join returns the path or URI of a file in a folder.
-func Join(dir, name string) string {
-	if !s3.Is(dir) {
-		return filepath.Join(dir, name)
-	}
-	at, _, err := s3.Parse(dir)
-	if err != nil {
-		return dir // opening it gives the same error
-	}
-	return at.Join(name).String()
-}
-
 // Split separates a file's folder from its name.
 func Split(path string) (dir, name string) {
 	if !s3.Is(path) {

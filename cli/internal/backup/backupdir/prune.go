@@ -90,7 +90,7 @@ func RemoveRDB(manifest string) error { return removeFile(Split(RDBName(manifest
 func RDBName(manifest string) string {
 	if s3.Is(manifest) {
 		dir, name := Split(manifest)
-		return Join(dir, RDBName(name))
+		return s3.Join(dir, RDBName(name))
 	}
 	return strings.TrimSuffix(manifest, manifestEnd) + ".rdb"
 }

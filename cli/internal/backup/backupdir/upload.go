@@ -48,7 +48,7 @@ func (u *Upload) RemoveParts(ctx context.Context) (uploads int, err error) {
 		date, _, _ := strings.Cut(rest, ":")
 		return dayOf(date) != ""
 	}
-	below, err := bucket(Join(u.to, DatabasesFolder))
+	below, err := bucket(s3.Join(u.to, DatabasesFolder))
 	if err != nil {
 		return 0, err
 	}
@@ -91,7 +91,7 @@ func (u *Upload) vacant(m *backupfmt.Manifest, all []Listed) error {
 			continue
 		}
 		if slices.ContainsFunc(m.Types, func(t string) bool { return slices.Contains(o.Types, t) }) {
-			return failure.New(failure.Exists, "use another prefix, or remove that backup", "there is a backup of %s already: %s", m.Date, Join(u.to, all[i].Name))
+			return failure.New(failure.Exists, "use another prefix, or remove that backup", "there is a backup of %s already: %s", m.Date, s3.Join(u.to, all[i].Name))
 		}
 	}
 	return nil
@@ -123,7 +123,7 @@ func (u *Upload) Complete(ctx context.Context, name string) (manifest string, er
 	if err := u.lock.check(ctx); err != nil {
 		return "", err
 	}
-	manifest = Join(u.to, name)
+	manifest = s3.Join(u.to, name)
 	if err := u.lock.bucket.Create(ctx, name, data); err != nil {
 		if errors.Is(err, fs.ErrExist) {
 			return "", failure.New(failure.Exists, "use another prefix, or remove that backup", "there is a backup of %s already: %s", m.Date, manifest)
@@ -155,7 +155,7 @@ func (u *Upload) databases(ctx context.Context, m *backupfmt.Manifest) error {
 		if err != nil {
 			return err
 		}
-		to, err := bucket(Join(u.to, DatabasesFolder))
+		to, err := bucket(s3.Join(u.to, DatabasesFolder))
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func TestBucket(t *testing.T) {
 	w.said = nil
 	w.Nodes = nil // the next run needs no node
 	manifest, m, err := w.run(t)
-	if err != nil || m.Keys() != 12 || manifest != backupdir.Join(w.Dir, "all:2026-12-23:default:.json") || len(w.said) != 1 || !strings.Contains(w.said[0], "an earlier run has made") {
+	if err != nil || m.Keys() != 12 || manifest != s3.Join(w.Dir, "all:2026-12-23:default:.json") || len(w.said) != 1 || !strings.Contains(w.said[0], "an earlier run has made") {
 		t.Fatalf("%s, %+v, %v, said %q", manifest, m, err, w.said)
 	}
 	want := text(t, folder)

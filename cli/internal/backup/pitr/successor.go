@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -42,7 +43,7 @@ func CheckLatest(ctx context.Context, base *backupdir.Backup) error {
 		}
 		if later {
 			return failure.New(failure.Refused, "", "cluster %s took writes after the archive of %s ended: they follow %s",
-				l.Manifest.Cluster, m.Cluster, backupdir.Join(base.Dir, l.Name))
+				l.Manifest.Cluster, m.Cluster, s3.Join(base.Dir, l.Name))
 		}
 	}
 	return checkSuccessors(m)
