@@ -75,9 +75,6 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// All reports whether every mutation passes.
-func (f *Matcher) All() bool { return f.all }
-
 // Match reports whether a mutation passes. names are those of its partition.
 func (f *Matcher) Match(m *event.Mutation, names event.Names) bool {
 	switch {

@@ -57,7 +57,6 @@ func listen(conf *config.Config) (l datanode.Listeners, err error) {
 // joined accepts the connections of several listeners. Its address is the first one's.
 type joined struct {
 	net.Listener
-	all      []net.Listener
 	accepted chan accepted
 	closed   chan struct{}
 	close    func() error
@@ -69,7 +68,7 @@ type accepted struct {
 }
 
 func join(all []net.Listener) net.Listener {
-	j := &joined{Listener: all[0], all: all, accepted: make(chan accepted), closed: make(chan struct{})}
+	j := &joined{Listener: all[0], accepted: make(chan accepted), closed: make(chan struct{})}
 	j.close = sync.OnceValue(func() (err error) {
 		close(j.closed)
 		for _, ln := range all {

@@ -6,7 +6,6 @@ import "bytes"
 // empty.
 type rowList struct {
 	head   [maxHeight]*listRow
-	last   *listRow
 	height int
 	random uint64
 	memory []byte
@@ -65,9 +64,7 @@ func (l *rowList) set(key, value []byte, removed bool) {
 			row.next[h], way[h].next[h] = way[h].next[h], row
 		}
 	}
-	if row.next[0] == nil {
-		l.last = row
-	} else {
+	if row.next[0] != nil {
 		row.next[0].prev = row
 	}
 }

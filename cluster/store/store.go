@@ -79,9 +79,6 @@ func StateOfCheckpoint(e engine.Engine) (State, Identity, error) {
 	return st, id, err
 }
 
-// Identity returns the identity that the store was opened with.
-func (s *Store) Identity() Identity { return s.id }
-
 // State returns the state after the last Commit. Any goroutine may call it.
 func (s *Store) State() State { return *s.state.Load() }
 

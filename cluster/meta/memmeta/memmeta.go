@@ -29,7 +29,6 @@ type Store struct {
 		spaces   map[string]meta.Namespace
 		purges   map[int64]*meta.Purge
 		sessions map[meta.NodeID]*session
-		usage    meta.Usage
 		drivers  drivers
 	}
 }
@@ -133,20 +132,13 @@ func (s *Store) Expire(id meta.NodeID) {
 	s.changedLocked()
 }
 
-// Usage implements meta.Gauge. It returns the value of the last SetUsage.
+// Usage implements meta.Gauge. The store counts as empty.
 func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
 	if err := s.enter(ctx); err != nil {
 		return meta.Usage{}, err
 	}
 	defer s.mu.Unlock()
-	return s.mu.usage, nil
-}
-
-// SetUsage sets the usage that the store reports.
-func (s *Store) SetUsage(u meta.Usage) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mu.usage = u
+	return meta.Usage{}, nil
 }
 
 // Close closes the store and the channels of all watchers.

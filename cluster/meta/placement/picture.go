@@ -136,9 +136,6 @@ const (
 	Balance Cause = "balance" // a node has more than its share of replicas or leaders
 )
 
-// Asked reports whether an operator asked for the step. If not, an upgrade suspends it.
-func (c Cause) Asked() bool { return c == Drain || c == Count }
-
 // Step is one change of one partition. It can be repeated after it was cut off anywhere, and given
 // up anywhere: the next plan takes the partition as it finds it.
 type Step struct {

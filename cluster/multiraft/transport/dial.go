@@ -20,15 +20,12 @@ func (t *Transport) connect(ctx context.Context, to NodeID, kind byte) (net.Conn
 	defer cancel()
 	conn, err := t.opts.Dial(ctx, addr)
 	if err != nil {
-		t.metrics.connectFailures.Add(1)
 		return nil, fmt.Errorf("transport: dial node %d: %w", to, err)
 	}
 	if err := t.shake(ctx, conn, to, kind); err != nil {
-		t.metrics.connectFailures.Add(1)
 		_ = conn.Close()
 		return nil, fmt.Errorf("transport: handshake with node %d at %s: %w", to, addr, err)
 	}
-	t.metrics.connects.Add(1)
 	return conn, nil
 }
 

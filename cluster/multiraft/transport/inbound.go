@@ -71,7 +71,6 @@ func (in *inbound) start(conn net.Conn) {
 	defer in.mu.Unlock()
 	if in.mu.closed || len(in.mu.conns) >= maxConnections {
 		if !in.mu.closed {
-			in.t.metrics.refused.Add(1)
 			in.t.log.Warn("connection refused: too many", "addr", conn.RemoteAddr().String(), "limit", maxConnections)
 		}
 		_ = conn.Close()
@@ -140,8 +139,6 @@ func (in *inbound) refuse(conn net.Conn, h hello, err error) {
 	status := statusOf(err)
 	if status == StatusCorrupt {
 		in.t.metrics.corrupt.Add(1)
-	} else {
-		in.t.metrics.refused.Add(1)
 	}
 	in.t.log.Warn("connection refused", "from", uint64(h.from), "addr", conn.RemoteAddr().String(), "err", err)
 	in.welcome(conn, status, err.Error())

@@ -176,7 +176,6 @@ func (p *outbound) account(b batch, err error) {
 	}
 	m.writes.Add(1)
 	m.sent.Add(uint64(b.count))
-	m.sentBytes.Add(uint64(b.bytes))
 }
 
 // write hands a batch to the kernel in steps of about writeStep bytes, so that WriteTimeout is

@@ -120,8 +120,6 @@ func (r *reader) deliver() {
 	if len(r.msgs) == 0 {
 		return
 	}
-	r.t.metrics.received.Add(uint64(len(r.msgs)))
-	r.t.metrics.receivedBytes.Add(uint64(r.bytes))
 	r.t.handler.Deliver(r.from, r.msgs)
 	clear(r.msgs) // so that they don't keep entries alive
 	r.msgs, r.bytes = r.msgs[:0], 0

@@ -47,7 +47,6 @@ func (in *inbound) handleSnapshot(conn net.Conn, h hello) {
 	select {
 	case in.snapshots <- struct{}{}:
 	default:
-		in.t.metrics.snapRejected.Add(1)
 		in.refuse(conn, h, refusef(StatusBusy, "%d snapshots are being received, which is the limit: try again later",
 			cap(in.snapshots)))
 		return
@@ -62,7 +61,6 @@ func (in *inbound) handleSnapshot(conn net.Conn, h hello) {
 	defer rc.cancel()
 	defer stepBack()()
 	if err := rc.run(); err != nil {
-		in.t.metrics.snapRejected.Add(1)
 		if errors.Is(err, ErrCorrupt) {
 			in.t.metrics.corrupt.Add(1)
 		}

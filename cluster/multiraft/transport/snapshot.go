@@ -91,7 +91,6 @@ func listFiles(dir string) ([]file, error) {
 func (t *Transport) SendSnapshot(ctx context.Context, to NodeID, h SnapshotHeader, dir string) error {
 	err := t.sendSnapshot(ctx, to, h, dir)
 	if err != nil {
-		t.metrics.snapFailed.Add(1)
 		return fmt.Errorf("send snapshot of group %d to node %d: %w", h.Group, to, err)
 	}
 	t.metrics.snapSent.Add(1)

@@ -26,9 +26,6 @@ func (l *Live) Databases(ctx context.Context) (map[int]*Live, error) {
 // Empty stands for a database that a side doesn't have. The embedded Side gives only the names.
 type Empty struct{ Side }
 
-// Keys implements Side.
-func (Empty) Keys(context.Context) (uint64, error) { return 0, nil }
-
 // Digests implements Side.
 func (Empty) Digests(_ context.Context, _ Scope, buckets, _ uint32) ([]store.Sum, []byte, error) {
 	return make([]store.Sum, buckets), nil, nil

@@ -61,9 +61,6 @@ func (l *Live) Cluster() string { return l.cluster }
 // Partitions implements Side.
 func (l *Live) Partitions() int { return int(l.cut.Partitions) }
 
-// PartitionOf returns the partition of a key.
-func (l *Live) PartitionOf(key []byte) uint32 { return l.cut.PartitionOf(key) }
-
 // Read returns the size of all answers so far.
 func (l *Live) Read() int64 { return l.read.Load() }
 
@@ -105,7 +102,7 @@ func (l *Live) count(m proto.Message, own int64, of *Scope) error {
 	return nil
 }
 
-// Keys implements Side.
+// Keys returns the number of keys, including expired ones.
 func (l *Live) Keys(ctx context.Context) (uint64, error) {
 	var all atomic.Uint64
 	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {

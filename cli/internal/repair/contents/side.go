@@ -92,8 +92,6 @@ type Side interface {
 	Cluster() string
 	// Partitions returns the number of partitions.
 	Partitions() int
-	// Keys returns the number of keys, including expired ones.
-	Keys(ctx context.Context) (uint64, error)
 	// Digests returns the digests of the buckets into which the keys are divided by hash. ahead is a
 	// key above of.To such that each partition has at most about count keys in between, or nil if
 	// fewer are left.

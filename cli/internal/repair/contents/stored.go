@@ -209,9 +209,6 @@ func (s *Stored) Cluster() string { return s.cluster }
 // Partitions implements Side.
 func (s *Stored) Partitions() int { return s.partitions }
 
-// Keys implements Side.
-func (s *Stored) Keys(context.Context) (uint64, error) { return uint64(s.keys.Count()), nil }
-
 // Ahead implements Side.
 func (s *Stored) Ahead(_ context.Context, from []byte, count uint32) (ahead []byte, err error) {
 	left := int64(count) * int64(s.partitions)

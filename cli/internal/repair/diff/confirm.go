@@ -101,7 +101,6 @@ func (r *run) busy(key []byte) error {
 const annotated = 200
 
 func (r *run) report(ctx context.Context, all []*Difference) error {
-	r.result.Differences += uint64(len(all))
 	for some := range slices.Chunk(all, annotated) {
 		if r.Details {
 			if err := r.annotate(ctx, some); err != nil {

@@ -75,7 +75,6 @@ type Difference struct {
 
 // Result sums up a comparison.
 type Result struct {
-	Differences uint64
 	// Busy is the number of keys that were written all the time, so that their last writes couldn't
 	// be compared.
 	Busy uint64
