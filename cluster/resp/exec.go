@@ -138,12 +138,12 @@ func resume(who *session, it *queuedCommand) bool {
 	switch {
 	case it.Spec.Name == "scan":
 		if it.scan, problem = scanFrom(who, it.Args); problem == "" {
-			it.partition = it.scan.partition
-			it.Args = append([][]byte{it.Args[0], it.scan.from}, it.Args[2:]...)
+			it.partition = it.scan.Partition
+			it.Args = append([][]byte{it.Args[0], it.scan.From}, it.Args[2:]...)
 		}
 	case hasNumericCursor(it.Spec, it.prefixed):
 		if it.scan, problem = elementsFrom(who, it.Spec, it.Args); problem == "" {
-			it.Args = withCursor(it.Args, it.scan.from)
+			it.Args = withCursor(it.Args, it.scan.From)
 		}
 	}
 	if problem != "" {
@@ -183,7 +183,7 @@ func answerItems(c *conn, items []queuedCommand) {
 // answerItem writes the partitions' reply to one queued command.
 func answerItem(c *conn, it *queuedCommand) {
 	switch {
-	case it.scan != nil && it.scan.of != 0:
+	case it.scan != nil && it.scan.Of != 0:
 		answerElements(&c.replies, it.scan, it.reply)
 	case it.scan != nil:
 		answerPage(&c.replies, it.scan, it.ns, it.reply)

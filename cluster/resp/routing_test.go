@@ -344,7 +344,7 @@ func TestScanCursors(t *testing.T) {
 		page("0")
 		c.want(want, "SCAN", first)
 		cl.nodes[1].dial(NamespacePort).want(want, "SCAN", first)
-		if n := cl.nodes[0].srv.cursors.len(); n != 2 {
+		if n := cl.nodes[0].srv.cursors.Len(); n != 2 {
 			t.Errorf("%d cursors are kept, want 2", n)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 )
 
 // scan answers SCAN. It walks one partition after another, and each call reads a page of one of
@@ -16,20 +17,20 @@ func scan(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 	if problem != "" {
 		return problem
 	}
-	for !rd.session.covers(at.partition) {
-		at.partition, at.from = at.partition+1, nil
-		if at.partition == rd.session.ns.Partitions {
+	for !rd.session.covers(at.Partition) {
+		at.Partition, at.From = at.Partition+1, nil
+		if at.Partition == rd.session.ns.Partitions {
 			answerScan(rd.replies, 0, []byte("*0\r\n"))
 			return ""
 		}
 	}
-	line := append([][]byte{args[0], at.from}, args[2:]...)
-	answerPage(rd.replies, at, rd.session.ns, rd.ask(at.partition, spec, line))
+	line := append([][]byte{args[0], at.From}, args[2:]...)
+	answerPage(rd.replies, at, rd.session.ns, rd.ask(at.Partition, spec, line))
 	return ""
 }
 
 // scanFrom returns a copy of SCAN's stored cursor, or a new one for cursor 0.
-func scanFrom(who *session, args [][]byte) (at *cursor, problem string) {
+func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) {
 	id, problem := command.ParseCursor(args[1])
 	if problem == "" {
 		_, problem = command.ParseScan(args[2:])
@@ -37,41 +38,41 @@ func scanFrom(who *session, args [][]byte) (at *cursor, problem string) {
 	if problem != "" {
 		return nil, problem
 	}
-	return resumed(who, id, &cursor{})
+	return resumed(who, id, &cursors.Cursor{})
 }
 
 // resumed returns a copy of the cursor with an id, or begin itself for id 0.
-func resumed(who *session, id uint64, begin *cursor) (at *cursor, problem string) {
-	begin.owner, begin.namespace, begin.cluster = who.id, who.mu.bound, who.kind == ClusterPort
+func resumed(who *session, id uint64, begin *cursors.Cursor) (at *cursors.Cursor, problem string) {
+	begin.Owner, begin.Namespace, begin.Cluster = who.id, who.mu.bound, who.kind == ClusterPort
 	if id == 0 {
 		return begin, ""
 	}
-	known := who.srv.cursors.get(id)
-	if known == nil || known.namespace != who.mu.bound || known.cluster != begin.cluster || known.of != begin.of || who.ns == nil || known.partition >= who.ns.Partitions {
+	known := who.srv.cursors.Get(id)
+	if known == nil || known.Namespace != who.mu.bound || known.Cluster != begin.Cluster || known.Of != begin.Of || who.ns == nil || known.Partition >= who.ns.Partitions {
 		return nil, fmt.Sprintf("ERR unknown cursor %d: it was dropped, or another node gave it; begin again with 0", id)
 	}
-	at = new(cursor)
+	at = new(cursors.Cursor)
 	*at = *known
-	at.id, at.owner = 0, who.id
+	at.ID, at.Owner = 0, who.id
 	return at, ""
 }
 
 // answerPage sends a page of keys and stores the cursor for the next one.
-func answerPage(q *replies, at *cursor, ns *Namespace, reply []byte) {
+func answerPage(q *replies, at *cursors.Cursor, ns *Namespace, reply []byte) {
 	next, keys, ok := splitScan(reply)
 	if !ok {
 		q.raw(reply)
 		return
 	}
-	at.from = bytes.Clone(next)
+	at.From = bytes.Clone(next)
 	if next == nil {
-		at.partition++
+		at.Partition++
 	}
-	if at.partition == ns.Partitions {
+	if at.Partition == ns.Partitions {
 		answerScan(q, 0, keys)
 		return
 	}
-	answerScan(q, q.session.srv.cursors.add(at), keys)
+	answerScan(q, q.session.srv.cursors.Add(at), keys)
 }
 
 func answerScan(q *replies, next uint64, keys []byte) {

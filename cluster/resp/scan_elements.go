@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 )
 
 // hasNumericCursor reports whether a command is a scan of elements whose client expects numbers as
@@ -20,19 +21,19 @@ func elements(rd *round, t *target, spec *command.Spec, args [][]byte, stale boo
 	}
 	rd.finish()
 	k := rd.replies.newCall()
-	k.Spec, k.Args, k.ReadStale = spec, withCursor(args, at.from), stale
+	k.Spec, k.Args, k.ReadStale = spec, withCursor(args, at.From), stale
 	k.ns, k.partition = t.ns, t.partition
 	answerElements(rd.replies, at, rd.askCall(k))
 	return ""
 }
 
 // elementsFrom returns a copy of the scan's stored cursor, or a new one for cursor 0.
-func elementsFrom(who *session, spec *command.Spec, args [][]byte) (at *cursor, problem string) {
+func elementsFrom(who *session, spec *command.Spec, args [][]byte) (at *cursors.Cursor, problem string) {
 	id, problem := command.ParseCursor(args[2])
 	if problem != "" {
 		return nil, problem
 	}
-	return resumed(who, id, &cursor{of: who.srv.cursors.of(spec, args[1])})
+	return resumed(who, id, &cursors.Cursor{Of: who.srv.cursors.Of(spec, args[1])})
 }
 
 // withCursor replaces the number in a scan of elements by the text cursor.
@@ -41,7 +42,7 @@ func withCursor(args [][]byte, text []byte) [][]byte {
 }
 
 // answerElements sends a page of elements and stores the cursor for the next one.
-func answerElements(q *replies, at *cursor, reply []byte) {
+func answerElements(q *replies, at *cursors.Cursor, reply []byte) {
 	next, found, ok := splitScan(reply)
 	switch {
 	case !ok:
@@ -49,7 +50,7 @@ func answerElements(q *replies, at *cursor, reply []byte) {
 	case len(next) == 0:
 		answerScan(q, 0, found)
 	default:
-		at.from = bytes.Clone(next)
-		answerScan(q, q.session.srv.cursors.add(at), found)
+		at.From = bytes.Clone(next)
+		answerScan(q, q.session.srv.cursors.Add(at), found)
 	}
 }

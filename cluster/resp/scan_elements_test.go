@@ -74,7 +74,7 @@ func TestCursorsOfOneConnection(t *testing.T) {
 		for range 2000 {
 			one.do("HSCAN", "h", "0", "COUNT", "1")
 		}
-		if n := cl.nodes[0].srv.cursors.len(); n != 21 {
+		if n := cl.nodes[0].srv.cursors.Len(); n != 21 {
 			t.Errorf("%d cursors are remembered, want 20 of one connection and 1 of the other", n)
 		}
 		if all := texts(other.do("HSCAN", "h", kept, "COUNT", "100")); all[0] != "0" {

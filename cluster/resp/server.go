@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
@@ -40,7 +41,7 @@ type Server struct {
 	budget    budget
 	lasting   atomic.Int64     // see keep
 	reserve   func(int64) bool // the method budget.reserve, bound once
-	cursors   cursors
+	cursors   cursors.Table
 	sent      sentScripts
 	loans     loans
 	saves     saves
@@ -100,7 +101,7 @@ func New(opt Options) (*Server, error) {
 	s.settings.init(&opt)
 	s.applySettings()
 	s.paused.changed = make(chan struct{})
-	s.cursors.init(opt.MaxCursors, s.tableBytes())
+	s.cursors.Init(opt.MaxCursors, s.tableBytes())
 	s.tracked.most = s.tableBytes()
 	s.mu.conns = make(map[uint64]*conn)
 	s.mu.listeners = make(map[net.Listener]struct{})

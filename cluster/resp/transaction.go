@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 )
 
 // Error texts about transactions. All but the last three are Redis's.
@@ -62,12 +63,12 @@ type queuedCommand struct {
 	ns        *Namespace
 	partition int
 	prefixed  bool
-	slot      int     // the slot of its keys on a cluster port; here if there is none
-	scan      *cursor // for SCAN and scans of elements: the position to continue from
-	problem   string  // an error that EXEC finds; it becomes the command's reply
-	reply     []byte  // the partitions' reply, once EXEC has it
-	apart     bool    // it concerns several databases, and gets its reply from runApart
-	unused    bool    // its database didn't exist when it was queued
+	slot      int             // the slot of its keys on a cluster port; here if there is none
+	scan      *cursors.Cursor // for SCAN and scans of elements: the position to continue from
+	problem   string          // an error that EXEC finds; it becomes the command's reply
+	reply     []byte          // the partitions' reply, once EXEC has it
+	apart     bool            // it concerns several databases, and gets its reply from runApart
+	unused    bool            // its database didn't exist when it was queued
 }
 
 func (tx *transaction) multi(r *command.Reply) {
