@@ -1,16 +1,18 @@
 package redisstream
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"iter"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
+	"github.com/redis/go-redis/v9"
 )
 
 const (
@@ -24,8 +26,9 @@ const (
 // link is one connection to the server that has a stream. It is never replaced: after an error every
 // further command fails.
 type link struct {
-	open net.Conn
-	conn redis.Conn
+	open   net.Conn
+	client *redis.Client
+	conn   *redis.Conn
 }
 
 // connect returns a link over which begin has succeeded. It tries the hosts one after the other: all
@@ -71,7 +74,8 @@ func (s *Sink) dial(ctx context.Context, address string) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{open: open, conn: redis.NewConn(open, answerWithin, answerWithin)}
+	client := newClient(open)
+	l := &link{open: open, client: client, conn: client.Conn()}
 	if err := s.login(ctx, l); err != nil {
 		l.Close()
 		return nil, err
@@ -86,11 +90,11 @@ func (s *Sink) login(ctx context.Context, l *link) error {
 		if err != nil {
 			return &secretError{err}
 		}
-		login := redis.Args{}
+		login := command{"AUTH"}
 		if c.User != "" {
-			login = login.Add(c.User)
+			login = append(login, c.User)
 		}
-		if _, err := l.do(ctx, "AUTH", login.Add(password)...); err != nil {
+		if _, err := l.do(ctx, append(login, password)...); err != nil {
 			return err
 		}
 	}
@@ -109,35 +113,50 @@ func dial(ctx context.Context, address string, secure *tls.Config) (net.Conn, er
 	return (&tls.Dialer{NetDialer: plain, Config: secure}).DialContext(ctx, "tcp", address)
 }
 
-// do sends a command, after those that were only queued, and returns its answer. The error is the
-// first one of any of them. If ctx ends before that, so does the connection.
-func (l *link) do(ctx context.Context, command string, args ...any) (any, error) {
-	defer context.AfterFunc(ctx, func() { _ = l.open.Close() })() // the pending call reports it
-	return l.conn.Do(command, args...)
-}
-
 // command is a command with its arguments.
 type command []any
 
+// send sends the queued commands, and returns the first error of any. If ctx ends before their answers
+// have come, so does the connection.
+func (l *link) send(ctx context.Context, queued redis.Pipeliner) error {
+	defer context.AfterFunc(ctx, func() { _ = l.open.Close() })() // the pending call reports it
+	sent, err := queued.Exec(context.WithoutCancel(ctx))
+	for _, c := range sent {
+		err = cmp.Or(err, c.Err())
+	}
+	return err
+}
+
+// do sends one command.
+func (l *link) do(ctx context.Context, args ...any) (*redis.Cmd, error) {
+	queued := l.conn.Pipeline()
+	answer := queued.Do(ctx, args...)
+	return answer, l.send(ctx, queued)
+}
+
 // exec sends commands as one transaction. It returns their answers, or the first error of any.
 func (l *link) exec(ctx context.Context, commands iter.Seq[command]) ([]any, error) {
-	err := l.conn.Send("MULTI")
+	queued := l.conn.Pipeline() // TxPipeline would report EXECABORT in place of its cause
+	queued.Do(ctx, "MULTI")
 	for c := range commands {
-		if err == nil {
-			err = l.conn.Send(c[0].(string), c[1:]...)
-		}
+		queued.Do(ctx, c...)
 	}
-	if err != nil {
+	exec := queued.Do(ctx, "EXEC")
+	if err := l.send(ctx, queued); err != nil {
+		l.Close() // go-redis may leave the rest of EXEC's answer unread
 		return nil, err
 	}
-	answers, err := redis.Values(l.do(ctx, "EXEC"))
+	answers, err := exec.Slice()
 	for _, a := range answers {
-		if refused, ok := a.(redis.Error); ok {
+		if refused, ok := a.(error); ok {
 			return nil, refused
 		}
 	}
 	return answers, err
 }
+
+// value returns a part of an answer, with methods that check its type.
+func value(part any) *redis.Cmd { return redis.NewCmdResult(part, nil) }
 
 // info is what a server knows of a stream.
 type info struct {
@@ -148,20 +167,21 @@ type info struct {
 
 // info returns nil if there is no stream.
 func (l *link) info(ctx context.Context, stream string) (*info, error) {
-	answer, err := redis.Values(l.do(ctx, "XINFO", "STREAM", stream))
+	reply, err := l.do(ctx, "XINFO", "STREAM", stream)
 	if err != nil {
 		if strings.Contains(err.Error(), "no such key") {
 			return nil, nil
 		}
 		return nil, err
 	}
+	answer, err := reply.Slice()
 	found := &info{}
 	for i := 0; i+1 < len(answer) && err == nil; i += 2 {
-		switch name, _ := redis.String(answer[i], nil); name {
+		switch name, _ := answer[i].(string); name {
 		case "length":
-			found.length, err = redis.Int64(answer[i+1], nil)
+			found.length, err = value(answer[i+1]).Int64()
 		case "last-generated-id":
-			found.lastID, err = redis.String(answer[i+1], nil)
+			found.lastID, err = value(answer[i+1]).Text()
 		case "last-entry":
 			if answer[i+1] != nil {
 				found.last, err = fields(answer[i+1])
@@ -173,12 +193,20 @@ func (l *link) info(ctx context.Context, stream string) (*info, error) {
 
 // fields returns the fields of an entry, which is an id and a list of names and values.
 func fields(entry any) (map[string]string, error) {
-	parts, err := redis.Values(entry, nil)
+	parts, err := value(entry).Slice()
 	if err != nil || len(parts) != 2 {
 		return nil, fmt.Errorf("an entry of the stream has %d parts, want an id and fields: %w", len(parts), err)
 	}
-	return redis.StringMap(parts[1], nil)
+	list, err := value(parts[1]).StringSlice()
+	if len(list)%2 != 0 {
+		return nil, fmt.Errorf("an entry of the stream has %d names and values, want pairs", len(list))
+	}
+	all := make(map[string]string, len(list)/2)
+	for pair := range slices.Chunk(list, 2) {
+		all[pair[0]] = pair[1]
+	}
+	return all, err
 }
 
 // Close ends the connection.
-func (l *link) Close() { _ = l.conn.Close() } // its error repeats that of the last command
+func (l *link) Close() { _, _ = l.client.Close(), l.open.Close() } // the last command has reported any error

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -310,4 +311,50 @@ func TestStoppedServer(t *testing.T) {
 		t.Errorf("got %v, want the end of the connection", err)
 	}
 	l.Close()
+}
+
+// dialed returns a link to a server.
+func dialed(t *testing.T, address string) *link {
+	t.Helper()
+	l, err := (&Sink{config: &Config{}}).dial(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.Close)
+	return l
+}
+
+// A link sends no commands of its own, and doesn't replace a lost connection.
+func TestLinkSendsOnlyItsCommands(t *testing.T) {
+	s, ctx := start(t), t.Context()
+	c := s.client()
+	if err := c.ConfigResetStat(ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+	l := dialed(t, s.address)
+	if _, err := l.do(ctx, "PING"); err != nil {
+		t.Fatal(err)
+	}
+	if stats := c.Info(ctx, "commandstats").Val(); strings.Count(stats, "cmdstat_") != 2 {
+		t.Errorf("want only CONFIG RESETSTAT and PING:\n%s", stats)
+	}
+	if err := c.ClientKillByFilter(ctx, "TYPE", "normal").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if _, err := l.do(ctx, "PING"); err == nil {
+			t.Error("a command was answered after the end of the connection")
+		}
+	}
+}
+
+// A failed transaction reports the command's own error, whether Redis refuses to queue it or to run it.
+func TestTransactionNamesTheCause(t *testing.T) {
+	s := start(t)
+	for want, bad := range map[string]command{"ERR wrong number": {"XADD"}, "WRONGTYPE": {"XLEN", "text"}} {
+		_, err := dialed(t, s.address).exec(t.Context(), slices.Values([]command{{"SET", "text", 1}, bad, {"PING"}}))
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%v: got %v, want %s", bad, err, want)
+		}
+	}
 }

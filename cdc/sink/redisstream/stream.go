@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/gomodule/redigo/redis"
-
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cdc/message/label"
@@ -48,7 +46,7 @@ func (s *stream) takeOver(ctx context.Context, l *link, t *changefeed.Target) (m
 		return message.Tail{}, err
 	}
 	s.last = fence.beforeFirst()
-	end, err := redis.Values(answers[2], nil)
+	end, err := value(answers[2]).Slice()
 	if err != nil || len(end) == 0 {
 		return message.Tail{Expired: fence.seq&used != 0}, err
 	}

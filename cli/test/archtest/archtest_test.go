@@ -124,6 +124,9 @@ func uninvited(folder, p string, test bool) string {
 			return fmt.Sprintf("it imports %s, which is for %s", p, strings.Join(rule.allowed, ", "))
 		}
 	}
+	if strings.Contains(p, "/redigo") && !test {
+		return fmt.Sprintf("it imports %s, but go-redis is the one Redis client that ships", p)
+	}
 	return ""
 }
 
@@ -264,6 +267,8 @@ func TestRules(t *testing.T) {
 		{"cluster/datanode", "go.etcd.io/etcd/client/v3/concurrency", false, false},
 		{"cli/test/conformance", "go.etcd.io/etcd/client/v3", true, true},
 		{"cli/zankv", "go.etcd.io/etcd/client/v3", false, false},
+		{"cdc/sink/redisstream", "github.com/gomodule/redigo/redis", false, false},
+		{"cluster/resp", "github.com/redis/go-redis/v9", false, false},
 		{"replay", "github.com/segmentio/kafka-go", false, false},
 		{"cdc/kafka", "github.com/segmentio/kafka-go", false, true},
 	} {
