@@ -77,9 +77,10 @@ var parsed = sync.OnceValues(func() (sources []source, err error) {
 	return sources, err
 })
 
-// within reports whether folder is prefix or lies below it.
+// within reports whether folder is prefix or lies below it. A prefix that ends in "/." has
+// nothing below it.
 func within(folder, prefix string) bool {
-	return folder == prefix || strings.HasPrefix(folder, prefix+"/")
+	return folder == path.Clean(prefix) || strings.HasPrefix(folder, prefix+"/")
 }
 
 func withinAny(folder string, prefixes []string) bool {
@@ -113,6 +114,11 @@ func upward(folder, p string) string {
 	case to < from:
 		return fmt.Sprintf("it imports %s, which stands above %s in rules.go: turn the dependency round, by an interface where it is consumed",
 			target, folder)
+	}
+	for _, rule := range barred {
+		if withinAny(folder, rule.from) && withinAny(target, rule.to) {
+			return fmt.Sprintf("it imports %s, but %s", target, rule.reason)
+		}
 	}
 	return ""
 }
@@ -205,7 +211,7 @@ func TestConnectionsAreDirect(t *testing.T) {
 func TestMessageSizes(t *testing.T) {
 	found := 0
 	for _, s := range tree(t) {
-		if s.test || !slices.Contains(carriers, s.folder) {
+		if s.test || !withinAny(s.folder, carriers) {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -257,6 +263,11 @@ func TestRules(t *testing.T) {
 		{"cluster/resp", module + "cluster/resp/psync", false, false},
 		{"cluster/resp/psync", module + "cluster/resp", false, true},
 		{"cli/zankv-bench", module + "replay/replaypb", false, false},
+		{"cdc/sink", module + "cluster/memory", false, false},
+		{"cluster/store", module + "cdc/kafka", false, false},
+		{"cluster/resp", module + "cdc/feed", false, false},
+		{"cluster/resp/psync", module + "cdc/feed", false, true},
+		{"cluster/meta", module + "cluster/store", false, false},
 		{"cdc/event/eventpb", module + "wal", false, false},
 		{"cluster/unheardof", module + "wal", false, false},
 		{"wal", module + "cluster/unheardof", false, false},
@@ -287,6 +298,9 @@ func TestRulesNameFolders(t *testing.T) {
 		if folder, ours := strings.CutPrefix(rule.dependency, module); ours {
 			folders = append(folders, folder)
 		}
+	}
+	for _, rule := range barred {
+		folders = slices.Concat(folders, rule.from, rule.to)
 	}
 	slices.Sort(folders)
 	sources := tree(t)

@@ -5,50 +5,78 @@ const module = "github.com/zankv/zankv/"
 
 // rows are the layers of the source tree from top to bottom. A package belongs to the row that
 // names its folder or a folder above it. It may import packages of its own row and of later ones.
-// deployments/manual/architecture.md describes each folder, so add new ones there, too.
+// All of cluster stands above all of cdc. deployments/manual/architecture.md has the same order.
 var rows = [][]string{
 	// Aliases of types that have moved. They are for other programs, so nothing here may import them.
 	{"cdc/s3", "cluster/peer/intake", "cluster/peer/problem", "cluster/peer/replaypb", "replay/problem", "replay/replaypb"},
+
 	{"cli/zankv-bench"},
 	{"cli/test"},
 	{"cli/zankv", "cli/placedriver", "cli/zankv-cdc", "cli/zankv-repair", "cli/backup", "cli/restore", "deployments/examples"},
 	{"cli/internal"},
+
 	{"cluster/local"},
 	{"replay"},
-	{"cluster/datanode", "cluster/placedriver"},
-	{"cdc/sink"},
-	{"cdc/changefeed/worker", "cdc/changefeed/admin", "cdc/changefeed/standing", "cluster/meta/remote", "cdc/changefeed/metrics", "cdc/verify"},
-	{"cluster/resp/psync"},
-	{"cdc/sink/sinktest"},
-	{"cdc/kafka", "cdc/archive", "cdc/feed", "cdc/sink/redisstream", "cdc/sink/webhook", "cdc/sink/jetstream", "cdc/sink/parquet"},
-	{"cluster/peer"},
-	// The client needs the messages of the services that it finds nodes for.
-	{"cdc/client", "cdc/feed/feedpb", "cdc/client/replaypb", "cdc/client/problem"},
+	{"cluster/placedriver"},
+	{"cluster/datanode"},
+	{"cluster/nodeapi"},
 	{"cluster/resp"},
-	{"cluster/resp/pubsub"},
+	{"cluster/peer"},
 	{"cluster/partition"},
-	// The rest of cluster/peer calls partitions. This package is a part of each partition's leader.
-	{"cluster/partition/intake"},
 	{"cluster/multiraft"},
-	{"cluster/command/script"},
-	{"cluster/auth/acl"},
+	{"cluster/meta"},
+	{"cluster/auth"},
 	{"cluster/command"},
 	{"cluster/store"},
-	{"cluster/engine", "cluster/store/rowcache"},
-	{"cluster/multiraft/transport"},
-	// placement uses the types of meta, and meta/admin asks placement where replicas go.
-	{"cluster/meta", "cluster/meta/placement"},
+	{"cluster/engine"},
+	{"cluster/monitoring"},
+	{"cluster/memory"},
 	{"wal"},
+
+	{"cdc/sink"},
+	{"cdc/verify"},
+	{"cdc/kafka", "cdc/archive"},
 	{"cdc/message"},
 	{"cdc/changefeed"},
+	{"cdc/feed"},
+	{"cdc/client", "cdc/feed/feedpb"}, // the client needs the messages of the service that it finds nodes for
 	{"conflict"},
-	{"cluster/command/rdb", "cluster/command/keyevent"},
-	{"cluster/partition/topkeys", "cluster/monitoring/writestats", "cluster/monitoring/tablestats"},
-	{"cluster/store/index"},
-	{"cluster/store/jsondoc", "cdc/event/library"},
-	{"cdc/event", "backupfmt", "cluster/partition/hlc", "cdc/base", "cluster/monitoring/health", "cdc/changefeed/sinkuri", "cluster/auth/access", "cdc/base/database",
-		"cluster/auth/password", "cluster/auth/audit"},
-	{"cluster/monitoring/loglevel", "cluster/memory"},
+	{"cdc/event", "backupfmt"},
+	{"cdc/base"},
+}
+
+// barred lists the imports that the rows would allow, but that only tests may have. A name stands for
+// all packages in and below a folder. A name that ends in "/." stands for the folder's own package.
+var barred = []struct {
+	from, to []string
+	reason   string
+}{
+	{[]string{"cdc"}, []string{"cluster", "replay"}, "the change stream stands without the store"},
+	{
+		[]string{
+			"cluster/resp/.", "cluster/resp/pubsub", "cluster/partition", "cluster/multiraft", "cluster/meta", "cluster/auth",
+			"cluster/command", "cluster/store", "cluster/engine", "cluster/monitoring", "cluster/memory", "wal",
+			"cdc/message", "cdc/changefeed/.",
+		},
+		[]string{
+			"cluster/resp/psync", "cluster/peer", "cdc/sink", "cdc/verify", "cdc/kafka", "cdc/archive",
+			"cdc/changefeed/worker", "cdc/changefeed/admin", "cdc/feed", "cdc/client",
+		},
+		"the core knows no reader of the feed, and no client of a cluster",
+	},
+	{
+		[]string{"cluster/meta", "cluster/auth", "cluster/command/."}, []string{"cluster/command/script"},
+		"this package builds without Lua and cgo",
+	},
+	{
+		[]string{
+			"cluster/meta", "cluster/multiraft/transport", "cluster/auth/access", "cluster/auth/audit",
+			"cluster/auth/password", "cluster/command/rdb", "cluster/command/keyevent", "cluster/store/index",
+		},
+		[]string{"cluster/command/.", "cluster/store/.", "cluster/engine"},
+		"this package works without commands and rows",
+	},
+	{[]string{"cluster/partition/intake"}, []string{"cluster/partition/."}, "intake is a part of a partition's leader"},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the
@@ -88,16 +116,16 @@ var proxied = []string{
 
 const direct = "cdc/base/direct"
 
-// carriers are the packages whose gRPC connections carry events. messageSizes are the options for the
+// carriers are the folders whose gRPC connections carry events. messageSizes are the options for the
 // size of a message there.
 var (
-	carriers     = []string{"cdc/feed", "cluster/resp", "cluster/datanode"}
+	carriers     = []string{"cdc/feed/.", "cluster/resp/.", "cluster/datanode"}
 	messageSizes = []string{"grpc.MaxCallRecvMsgSize", "grpc.MaxCallSendMsgSize", "grpc.MaxRecvMsgSize", "grpc.MaxSendMsgSize"}
 )
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cdc/base/database", "cluster/monitoring/health", "cluster/store/index", "cdc/event/library", "cluster/auth/acl", "conflict", "backupfmt"}
+var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cdc/base/database", "cluster/monitoring/health", "cluster/auth/acl", "conflict", "backupfmt"}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}
