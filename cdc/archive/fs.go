@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 )
 
@@ -142,12 +143,6 @@ func (o osFiles) MakeFolder(folder string) error {
 	return o.SyncFolder(parent)
 }
 
-func (osFiles) SyncFolder(folder string) error {
-	d, err := os.Open(folder)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func (osFiles) SyncFolder(folder string) error { return durable.SyncDir(folder) }
 
 func notExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

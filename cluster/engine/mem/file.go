@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -36,30 +37,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // save writes root to dir's state file. The commit point is the rename: before it the old file is
 // intact, after it the new one is.
 func save(dir string, root *node) error {
-	path := filepath.Join(dir, stateFile)
-	if err := writeFile(path+".tmp", root); err != nil {
-		_ = os.Remove(path + ".tmp")
-		return failure("save", dir, err)
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return failure("save", dir, err)
-	}
-	return failure("save", dir, syncDir(dir))
-}
-
-func writeFile(path string, root *node) error {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := encode(f, root); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return f.Close()
+	write := func(f *os.File) error { return encode(f, root) }
+	return failure("save", dir, durable.ReplacePrivate(filepath.Join(dir, stateFile), ".tmp", write))
 }
 
 // encode leaves room for the header, writes the pairs, and then writes the header, because only
@@ -180,13 +159,4 @@ func failure(operation, dir string, err error) error {
 		return fmt.Errorf("engine/mem: %s %s: %w: %w", operation, dir, engine.ErrCorrupt, err)
 	}
 	return fmt.Errorf("engine/mem: %s %s: %w", operation, dir, err)
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
 }

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -223,7 +224,7 @@ func export(dir string, root *node) error {
 		_ = os.RemoveAll(tmp)
 		return err
 	}
-	return failure("checkpoint", dir, syncDir(filepath.Dir(dir)))
+	return failure("checkpoint", dir, durable.SyncDir(filepath.Dir(dir)))
 }
 
 // Metrics implements engine.Engine.

@@ -155,13 +155,3 @@ func (rc *receiver) remove() {
 		rc.t.log.Error("directory of a failed snapshot can't be removed: remove it by hand", "dir", rc.dir, "err", err)
 	}
 }
-
-// syncDir makes the file names in a directory durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	return errors.Join(err, d.Close())
-}

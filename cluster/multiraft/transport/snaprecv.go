@@ -11,6 +11,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/durable"
 )
 
 func addChecksum(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
@@ -185,7 +187,7 @@ func (rc *receiver) receive() error {
 	if err != nil {
 		return err
 	}
-	return syncDir(rc.dir)
+	return durable.SyncDir(rc.dir)
 }
 
 func (rc *receiver) receiveFiles() error {

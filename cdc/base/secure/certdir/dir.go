@@ -29,6 +29,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 )
@@ -104,22 +105,17 @@ func (d *Dir) write(name string, content []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
-	if err = cmp.Or(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return d.rename(filepath.Base(f.Name()), name)
+	return durable.Replace(d.file(name), f, func(f *os.File) error {
+		_, err := f.Write(content)
+		return cmp.Or(err, f.Chmod(mode))
+	})
 }
 
 func (d *Dir) rename(from, to string) error {
 	if err := os.Rename(d.file(from), d.file(to)); err != nil {
 		return err
 	}
-	dir, err := os.Open(d.Path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.SyncDir(d.Path)
 }
 
 // certificates returns the certificates in a PEM file. There is at least one.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -44,21 +45,11 @@ func Lock(dir string) (unlock func(), err error) {
 
 // Write replaces a file. After a crash, the file has either the old content or the new one.
 func Write(path string, data []byte) error {
-	next := path + ".next"
-	f, err := private.Create(next)
+	f, err := private.Create(path + ".next")
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(next, path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	return Sync(filepath.Dir(path))
+	return durable.Replace(path, f, durable.Content(data))
 }
 
 // Sync makes the content of a file durable, or the names in a folder. In a bucket they are already.

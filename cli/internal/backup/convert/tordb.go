@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/library"
@@ -37,37 +38,31 @@ func ToRDB(b *backupdir.Backup, path string, o ToOptions) error {
 	if err != nil {
 		return err
 	}
-	part := path + ".part"
-	f, err := private.Create(part)
+	f, err := private.Create(path + ".part")
 	if err != nil {
 		return err
 	}
+	return durable.Replace(path, f, func(f *os.File) error { return writeRDB(f, all, o) })
+}
+
+func writeRDB(f *os.File, all []backupdir.Database, o ToOptions) error {
 	buffered := bufio.NewWriterSize(f, flushBytes)
 	out := rdb.NewFile(buffered).For(o.Server)
 	w := &writing{out: out, server: o.Server, left: leftOut{skip: o.Skip, say: o.Say}}
 	for _, d := range all {
-		if err == nil {
-			err = w.database(d)
+		if err := w.database(d); err != nil {
+			return err
 		}
 	}
-	if left := w.left.String(); err == nil && left != "" {
-		err = failure.New(failure.Invalid,
+	if left := w.left.String(); left != "" {
+		return failure.New(failure.Invalid,
 			"repeat with another -data_dir, and with another --rdb-server, or --rdb-skip to leave these out",
 			"no RDB file was written, because %s can't load %s", o.Server.Name, left)
 	}
-	if err == nil {
-		err = out.Close()
+	if err := out.Close(); err != nil {
+		return err
 	}
-	if err == nil {
-		err = errors.Join(buffered.Flush(), f.Sync())
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(part, path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(part))
-	}
-	return nil
+	return buffered.Flush()
 }
 
 type writing struct {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
@@ -214,7 +215,8 @@ func (report *Report) write(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(replaceFile(path+".json", append(b, '\n')), replaceFile(path+".txt", []byte(report.text())))
+	return errors.Join(durable.ReplacePrivate(path+".json", ".next", durable.Content(append(b, '\n'))),
+		durable.ReplacePrivate(path+".txt", ".next", durable.Content([]byte(report.text()))))
 }
 
 func (report *Report) text() string {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -197,33 +197,10 @@ func (f *file) read() (*State, error) {
 func (f *file) write(s *State) error {
 	b, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {
-		err = replaceFile(f.path, append(b, '\n'))
+		err = durable.ReplacePrivate(f.path, ".next", durable.Content(append(b, '\n')))
 	}
 	if err != nil {
 		return fmt.Errorf("the state of the switch: %w", err)
 	}
 	return nil
-}
-
-// replaceFile replaces a file atomically and durably.
-func replaceFile(path string, content []byte) error {
-	next, err := os.OpenFile(path+".next", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = next.Write(content)
-	if err == nil {
-		err = next.Sync()
-	}
-	if err = errors.Join(err, next.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".next", path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
