@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -23,8 +22,6 @@ const (
 	maxLearned = 16
 	// idleHTTP is the number of idle HTTP connections that are kept to each node.
 	idleHTTP = 4
-	// maxBody bounds the size of an HTTP answer.
-	maxBody = 16 << 20
 )
 
 // Options configure a Client.
@@ -165,18 +162,5 @@ func (c *Client) HTTPAddress(n Node) string {
 	return ""
 }
 
-// HTTP sends one request to a node's HTTP API. It returns the answer and its body, whatever the
-// status. target is the path with the query. Only ctx bounds the time.
-func (c *Client) HTTP(ctx context.Context, method, address, target string) (*http.Response, []byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+target, nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-	return resp, body, err
-}
+// HTTP returns a client for the nodes' HTTP ports, which connects as c does.
+func (c *Client) HTTP() *http.Client { return c.http }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -243,7 +244,12 @@ func TestHTTP(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		client := c.client(Options{}, 1)
 		err := client.AtLeader(t.Context(), Call{Namespace: "ns"}, func(ctx context.Context, n Node) error {
-			resp, body, err := client.HTTP(ctx, http.MethodPost, client.HTTPAddress(n), "/a?b=c")
+			resp, err := client.HTTP().Post("http://"+client.HTTPAddress(n)+"/a?b=c", "", nil)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			body, err := io.ReadAll(resp.Body)
 			want := "POST " + c.nodes[0].http + "/a?b=c\n"
 			if err == nil && (resp.StatusCode != http.StatusTeapot || string(body) != want) {
 				err = fmt.Errorf("%s: %q, want %q", resp.Status, body, want)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
@@ -192,25 +192,17 @@ func summary(job *optimize.Progress) string {
 
 // sendToNode sends a request without a body to a data node. It decodes a refusal into answer, too.
 func (d *drivers) sendToNode(ctx context.Context, method string, n dataNode, path string, answer any) error {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+n.Address+path, http.NoBody)
-	if err != nil {
-		return err
-	}
-	var body []byte
-	resp, err := d.http.Do(req)
-	if err == nil {
-		defer resp.Body.Close()
-		body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	}
+	req := nodeapi.Request{Method: method, Address: n.Address, Target: path}
+	resp, err := nodeapi.Client{HTTP: d.http, Limit: maxAnswer}.Do(ctx, req)
 	if err != nil {
 		return failure.New(failure.Unavailable, "", "node %d doesn't answer: %w", n.ID, err)
 	}
-	err = json.Unmarshal(body, answer)
+	err = json.Unmarshal(resp.Body, answer)
 	if resp.StatusCode == http.StatusOK {
 		return err
 	}
 	why := &refused{status: resp.StatusCode}
-	if json.Unmarshal(body, why) != nil {
+	if json.Unmarshal(resp.Body, why) != nil {
 		return failure.New(failure.NotSupported, "upgrade the node",
 			"node %d answers %s with %s", n.ID, path, resp.Status)
 	}

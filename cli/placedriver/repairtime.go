@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 func repairTimeCommand() *cli.Command {
@@ -23,26 +24,13 @@ func repairTimeCommand() *cli.Command {
 }
 
 // repairedTimes is a node's answer to POST /cluster/time/repair, or the sum of several.
-type repairedTimes struct {
-	Complete   bool           `json:"complete"`
-	Partitions []repairedTime `json:"partitions"`
-}
-
-type repairedTime struct {
-	Partition     string  `json:"partition"`
-	Complete      bool    `json:"complete"`
-	SetBack       float64 `json:"set_back_seconds"`
-	Moved         int     `json:"deadlines_moved"`
-	Returned      bool    `json:"keys_returned"`
-	VersionsAhead float64 `json:"versions_ahead_seconds"`
-	Error         string  `json:"error,omitempty"`
-}
+type repairedTimes nodeapi.TimeRepairs
 
 // add adds the answer to the next request.
 func (r *repairedTimes) add(next repairedTimes) {
 	r.Complete = next.Complete
 	for _, p := range next.Partitions {
-		i := slices.IndexFunc(r.Partitions, func(q repairedTime) bool { return q.Partition == p.Partition })
+		i := slices.IndexFunc(r.Partitions, func(q nodeapi.TimeRepair) bool { return q.Partition == p.Partition })
 		if i < 0 {
 			r.Partitions = append(r.Partitions, p)
 			continue
@@ -75,7 +63,7 @@ func repairTime(c *cli.Context, d *drivers) error {
 		ctx, cancel := context.WithTimeout(c.Context, answerWithin)
 		err = d.sendToNode(ctx, http.MethodPost, h.Nodes[i], "/cluster/time/repair?"+query.Encode(), &next)
 		cancel()
-		failed := slices.ContainsFunc(next.Partitions, func(p repairedTime) bool { return p.Error != "" })
+		failed := slices.ContainsFunc(next.Partitions, func(p nodeapi.TimeRepair) bool { return p.Error != "" })
 		if len(next.Partitions) > 0 && !failed {
 			err = nil // 202 is no refusal
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -20,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 func tableCommand() *cli.Command {
@@ -40,29 +40,13 @@ func tableCommand() *cli.Command {
 
 // rangeOrder is a request to a data node's /kv/delrange.
 type rangeOrder struct {
-	From   []byte `json:"start_from"`
-	To     []byte `json:"end_to"`
-	All    bool   `json:"delete_all"`
-	DryRun bool   `json:"dryrun"`
-
+	nodeapi.RangeRequest
 	path  string
 	nodes []string // HTTP addresses
 }
 
 // rangeAnswer is a line of the node's answer.
-type rangeAnswer struct {
-	Message        string `json:"message,omitempty"`
-	Done           bool   `json:"done"`
-	DryRun         bool   `json:"dryrun"`
-	Keys           int64  `json:"keys"`
-	Counted        int64  `json:"counted,omitempty"`
-	Partitions     int    `json:"partitions"`
-	PartitionsDone int    `json:"partitions_done"`
-	Databases      []struct {
-		Database int   `json:"database"`
-		Keys     int64 `json:"keys"`
-	} `json:"databases"`
-}
+type rangeAnswer nodeapi.RangeReply
 
 func deleteRange(c *cli.Context, d *drivers) error {
 	name := c.Args().First()
@@ -116,10 +100,11 @@ func rangeOrderOf(c *cli.Context) (*rangeOrder, error) {
 	if prefix && bounded || all == (prefix || bounded) {
 		return nil, errors.New("want either --prefix, or --from and --to or one of them, or --all")
 	}
-	o := &rangeOrder{From: []byte(c.String("from")), To: []byte(c.String("to")), All: all}
+	o := new(rangeOrder)
+	o.StartFrom, o.EndTo, o.DeleteAll = []byte(c.String("from")), []byte(c.String("to")), all
 	if prefix {
-		o.From = []byte(c.String("prefix"))
-		o.To = prefixEnd(c.String("prefix"))
+		o.StartFrom = []byte(c.String("prefix"))
+		o.EndTo = prefixEnd(c.String("prefix"))
 	}
 	o.path = "/kv/delrange/" + url.PathEscape(namespace) + "/" + url.PathEscape(table) + "?progress=true"
 	if c.IsSet("database") {
@@ -171,18 +156,14 @@ func (o *rangeOrder) post(ctx context.Context, client *http.Client) (*http.Respo
 	if err != nil {
 		return nil, err
 	}
+	api, req := nodeapi.Client{HTTP: client}, nodeapi.Request{Method: http.MethodPost, Target: o.path, Body: body}
+	if password := os.Getenv(direct.PasswordEnv); password != "" {
+		req.Login = url.UserPassword(os.Getenv(direct.UserEnv), password)
+	}
 	err = errors.New("none is live")
-	for _, address := range o.nodes {
-		var req *http.Request
-		req, err = http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+o.path, bytes.NewReader(body))
-		if err != nil {
-			return nil, err
-		}
-		if password := os.Getenv(direct.PasswordEnv); password != "" {
-			req.SetBasicAuth(os.Getenv(direct.UserEnv), password)
-		}
+	for _, req.Address = range o.nodes {
 		var reply *http.Response
-		if reply, err = client.Do(req); err == nil || ctx.Err() != nil {
+		if reply, err = api.Stream(ctx, req); err == nil || ctx.Err() != nil {
 			return reply, err
 		}
 		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {

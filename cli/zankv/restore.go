@@ -6,11 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 func restoreCommand() *cli.Command {
@@ -142,24 +140,19 @@ func askNode(ctx context.Context, method string, n *meta.NodeView, path string, 
 			return err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort))+path, &request)
-	if err != nil {
-		return err
-	}
-	client := direct.HTTP(1, nil)
-	client.Timeout = 10 * time.Second
-	defer client.CloseIdleConnections()
-	resp, err := client.Do(req)
-	if err != nil {
+	client := nodeapi.Client{HTTP: direct.HTTP(1, nil), Limit: 64 << 20}
+	client.HTTP.Timeout = 10 * time.Second
+	defer client.HTTP.CloseIdleConnections()
+	req := nodeapi.Request{Method: method, Address: nodeapi.Address(&n.Node), Target: path, Body: request.Bytes()}
+	resp, err := client.Do(ctx, req)
+	if resp == nil {
 		return fmt.Errorf("node %d: %w", n.ID, err)
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))
+		err = fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(resp.Body)))
 	}
 	if err == nil && into != nil {
-		err = json.Unmarshal(body, into)
+		err = json.Unmarshal(resp.Body, into)
 	}
 	if err != nil {
 		return fmt.Errorf("node %d (%s): %w", n.ID, n.BroadcastAddr, err)

@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,7 +21,7 @@ type Client struct {
 	HTTP *http.Client // from package direct
 	// Timeout bounds a call of Do. If it is 0, only the context does.
 	Timeout time.Duration
-	// Limit is the number of bytes after which Do cuts an answer's body.
+	// Limit is the number of bytes after which Do cuts an answer's body. 0 means 16 MiB.
 	Limit int64
 }
 
@@ -62,7 +63,7 @@ func (c Client) Do(ctx context.Context, r Request) (*Answer, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, c.Limit))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, cmp.Or(c.Limit, 16<<20)))
 	return &Answer{resp, body}, err
 }
 

@@ -27,3 +27,9 @@ type Roles struct {
 	Complete        bool   `json:"complete"`
 	Partitions      []Role `json:"partitions"`
 }
+
+// Closed reports whether clients can write to no partition.
+func (r *Roles) Closed() bool { return r.Complete && r.SyncerWriteOnly }
+
+// Open reports whether clients can write to all partitions.
+func (r *Roles) Open() bool { return r.Complete && !r.SyncerWriteOnly }

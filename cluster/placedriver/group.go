@@ -5,6 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // closeBehind is the number of entries that a replica may lack and still count as caught up. Under
@@ -18,17 +19,17 @@ type group struct {
 	term, conf       uint64
 	commit           uint64
 	voters, learners []uint64
-	progress         map[uint64]follower
+	progress         map[uint64]nodeapi.Follower
 	// changeable says that the leader's release can change the group.
 	changeable bool
-	known      *knowledge      // nil if the leader doesn't say
-	seen       map[uint64]bool // see steady
-	doubted    map[uint64]bool // see soundness.mark
-	indexes    string          // see groupReport
+	known      *nodeapi.KnownMetadata // nil if the leader doesn't say
+	seen       map[uint64]bool        // see steady
+	doubted    map[uint64]bool        // see soundness.mark
+	indexes    string                 // see nodeapi.RaftGroup
 }
 
 // newGroup returns the group that a node reported as its leader.
-func newGroup(leader meta.NodeID, r *groupReport) *group {
+func newGroup(leader meta.NodeID, r *nodeapi.RaftGroup) *group {
 	g := &group{leader: leader, replica: r.Stat.ID, term: r.Stat.Term, commit: r.Stat.Commit, progress: r.Stat.Progress, changeable: r.Conf != nil}
 	g.known, g.indexes = r.Known, r.Indexes
 	if r.Conf != nil {

@@ -3,9 +3,7 @@ package placedriver
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Health is the answer to GET /cluster/health.
@@ -270,7 +269,7 @@ func (s *situation) nodes() []NodeHealth {
 	}
 	for id, n := range s.view.Nodes {
 		one := NodeHealth{
-			ID: id, Address: net.JoinHostPort(n.BroadcastAddr, fmt.Sprint(n.HTTPPort)), DC: n.Tags["dc_info"], Rack: n.Tags["rack"], Version: n.Version,
+			ID: id, Address: nodeapi.Address(&n.Node), DC: n.Tags["dc_info"], Rack: n.Tags["rack"], Version: n.Version,
 			Live: n.Live, Replicas: replicasOn(s.view, id), Leaders: leads[id],
 		}
 		if !n.Live && one.Replicas == 0 || n.Role != "" {

@@ -1,11 +1,9 @@
 package placedriver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // indexRequest is a request to a data node's /cluster/indexes/NAMESPACE.
@@ -63,20 +62,11 @@ func (d *Driver) askAnyNode(ctx context.Context, ns *meta.NamespaceView, q index
 // indexes sends a request with the namespace's password. The caller has checked that its own client
 // may use the namespace.
 func (c *client) indexes(ctx context.Context, n *meta.Node, ns *meta.NamespaceView, q indexRequest, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, q.within)
-	defer cancel()
 	params := url.Values{"name": {q.name}, "repeated": {strconv.FormatBool(q.repeated)}}
-	target := urlOf(n, "/cluster/indexes/"+url.PathEscape(ns.Name)+q.path+"?"+params.Encode())
-	req, err := http.NewRequestWithContext(ctx, q.method, target, bytes.NewReader(q.body))
-	if err != nil {
-		return err
-	}
+	target := "/cluster/indexes/" + url.PathEscape(ns.Name) + q.path + "?" + params.Encode()
+	req := nodeapi.Request{Method: q.method, Target: target, Body: q.body}
 	if ns.Password != "" {
-		req.SetBasicAuth("", ns.Password)
+		req.Login = url.UserPassword("", ns.Password)
 	}
-	err = c.send(n, req, answer)
-	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the long URL
-		err = fmt.Errorf("node %d: %w", n.ID, failed.Err)
-	}
-	return err
+	return withoutURL(n, c.send(ctx, q.within, n, req, answer))
 }

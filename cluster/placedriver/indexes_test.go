@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Only uneven digests make the driver send a request.
@@ -28,7 +29,7 @@ func TestUnevenIndexes(t *testing.T) {
 		for i, digest := range digests {
 			id := meta.PartitionID{Namespace: "n", Number: i}
 			if ns.Partitions[i].Placement.Partition = id; digest != leaderless {
-				s.groups[id] = newGroup(1, &groupReport{Indexes: digest})
+				s.groups[id] = newGroup(1, &nodeapi.RaftGroup{Indexes: digest})
 			}
 		}
 		if got := s.unevenIndexes(ns); got != want {

@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // model is one partition's metadata and raft group, without nodes.
@@ -21,11 +22,11 @@ type model struct {
 func newModel() *model {
 	m := &model{members: map[uint64]bool{}}
 	m.p = meta.Placement{Partition: meta.PartitionID{Namespace: "default"}, RaftIDs: map[meta.NodeID]uint64{}, MaxRaftID: 3}
-	m.g = group{leader: 1, replica: 1, changeable: true, commit: 9000, progress: map[uint64]follower{}}
+	m.g = group{leader: 1, replica: 1, changeable: true, commit: 9000, progress: map[uint64]nodeapi.Follower{}}
 	for id := uint64(1); id <= 3; id++ {
 		m.p.Nodes, m.p.RaftIDs[meta.NodeID(id)] = append(m.p.Nodes, meta.NodeID(id)), id
 		m.g.voters, m.members[id] = append(m.g.voters, id), true
-		m.g.progress[id] = follower{Match: 9000, State: "StateReplicate", Active: true}
+		m.g.progress[id] = nodeapi.Follower{Match: 9000, State: "StateReplicate", Active: true}
 	}
 	return m
 }
@@ -43,9 +44,9 @@ func (m *model) do(a action) error {
 			return fmt.Errorf("raft id %d joins a second time", a.replica)
 		}
 		m.members[a.replica], m.g.learners = true, append(m.g.learners, a.replica)
-		m.g.progress[a.replica] = follower{State: "StateSnapshot", Active: true}
+		m.g.progress[a.replica] = nodeapi.Follower{State: "StateSnapshot", Active: true}
 	case copying:
-		m.g.progress[a.replica] = follower{Match: 8500, State: "StateReplicate", Active: true}
+		m.g.progress[a.replica] = nodeapi.Follower{Match: 8500, State: "StateReplicate", Active: true}
 	case promote:
 		m.g.learners, m.g.voters = without(m.g.learners, a.replica), append(m.g.voters, a.replica)
 	case hand:

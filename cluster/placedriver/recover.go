@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // A partition that lost its quorum for good can go on with one replica. An operator decides that, who
@@ -48,16 +48,7 @@ type RemainingPart struct {
 }
 
 // replicaEnd is a data node's answer about the end of a replica's log.
-type replicaEnd struct {
-	Replica     uint64         `json:"raft_replica_id"`
-	Term        uint64         `json:"term"`
-	Last        event.Position `json:"last"`
-	Time        time.Time      `json:"last_time"`
-	Applied     string         `json:"applied"` // "" if the replica isn't open
-	IsLeader    bool           `json:"is_leader"`
-	LostHistory bool           `json:"lost_history"`
-	Members     []uint64       `json:"members"`
-}
+type replicaEnd nodeapi.ReplicaEnd
 
 // remains is what is left of a partition.
 type remains struct {

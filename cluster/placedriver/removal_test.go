@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 var only = meta.PartitionID{Namespace: "default"}
@@ -80,13 +81,13 @@ func TestGoodReplicaStays(t *testing.T) {
 
 // TestIdleFollower checks what counts as caught up while raft probes a follower.
 func TestIdleFollower(t *testing.T) {
-	for f, want := range map[follower]bool{
+	for f, want := range map[nodeapi.Follower]bool{
 		{Match: 9, State: "StateProbe", Active: true}:    true,
 		{Match: 8, State: "StateProbe", Active: true}:    false,
 		{Match: 9, State: "StateProbe"}:                  false,
 		{Match: 9, State: "StateSnapshot", Active: true}: false,
 	} {
-		if g := (group{replica: 1, commit: 9, progress: map[uint64]follower{2: f}}); g.near(2) != want {
+		if g := (group{replica: 1, commit: 9, progress: map[uint64]nodeapi.Follower{2: f}}); g.near(2) != want {
 			t.Errorf("%+v: near is %t", f, !want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // A node is safe to stop if each of its partitions has a quorum of other voters that are known to be
@@ -95,8 +96,8 @@ func (d *Driver) settings() (settings, error) {
 
 // replicas returns what the nodes say about all of their replicas, by node and partition. It leaves
 // out the nodes that don't answer, and doesn't ask those that were silent in the survey.
-func (s *surveyor) replicas(ctx context.Context, of *survey) map[meta.NodeID]map[string]*groupReport {
-	all := map[meta.NodeID]map[string]*groupReport{}
+func (s *surveyor) replicas(ctx context.Context, of *survey) map[meta.NodeID]map[string]*nodeapi.RaftGroup {
+	all := map[meta.NodeID]map[string]*nodeapi.RaftGroup{}
 	var mu sync.Mutex
 	var asking errgroup.Group
 	asking.SetLimit(asked)
@@ -106,7 +107,7 @@ func (s *surveyor) replicas(ctx context.Context, of *survey) map[meta.NodeID]map
 			if err != nil {
 				return nil
 			}
-			held := make(map[string]*groupReport, len(reports))
+			held := make(map[string]*nodeapi.RaftGroup, len(reports))
 			for i := range reports {
 				held[reports[i].Partition] = &reports[i]
 			}
@@ -125,7 +126,7 @@ type stopQuestion struct {
 	situation
 	id       meta.NodeID
 	doubts   health.Doubts
-	replicas map[meta.NodeID]map[string]*groupReport
+	replicas map[meta.NodeID]map[string]*nodeapi.RaftGroup
 	behind   bool // check has met a replica that only lacked entries
 }
 

@@ -10,12 +10,6 @@ import (
 // driver has two duties. It changes no partition whose leader knows newer metadata than the store has.
 // And it drops what was decided on the old metadata, when a placement shows a correction.
 
-// knowledge is what a partition's leader knows of the partition's metadata.
-type knowledge struct {
-	Settings  uint64         `json:"settings_version"`
-	Placement meta.Placement `json:"placement"`
-}
-
 // knowsBetter reports whether the group or its leader knows of changes that the store lacks. g must
 // have been read before p. v may be older than g, which only delays a step.
 func (g *group) knowsBetter(v *meta.View, p *meta.Placement) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // stepPrefix begins the names of the records that hold steps. The partition's name follows.
@@ -189,8 +190,9 @@ func (l *leader) perform(ctx context.Context, id meta.PartitionID, a action, g *
 	case paths[a.kind] == "":
 		return nil
 	}
-	return l.client.change(ctx, &node.Node, paths[a.kind], membership{
-		Group: id.String(), GroupID: ns.GroupID(id.Number), Node: a.node, Replica: a.replica, Term: g.term, ConfIndex: g.conf,
+	return l.client.change(ctx, &node.Node, paths[a.kind], nodeapi.MemberChange{
+		Partition: id.String(), Group: ns.GroupID(id.Number), Node: a.node, Replica: a.replica,
+		Term: g.term, ConfIndex: g.conf,
 	})
 }
 
@@ -213,7 +215,7 @@ func (l *leader) measure(ctx context.Context, r *running) {
 			continue
 		}
 		s := *r.state.Load()
-		got := max(p.Incoming, p.Disk)
+		got := max(p.IncomingBytes, int64(p.DiskBytes))
 		if s.since.IsZero() {
 			s.first, s.since = got, r.measured
 		}

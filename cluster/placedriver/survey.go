@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 const (
@@ -100,7 +101,7 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 	asking.SetLimit(asked)
 	for _, n := range now.view.LiveNodes() {
 		asking.Go(func() error {
-			var reports []groupReport
+			var reports []nodeapi.RaftGroup
 			found, err := s.client.report(ctx, &n.Node)
 			if err == nil {
 				reports, err = s.client.groups(ctx, &n.Node, "", true)
@@ -143,17 +144,18 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	if err != nil {
 		return before
 	}
-	now := &nodeSizes{at: time.Now(), disk: stats.Disk.Size, free: stats.Disk.Free, partitions: map[meta.PartitionID]int64{}}
+	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
+	now.partitions = map[meta.PartitionID]int64{}
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
-			now.partitions[id] = p.Disk
+			now.partitions[id] = int64(p.DiskBytes)
 		}
 	}
 	return now
 }
 
 // add adds a group. Of two nodes that both claim to lead it, the one with the higher term counts.
-func (s *survey) add(from meta.NodeID, r *groupReport) {
+func (s *survey) add(from meta.NodeID, r *nodeapi.RaftGroup) {
 	id, err := meta.ParsePartitionID(r.Partition)
 	if err != nil || s.view.Partition(id) == nil {
 		return

@@ -1,8 +1,6 @@
 package placedriver
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -18,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // answerWithin is how much longer than a query's timeout a node may take to answer it.
@@ -176,22 +175,13 @@ func (s *survey) leaderOf(p *meta.PartitionView) meta.NodeID {
 func (c *client) tables(
 	from *http.Request, n *meta.Node, q *tablestats.Query, partitions []string, leadersOnly bool,
 ) (*tablestats.Report, error) {
-	ctx, cancel := context.WithTimeout(from.Context(), q.Timeout+answerWithin)
-	defer cancel()
 	params := q.Values()
 	params.Set("partitions", strings.Join(partitions, ","))
 	params.Set("leader_only", strconv.FormatBool(leadersOnly))
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, urlOf(n, "/tablestats?"+params.Encode()), nil)
-	if err != nil {
-		return nil, err
-	}
+	req := nodeapi.Request{Target: "/tablestats?" + params.Encode()}
 	if user, password, ok := from.BasicAuth(); ok {
-		req.SetBasicAuth(user, password)
+		req.Login = url.UserPassword(user, password)
 	}
-	var report tablestats.Report
-	err = c.send(n, req, &report)
-	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the long URL
-		err = fmt.Errorf("node %d: %w", n.ID, failed.Err)
-	}
-	return &report, err
+	report := new(tablestats.Report)
+	return report, withoutURL(n, c.send(from.Context(), q.Timeout+answerWithin, n, req, report))
 }

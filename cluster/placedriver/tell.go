@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // The elected driver tells its findings to the data nodes. So they are in /health, in the metrics that
@@ -72,8 +73,12 @@ func (l *leader) send(n *meta.Node, findings []health.Finding, valid time.Durati
 	if err != nil {
 		return 0, err
 	}
-	status, _, err = l.client.exchange(l.ctx, http.MethodPost, n, "/health/driver", body)
-	return status, err
+	req := nodeapi.Request{Method: http.MethodPost, Target: "/health/driver", Body: body}
+	a, err := l.client.exchange(l.ctx, askWithin, n, req)
+	if a == nil {
+		return 0, err
+	}
+	return a.StatusCode, err
 }
 
 // ofLearners returns the findings of the nodes with a learner's role, which doctor can't list.

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // TLSState is the answer to GET and POST /cluster/tls.
@@ -50,7 +49,7 @@ func (d *Driver) surveyTLS(ctx context.Context) (*TLSState, error) {
 	var all []*TLSProcess
 	var asking sync.WaitGroup
 	add := func(name string, n *meta.Node, live bool) {
-		p := &TLSProcess{Name: name, Address: net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort))}
+		p := &TLSProcess{Name: name, Address: nodeapi.Address(n)}
 		switch all = append(all, p); {
 		case n.Security == 0:
 			p.Older, p.Unknown = true, "its release "+n.Version+" has no TLS"

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // stuckAfter is the number of intervals without progress after which a step is reported as stuck. It
@@ -126,7 +125,7 @@ func (s *survey) covers(view *meta.View) bool {
 func (s *survey) named(id meta.NodeID) health.Node {
 	one := health.Node{ID: uint64(id)}
 	if n := s.view.Nodes[id]; n != nil {
-		one.Address, one.Up = net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.HTTPPort)), n.Live
+		one.Address, one.Up = nodeapi.Address(&n.Node), n.Live
 	}
 	return one
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // world is a model of data nodes and their raft groups behind the data nodes' HTTP API. It checks
@@ -230,7 +231,7 @@ func (w *world) progress(g *raftGroup) map[uint64]any {
 		if g.match[r] < committed && !w.slow && !w.silent[g.node[r]] {
 			g.match[r] += 2000
 		}
-		all[r] = follower{
+		all[r] = nodeapi.Follower{
 			Match: g.match[r], State: "StateReplicate", Active: !w.silent[g.node[r]], Unfit: g.node[r] == w.unfit,
 		}
 	}
@@ -257,15 +258,15 @@ func (w *world) apply(id meta.NodeID, r *http.Request) (int, string) {
 	if partition, ok := strings.CutPrefix(r.URL.Path, "/cluster/leader/transfer/"); ok {
 		return w.transfer(id, partition, r.URL.Query())
 	}
-	var m membership
+	var m nodeapi.MemberChange
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
 		return http.StatusBadRequest, err.Error()
 	}
-	p, err := meta.ParsePartitionID(m.Group)
+	p, err := meta.ParsePartitionID(m.Partition)
 	g := w.groups[p]
 	switch {
-	case err != nil || g == nil || m.GroupID != w.store.View().Namespaces[p.Namespace].GroupID(p.Number):
-		w.t.Errorf("change of group %s, %d", m.Group, m.GroupID)
+	case err != nil || g == nil || m.Group != w.store.View().Namespaces[p.Namespace].GroupID(p.Number):
+		w.t.Errorf("change of group %s, %d", m.Partition, m.Group)
 		return http.StatusBadRequest, "unknown group"
 	case g.node[g.leader] != id:
 		return http.StatusMisdirectedRequest, "not the leader"

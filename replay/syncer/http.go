@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // httpRules says who may use each route. A route without a rule is refused. The port only shows figures:
@@ -50,18 +51,9 @@ func partitionName(namespace string, number uint32) string {
 	return metrics.PartitionName(namespace, number)
 }
 
-// logPosition is a position in a partition's log, in ZanKV's JSON form.
-type logPosition struct {
-	Name      string `json:"name"`
-	Term      uint64 `json:"term"`
-	Index     uint64 `json:"index"`
-	Timestamp int64  `json:"timestamp"`
-	Leader    bool   `json:"is_leader"`
-}
-
 // synced is the replication state of a source partition.
 type synced struct {
-	logPosition
+	nodeapi.LogPosition
 	Changefeed string              `json:"changefeed"`
 	Epoch      uint64              `json:"epoch"`
 	State      changefeed.State    `json:"state"`
@@ -97,7 +89,7 @@ type target struct {
 // LogSync returns the response of /logsync/stats. It lists partitions only if cluster is the
 // source's id or empty.
 func (s *Syncer) LogSync(cluster string) map[string]any {
-	sent, received := []synced{}, []logPosition{}
+	sent, received := []synced{}, []nodeapi.LogPosition{}
 	if cluster == "" || cluster == s.sourceID {
 		for _, p := range s.Partitions() {
 			sent = append(sent, syncedOf(&p))
@@ -114,14 +106,14 @@ func (s *Syncer) LogSync(cluster string) map[string]any {
 	}
 }
 
-func place(p *Partition, at event.Position, time int64) logPosition {
-	return logPosition{Name: p.Name(), Term: at.Term, Index: at.Index, Timestamp: time, Leader: true}
+func place(p *Partition, at event.Position, time int64) nodeapi.LogPosition {
+	return nodeapi.LogPosition{Name: p.Name(), Term: at.Term, Index: at.Index, Timestamp: time, Leader: true}
 }
 
 func syncedOf(p *Partition) synced {
 	g, f := &p.Running.Progress, &p.Running.Progress.Figures
 	one := synced{
-		logPosition: place(p, g.Position, g.Time), Changefeed: p.Feed, Epoch: p.Epoch, State: g.State, Trouble: g.Trouble,
+		LogPosition: place(p, g.Position, g.Time), Changefeed: p.Feed, Epoch: p.Epoch, State: g.State, Trouble: g.Trouble,
 		LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds, FullSync: p.FullSync,
 	}
 	if p.Target == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // slow is a writer whose durable position is set by the test.
@@ -149,10 +150,10 @@ func TestHTTP(t *testing.T) {
 	}
 	var logs struct {
 		Source, Target, Name string
-		Net                  *writestats.Stats `json:"sync_net_latency"`
-		All                  *writestats.Stats `json:"sync_all_latency"`
-		Synced               []synced          `json:"log_synced"`
-		Received             []logPosition     `json:"log_received"`
+		Net                  *writestats.Stats     `json:"sync_net_latency"`
+		All                  *writestats.Stats     `json:"sync_all_latency"`
+		Synced               []synced              `json:"log_synced"`
+		Received             []nodeapi.LogPosition `json:"log_received"`
 	}
 	if err := json.Unmarshal([]byte(ask("/logsync/stats")), &logs); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Health asks all live nodes of the cluster for their reports, at the same time. If no node counts
@@ -48,11 +48,9 @@ func (c *Cluster) askHealth(ctx context.Context, n health.Node) (*health.Report,
 	if n.Address == "" {
 		return nil, errors.New("it has registered no HTTP port")
 	}
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	resp, body, err := c.nodes.HTTP(ctx, http.MethodGet, n.Address, "/health")
+	resp, err := c.api(askWithin).Do(ctx, nodeapi.Request{Address: n.Address, Target: "/health"})
 	if err != nil {
 		return nil, err
 	}
-	return health.Read(n.ID, resp.StatusCode, body)
+	return health.Read(n.ID, resp.StatusCode, resp.Body)
 }

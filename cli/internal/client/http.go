@@ -10,46 +10,23 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // httpWithin bounds a node's answer. The node itself asks the leaders of all partitions for up to
 // 10 seconds.
 const httpWithin = 20 * time.Second
 
-// Role says whether clients may write to a partition, or only the syncer.
-type Role struct {
-	Partition  string `json:"partition"`
-	SyncerOnly bool   `json:"syncer_write_only"`
-	// Position is the position of the last switch; "" if there never was one. The role applies to
-	// everything after it.
-	Position string `json:"position"`
-	Error    string `json:"error"`
-}
-
-// Roles has the roles of a namespace's partitions.
-type Roles struct {
-	Message string `json:"message"`
-	// SyncerOnly is true if clients can write to no partition. Complete is true if all partitions
-	// answered and have the same role.
-	SyncerOnly bool   `json:"syncer_write_only"`
-	Complete   bool   `json:"complete"`
-	Partitions []Role `json:"partitions"`
-}
-
-// Closed reports whether clients can write to no partition, Open whether they can write to all.
-func (r *Roles) Closed() bool { return r.Complete && r.SyncerOnly }
-func (r *Roles) Open() bool   { return r.Complete && !r.SyncerOnly }
-
 // Roles returns the roles of a namespace's partitions.
-func (c *Cluster) Roles(ctx context.Context, namespace string) (*Roles, error) {
+func (c *Cluster) Roles(ctx context.Context, namespace string) (*nodeapi.Roles, error) {
 	return c.roles(ctx, http.MethodGet, url.Values{"namespace": {namespace}})
 }
 
 // SetRole lets only the syncer write to a namespace, or clients too. It may be repeated. A nil
 // error means that all partitions were switched.
-func (c *Cluster) SetRole(ctx context.Context, namespace string, syncerOnly bool) (*Roles, error) {
+func (c *Cluster) SetRole(ctx context.Context, namespace string, syncerOnly bool) (*nodeapi.Roles, error) {
 	r, err := c.roles(ctx, http.MethodPost, url.Values{"namespace": {namespace}, "enable": {fmt.Sprint(syncerOnly)}})
-	if err == nil && (!r.Complete || r.SyncerOnly != syncerOnly) {
+	if err == nil && (!r.Complete || r.SyncerWriteOnly != syncerOnly) {
 		err = failure.New(failure.Unavailable, "repeat it", "POST /synceronly?enable=%v of namespace %s in cluster %s: not all partitions were switched. %s", syncerOnly, namespace, c, r.Message)
 	}
 	return r, err
@@ -57,18 +34,18 @@ func (c *Cluster) SetRole(ctx context.Context, namespace string, syncerOnly bool
 
 // roles asks the nodes one after the other until one has reached the leaders of all partitions. If
 // none has, it returns an incomplete answer.
-func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*Roles, error) {
+func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*nodeapi.Roles, error) {
 	top, err := c.Topology(ctx, query.Get("namespace"))
 	if err != nil {
 		return nil, err
 	}
-	var partly *Roles
+	var partly *nodeapi.Roles
 	var failed []string
 	for _, n := range top.Nodes {
 		if !n.Alive || n.Http == "" {
 			continue
 		}
-		var r Roles
+		var r nodeapi.Roles
 		status, err := c.call(ctx, method, n.Http, "/synceronly?"+query.Encode(), &r)
 		switch {
 		case err == nil && status == http.StatusOK:
@@ -87,15 +64,17 @@ func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*
 		"no node of cluster %s answered %s /synceronly: %s", top.Cluster, method, strings.Join(failed, "; "))
 }
 
+func (c *Cluster) api(timeout time.Duration) nodeapi.Client {
+	return nodeapi.Client{HTTP: c.nodes.HTTP(), Timeout: timeout}
+}
+
 // call sends a request to a node's HTTP API and decodes the JSON answer, whatever the status.
 func (c *Cluster) call(ctx context.Context, method, address, path string, into any) (status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, httpWithin)
-	defer cancel()
-	resp, body, err := c.nodes.HTTP(ctx, method, address, path)
+	resp, err := c.api(httpWithin).Do(ctx, nodeapi.Request{Method: method, Address: address, Target: path})
 	if err != nil {
 		return 0, err
 	}
-	if err := json.Unmarshal(body, into); err != nil {
+	if err := json.Unmarshal(resp.Body, into); err != nil {
 		return resp.StatusCode, fmt.Errorf("status %d: %w", resp.StatusCode, err)
 	}
 	return resp.StatusCode, nil
@@ -126,10 +105,8 @@ func (c *Cluster) Clocks(ctx context.Context) ([]Clock, error) {
 }
 
 func (c *Cluster) clock(ctx context.Context, address string) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
 	before := time.Now()
-	resp, _, err := c.nodes.HTTP(ctx, http.MethodGet, address, "/ping")
+	resp, err := c.api(askWithin).Do(ctx, nodeapi.Request{Address: address, Target: "/ping"})
 	if err != nil {
 		return 0, err
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 const (
@@ -67,9 +68,8 @@ func identify(ctx context.Context, address string, drivers bool) cause {
 
 func identifyHTTP(ctx context.Context, address string, drivers bool) string {
 	var answer struct {
-		NodeID uint64 `json:"node_id"`
-		GRPC   int    `json:"grpc_port"` // nodes of earlier versions don't tell it
-		Etcd   string `json:"etcdserver"`
+		nodeapi.Info        // nodes of earlier versions don't tell their gRPC port
+		Etcd         string `json:"etcdserver"`
 	}
 	if !get(ctx, address, "/info", &answer) {
 		return "" // no HTTP

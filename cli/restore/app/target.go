@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/peer/carry"
 )
 
@@ -137,7 +138,7 @@ func (j *job) open(namespace string) error {
 	case j.c.Context.Err() != nil:
 		return j.c.Context.Err()
 	case err != nil:
-	case slices.ContainsFunc(roles.Partitions, func(r client.Role) bool { return r.SyncerOnly }):
+	case slices.ContainsFunc(roles.Partitions, func(r nodeapi.Role) bool { return r.SyncerWriteOnly }):
 		return failure.New(failure.Refused,
 			"restore into the open cluster, or open this one with POST /synceronly?enable=false",
 			"namespace %s of cluster %s is closed to clients (syncer_write_only)", namespace, j.top.Cluster)

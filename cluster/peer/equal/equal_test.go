@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -116,8 +117,8 @@ func (n *node) checksum(w http.ResponseWriter, r *http.Request) {
 		at = event.Position{Term: 2, Index: 8}
 	}
 	mark := n.watermark.Add(n.rises)
-	_ = json.NewEncoder(w).Encode(checksumReply{
-		Cluster: n.id, IsLeader: n.strays.Add(-1) < 0, LastEvent: event.Position{Term: 2, Index: 7}, Clock: 70, Now: int64(time.Hour),
+	_ = json.NewEncoder(w).Encode(nodeapi.Checksum{
+		Cluster: n.id, IsLeader: n.strays.Add(-1) < 0, LastEvent: "2-7", Clock: 70, Now: int64(time.Hour),
 		Checksum: store.Checksum{Position: at, Wall: query("wall"), Watermark: max(mark, query("watermark")), Keys: 4, Slots: n.slots},
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -107,17 +108,6 @@ func each(ctx context.Context, n int, f func(context.Context, int) error) error 
 	return group.Wait()
 }
 
-// checksumReply is the response of /cluster/checksum.
-type checksumReply struct {
-	Partition string         `json:"partition"`
-	Cluster   string         `json:"cluster_id"`
-	Checksum  store.Checksum `json:"checksum"`
-	IsLeader  bool           `json:"is_leader"`
-	LastEvent event.Position `json:"last_event"`
-	Clock     int64          `json:"clock"`
-	Now       int64          `json:"now"`
-}
-
 func (c *Cluster) sum(ctx context.Context, leader, namespace string, partition uint32, at event.Position, by By) (PartitionSum, error) {
 	name := fmt.Sprintf("%s-%d", namespace, partition)
 	query := url.Values{"watermark": {strconv.FormatInt(by.Watermark, 10)}, "wall": {strconv.FormatInt(by.Wall, 10)}}
@@ -125,16 +115,20 @@ func (c *Cluster) sum(ctx context.Context, leader, namespace string, partition u
 		query.Set("at", at.String())
 	}
 	where := url.URL{Path: "/cluster/checksum/" + name, RawQuery: query.Encode()}
-	var got checksumReply
+	var got nodeapi.Checksum
 	if err := c.get(ctx, leader, where.String(), &got); err != nil {
 		return PartitionSum{}, err
 	}
 	if !got.IsLeader {
 		return PartitionSum{}, &problem.Error{Kind: problem.Elsewhere, What: fmt.Sprintf("%s doesn't lead %s", leader, name)}
 	}
+	last, err := event.ParsePosition(got.LastEvent)
+	if err != nil {
+		return PartitionSum{}, fmt.Errorf("equal: http://%s%s: its answer can't be read: %w", leader, &where, err)
+	}
 	sum := got.Checksum
 	return PartitionSum{
-		Partition: partition, Position: sum.Position, LastEvent: got.LastEvent, Clock: got.Clock, Now: got.Now,
+		Partition: partition, Position: sum.Position, LastEvent: last, Clock: got.Clock, Now: got.Now,
 		By: By{Watermark: sum.Watermark, Wall: sum.Wall}, Keys: sum.Keys, Total: sum.Total, slots: sum.Slots,
 	}, nil
 }
@@ -142,11 +136,11 @@ func (c *Cluster) sum(ctx context.Context, leader, namespace string, partition u
 // get calls a node's HTTP API. If there is no response, the error is Unavailable, so that the
 // caller looks for another leader.
 func (c *Cluster) get(ctx context.Context, address, target string, got any) error {
-	resp, body, err := c.nodes.HTTP(ctx, http.MethodGet, address, target)
+	resp, err := nodeapi.Client{HTTP: c.nodes.HTTP()}.Do(ctx, nodeapi.Request{Address: address, Target: target})
 	if err != nil {
 		return cmp.Or(ctx.Err(), status.Errorf(codes.Unavailable, "equal: %v", err))
 	}
-	where := resp.Request.URL
+	where, body := resp.Request.URL, resp.Body
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusNotFound: // the replica has moved away or isn't there yet

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // changefeedsPage is the data of the template "changefeeds".
@@ -91,36 +92,24 @@ func (c *Console) listFeeds(v *visit, nodes []string) (rows []feedRow, err error
 	return rows, nil
 }
 
-// progress is an entry of a node's /logsync/stats.
-type progress struct {
-	Partition string  `json:"name"`
-	Cluster   string  `json:"cluster"`
-	Lag       float64 `json:"lag_seconds"`
-	NeedsSync bool    `json:"needs_sync"`
-	Syncing   bool    `json:"syncing"`
-}
-
-type linkStats struct {
-	Received  []progress `json:"log_synced"`
-	Confirmed []progress `json:"log_confirmed"`
-}
-
 func (c *Console) links(v *visit) (all []link, missing []string) {
 	family, found := v.family(), map[link]*link{}
-	add := func(entries []progress, incoming bool) {
-		for _, p := range entries {
-			if id, err := meta.ParsePartitionID(p.Partition); err != nil || !slices.Contains(family, id.Namespace) {
-				continue
-			}
+	add := func(partition string, incoming bool, p *nodeapi.LogSynced) {
+		if id, err := meta.ParsePartitionID(partition); err == nil && slices.Contains(family, id.Namespace) {
 			key := link{Cluster: p.Cluster, Incoming: incoming}
 			found[key] = cmp.Or(found[key], new(key))
-			found[key].add(&p)
+			found[key].add(p)
 		}
 	}
-	missing = askAll(v.Context(), c, v, "/logsync/stats", fromJSON[linkStats], func(_ meta.NodeID, s linkStats) {
-		add(s.Received, true)
-		add(s.Confirmed, false)
-	})
+	take := func(_ meta.NodeID, s nodeapi.LogSync) {
+		for _, p := range s.Synced {
+			add(p.Name, true, &p)
+		}
+		for _, p := range s.Peers {
+			add(p.Name, false, &nodeapi.LogSynced{Cluster: p.Cluster, LagSeconds: p.LagSeconds})
+		}
+	}
+	missing = askAll(v.Context(), c, v, "/logsync/stats", fromJSON[nodeapi.LogSync], take)
 	for l := range maps.Values(found) {
 		all = append(all, *l)
 	}
@@ -133,11 +122,11 @@ func (c *Console) links(v *visit) (all []link, missing []string) {
 	return all, append(missing, c.unled(v, "Links")...)
 }
 
-func (l *link) add(p *progress) {
-	if l.Lag < 0 || p.Lag < 0 {
+func (l *link) add(p *nodeapi.LogSynced) {
+	if l.Lag < 0 || p.LagSeconds < 0 {
 		l.Lag = -1
 	} else {
-		l.Lag = max(l.Lag, p.Lag)
+		l.Lag = max(l.Lag, p.LagSeconds)
 	}
 	if p.NeedsSync {
 		l.NeedSync++

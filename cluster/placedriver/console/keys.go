@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // shownRows is the length of the lists of tables and keys.
@@ -30,21 +31,9 @@ type table struct {
 
 // topKey is an entry of a node's /topn.
 type topKey struct {
-	Key       string `json:"key"`
-	Encoding  string `json:"enc"`
-	Length    int    `json:"key_bytes"` // of the whole key, if Key is only its beginning
-	Count     uint64 `json:"cnt"`
-	Type      string `json:"type"`
-	Partition string `json:"partition"`
-	Namespace string `json:"-"`
-}
-
-type topKeys struct {
-	Hot      []topKey           `json:"top_n_write_keys"`
-	Large    []topKey           `json:"top_n_large_coll_keys"`
-	Enabled  bool               `json:"top_n_enabled"`
-	Complete bool               `json:"top_n_complete"`
-	Missing  tablestats.Missing `json:"missing"`
+	nodeapi.TopKey
+	Key       string // decoded
+	Namespace string
 }
 
 func (c *Console) keys(v *visit) (any, error) {
@@ -67,7 +56,7 @@ func (c *Console) keys(v *visit) (any, error) {
 	p.Tables, p.AllTables = p.Tables[:min(len(p.Tables), shownRows)], len(p.Tables)
 
 	target := "/topn/" + url.PathEscape(v.ns.Name) + "?timeout=1s"
-	silent := askAll(v.Context(), c, v, target, fromJSON[topKeys], func(id meta.NodeID, top topKeys) {
+	silent := askAll(v.Context(), c, v, target, fromJSON[nodeapi.TopKeys], func(id meta.NodeID, top nodeapi.TopKeys) {
 		p.Hot, p.Large = highest(p.Hot, top.Hot), highest(p.Large, top.Large)
 		p.Missing = append(p.Missing, gaps("Keys", top.Missing)...)
 		if !top.Enabled {
@@ -81,8 +70,9 @@ func (c *Console) keys(v *visit) (any, error) {
 }
 
 // highest adds a node's keys to a list.
-func highest(list, more []topKey) []topKey {
-	for _, k := range more {
+func highest(list []topKey, more []nodeapi.TopKey) []topKey {
+	for _, shown := range more {
+		k := topKey{TopKey: shown, Key: shown.Name}
 		if raw, err := base64.StdEncoding.DecodeString(k.Key); k.Encoding == "base64" && err == nil {
 			k.Key = string(raw)
 		}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 const (
@@ -28,10 +30,6 @@ const (
 	askWithin   = 5 * time.Second
 	maxAnswer   = 64 << 20
 )
-
-func address(n *meta.NodeView, port int) string {
-	return net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(port))
-}
 
 // dataNodes returns the live nodes that aren't learners.
 func dataNodes(view *meta.View) []*meta.NodeView {
@@ -41,7 +39,7 @@ func dataNodes(view *meta.View) []*meta.NodeView {
 // grpcAddresses returns those of the live nodes, or an error if there are none.
 func grpcAddresses(view *meta.View) (all []string, err error) {
 	for _, n := range dataNodes(view) {
-		all = append(all, address(n, n.GRPCPort))
+		all = append(all, net.JoinHostPort(n.BroadcastAddr, strconv.Itoa(n.GRPCPort)))
 	}
 	if all == nil {
 		return nil, errors.New("no data node is running")
@@ -59,7 +57,7 @@ func askAll[T any](ctx context.Context, c *Console, v *visit, target string,
 	asking.SetLimit(askedAtOnce)
 	for _, n := range dataNodes(c.opts.Meta.View()) {
 		asking.Go(func() error {
-			answer, err := ask(ctx, c.opts.HTTP, v, "http://"+address(n, n.HTTPPort)+target, parse)
+			answer, err := ask(ctx, c.opts.HTTP, v, &n.Node, target, parse)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -98,30 +96,24 @@ func (c *Console) unled(v *visit, what string) []string {
 	return gaps(what, missing)
 }
 
-func ask[T any](ctx context.Context, web *http.Client, v *visit, target string, parse func(io.Reader) (T, error),
+func ask[T any](ctx context.Context, web *http.Client, v *visit, n *meta.Node, target string,
+	parse func(io.Reader) (T, error),
 ) (answer T, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	if err != nil {
-		return answer, err
-	}
+	req := nodeapi.Request{Address: nodeapi.Address(n), Target: target}
 	if user, password, ok := v.login(); ok {
-		req.SetBasicAuth(user, password)
+		req.Login = url.UserPassword(user, password)
 	}
-	resp, err := web.Do(req)
+	a, err := nodeapi.Client{HTTP: web, Timeout: askWithin, Limit: maxAnswer}.Do(ctx, req)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the long URL
 		err = failed.Err
 	}
 	if err != nil {
 		return answer, err
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		why, _ := fromJSON[struct{ Message string }](io.LimitReader(resp.Body, 4096)) // else the status has to do
-		return answer, errors.New(strings.TrimSpace(resp.Status + " " + why.Message))
+	if a.StatusCode != http.StatusOK {
+		return answer, errors.New(strings.TrimSpace(a.Status + " " + a.Message()))
 	}
-	return parse(io.LimitReader(resp.Body, maxAnswer))
+	return parse(bytes.NewReader(a.Body))
 }
 
 func fromJSON[T any](r io.Reader) (value T, err error) {

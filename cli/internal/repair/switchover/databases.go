@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // WithDatabases returns the names and their databases that a cluster has, sorted.
@@ -186,7 +187,7 @@ func keysOf(ctx context.Context, c *client.Cluster, namespace string) (uint64, e
 }
 
 // rolesOf returns the roles of a namespace's own partitions.
-func rolesOf(ctx context.Context, c *client.Cluster, namespace string) (*client.Roles, error) {
+func rolesOf(ctx context.Context, c *client.Cluster, namespace string) (*nodeapi.Roles, error) {
 	roles, err := c.Roles(ctx, namespace)
 	if err != nil {
 		return nil, err
@@ -196,27 +197,27 @@ func rolesOf(ctx context.Context, c *client.Cluster, namespace string) (*client.
 
 // ownRoles leaves out the partitions of a namespace's further databases. Nodes of an earlier release
 // don't list them, so each database is asked by itself.
-func ownRoles(all *client.Roles, namespace string) *client.Roles {
-	own := &client.Roles{Message: all.Message}
+func ownRoles(all *nodeapi.Roles, namespace string) *nodeapi.Roles {
+	own := &nodeapi.Roles{Message: all.Message}
 	closed, unknown := 0, false
 	for _, p := range all.Partitions {
 		if p.Partition[:max(0, strings.LastIndexByte(p.Partition, '-'))] != namespace {
 			continue
 		}
 		own.Partitions, unknown = append(own.Partitions, p), unknown || p.Error != ""
-		if p.SyncerOnly {
+		if p.SyncerWriteOnly {
 			closed++
 		}
 	}
-	own.SyncerOnly = closed > 0 && closed == len(own.Partitions)
-	own.Complete = !unknown && (closed == 0 || own.SyncerOnly)
+	own.SyncerWriteOnly = closed > 0 && closed == len(own.Partitions)
+	own.Complete = !unknown && (closed == 0 || own.SyncerWriteOnly)
 	return own
 }
 
 // openAll lets clients write to the switched namespaces in a cluster, and to all their databases. It
 // returns the roles by namespace.
-func (r *Run) openAll(ctx context.Context, c *client.Cluster) (map[string]*client.Roles, error) {
-	opened := map[string]*client.Roles{}
+func (r *Run) openAll(ctx context.Context, c *client.Cluster) (map[string]*nodeapi.Roles, error) {
+	opened := map[string]*nodeapi.Roles{}
 	open := func(names []string) error {
 		for _, ns := range names {
 			roles, err := c.SetRole(ctx, ns, false)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -82,12 +82,12 @@ func TestPace(t *testing.T) {
 }
 
 func TestPositions(t *testing.T) {
-	got, err := positionsOf(&client.Roles{Partitions: []client.Role{{Partition: "a-b-1", Position: "2-9"}, {Partition: "a-b-0", Position: "3-1"}}})
+	got, err := positionsOf(&nodeapi.Roles{Partitions: []nodeapi.Role{{Partition: "a-b-1", Position: "2-9"}, {Partition: "a-b-0", Position: "3-1"}}})
 	if err != nil || strings.Join(got, " ") != "3-1 2-9" {
 		t.Errorf("%q, %v", got, err)
 	}
-	for _, p := range []client.Role{{Partition: "a-1", Position: "2-9"}, {Partition: "a", Position: "2-9"}, {Partition: "a-0", Position: "x"}} {
-		if _, err := positions(&client.Roles{Partitions: []client.Role{p}}); err == nil {
+	for _, p := range []nodeapi.Role{{Partition: "a-1", Position: "2-9"}, {Partition: "a", Position: "2-9"}, {Partition: "a-0", Position: "x"}} {
+		if _, err := positions(&nodeapi.Roles{Partitions: []nodeapi.Role{p}}); err == nil {
 			t.Errorf("%+v was taken", p)
 		}
 	}

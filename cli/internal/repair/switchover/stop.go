@@ -10,9 +10,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 const (
@@ -57,7 +57,7 @@ func stopWrites(ctx context.Context, r *Run) (string, error) {
 }
 
 // positions returns the positions of a role switch by partition number.
-func positions(roles *client.Roles) ([]event.Position, error) {
+func positions(roles *nodeapi.Roles) ([]event.Position, error) {
 	all := make([]event.Position, len(roles.Partitions))
 	for _, p := range roles.Partitions {
 		name := p.Partition[strings.LastIndexByte(p.Partition, '-')+1:]
@@ -119,7 +119,7 @@ func stillClosed(ctx context.Context, r *Run) error {
 	return noNewDatabase(ctx, r)
 }
 
-func positionsOf(roles *client.Roles) ([]string, error) {
+func positionsOf(roles *nodeapi.Roles) ([]string, error) {
 	at, err := positions(roles)
 	return texts(at), err
 }
