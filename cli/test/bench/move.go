@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // moveSection measures how long a placement driver needs to move a partition, and what clients
@@ -63,13 +63,11 @@ func (m *moving) Start(ctx context.Context) (err error) {
 		return err
 	}
 	for i, n := range m.c.Nodes {
-		var info struct {
-			ID json.Number `json:"node_id"`
-		}
+		var info nodeapi.Info
 		if err := processes.GetJSON(ctx, n.HTTP(), "/info", &info); err != nil {
 			return err
 		}
-		m.ids[i] = info.ID.String()
+		m.ids[i] = fmt.Sprint(info.NodeID)
 	}
 	return m.c.Drivers[0].AwaitOutput(ctx, "this placement driver leads")
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // prefixSection measures DELPREFIX of ten times Options.Keys keys in a new cluster. SCAN and UNLINK
@@ -215,16 +216,10 @@ func (r *prefixRun) askNodes(ctx context.Context, path string, answer any, add f
 
 // storeBytes returns the disk space of all replicas.
 func (r *prefixRun) storeBytes(ctx context.Context) (sum float64, err error) {
-	var answer struct {
-		Stats struct {
-			Partitions []struct {
-				Bytes float64 `json:"disk_bytes_usage"`
-			} `json:"ns_stats"`
-		}
-	}
+	var answer nodeapi.Stats
 	err = r.askNodes(ctx, "/stats?leader_only=false", &answer, func() {
 		for _, p := range answer.Stats.Partitions {
-			sum += p.Bytes
+			sum += float64(p.DiskBytes)
 		}
 	})
 	return sum, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 const turnStats = 140
@@ -71,22 +72,15 @@ func (z *zankvLocal) onAndOff(name string, rate func(context.Context) (float64, 
 }
 
 func (z *zankvLocal) switchTopN(ctx context.Context, verb string) error {
-	address := "http://" + z.p.Addr(processes.HTTPPort, 0) + "/topn/" + verb + "/" + localNamespace
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, nil)
-	if err != nil {
-		return err
+	api := nodeapi.Client{HTTP: direct.HTTP(1, nil)}
+	defer api.HTTP.CloseIdleConnections()
+	a, err := api.Do(ctx, nodeapi.Request{
+		Method: http.MethodPost, Address: z.p.Addr(processes.HTTPPort, 0), Target: "/topn/" + verb + "/" + localNamespace,
+	})
+	if err == nil && a.StatusCode != http.StatusOK {
+		err = fmt.Errorf("POST %s: %s", a.Request.URL, a.Status)
 	}
-	client := direct.HTTP(1, nil)
-	defer client.CloseIdleConnections()
-	answer, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("POST %s: %s", address, answer.Status)
-	}
-	return nil
+	return err
 }
 
 // countTable has the node count the keys that Prepare has written.

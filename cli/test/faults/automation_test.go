@@ -109,7 +109,7 @@ func TestRollingReplacementOfDisks(t *testing.T) {
 			}
 			c.Await("the filled "+n.Name, n.allReady)
 			if !slices.ContainsFunc(c.Groups()[0].Replicas, func(r *Replica) bool {
-				return r.Node == n && slices.Contains(r.Conf.Voters, r.Raft.ID) && r.Raft.Applied > 1
+				return r.Node == n && slices.Contains(r.Conf.Voters, r.Stat.ID) && r.Stat.Applied > 1
 			}) {
 				c.T.Fatalf("%s is ready without a voting replica", n)
 			}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -33,21 +34,12 @@ func (r *Refusal) says(text string) bool { return strings.Contains(r.Body, text)
 // not at all in nil, and otherwise as JSON. If the status isn't 200, the error is a *Refusal. Any
 // goroutine may call it.
 func (c *Cluster) Call(method, address, path string, answer any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, nil)
+	api := nodeapi.Client{HTTP: c.Web, Timeout: requestTimeout}
+	resp, err := api.Do(context.Background(), nodeapi.Request{Method: method, Address: address, Target: path})
 	if err != nil {
 		return err
 	}
-	resp, err := c.Web.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
+	body := resp.Body
 	if text, ok := answer.(*string); ok {
 		*text = string(body)
 	} else if answer != nil {

@@ -59,7 +59,7 @@ func TestReplicaThatHasLeftItsGroupDoesNotCountForTheQuorum(t *testing.T) {
 		})
 		c.Must(err)
 		change := fmt.Sprintf(`{"node_id":%d,"id":%d,"group_id":%d,"group_name":%q,"term":%d,"conf_index":%d}`,
-			others[0].Node.ID(), others[0].Raft.ID, ns.GroupID(0), Partition(0), g.Leader.Raft.Term, g.Leader.Conf.Index)
+			others[0].Node.ID(), others[0].Stat.ID, ns.GroupID(0), Partition(0), g.Leader.Stat.Term, g.Leader.Conf.Index)
 		resp, err := c.Web.Post("http://"+g.Leader.Node.HTTPAddress()+"/cluster/node/remove", "", strings.NewReader(change))
 		c.Must(err)
 		if c.Must(resp.Body.Close()); resp.StatusCode != http.StatusOK {

@@ -7,27 +7,18 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
 // Replica is a node's replica of a partition, as GET /raft/stats shows it.
 type Replica struct {
-	Node      *Node  `json:"-"`
-	Partition string `json:"partition"`
-	Conf      struct {
-		Index            uint64
-		Voters, Learners []uint64 // raft ids
-	}
-	Raft struct {
-		ID, Term, Commit, Applied, Lead uint64
-		State                           string `json:"raft_state"`
-		// Progress is a leader's view of the others, by raft id.
-		Progress map[uint64]struct{ Unfit bool }
-	} `json:"raft_stat"`
+	Node *Node `json:"-"`
+	nodeapi.RaftGroup
 }
 
 // Leads reports whether the replica takes itself for the leader.
-func (r *Replica) Leads() bool { return r.Raft.State == "StateLeader" }
+func (r *Replica) Leads() bool { return r.Stat.RaftState == "StateLeader" }
 
 // Group is a partition's raft group, as the nodes that answer show it.
 type Group struct {
@@ -39,7 +30,7 @@ type Group struct {
 // Voters returns the replicas that have a vote in the leader's configuration.
 func (g *Group) Voters() (voters []*Replica) {
 	for _, r := range g.Replicas {
-		if g.Leader != nil && slices.Contains(g.Leader.Conf.Voters, r.Raft.ID) {
+		if g.Leader != nil && slices.Contains(g.Leader.Conf.Voters, r.Stat.ID) {
 			voters = append(voters, r)
 		}
 	}
@@ -59,7 +50,7 @@ func (c *Cluster) Groups() []Group {
 			c.Must(err)
 			g := &groups[id.Number]
 			r.Node, g.Replicas = n, append(g.Replicas, r)
-			if r.Leads() && (g.Leader == nil || r.Raft.Term > g.Leader.Raft.Term) {
+			if r.Leads() && (g.Leader == nil || r.Stat.Term > g.Leader.Stat.Term) {
 				g.Leader = r
 			}
 		}
@@ -121,10 +112,10 @@ func (g *Group) settled(wanted int, p *meta.Placement) error {
 		return fmt.Errorf("want %d voters: the group has %s; etcd has %+v", wanted, g, *p)
 	}
 	for _, r := range voters {
-		if id := r.Node.ID(); !p.Has(id) || p.RaftIDs[id] != r.Raft.ID {
+		if id := r.Node.ID(); !p.Has(id) || p.RaftIDs[id] != r.Stat.ID {
 			return fmt.Errorf("the group has %s; etcd has %+v", g, *p)
 		}
-		if r.Raft.Lead != g.Leader.Raft.ID || !slices.Equal(r.Conf.Voters, conf.Voters) ||
+		if r.Stat.Lead != g.Leader.Stat.ID || !slices.Equal(r.Conf.Voters, conf.Voters) ||
 			len(r.Conf.Learners) > 0 {
 			return fmt.Errorf("%s doesn't follow: %s", r.Node, g)
 		}
@@ -134,7 +125,7 @@ func (g *Group) settled(wanted int, p *meta.Placement) error {
 
 func (g *Group) String() (text string) {
 	for _, r := range g.Replicas {
-		text += fmt.Sprintf("\n\t%s (node %d): %+v, configuration %+v", r.Node, r.Node.ID(), r.Raft, r.Conf)
+		text += fmt.Sprintf("\n\t%s (node %d): %+v, configuration %+v", r.Node, r.Node.ID(), r.Stat, r.Conf)
 	}
 	return text
 }

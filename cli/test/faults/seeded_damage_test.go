@@ -18,7 +18,7 @@ import (
 // stormCaughtUp reports whether a replica has all that its leader has committed, and may vote.
 func stormCaughtUp(r, leader *Replica) bool {
 	_, err := os.Stat(filepath.Join(r.Node.Dir(), "rejoin"))
-	return err != nil && r.Raft.Applied >= leader.Raft.Commit && !leader.Raft.Progress[r.Raft.ID].Unfit
+	return err != nil && r.Stat.Applied >= leader.Stat.Commit && !leader.Stat.Progress[r.Stat.ID].Unfit
 }
 
 // garble inverts 16 bytes in the first half of a random file that matches a pattern. It returns the file's

@@ -33,7 +33,7 @@ func (h *stormHarm) over(g *Group) bool {
 	if conf := g.Leader.Conf; !slices.Contains(conf.Voters, h.raftID) && !slices.Contains(conf.Learners, h.raftID) {
 		return true
 	}
-	i := slices.IndexFunc(g.Replicas, func(r *Replica) bool { return r.Raft.ID == h.raftID })
+	i := slices.IndexFunc(g.Replicas, func(r *Replica) bool { return r.Stat.ID == h.raftID })
 	return i >= 0 && h.rebuilt != nil && h.rebuilt(g.Replicas[i], g.Leader)
 }
 

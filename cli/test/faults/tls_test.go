@@ -103,7 +103,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 func terms(c *Cluster) (all []uint64) {
 	for _, g := range c.Groups() {
 		for _, r := range g.Voters() {
-			all = append(all, r.Raft.Term)
+			all = append(all, r.Stat.Term)
 		}
 	}
 	return all

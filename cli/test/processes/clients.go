@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Leader returns the index of the node that leads a partition. It waits until a node names one.
@@ -102,24 +102,18 @@ func (n *Node) Healthy(ctx context.Context) error {
 }
 
 // api sends HTTP requests to nodes and placement drivers.
-var api = direct.HTTP(1, nil)
+var api = nodeapi.Client{HTTP: direct.HTTP(1, nil), Limit: 1 << 30}
 
 // Get returns a page of the HTTP server at addr. Any status but 200 is an error.
 func Get(ctx context.Context, addr, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	a, err := api.Do(ctx, nodeapi.Request{Address: addr, Target: path})
 	if err != nil {
 		return nil, err
 	}
-	answer, err := api.Do(req)
-	if err != nil {
-		return nil, err
+	if a.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s: %s", a.Request.URL, a.Status, a.Body)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s: %s", req.URL, answer.Status, body)
-	}
-	return body, err
+	return a.Body, err
 }
 
 // GetJSON decodes the page that Get returns. If into is nil, only the status counts.
@@ -133,16 +127,7 @@ func GetJSON(ctx context.Context, addr, path string, into any) error {
 
 // FirstIndex returns the first index in the node's log of a partition, such as default-0.
 func (n *Node) FirstIndex(ctx context.Context, partition string) (uint64, error) {
-	var stats struct {
-		Stats struct {
-			Partitions []struct {
-				Name string
-				Log  struct {
-					First uint64 `json:"first_index"`
-				}
-			} `json:"ns_stats"`
-		}
-	}
+	var stats nodeapi.Stats
 	if err := GetJSON(ctx, n.HTTP(), "/stats?leader_only=false", &stats); err != nil {
 		return 0, fmt.Errorf("processes: stats of %s: %w", n.Name, err)
 	}

@@ -5,24 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/store"
 )
-
-// slotSums is a replica's answer to /cluster/checksum.
-type slotSums struct {
-	Checksum struct {
-		Position  string
-		Keys      int64
-		Wall      int64
-		Watermark int64
-		Slots     map[string]string // sums by hash slot
-	} `json:"checksum"`
-}
 
 // basis holds the parameters that two checksums must share to be comparable: the tombstone
 // watermark (ns) and the time that decides which keys have expired (ms). With zero, each replica
@@ -30,7 +20,7 @@ type slotSums struct {
 type basis struct{ watermark, wall int64 }
 
 // raise raises both values to those of a replica, if these are later.
-func (b *basis) raise(s *slotSums) {
+func (b *basis) raise(s *nodeapi.Checksum) {
 	b.watermark, b.wall = max(b.watermark, s.Checksum.Watermark), max(b.wall, s.Checksum.Wall)
 }
 
@@ -47,7 +37,7 @@ func SlotSums(ctx context.Context, c *processes.Cluster, namespace string, parti
 // raiseAll raises both values to the latest of any replica of a namespace.
 func (b *basis) raiseAll(ctx context.Context, c *processes.Cluster, namespace string, partitions int) error {
 	for n := range partitions {
-		err := basis{}.eachReplica(ctx, c, fmt.Sprintf("%s-%d", namespace, n), func(_ *processes.Node, s *slotSums) error {
+		err := basis{}.eachReplica(ctx, c, fmt.Sprintf("%s-%d", namespace, n), func(_ *processes.Node, s *nodeapi.Checksum) error {
 			b.raise(s)
 			return nil
 		})
@@ -65,20 +55,21 @@ func (b basis) sums(ctx context.Context, c *processes.Cluster, namespace string,
 		if err != nil {
 			return nil, err
 		}
-		for slot, sum := range sums {
+		for number, sum := range sums {
+			slot := fmt.Sprint(number)
 			if _, twice := all[slot]; twice {
 				return nil, fmt.Errorf("robustness: slot %s is in partition %d of %s and in another", slot, n, namespace)
 			}
-			all[slot] = sum
+			all[slot] = sum.String()
 		}
 	}
 	return all, nil
 }
 
 // replicaSums asks each node that has a replica of a partition. All must give the same sums.
-func (b basis) replicaSums(ctx context.Context, c *processes.Cluster, partition string) (map[string]string, error) {
-	var first *slotSums
-	err := b.eachReplica(ctx, c, partition, func(n *processes.Node, sums *slotSums) error {
+func (b basis) replicaSums(ctx context.Context, c *processes.Cluster, partition string) (map[uint16]store.Sum, error) {
+	var first *nodeapi.Checksum
+	err := b.eachReplica(ctx, c, partition, func(n *processes.Node, sums *nodeapi.Checksum) error {
 		if first == nil {
 			first = sums
 		}
@@ -98,7 +89,7 @@ func (b basis) replicaSums(ctx context.Context, c *processes.Cluster, partition 
 }
 
 // eachReplica calls visit with the sums of each replica of a partition.
-func (b basis) eachReplica(ctx context.Context, c *processes.Cluster, partition string, visit func(*processes.Node, *slotSums) error) error {
+func (b basis) eachReplica(ctx context.Context, c *processes.Cluster, partition string, visit func(*processes.Node, *nodeapi.Checksum) error) error {
 	for _, n := range c.Nodes {
 		sums, err := b.sumsOf(ctx, n, partition)
 		if errors.Is(err, errNoReplica) {
@@ -116,42 +107,21 @@ func (b basis) eachReplica(ctx context.Context, c *processes.Cluster, partition 
 
 var errNoReplica = errors.New("robustness: the node has no replica")
 
-func (b basis) sumsOf(ctx context.Context, n *processes.Node, partition string) (*slotSums, error) {
-	body, status, err := getPage(ctx, fmt.Sprintf("http://%s/cluster/checksum/%s?watermark=%d&wall=%d", n.HTTP(), partition, b.watermark, b.wall))
+func (b basis) sumsOf(ctx context.Context, n *processes.Node, partition string) (*nodeapi.Checksum, error) {
+	target := fmt.Sprintf("/cluster/checksum/%s?watermark=%d&wall=%d", partition, b.watermark, b.wall)
+	a, err := nodeAPI.Do(ctx, nodeapi.Request{Address: n.HTTP(), Target: target})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("robustness: %w", err)
 	}
+	body, status := a.Body, a.StatusCode
 	if status == http.StatusNotFound {
 		return nil, errNoReplica
 	}
-	s := new(slotSums)
+	s := new(nodeapi.Checksum)
 	if err := json.Unmarshal(body, s); err != nil || status != http.StatusOK {
 		return nil, fmt.Errorf("robustness: checksum of %s on %s: status %d, %w: %s", partition, n.Name, status, err, body)
 	}
 	return s, nil
-}
-
-// getPage sends a GET request.
-func getPage(ctx context.Context, url string) (body []byte, status int, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, 0, err
-	}
-	return answer(req)
-}
-
-// answer sends a request and returns the response's body and status.
-func answer(req *http.Request) (body []byte, status int, err error) {
-	r, err := nodeAPI.Do(req)
-	if err != nil {
-		return nil, 0, fmt.Errorf("robustness: %w", err)
-	}
-	defer r.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(r.Body, 16<<20))
-	if err != nil {
-		return nil, 0, fmt.Errorf("robustness: %s %s: %w", req.Method, req.URL, err)
-	}
-	return body, r.StatusCode, nil
 }
 
 // compareSums returns an error that names the slots that differ.
@@ -175,14 +145,10 @@ func compareSums(sums [2]map[string]string) error {
 }
 
 // postOK sends a POST request. Any status but 200 is an error.
-func postOK(ctx context.Context, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
-	if err != nil {
-		return err
-	}
-	body, status, err := answer(req)
-	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("robustness: POST %s: status %d: %s", url, status, body)
+func postOK(ctx context.Context, address, target string) error {
+	a, err := nodeAPI.Do(ctx, nodeapi.Request{Method: http.MethodPost, Address: address, Target: target})
+	if err == nil && a.StatusCode != http.StatusOK {
+		err = fmt.Errorf("robustness: POST %s: status %d: %s", a.Request.URL, a.StatusCode, a.Body)
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // scanCount is the number of keys that are scanned and read at a time.
@@ -136,7 +136,7 @@ func CompareFold(folds []*event.Fold, content map[string]Entry, now time.Time) e
 }
 
 // nodeAPI sends HTTP requests to nodes.
-var nodeAPI = direct.HTTP(1, nil)
+var nodeAPI = nodeapi.Client{HTTP: direct.HTTP(1, nil)}
 
 // errPast means that the replica has passed the requested position.
 var errPast = errors.New("robustness: the position has passed")
@@ -144,20 +144,12 @@ var errPast = errors.New("robustness: the position has passed")
 // Checksum returns a node's checksum of its replica of a partition at a position. It returns only
 // the sums, which must be equal on all replicas.
 func Checksum(ctx context.Context, node, partition string, at event.Position) (string, error) {
-	url := fmt.Sprintf("http://%s/cluster/checksum/%s?at=%s", node, partition, at)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return "", err
-	}
-	r, err := nodeAPI.Do(req)
+	target := fmt.Sprintf("/cluster/checksum/%s?at=%s", partition, at)
+	r, err := nodeAPI.Do(ctx, nodeapi.Request{Address: node, Target: target})
 	if err != nil {
 		return "", fmt.Errorf("robustness: %w", err)
 	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(r.Body, 1<<20))
-	if err != nil {
-		return "", fmt.Errorf("robustness: GET %s: %w", url, err)
-	}
+	url, body := r.Request.URL, r.Body
 	switch r.StatusCode {
 	case http.StatusOK:
 	case http.StatusConflict:

@@ -15,7 +15,7 @@ import (
 
 // SetSyncerOnly sets, through any node, whether only syncers may write to a cluster.
 func SetSyncerOnly(ctx context.Context, n *processes.Node, only bool) error {
-	return postOK(ctx, fmt.Sprintf("http://%s/synceronly?enable=%v", n.HTTP(), only))
+	return postOK(ctx, n.HTTP(), fmt.Sprintf("/synceronly?enable=%v", only))
 }
 
 // repairStep is a line that zankv-repair switchover and failover print with --json.

@@ -141,7 +141,7 @@ func TestSwitchByAPI(t *testing.T) {
 		}
 	}
 	s.Syncers[0] = nil
-	if err := postOK(ctx, "http://"+a.HTTP()+"/syncer/normalinit?source="+b.GRPC()+"&namespace="+s.shared.Name); err != nil {
+	if err := postOK(ctx, a.HTTP(), "/syncer/normalinit?source="+b.GRPC()+"&namespace="+s.shared.Name); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Carry(1); err != nil {
