@@ -250,8 +250,10 @@ func routesInSource(t *testing.T, dir string) map[string]bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	must(t, dir, err)
+	parts, err := filepath.Glob(filepath.Join(dir, "internal/*/*.go"))
+	must(t, dir, err)
 	routes := map[string]bool{}
-	for _, file := range files {
+	for _, file := range append(files, parts...) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}

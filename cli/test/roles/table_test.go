@@ -53,8 +53,9 @@ func routesOf(t *testing.T, dir string) []string {
 		t.Fatal(err)
 	}
 	files, _ := filepath.Glob(filepath.Join(root, dir, "*.go")) // the pattern is valid
+	parts, _ := filepath.Glob(filepath.Join(root, dir, "internal/*/*.go"))
 	found := map[string]bool{}
-	for _, file := range files {
+	for _, file := range append(files, parts...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

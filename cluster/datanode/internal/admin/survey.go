@@ -64,6 +64,7 @@ func (sv *Surveys) Turn(ctx context.Context, end time.Time) error {
 	}
 }
 
+// Done ends a turn.
 func (sv *Surveys) Done() { <-sv.running }
 
 // survey calls look for each replica, with a function that tells when the replica's share of the time

@@ -11,7 +11,7 @@ var (
 	relinks     = access.Rule{Needs: access.Anybody, Use: access.Write, Replication: true, Changes: true}
 	forwarded   = access.Rule{Needs: access.Member | access.Operate, Use: access.Read}
 	operatesCDC = access.Rule{Needs: access.Operate, Use: access.Read, Changes: true}
-	// A caller that isn't the operator gets only the changefeeds of syncers: see accessfeeds.go.
+	// A caller that isn't the operator gets only the changefeeds of syncers: see changefeeds.go.
 	definesCDC = access.Rule{
 		Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true, Changes: true,
 	}

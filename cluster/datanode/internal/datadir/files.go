@@ -15,7 +15,7 @@ const (
 	// RejoinFile marks a data folder whose log may lack acknowledged writes. As long as it exists,
 	// the replicas rejoin their groups at each start (multiraft's rejoin.go). An operator creates
 	// it, or the node when it learns of a loss. The node removes it when the replicas have caught
-	// up. Its content is for people; an operator leaves it empty (acceptsLoss).
+	// up. Its content is for people; an operator leaves it empty to accept the loss of an only replica.
 	RejoinFile = "rejoin"
 )
 
@@ -36,6 +36,7 @@ func Write(dir, name, text string) error {
 	return durable.ReplacePrivate(filepath.Join(dir, name), ".new", durable.Content([]byte(text)))
 }
 
+// Exists reports whether a path exists. It doesn't follow a link.
 func Exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -44,6 +45,7 @@ func Exists(path string) (bool, error) {
 	return err == nil, err
 }
 
+// HasFile is like Exists, and takes an error for absence.
 func HasFile(dir, name string) bool {
 	has, _ := Exists(filepath.Join(dir, name))
 	return has

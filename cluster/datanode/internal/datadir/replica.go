@@ -21,12 +21,15 @@ func ReplicaDir(dataDir string, id meta.PartitionID) string {
 // as "<raft id> <raft group>\n". Folders of older releases get it when they are opened.
 const ReplicaFile = "replica"
 
+// RemovedMark is in the name of a directory whose replica was removed.
 const RemovedMark = ".removed-"
 
+// ReplicaID is the content of ReplicaFile.
 type ReplicaID struct{ Raft, Group uint64 }
 
 func (id ReplicaID) String() string { return fmt.Sprintf("%d %d\n", id.Raft, id.Group) }
 
+// ErrOtherReplica is the refusal of CheckReplica.
 var ErrOtherReplica = errors.New("the folder belongs to another replica of the partition")
 
 // ReadReplica returns the zero value if the folder doesn't say which replica it belongs to.
@@ -67,6 +70,7 @@ type PartitionFolder struct {
 	Magic int64 // magic code of the namespace that it was made for
 }
 
+// PartitionFolders returns the directories in a data directory that have a magic code.
 func PartitionFolders(dir string) (all []PartitionFolder, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -90,6 +94,7 @@ func PartitionFolders(dir string) (all []PartitionFolder, err error) {
 	return all, nil
 }
 
+// ErrGarbled is wrapped if a small file can't be parsed.
 var ErrGarbled = errors.New("is damaged")
 
 // ReadMagic reads the magic code of the namespace that a partition's folder was made for.

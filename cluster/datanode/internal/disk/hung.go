@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
-// While its disk hangs (pace.go), a node serves its clients like one without replicas: it forwards their
+// While its disk hangs (latency.go), a node serves its clients like one without replicas: it forwards their
 // commands. Only the partitions that no other node leads are still served here, as far as possible.
 
 const (

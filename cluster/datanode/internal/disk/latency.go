@@ -171,6 +171,7 @@ type Latency struct {
 // NewLatency returns a Latency that takes the disk for healthy until Run finds otherwise.
 func NewLatency(o LatencyOptions) *Latency { return &Latency{o: o} }
 
+// Now returns the latest verdict. It is zero for a healthy disk.
 func (lt *Latency) Now() health.Pace {
 	if last := lt.last.Load(); last != nil {
 		return *last

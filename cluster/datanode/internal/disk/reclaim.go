@@ -58,6 +58,7 @@ func (c *Reclaimer) KeepLog(ctx context.Context) error {
 	}
 }
 
+// Unpin is one round of KeepLog.
 func (c *Reclaimer) Unpin() error {
 	for _, pin := range c.Log.Pinning() {
 		if pin.Behind < PinSegments*c.Space.o.LogSegmentBytes {

@@ -54,6 +54,7 @@ type spaceState struct {
 	refusal string
 }
 
+// Now returns the latest verdict.
 func (s *Space) Now() multiraft.Space { return s.last.Load().space }
 
 // Refusal returns the reply to a write that the disk has no space for, or "".

@@ -122,6 +122,7 @@ func infoOf(r *worker.Running) resp.InfoField {
 	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text}
 }
 
+// Stats returns the section cdc of /stats.
 func (sv *Service) Stats() any {
 	m := sv.server.Metrics()
 	running := []metrics.Stats{}

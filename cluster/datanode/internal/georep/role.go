@@ -44,12 +44,14 @@ type Roles struct {
 	}
 }
 
+// NewRoles returns the Roles of the node self. nodes reaches the other nodes' HTTP APIs.
 func NewRoles(self meta.NodeID, m meta.Store, t *replicas.Table, nodes *http.Client) *Roles {
 	s := &Roles{self: self, meta: m, table: t, nodes: nodes}
 	s.mu.homes = map[int64]partition.HomeRole{}
 	return s
 }
 
+// Routes adds the routes that show and switch roles.
 func (s *Roles) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /synceronly", s.role)
 	mux.HandleFunc("POST /synceronly", s.role)
@@ -57,6 +59,7 @@ func (s *Roles) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /synceronly/{partition}", s.roleHere)
 }
 
+// Since returns the position of a role's last switch, or "" if there was none.
 func Since(role store.Role) string {
 	if role.Since.IsZero() {
 		return ""

@@ -17,9 +17,6 @@ import (
 	"github.com/zankv/zankv/cluster/partition"
 )
 
-// This file moves leaderships on purpose: all of them away from a node that stops, and later one after
-// the other back to the partitions' preferred leaders.
-
 // handOversAtOnce bounds the leaderships that a stopping node hands over at the same time. More
 // elections at once would each take longer.
 const handOversAtOnce = 8

@@ -240,6 +240,7 @@ func checkMagic(dir string, code int64, known bool) error {
 	return nil
 }
 
+// Close closes all replicas. The loops must have returned.
 func (k *Keeper) Close() {
 	var group sync.WaitGroup
 	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {

@@ -18,7 +18,7 @@ import (
 // and then moves a log away that still can't be opened. In this order a crash between the two is harmless.
 //
 // That loses nothing. The replicas neither vote nor lead until the others have brought them up to date,
-// and until then the old log is kept (kept.go). If most replicas of a partition have lost their logs, the
+// and until then the old log is kept (quarantine.go). If most replicas of a partition have lost their logs, the
 // partition waits for an operator, as it would if their nodes hadn't started.
 //
 // The node leaves two cases to the operator. A partition without another replica would go on without the

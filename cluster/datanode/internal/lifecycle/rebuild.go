@@ -27,7 +27,7 @@ import (
 //  3. A partition.StandIn takes its place in the raft group. It keeps the log and the votes, and asks the
 //     leader for a copy.
 //  4. The copy arrives beside the old store, and is verified (verify.go).
-//  5. The old store moves to the kept files (kept.go), and the copy takes its place.
+//  5. The old store moves to the kept files (quarantine.go), and the copy takes its place.
 //  6. The file damaged is removed, and the replica is opened. A crash before that costs another copy.
 //
 // So the old store is given up only when a verified copy of a leader is on this disk. If the others are

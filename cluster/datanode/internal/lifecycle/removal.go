@@ -20,7 +20,7 @@ import (
 
 // A replica that left its raft group is deleted in steps that a crash can interrupt anywhere:
 //
-//  1. The replica is noted as given up (founding.go), and closed.
+//  1. The replica is noted as given up (bootstrap.go), and closed.
 //  2. Its folder is renamed to <partition>.removed-<raft id>-<raft group>. That commits the
 //     removal. Before it, the order stands in metadata, and the next start follows it.
 //  3. The log frees the raft group's part.

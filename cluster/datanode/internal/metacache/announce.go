@@ -24,6 +24,7 @@ func (a *Announcer) init() {
 	a.wake = make(chan struct{}, 1)
 }
 
+// Announce queues an announcement. It doesn't block.
 func (a *Announcer) Announce(l meta.Leader) {
 	a.Lock()
 	a.waiting[l.Partition] = l

@@ -65,7 +65,7 @@ type Cache struct {
 	OnFirst func(*meta.View)
 	// Audit gets the edits that the node sees for the first time. It may be nil.
 	Audit *audit.Log
-	// tls holds the newest modes of TLS, from the start on (knowntls.go). FirstTLS is Options.TLSMode.
+	// tls holds the newest modes of TLS, from the start on (tls.go). FirstTLS is Options.TLSMode.
 	tls      atomic.Pointer[secure.Modes]
 	FirstTLS secure.Mode
 
@@ -76,6 +76,7 @@ type Cache struct {
 	dirty  bool       // shown isn't saved yet
 }
 
+// Open reads the saved view from a data directory. Set OnFirst, Audit and FirstTLS before Run.
 func Open(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*Cache, error) {
 	k := &Cache{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
 	k.Announcer.init()

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
+// GRPCAddress returns the address of a node's gRPC port, or "" if the view lacks the node.
 func GRPCAddress(view *meta.View, id meta.NodeID) string {
 	node := view.Nodes[id]
 	if node == nil {

@@ -82,6 +82,7 @@ func (t *Table) ReplicaNamed(name string) *partition.Replica {
 	return r
 }
 
+// ReplicaOfGroup returns this node's replica in a raft group, or nil.
 func (t *Table) ReplicaOfGroup(id uint64) (found *partition.Replica) {
 	t.Each(func(ns *Namespace, r *partition.Replica) bool {
 		if ns.Meta.GroupID(int(r.Partition())) == id {
@@ -133,6 +134,7 @@ func (t *Table) Family(name string) (all []*Namespace, err error) {
 	return all, nil
 }
 
+// PartitionID parses the name of a partition.
 func PartitionID(name string) meta.PartitionID {
 	id, _ := meta.ParsePartitionID(name) // the name was checked before
 	return id

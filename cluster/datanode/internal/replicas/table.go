@@ -22,7 +22,7 @@ type Namespace struct {
 	Meta     meta.Namespace
 	Replicas []atomic.Pointer[partition.Replica] // by partition; nil if this node has no replica
 	// Followed holds, by partition, the revision of the placement that the replica knows.
-	// followPlacement owns it.
+	// Package lifecycle owns it.
 	Followed []int64
 }
 
@@ -81,6 +81,7 @@ func (t *Table) Configs() iter.Seq[*resp.Namespace] { return maps.Keys(t.current
 // WithConfig returns the namespace that a configuration belongs to, or nil if that has changed since.
 func (t *Table) WithConfig(c *resp.Namespace) *Namespace { return t.current.Load().byConfig[c] }
 
+// Lookup returns a namespace, or nil if the node doesn't serve it.
 func (t *Table) Lookup(name string) *Namespace { return t.current.Load().byName[name] }
 
 // Await returns nil when done returns true for the table's content, or ctx's error.
