@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -114,9 +113,9 @@ func (a compat) tellMembers(w http.ResponseWriter, req *http.Request) {
 // engineStats answers with the engine's figures of each replica that is led here, or of all.
 func (a compat) engineStats(w http.ResponseWriter, req *http.Request) {
 	all := map[string]any{}
-	a.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range a.o.Table.All {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
-			return true
+			continue
 		}
 		if m, open := r.EngineMetrics(); open {
 			all[r.Name()] = map[string]any{
@@ -127,7 +126,6 @@ func (a compat) engineStats(w http.ResponseWriter, req *http.Request) {
 				"background_errors": m.BackgroundErrors, "shared_block_cache_bytes": m.BlockCacheBytes,
 			}
 		}
-		return true
-	})
+	}
 	nodeapi.Reply(w, all)
 }

@@ -6,18 +6,16 @@ import (
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/cluster/partition"
 )
 
 func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup {
 	var local []replicas.Held
 	var groups []*multiraft.Group
-	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range a.o.Table.All {
 		if (only == "" || ns.Config.Name == only) && (!leadersOnly || r.Leading()) {
 			local, groups = append(local, replicas.Held{ns, r}), append(groups, r.Group())
 		}
-		return true
-	})
+	}
 	all, statuses := []nodeapi.RaftGroup{}, a.o.Raft.Statuses(groups)
 	for i, r := range local {
 		status, ok := statuses[groups[i]]

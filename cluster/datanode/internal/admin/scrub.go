@@ -38,10 +38,9 @@ func openScrubber(o *Options) *scrub.Scrubber {
 			return datadir.CopyName(datadir.ReplicaDir(o.DataDir, replicas.PartitionID(r.Name())))
 		},
 		Replicas: func() (all []scrub.Replica) {
-			o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+			for ns, r := range o.Table.All {
 				all = append(all, scrubbed(ns, r))
-				return true
-			})
+			}
 			return all
 		},
 		Address: func(id meta.NodeID) string {
@@ -142,23 +141,21 @@ func (a *Scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.
 func (a *Scrubs) eachScrub(visit func(*replicas.Namespace, *scrub.Status)) {
-	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range a.o.Table.All {
 		if r.Leading() {
 			s := a.Scrubber.Status(scrubbed(ns, r))
 			visit(ns, &s)
 		}
-		return true
-	})
+	}
 }
 
 // AddTo adds the comparisons that have something to report. A follower reports only itself.
 func (a *Scrubs) AddTo(p *health.Picture) {
-	a.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range a.o.Table.All {
 		if !r.Leading() && a.Scrubber.Odd(scrubbed(ns, r)) {
 			p.Comparisons = append(p.Comparisons, health.Comparison{Partition: r.Name(), Odd: []uint64{p.Node}})
 		}
-		return true
-	})
+	}
 	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
 		if !s.Overdue && len(s.Differences) == 0 {
 			return

@@ -76,16 +76,14 @@ func (lt *Latency) HungLong() bool {
 	return p.Hung != "" && time.Since(p.Since) > longHang*lt.hangLimit()
 }
 
-// EachReadable visits the replicas whose stores are open, for a scrape. It stops if the disk has hung for
+// EachReadable visits the replicas whose stores are open, for a scrape. It visits none if the disk has hung for
 // long: reading a store would keep the findings from Prometheus.
 func (lt *Latency) EachReadable(visit func(*replicas.Namespace, *partition.Replica)) {
-	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
-		hung := lt.HungLong()
-		if !hung && !r.Late() {
+	for ns, r := range lt.o.Table.All {
+		if !lt.HungLong() && !r.Late() {
 			visit(ns, r)
 		}
-		return !hung
-	})
+	}
 }
 
 // Replacement returns the node that leads a partition instead of this one while the disk hangs, or 0.
@@ -116,23 +114,21 @@ func (lt *Latency) Replacement(ns *replicas.Namespace, number int) meta.NodeID {
 
 // tellReplicas tells the replicas that the disk still hangs, or that it has answered.
 func (lt *Latency) tellReplicas(hung bool) {
-	lt.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range lt.o.Table.All {
 		if hung {
 			r.DiskHangs(lt.Replacement(ns, int(r.Partition())) != 0)
 		} else {
 			r.DiskWorks()
 		}
-		return true
-	})
+	}
 }
 
 // DismissClients answers the commands that wait for a raft loop that has ended, as it does when a hang
 // ends in an error. The node can't end before its clients have their answers.
 func (lt *Latency) DismissClients() {
-	lt.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range lt.o.Table.All {
 		r.DiskHangs(true)
-		return true
-	})
+	}
 }
 
 var errStuck = errors.New("this node waits for its disk: see GET /health")

@@ -12,7 +12,6 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
-	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -232,12 +231,11 @@ func (lt *Latency) operations() (all []operation, logBytes int64) {
 	add(operation{what: "a write to the log", number: write})
 	add(operation{what: "a write to the file " + probeFile, number: lt.probe.running()})
 	add(operation{what: "the query for free space", number: lt.o.Space.statfs.running()})
-	lt.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range lt.o.Table.All {
 		write, flush := r.StoreCalls()
 		add(operation{what: "a write", partition: r.Name(), number: write})
 		add(operation{what: "a flush", partition: r.Name(), number: flush, flush: true})
-		return true
-	})
+	}
 	return all, logBytes
 }
 

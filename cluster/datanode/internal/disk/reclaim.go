@@ -123,9 +123,9 @@ func (c *Reclaimer) ReclaimStores(ctx context.Context) error {
 			continue
 		}
 		changes = map[string]change{}
-		c.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+		for _, r := range c.Table.All {
 			if r.Late() {
-				return true
+				continue
 			}
 			state, _ := r.State()
 			last, known := before[r.Name()]
@@ -137,7 +137,6 @@ func (c *Reclaimer) ReclaimStores(ctx context.Context) error {
 			if changes[r.Name()] = last; !known || time.Since(last.at) < compactAfter {
 				c.RangeDeleted(r.Name(), nil, nil)
 			}
-			return true
-		})
+		}
 	}
 }

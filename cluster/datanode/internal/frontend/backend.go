@@ -11,7 +11,6 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
-	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 )
 
@@ -120,7 +119,7 @@ var errSaveStopped = errors.New("the node stops, and the save is incomplete")
 // Save is resp.Options.Save. It flushes one store at a time, so that clients keep most of the disk. A
 // store that isn't open yet has applied nothing since the start.
 func (b *Backend) Save(stop <-chan struct{}) (err error) {
-	b.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range b.Table.All {
 		select {
 		case <-stop:
 			err = errSaveStopped
@@ -129,8 +128,10 @@ func (b *Backend) Save(stop <-chan struct{}) (err error) {
 				err = r.Flush()
 			}
 		}
-		return err == nil
-	})
+		if err != nil {
+			break
+		}
+	}
 	return err
 }
 

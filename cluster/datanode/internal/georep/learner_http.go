@@ -7,7 +7,6 @@ import (
 
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/cluster/partition"
 )
 
 // routes adds the routes that a node with a SyncRole answers in its own way. While no syncer runs,
@@ -38,15 +37,14 @@ func (l *learner) logSync(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	view, leaders := l.o.Meta.View(), map[string]nodeapi.RaftStat{}
-	l.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range l.o.Table.All {
 		g := groups[ns.Meta.GroupID(int(r.Partition()))]
 		if p := view.Partition(replicas.PartitionID(r.Name())); g != nil && p != nil {
 			leaders[r.Name()] = nodeapi.RaftStat{
 				ID: g.Leader, Term: g.Term, Commit: g.LeaderCommit, Lead: g.Leader, Applied: r.Applied(),
 			}
 		}
-		return true
-	})
+	}
 	answer["leader_raft_stats"] = leaders
 	nodeapi.Reply(w, answer)
 }

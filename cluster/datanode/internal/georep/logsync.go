@@ -28,13 +28,12 @@ func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.LogSent(),
 	}
 	active := c.activities()
-	c.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range c.o.Table.All {
 		if nodeapi.LeaderOnly(req) && !r.Leading() {
-			return true
+			continue
 		}
 		c.logPlaces(ns, r, cluster, active, &answer)
-		return true
-	})
+	}
 	nodeapi.Reply(w, answer)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -158,10 +159,8 @@ func (s *Roles) roleOf(ctx context.Context, id meta.PartitionID, want roleReques
 		if err == nil {
 			return got
 		}
-		select {
-		case <-ctx.Done():
+		if wait.For(ctx, rolePause) != nil {
 			return nodeapi.Role{Partition: id.String(), Error: err.Error()}
-		case <-time.After(rolePause):
 		}
 	}
 }

@@ -43,22 +43,17 @@ type Mover struct {
 
 // Leaderships returns the partitions that this node leads, in order.
 func (h *Mover) Leaderships(ctx context.Context) (all []Leadership) {
-	states, err := h.Raft.Survey(ctx)
+	byGroup, err := replicas.SurveyGroups(ctx, h.Raft)
 	if err != nil {
 		return nil // the node is stopping already
 	}
-	byGroup := make(map[uint64]*multiraft.GroupState, len(states))
-	for i := range states {
-		byGroup[states[i].Group] = &states[i]
-	}
 	view := h.Meta.View()
-	h.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range h.Table.All {
 		p := view.Partition(meta.PartitionID{Namespace: ns.Meta.Name, Number: int(r.Partition())})
 		if s := byGroup[ns.Meta.GroupID(int(r.Partition()))]; s != nil && s.Leading && p != nil {
 			all = append(all, Leadership{r, &p.Placement, s})
 		}
-		return true
-	})
+	}
 	slices.SortFunc(all, func(a, b Leadership) int { return a.Placement.Partition.Compare(b.Placement.Partition) })
 	return all
 }

@@ -154,15 +154,14 @@ func countCopy(dir string) error {
 
 // Damaged returns the damaged replicas for a picture of the node.
 func (rs *Rebuilds) Damaged(groups []multiraft.GroupState) (all []health.Damaged) {
-	rs.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range rs.o.Table.All {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
 				Partition: r.Name(), Dir: datadir.ReplicaDir(rs.o.DataDir, replicas.PartitionID(r.Name())), Reason: err.Error(),
 				Serving: true, Obstacle: health.LastCopy,
 			})
 		}
-		return true
-	})
+	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for i := range groups {

@@ -243,14 +243,13 @@ func checkMagic(dir string, code int64, known bool) error {
 // Close closes all replicas. The loops must have returned.
 func (k *Keeper) Close() {
 	var group sync.WaitGroup
-	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range k.o.Table.All {
 		group.Go(func() {
 			if err := r.Close(); err != nil {
 				k.o.Logger.Warn("partition closed with an error; the next start recovers it from the log", "partition", r.Name(), "error", err)
 			}
 		})
-		return true
-	})
+	}
 	group.Wait()
 }
 

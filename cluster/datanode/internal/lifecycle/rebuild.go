@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -61,12 +62,7 @@ type rebuild struct {
 const tendEvery = time.Second
 
 // poke makes followPlacement look after the damaged replicas.
-func (rs *Rebuilds) poke() {
-	select {
-	case rs.wake <- struct{}{}:
-	default:
-	}
-}
+func (rs *Rebuilds) poke() { wakeup.Send(rs.wake) }
 
 func (rs *Rebuilds) any() bool {
 	rs.mu.Lock()

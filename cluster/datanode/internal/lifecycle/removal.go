@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -116,10 +117,7 @@ func (rm *removals) freeLog(removed string, id datadir.ReplicaID) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case rm.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(rm.wake)
 	return nil
 }
 

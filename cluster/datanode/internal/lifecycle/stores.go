@@ -5,10 +5,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/partition"
 )
 
 // stores orders the opening of the replicas' stores. After a start, the leaders' come first: clients
@@ -52,12 +50,12 @@ func (k *Keeper) storeTurns(ns *meta.Namespace, recoverIn uint64) <-chan struct{
 
 // allLed reports whether every replica here follows a leader, or is one and has its store.
 func (k *Keeper) allLed() bool {
-	led := true
-	k.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
-		led = r.Leadership().Leader != 0
-		return led
-	})
-	return led
+	for _, r := range k.o.Table.All {
+		if r.Leadership().Leader == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // openLateStores gives the replicas their turns until ctx ends.

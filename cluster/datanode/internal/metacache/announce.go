@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -33,12 +34,7 @@ func (a *Announcer) Announce(l meta.Leader) {
 }
 
 // poke makes run check the queue.
-func (a *Announcer) poke() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
+func (a *Announcer) poke() { wakeup.Send(a.wake) }
 
 func (a *Announcer) takeQueued() map[meta.PartitionID]meta.Leader {
 	a.Lock()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -30,10 +31,7 @@ func (k *Cache) noteBehind(behind map[string]correction) {
 	}
 	switch {
 	case len(behind) > 0 && len(before) == 0:
-		select {
-		case k.fellBehind <- struct{}{}:
-		default:
-		}
+		wakeup.Send(k.fellBehind)
 	case len(behind) == 0 && len(before) > 0:
 		k.logger.Info("etcd's metadata is up to date again")
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
@@ -48,10 +49,7 @@ func (k *Cache) noteLost(v *meta.View) {
 	k.saved.Lost = known
 	k.lost.Store(&found)
 	if !slices.Equal(names(before), names(found)) {
-		select {
-		case k.lostChanged <- struct{}{}:
-		default:
-		}
+		wakeup.Send(k.lostChanged)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -29,10 +30,8 @@ func Persist(ctx context.Context, logger *slog.Logger, what string, ask func() e
 			trouble = err.Error()
 			logger.Warn("waiting for etcd: "+what, "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if wait.For(ctx, retryMeta) != nil {
 			return err
-		case <-time.After(retryMeta):
 		}
 	}
 }

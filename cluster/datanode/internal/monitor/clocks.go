@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
-	"github.com/zankv/zankv/cluster/partition"
 )
 
 // clockGroup is a raft group that doesn't exist. Its messages carry a wallclock.Message, and older
@@ -125,10 +124,9 @@ func (ck *Clocks) Run(ctx context.Context) error {
 			ck.o.Logger.Info("this node's clock agrees with the others' again")
 		}
 		outlier = s.Outlier
-		ck.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+		for _, r := range ck.o.Table.All {
 			r.NoteClock()
-			return true
-		})
+		}
 	})
 	return nil
 }
@@ -136,15 +134,14 @@ func (ck *Clocks) Run(ctx context.Context) error {
 func (ck *Clocks) lookAtClock() health.Clock {
 	s := ck.Wall.Status()
 	c := health.Clock{Outlier: s.Outlier, Disputed: s.Disputed, Offset: s.Offset, Peers: s.Peers}
-	ck.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range ck.o.Table.All {
 		if t := r.TimeStatus(); r.Leading() {
 			c.Partitions = append(c.Partitions, health.PartitionTime{
 				Namespace: ns.Meta.Name, Partition: r.Name(),
 				Ahead: t.Ahead, VersionsAhead: t.VersionsAhead, Moving: t.Moving,
 			})
 		}
-		return true
-	})
+	}
 	return c
 }
 

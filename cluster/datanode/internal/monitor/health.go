@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
@@ -18,7 +19,6 @@ import (
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/wal"
 )
@@ -158,10 +158,7 @@ func (m *Health) Report() *health.Report {
 	if s.report.Ready && time.Since(s.picture.Now) < m.o.Raft.ElectionTimeout() {
 		return s.report
 	}
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(m.wake)
 	timeout := time.NewTimer(healthWait)
 	defer timeout.Stop()
 	select {
@@ -237,9 +234,9 @@ func (m *Health) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState
 		m.storeAt, m.stores = p.Now, m.lookAtStores()
 	}
 	ends := make(map[string]uint64, len(groups))
-	m.o.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range m.o.Table.All {
 		if !r.Group().Member() { // it joins, or was removed
-			return true
+			continue
 		}
 		one := health.Replica{Namespace: ns.Config.Name, Partition: r.Name(), Applied: r.Applied()}
 		one.WriteStopped, one.EngineErrors = m.stores[r.Name()].stopped, m.stores[r.Name()].errors
@@ -254,22 +251,20 @@ func (m *Health) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState
 		}
 		one.Leader = uint64(r.Members()[lead.Leader])
 		p.Replicas = append(p.Replicas, one)
-		return true
-	})
+	}
 	m.ends = ends
 }
 
 func (m *Health) lookAtStores() map[string]storeState {
 	all := map[string]storeState{}
-	m.o.Table.Each(func(_ *replicas.Namespace, r *partition.Replica) bool {
+	for _, r := range m.o.Table.All {
 		if r.Late() {
-			return true
+			continue
 		}
 		if m, open := r.EngineMetrics(); open {
 			all[r.Name()] = storeState{stopped: m.WriteStopped, errors: m.BackgroundErrors}
 		}
-		return true
-	})
+	}
 	return all
 }
 

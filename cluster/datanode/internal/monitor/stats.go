@@ -98,15 +98,14 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 	parts, leadersOnly := []nodeapi.PartitionStats{}, nodeapi.LeaderOnly(req)
 	var local []replicas.Held
-	st.Table.Each(func(ns *replicas.Namespace, r *partition.Replica) bool {
+	for ns, r := range st.Table.All {
 		if leadersOnly && !r.Leading() {
-			return true
+			continue
 		}
 		if p, ok := statsOf(r, st.Now()); ok {
 			parts, local = append(parts, p), append(local, replicas.Held{ns, r})
 		}
-		return true
-	})
+	}
 	for i, keys := range st.Surveys.KeyStatsOf(req, local) {
 		parts[i].KeyStats = keys
 	}

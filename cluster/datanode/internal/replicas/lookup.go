@@ -45,12 +45,11 @@ func (t *Table) ReplicaOf(name string) (*partition.Replica, int, error) {
 // EachOf visits this node's replicas of a namespace with its databases, or of all namespaces if c is nil. It leaves out those whose
 // stores aren't open yet, because INFO must not wait for them.
 func (t *Table) EachOf(c *resp.Namespace, visit func(*partition.Replica)) {
-	t.Each(func(ns *Namespace, r *partition.Replica) bool {
+	for ns, r := range t.All {
 		if !r.Late() && (c == nil || ns.Config.Name == c.Name || database.Home(ns.Config.Name, ns.Config.Database) == c.Name) {
 			visit(r)
 		}
-		return true
-	})
+	}
 }
 
 // LeaderOf returns a partition's leader. A replica on this node hears of a new leader first, so it
@@ -83,14 +82,13 @@ func (t *Table) ReplicaNamed(name string) *partition.Replica {
 }
 
 // ReplicaOfGroup returns this node's replica in a raft group, or nil.
-func (t *Table) ReplicaOfGroup(id uint64) (found *partition.Replica) {
-	t.Each(func(ns *Namespace, r *partition.Replica) bool {
+func (t *Table) ReplicaOfGroup(id uint64) *partition.Replica {
+	for ns, r := range t.All {
 		if ns.Meta.GroupID(int(r.Partition())) == id {
-			found = r
+			return r
 		}
-		return found == nil
-	})
-	return found
+	}
+	return nil
 }
 
 // GroupID returns the id of a replica's raft group, or 0 if the namespace was purged meanwhile.
@@ -105,12 +103,11 @@ func (t *Table) GroupID(r *partition.Replica) uint64 {
 // PartitionsOf returns the sorted names of this node's replicas of a namespace and its databases, or
 // of all namespaces if name is "".
 func (t *Table) PartitionsOf(name string) (names []string) {
-	t.Each(func(ns *Namespace, r *partition.Replica) bool {
+	for ns, r := range t.All {
 		if name == "" || ns.Meta.Name == name || database.Home(ns.Meta.Name, ns.Meta.Database) == name {
 			names = append(names, r.Name())
 		}
-		return true
-	})
+	}
 	slices.SortFunc(names, func(a, b string) int {
 		x, y := PartitionID(a), PartitionID(b)
 		return cmp.Or(strings.Compare(x.Namespace, y.Namespace), x.Number-y.Number)

@@ -183,11 +183,11 @@ func loadUsers(m *meta.Namespace, was *Namespace) map[string]*acl.User {
 	return users
 }
 
-// Each visits this node's replicas until visit returns false.
-func (t *Table) Each(visit func(*Namespace, *partition.Replica) bool) {
+// All yields this node's replicas with their namespaces. It is an iter.Seq2.
+func (t *Table) All(yield func(*Namespace, *partition.Replica) bool) {
 	for _, ns := range t.current.Load().byName {
 		for i := range ns.Replicas {
-			if r := ns.Replicas[i].Load(); r != nil && !visit(ns, r) {
+			if r := ns.Replicas[i].Load(); r != nil && !yield(ns, r) {
 				return
 			}
 		}
