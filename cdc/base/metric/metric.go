@@ -2,7 +2,11 @@
 // between scrapes.
 package metric
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Desc describes the metric zankv_<name>.
 func Desc(name, help string, labels ...string) *prometheus.Desc {
@@ -20,6 +24,18 @@ func (s Scrape) Gauge(d *prometheus.Desc, v float64, labels ...string) {
 // Counter is like Gauge, for a value that only rises.
 func (s Scrape) Counter(d *prometheus.Desc, v uint64, labels ...string) {
 	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+}
+
+// Latencies is a distribution of durations.
+type Latencies interface {
+	Buckets() (count uint64, upTo map[float64]uint64)
+	Total() time.Duration
+}
+
+// Histogram is like Gauge, for a distribution.
+func (s Scrape) Histogram(d *prometheus.Desc, l Latencies, labels ...string) {
+	count, upTo := l.Buckets()
+	s <- prometheus.MustNewConstHistogram(d, count, l.Total().Seconds(), upTo, labels...)
 }
 
 // Bool returns 1 for true and 0 for false.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
@@ -38,16 +39,12 @@ var (
 	feedSink       = cdcDesc("sink_seconds", "Writes to the sink, and the time that they took")
 	feedClaimed    = cdcDesc("claimed_timestamp_seconds", "When this process took the partition")
 
-	budget     = desc("memory_bytes", "What this process may hold of events on their way to sinks")
-	budgetUsed = desc("memory_used_bytes", "What it holds")
+	budget     = metric.Desc("changefeed_memory_bytes", "What this process may hold of events on their way to sinks")
+	budgetUsed = metric.Desc("changefeed_memory_used_bytes", "What it holds")
 )
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("zankv_changefeed_"+name, help, labels, nil)
-}
-
 func cdcDesc(name, help string, more ...string) *prometheus.Desc {
-	return desc(name, help, append([]string{"changefeed", "partition"}, more...)...)
+	return metric.Desc("changefeed_"+name, help, append([]string{"changefeed", "partition"}, more...)...)
 }
 
 // States lists the states that a partition can have.
@@ -59,20 +56,20 @@ func PartitionName(namespace string, number uint32) string {
 }
 
 // Memory collects the memory metrics of a process. b may be nil if the process has no budget.
-func Memory(out chan<- prometheus.Metric, b *changefeed.Budget) {
+func Memory(out metric.Scrape, b *changefeed.Budget) {
 	if b == nil {
 		return
 	}
-	out <- prometheus.MustNewConstMetric(budget, prometheus.GaugeValue, float64(b.Total()))
-	out <- prometheus.MustNewConstMetric(budgetUsed, prometheus.GaugeValue, float64(b.Used()))
+	out.Gauge(budget, float64(b.Total()))
+	out.Gauge(budgetUsed, float64(b.Used()))
 }
 
 // Running collects the metrics of a partition that this process runs.
-func Running(out chan<- prometheus.Metric, r *worker.Running) {
+func Running(out metric.Scrape, r *worker.Running) {
 	p, f, m := &r.Progress, &r.Progress.Figures, r.Meter
 	labels := []string{r.Feed, PartitionName(r.Namespace, r.Partition)}
 	set := func(d *prometheus.Desc, v float64, more ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, append(labels[:2:2], more...)...)
+		out.Gauge(d, v, append(labels[:2:2], more...)...)
 	}
 	counter := func(d *prometheus.Desc, v float64, more ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, append(labels[:2:2], more...)...)
@@ -92,7 +89,7 @@ func Running(out chan<- prometheus.Metric, r *worker.Running) {
 		set(feedHeadroom, float64(f.HeadroomBytes))
 	}
 	for _, state := range States {
-		set(feedState, number(p.State == state), string(state))
+		set(feedState, metric.Bool(p.State == state), string(state))
 	}
 	if t := p.Trouble; t != nil {
 		set(feedTrouble, 1, string(t.Stage), string(t.Code))
@@ -112,13 +109,6 @@ func Running(out chan<- prometheus.Metric, r *worker.Running) {
 }
 
 func seconds(ns int64) float64 { return time.Duration(ns).Seconds() }
-
-func number(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
-}
 
 // Stats is the JSON form of a partition that this process runs.
 type Stats struct {

@@ -45,6 +45,17 @@ func (l *Latency) Counts() [16]uint64 { return l.load() }
 // Total returns the sum of all durations.
 func (l *Latency) Total() time.Duration { return time.Duration(l.total.Load()) }
 
+// Buckets returns the count of all latencies, and of those up to each bound in seconds.
+func (l *Latency) Buckets() (count uint64, upTo map[float64]uint64) {
+	counts, upTo := l.Counts(), map[float64]uint64{}
+	for i, n := range counts {
+		if count += n; i < len(counts)-1 {
+			upTo[(time.Millisecond << i).Seconds()] = count
+		}
+	}
+	return count, upTo
+}
+
 // Sizes counts sizes in bytes. Bucket 0 is under 100 bytes, bucket 1 under 1 KiB, bucket n from 2
 // to 14 is from 2^(n-2) KiB to under 2^(n-1) KiB, and bucket 15 is from 8 MiB.
 type Sizes struct{ counters }

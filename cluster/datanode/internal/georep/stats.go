@@ -7,12 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
-	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -69,27 +66,13 @@ func (c *Clusters) Collect(out metric.Scrape) {
 	for kind, calls := range m.Refusals() {
 		out.Counter(replayRefusals, calls, kind.String())
 	}
-	out <- latency(replayNet, &m.Net)
-	out <- latency(replayAll, &m.All)
+	out.Histogram(replayNet, &m.Net)
+	out.Histogram(replayAll, &m.All)
 	active := c.activities()
 	c.o.Latency.EachReadable(func(ns *replicas.Namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
 	if c.learner != nil {
 		c.learner.Collect(out)
 	}
-}
-
-// latency returns a histogram with ZanKV's buckets.
-func latency(d *prometheus.Desc, l *writestats.Latency) prometheus.Metric {
-	counts := l.Counts()
-	buckets := make(map[float64]uint64, len(counts)-1)
-	sum := uint64(0)
-	for i, n := range counts {
-		sum += n
-		if i < len(counts)-1 {
-			buckets[(time.Millisecond << i).Seconds()] = sum
-		}
-	}
-	return prometheus.MustNewConstHistogram(d, sum, l.Total().Seconds(), buckets)
 }
 
 // collectPartition exports the figures of one partition.
