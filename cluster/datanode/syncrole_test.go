@@ -105,9 +105,12 @@ func TestSyncRole(t *testing.T) {
 				t.Fatal(err)
 			}
 			own := stream.(localStream)
-			read := func(end uint64) {
+			read := func(end uint64, pause time.Duration) {
 				t.Helper()
 				for at := uint64(0); at < end; {
+					if !own.Local() {
+						time.Sleep(pause)
+					}
 					item, err := stream.Next(t.Context())
 					if err != nil {
 						t.Fatal(err)
@@ -117,13 +120,12 @@ func TestSyncRole(t *testing.T) {
 					}
 				}
 			}
-			read(c.applied(i).Index)
+			read(c.applied(i).Index, 0)
 			if own.Local() {
 				t.Error("it read events from before the node joined in the node's own log")
 			}
 			c.fill(c.nodes[0], 50*int(i+1), 50*int(i+2))
-			time.Sleep(feeds.HomeEvery + tick)
-			read(c.applied(i).Index)
+			read(c.applied(i).Index, feeds.HomeEvery+tick)
 			if head, err := s.from.Feed.Head(t.Context(), "default", i); err != nil || head.Oldest.Index >= n.replica("default", i).FirstIndex()-1 {
 				t.Errorf("the oldest event is at %s, %v; the node's own log begins at %d", head.Oldest, err, n.replica("default", i).FirstIndex())
 			}
