@@ -13,7 +13,7 @@ import (
 )
 
 func TestEveryFindingHasACommand(t *testing.T) {
-	files, _ := filepath.Glob("../../health/*.go") // the pattern is valid
+	files, _ := filepath.Glob("../../monitoring/health/*.go") // the pattern is valid
 	var codes []health.Code
 	for _, file := range files {
 		source, err := os.ReadFile(file)
