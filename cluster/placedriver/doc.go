@@ -32,6 +32,8 @@
 //     operator lets it go on with one replica (recover.go).
 //  5. A raft id that has left a group never joins it again.
 //  6. A partition isn't changed while its leader knows newer metadata than the store has (stale.go).
+//  7. A report about a raft group counts only for the namespace with that group's id, not for a later
+//     one of the same name (survey.go).
 //
 // # Concurrency
 //

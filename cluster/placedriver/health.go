@@ -106,12 +106,11 @@ func (d *Driver) look(ctx context.Context) (*situation, error) {
 	if _, err := d.known(); err != nil {
 		return nil, err
 	}
-	recent := *d.survey.recent(ctx)
+	recent := d.survey.recent(ctx)
 	if !recent.covers(d.opts.Meta.View()) {
-		recent = *d.survey.fresh(ctx)
+		recent = d.survey.fresh(ctx)
 	}
-	recent.view = d.opts.Meta.View() // so that changes of the metadata show at once
-	s := &recent
+	s := recent.with(d.opts.Meta.View()) // so that changes of the metadata show at once
 	if l := d.leading.Load(); l != nil {
 		return l.situation(s), nil
 	}

@@ -28,8 +28,8 @@ type indexRequest struct {
 // askAnyNode sends a request to one data node after the other, until one answers it. It begins with
 // those that answered the last survey, and among them with the leader of the first partition.
 func (d *Driver) askAnyNode(ctx context.Context, ns *meta.NamespaceView, q indexRequest, answer any) error {
-	s := d.survey.last.Load()
-	nodes := slices.DeleteFunc(d.opts.Meta.View().LiveNodes(), func(n *meta.NodeView) bool { return n.Role != "" })
+	s := d.survey.last.Load().with(d.opts.Meta.View())
+	nodes := slices.DeleteFunc(s.view.LiveNodes(), func(n *meta.NodeView) bool { return n.Role != "" })
 	rank := func(n *meta.NodeView) int {
 		switch {
 		case s.silent[n.ID] != nil:

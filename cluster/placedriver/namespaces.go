@@ -164,11 +164,24 @@ func (l *leader) purge(s *survey) error {
 		switch err := l.office.PurgeNamespace(l.ctx, name, time.Now()); {
 		case err == nil:
 			l.opts.Logger.Info("a deleted namespace's grace time is over: the data nodes delete its data", "namespace", name)
+			errs = append(errs, l.dropOrders(ns))
 		case !errors.Is(err, meta.ErrStale) && !errors.Is(err, meta.ErrNotFound): // else it was brought back, or purged
 			errs = append(errs, fmt.Errorf("namespace %s: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// dropOrders removes the settings of a purged namespace's partitions, whose names may be used again.
+func (l *leader) dropOrders(ns *meta.NamespaceView) error {
+	return l.change(func(s *settings) error {
+		for i := range ns.Partitions {
+			name := ns.Partitions[i].Placement.Partition.String()
+			delete(s.Held, name)
+			delete(s.Rebuild, name)
+		}
+		return nil
+	})
 }
 
 // purges returns the purged namespaces of which nodes still have data.

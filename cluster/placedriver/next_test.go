@@ -179,7 +179,7 @@ func TestRebuildBesideALostReplica(t *testing.T) {
 	}
 	m.g.voters = without(m.g.voters, 5)
 	now := situation{
-		survey:   &survey{groups: map[meta.PartitionID]*group{m.p.Partition: &m.g}},
+		survey:   &survey{view: new(meta.View), groups: map[meta.PartitionID]*group{m.p.Partition: &m.g}},
 		settings: settings{Rebuild: map[string]uint64{m.p.Partition.String(): 2}},
 	}
 	p := m.picture()

@@ -210,7 +210,7 @@ func (q *stopQuestion) fault(p *meta.Placement, g *group, node meta.NodeID) stri
 		return doubt
 	case node == q.toRebuild(p):
 		return fmt.Sprintf("the replica on node %d is to be rebuilt", node)
-	case r == nil || r.Stat.ID != p.RaftIDs[node]:
+	case r == nil || !describes(r, q.view, p.Partition) || r.Stat.ID != p.RaftIDs[node]:
 		return fmt.Sprintf("the replica on node %d isn't open", node)
 	case r.Stat.Term != g.term || r.Stat.Lead != g.replica:
 		return fmt.Sprintf("the replica on node %d doesn't follow the leader", node)

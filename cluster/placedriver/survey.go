@@ -2,6 +2,7 @@ package placedriver
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,18 +35,45 @@ type survey struct {
 	soundness
 }
 
+// with returns the survey with newer metadata, and without the groups of namespaces that were purged since.
+func (s *survey) with(view *meta.View) *survey {
+	now := *s
+	now.view, now.groups = view, maps.Clone(s.groups)
+	maps.DeleteFunc(now.groups, func(id meta.PartitionID, _ *group) bool {
+		return groupID(view, id) != groupID(s.view, id)
+	})
+	return &now
+}
+
+// groupID returns the id of a partition's raft group, or 0 if there is no such partition. A recreated
+// namespace has the same partition names as its predecessor, but other ids.
+func groupID(v *meta.View, id meta.PartitionID) uint64 {
+	if v.Partition(id) == nil {
+		return 0
+	}
+	return v.Namespaces[id.Namespace].GroupID(id.Number)
+}
+
+// describes reports whether r is about a partition of the view. A node reports the groups of a purged
+// namespace until it learns of the purge. Earlier releases don't tell the id.
+func describes(r *nodeapi.RaftGroup, v *meta.View, id meta.PartitionID) bool {
+	gid := groupID(v, id)
+	return gid != 0 && r.Partition == id.String() && (r.GroupID == gid || r.GroupID == 0)
+}
+
 // nodeSizes holds the sizes that a node reported.
 type nodeSizes struct {
 	at         time.Time
 	disk, free int64
-	partitions map[meta.PartitionID]int64 // those that it leads
+	partitions map[uint64]int64 // those that it leads, by group id
 }
 
 // bytes returns the size of a partition's replica, as its last known leader reported it.
 func (s *survey) bytes(id meta.PartitionID) (size int64) {
 	var at time.Time
+	gid := groupID(s.view, id)
 	for _, n := range s.sizes {
-		if bytes, ok := n.partitions[id]; ok && n.at.After(at) {
+		if bytes, ok := n.partitions[gid]; ok && n.at.After(at) {
 			size, at = bytes, n.at
 		}
 	}
@@ -90,9 +118,9 @@ func (s *surveyor) fresh(ctx context.Context) *survey {
 }
 
 func (s *surveyor) makeLocked(ctx context.Context) *survey {
-	before := s.last.Load()
+	before := s.last.Load().with(s.meta.View())
 	now := &survey{
-		at: time.Now(), view: s.meta.View(), soundness: newSoundness(),
+		at: time.Now(), view: before.view, soundness: newSoundness(),
 		groups: map[meta.PartitionID]*group{}, silent: map[meta.NodeID]error{}, sizes: map[meta.NodeID]*nodeSizes{},
 		unfinished: map[meta.NodeID]*health.Report{},
 	}
@@ -140,15 +168,16 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	if !answers || time.Since(before.at) < sizesEvery {
 		return before
 	}
+	view := s.meta.View()
 	stats, err := s.client.stats(ctx, n, true)
 	if err != nil {
 		return before
 	}
 	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
-	now.partitions = map[meta.PartitionID]int64{}
+	now.partitions = map[uint64]int64{}
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
-			now.partitions[id] = int64(p.DiskBytes)
+			now.partitions[groupID(view, id)] = int64(p.DiskBytes)
 		}
 	}
 	return now
@@ -157,7 +186,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 // add adds a group. Of two nodes that both claim to lead it, the one with the higher term counts.
 func (s *survey) add(from meta.NodeID, r *nodeapi.RaftGroup) {
 	id, err := meta.ParsePartitionID(r.Partition)
-	if err != nil || s.view.Partition(id) == nil {
+	if err != nil || !describes(r, s.view, id) {
 		return
 	}
 	if other := s.groups[id]; other == nil || other.term < r.Stat.Term {
@@ -192,7 +221,7 @@ func (s *surveyor) find(ctx context.Context, p *meta.PartitionView, before meta.
 			continue
 		}
 		for i := range reports {
-			if reports[i].Partition == id.String() {
+			if describes(&reports[i], view, id) {
 				return newGroup(node, &reports[i])
 			}
 		}

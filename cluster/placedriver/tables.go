@@ -66,7 +66,7 @@ func (d *Driver) countTables(r *http.Request) (tablesAnswer, error) {
 		return tablesAnswer{}, err
 	}
 	leadersOnly := params.Get("leader_only") != "false"
-	work := assign(d.survey.recent(r.Context()), v, namespaces, leadersOnly, &all.Missing)
+	work := assign(d.survey.recent(r.Context()).with(v), namespaces, leadersOnly, &all.Missing)
 	if q.Table != "" {
 		all.Nodes = map[meta.NodeID]map[string]tablestats.Table{}
 	}
@@ -137,7 +137,7 @@ func (d *Driver) readable(r *http.Request, v *meta.View, missing *tablestats.Mis
 
 // assign returns the partitions that each live node has to count. It adds the others to missing.
 func assign(
-	s *survey, v *meta.View, namespaces []*meta.NamespaceView, leadersOnly bool, missing *tablestats.Missing,
+	s *survey, namespaces []*meta.NamespaceView, leadersOnly bool, missing *tablestats.Missing,
 ) map[meta.NodeID][]string {
 	work := map[meta.NodeID][]string{}
 	for _, ns := range namespaces {
@@ -148,7 +148,7 @@ func assign(
 				nodes = []meta.NodeID{s.leaderOf(p)}
 			}
 			for _, id := range nodes {
-				switch n := v.Nodes[id]; {
+				switch n := s.view.Nodes[id]; {
 				case id == 0:
 					missing.Add("no leader is known", name)
 				case n == nil || !n.Live:

@@ -58,6 +58,7 @@ type world struct {
 
 // raftGroup is a partition's group. A replica's match grows whenever somebody looks.
 type raftGroup struct {
+	id                 uint64
 	term, conf, leader uint64
 	voters, learners   []uint64
 	node               map[uint64]meta.NodeID // of all replicas that ever were members
@@ -87,6 +88,7 @@ func newWorld(t *testing.T, store meta.Store, depose func(), nodes, partitions, 
 		for id, r := range p.RaftIDs {
 			g.voters, g.node[r], g.match[r] = append(g.voters, r), id, committed
 		}
+		g.id = store.View().Namespaces["default"].GroupID(p.Partition.Number)
 		w.groups[p.Partition] = g
 	}
 	return w
@@ -219,7 +221,8 @@ func (w *world) raftStats(id meta.NodeID, leadersOnly bool) []any {
 			stat["id"], stat["progress"] = g.leader, w.progress(g)
 		}
 		all = append(all, map[string]any{
-			"partition": p.String(), "raft_stat": stat, "conf": map[string]any{"index": g.conf, "voters": g.voters, "learners": g.learners},
+			"partition": p.String(), "group_id": g.id, "raft_stat": stat,
+			"conf": map[string]any{"index": g.conf, "voters": g.voters, "learners": g.learners},
 		})
 	}
 	return all
