@@ -112,14 +112,12 @@ func await(c *cli.Context, d *drivers, done func(*placedriver.Health) (bool, str
 	defer shown.End()
 	trouble := time.Time{}
 	for {
-		h, err := health(c.Context, d)
+		finished, left, err := awaited(c.Context, d, done)
 		switch {
+		case finished:
+			return nil
 		case err == nil:
 			trouble = time.Time{}
-			finished, left := done(h)
-			if finished {
-				return nil
-			}
 			<-line
 			line <- left + copies(c.Context, d)
 		case trouble.IsZero():
@@ -131,6 +129,21 @@ func await(c *cli.Context, d *drivers, done func(*placedriver.Health) (bool, str
 			return failure.New(failure.Error, "the placement driver goes on; the command health shows how far it is", "interrupted: %w", err)
 		}
 	}
+}
+
+// awaited calls done for the driver that later commands will ask, and then for the elected one. The first
+// may not have seen the change yet, and the state before a change can look like its end.
+func awaited(ctx context.Context, d *drivers, done func(*placedriver.Health) (bool, string)) (bool, string, error) {
+	for _, ask := range []func(context.Context, string, any) error{d.ask, d.askLeader} {
+		var h placedriver.Health
+		if err := ask(ctx, "/cluster/health", &h); err != nil {
+			return false, "", err
+		}
+		if finished, left := done(&h); !finished {
+			return false, left, nil
+		}
+	}
+	return true, "", nil
 }
 
 // copies sums up what the running steps still have to copy.
