@@ -1,10 +1,16 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,6 +47,29 @@ func (h *onLog) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
+// withEmptyDisks connects a driver to the nodes through a proxy that reports their disks as empty. A driver
+// moves no replica to a nearly full disk, which this machine may have.
+func withEmptyDisks(t *testing.T) direct.Dial {
+	disk, nodes := regexp.MustCompile(`"disk": \{[^}]*\}`), new(http.Transport)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Transport: nodes, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
+		ModifyResponse: func(r *http.Response) error {
+			defer r.Body.Close()
+			body, err := io.ReadAll(r.Body)
+			body = disk.ReplaceAll(body, []byte(`"disk": {"free": 100000000000, "size": 100000000000}`))
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			r.Header.Del("Content-Length")
+			return err
+		},
+	})
+	t.Cleanup(nodes.CloseIdleConnections)
+	t.Cleanup(proxy.Close)
+	return func(ctx context.Context, _ string) (net.Conn, error) {
+		return direct.TCP(ctx, proxy.Listener.Addr().String())
+	}
+}
+
 // startDriver runs a placement driver beside a local cluster. When it logs the text, it loses etcd
 // for good, as if it had been killed, and counts that.
 func startDriver(t *testing.T, c *local.Cluster, dieAt string, deaths *atomic.Int32) (address string, stop func()) {
@@ -56,6 +85,7 @@ func startDriver(t *testing.T, c *local.Cluster, dieAt string, deaths *atomic.In
 	address = l.Addr().String()
 	driver := placedriver.New(placedriver.Options{
 		ClusterID: "test", Self: meta.Driver{ID: address, BroadcastAddr: "127.0.0.1", HTTPPort: l.Addr().(*net.TCPAddr).Port}, Meta: store, Drivers: store.Drivers(),
+		Dial:     withEmptyDisks(t),
 		Listener: l, Interval: time.Second, Logger: slog.New(&onLog{text: dieAt, call: sync.OnceFunc(func() { deaths.Add(1); _ = store.Close() })}),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -142,6 +172,9 @@ func nodeOf(t *testing.T, driver string, i int) string {
 	d := &drivers{addresses: []string{driver}, http: direct.HTTP(1, nil)}
 	for ctx.Err() == nil {
 		if h, err := health(ctx, d); err == nil && len(h.Nodes) == 4 {
+			if free := h.Nodes[i].Free; free != h.Nodes[i].Disk {
+				t.Fatalf("the driver sees this machine's disk, with %d bytes free", free)
+			}
 			return fmt.Sprint(h.Nodes[i].ID)
 		}
 	}
