@@ -75,7 +75,8 @@ func (z *zankvLocal) switchTopN(ctx context.Context, verb string) error {
 	api := nodeapi.Client{HTTP: direct.HTTP(1, nil)}
 	defer api.HTTP.CloseIdleConnections()
 	a, err := api.Do(ctx, nodeapi.Request{
-		Method: http.MethodPost, Address: z.p.Addr(processes.HTTPPort, 0), Target: "/topn/" + verb + "/" + localNamespace,
+		Method: http.MethodPost, Address: z.p.Addr(processes.HTTPPort, 0),
+		Target: "/topn/" + verb + "/" + localNamespace,
 	})
 	if err == nil && a.StatusCode != http.StatusOK {
 		err = fmt.Errorf("POST %s: %s", a.Request.URL, a.Status)
