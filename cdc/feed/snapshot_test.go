@@ -445,11 +445,13 @@ func TestSnapshotOfAReaderThatStalls(t *testing.T) {
 		if _, _, err := r.Next(); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-closed:
-		case <-time.After(time.Minute):
-			t.Fatal("a state that nobody reads is still open after a minute")
-		}
+		testkit.Within(t, time.Second, "closing the state", func() {
+			select {
+			case <-closed:
+			case <-time.After(time.Minute):
+				t.Fatal("a state that nobody reads is still open after a minute")
+			}
+		})
 		if err := readAll(r, &event.Fold{}); !errors.Is(err, feed.ErrSnapshotLost) || !strings.Contains(err.Error(), "took nothing") {
 			t.Errorf("%v: want ErrSnapshotLost, and why", err)
 		}

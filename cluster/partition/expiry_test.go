@@ -143,7 +143,7 @@ func TestBusy(t *testing.T) {
 		for range 5 {
 			reqs = append(reqs, request("incr", "n"))
 		}
-		m.submit(reqs...)
+		testkit.Within(t, time.Millisecond, "the refusal", func() { m.submit(reqs...) })
 		for _, req := range reqs {
 			if req.Outcome != command.Answered || !strings.HasPrefix(string(req.Reply.Buf), "-BUSY ") {
 				t.Errorf("outcome %d, %q, want BUSY", req.Outcome, req.Reply.Buf)

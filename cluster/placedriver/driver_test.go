@@ -132,7 +132,7 @@ func TestLostDisk(t *testing.T) {
 		w.drive(store.Drivers(), store, nil)
 		w.kill(1)
 		w.addNode(9, 1)
-		w.await(2, 3, 9)
+		testkit.Within(t, 5*time.Second, "the return of the replicas", func() { w.await(2, 3, 9) })
 	})
 }
 

@@ -70,8 +70,10 @@ func TestSmallBesideLarge(t *testing.T) {
 			sent = append(sent, c)
 		}
 		small := node.dial(NamespacePort)
-		testkit.Eventually(t, "a small command passes", func() bool {
-			return small.do("SET", "small", "1") == "+OK\r\n"
+		testkit.Within(t, time.Second, "the small command", func() {
+			testkit.Eventually(t, "a small command passes", func() bool {
+				return small.do("SET", "small", "1") == "+OK\r\n"
+			})
 		})
 		if got := node.dial(NamespacePort).do("SET", "large2", value); got != "-"+lineBusy+"\r\n" {
 			t.Errorf("the last large command: %q", got)

@@ -54,13 +54,17 @@ func TestHungLeader(t *testing.T) {
 		testkit.Eventually(t, "both are forwarded", func() bool { return cl.nodes[0].srv.Stats().Forwarded == 3 })
 		part.leader.Store(3)
 		cl.nodes[0].srv.LeaderChanged(ns.Name, 0)
-		if got := writer.reply(); got != "-"+lostWriteText+"\r\n" {
-			t.Errorf("write: %q", got)
-		}
+		testkit.Within(t, 2*time.Second, "the write", func() {
+			if got := writer.reply(); got != "-"+lostWriteText+"\r\n" {
+				t.Errorf("write: %q", got)
+			}
+		})
 		release()
-		if got := reader.reply(); got != "$1\r\n1\r\n" {
-			t.Errorf("read: %q", got)
-		}
+		testkit.Within(t, time.Second, "the read", func() {
+			if got := reader.reply(); got != "$1\r\n1\r\n" {
+				t.Errorf("read: %q", got)
+			}
+		})
 		if part.mu.Lock(); len(part.log) > 2 {
 			t.Errorf("the write was sent again: %q", part.log)
 		}
@@ -189,9 +193,11 @@ func TestHungLeaderOfLargeRead(t *testing.T) {
 		testkit.Eventually(t, "the other node has it", func() bool { return cl.nodes[1].srv.Stats().Served == 1 })
 		part.leader.Store(3)
 		cl.nodes[0].srv.LeaderChanged(ns.Name, 0)
-		if <-done {
-			t.Error("it was answered")
-		}
+		testkit.Within(t, time.Second, "giving up", func() {
+			if <-done {
+				t.Error("it was answered")
+			}
+		})
 		part.mu.Unlock()
 	})
 }

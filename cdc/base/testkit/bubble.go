@@ -23,3 +23,14 @@ func Bubble(t *testing.T, test func(t *testing.T)) {
 		test(t)
 	})
 }
+
+// Within fails the test unless do takes less than limit on a bubble's clock. In a bubble a long timeout
+// doesn't show that nobody waits for it, because it passes in no real time.
+func Within(t testing.TB, limit time.Duration, what string, do func()) {
+	t.Helper()
+	began := time.Now()
+	do()
+	if took := time.Since(began); took >= limit {
+		t.Errorf("%s took %s, want less than %s", what, took, limit)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
@@ -55,7 +56,8 @@ func TestWaitsForNodes(t *testing.T) {
 			}
 			ids = append(ids, addNode(t, s))
 		}
-		r := <-done
+		var r result
+		testkit.Within(t, time.Millisecond, "the creation", func() { r = <-done })
 		if r.err != nil || r.ns.MinGID == 0 || r.ns.MagicCode == 0 {
 			t.Fatalf("got %+v", r)
 		}

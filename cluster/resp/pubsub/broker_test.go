@@ -121,7 +121,7 @@ func TestOlderNode(t *testing.T) {
 		a.SetNodes([]Node{old.Node})
 		in := make(inbox, 1)
 		a.Subscribe(in, Topic{"ns", Channel, "c"})
-		a.Settle()
+		testkit.Within(t, settleTime, "settling", a.Settle)
 		a.mu.RLock()
 		l := a.links[2]
 		a.mu.RUnlock()
@@ -130,10 +130,12 @@ func TestOlderNode(t *testing.T) {
 			defer l.mu.Unlock()
 			return !l.mu.open
 		})
-		for range 100 {
-			publish(a, "m")
-			in.want(t, "m")
-		}
+		testkit.Within(t, time.Millisecond, "publishing", func() {
+			for range 100 {
+				publish(a, "m")
+				in.want(t, "m")
+			}
+		})
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.mu.bytes > 0 {
