@@ -116,7 +116,7 @@ func (k *Keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView
 				group.Go(func() error { return k.holdReplica(ns, i, p, saved) })
 			}
 			if r != nil && r.Leading() {
-				k.remindOfLeader(r, &nv.Partitions[i])
+				k.remindOfLeader(&ns.Meta, r, &nv.Partitions[i])
 			}
 		}
 	}
@@ -125,9 +125,9 @@ func (k *Keeper) holdReplicas(served map[*replicas.Namespace]*meta.NamespaceView
 
 // remindOfLeader announces this leader again if metadata shows an older term. That happens after
 // etcd was restored from an older backup.
-func (k *Keeper) remindOfLeader(r *partition.Replica, shown *meta.PartitionView) {
+func (k *Keeper) remindOfLeader(ns *meta.Namespace, r *partition.Replica, shown *meta.PartitionView) {
 	if l := r.Leadership(); l.Leading && l.Term > shown.Leader.Term {
-		k.o.Meta.Announcer.Announce(meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
+		k.o.Meta.Announcer.Announce(ns, meta.Leader{Partition: shown.Placement.Partition, Node: k.o.ID, Term: l.Term})
 	}
 }
 
@@ -190,7 +190,7 @@ func (k *Keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 	k.place(&o, ns, p)
 	o.Voters, o.Preferred = k.founders(ns, p), p.Nodes[0] == k.o.ID
 	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.Meta, recoverIn), recoverIn
-	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(id, l) }
+	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(&ns.Meta, id, l) }
 	o.OnDamage, o.Replaceable = k.Rebuilds.poke, func() bool { return k.Rebuilds.replaceable(id) }
 	o.Fatal = func(err error) { k.o.Host.Fail(k.o.Rejoin.withRemedy(err)) }
 	r, err := partition.Open(o)
@@ -254,7 +254,7 @@ func (k *Keeper) Close() {
 }
 
 // noteLeadership is called by a replica when its leader changes.
-func (k *Keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
+func (k *Keeper) noteLeadership(ns *meta.Namespace, id meta.PartitionID, l multiraft.Leadership) {
 	if l.Leader != 0 {
 		k.o.Front.LeaderChanged(id.Namespace, id.Number)
 	}
@@ -263,7 +263,7 @@ func (k *Keeper) noteLeadership(id meta.PartitionID, l multiraft.Leadership) {
 		return
 	}
 	k.o.Logger.Info("leads", "partition", id.String(), "term", l.Term)
-	k.o.Meta.Announcer.Announce(meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
+	k.o.Meta.Announcer.Announce(ns, meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
 }
 
 // withHomeLock returns a namespace's settings. A database is locked while its home namespace is, even if it was

@@ -16,19 +16,25 @@ import (
 // away.
 type Announcer struct {
 	sync.Mutex
-	waiting map[meta.PartitionID]meta.Leader
+	waiting map[meta.PartitionID]announcement
 	wake    chan struct{}
 }
 
+// announcement names its namespace's magic code, because the name may be used again while it is queued.
+type announcement struct {
+	meta.Leader
+	magic int64
+}
+
 func (a *Announcer) init() {
-	a.waiting = make(map[meta.PartitionID]meta.Leader)
+	a.waiting = make(map[meta.PartitionID]announcement)
 	a.wake = make(chan struct{}, 1)
 }
 
 // Announce queues an announcement. It doesn't block.
-func (a *Announcer) Announce(l meta.Leader) {
+func (a *Announcer) Announce(ns *meta.Namespace, l meta.Leader) {
 	a.Lock()
-	a.waiting[l.Partition] = l
+	a.waiting[l.Partition] = announcement{l, ns.MagicCode}
 	a.Unlock()
 	a.poke()
 }
@@ -36,17 +42,17 @@ func (a *Announcer) Announce(l meta.Leader) {
 // poke makes run check the queue.
 func (a *Announcer) poke() { wakeup.Send(a.wake) }
 
-func (a *Announcer) takeQueued() map[meta.PartitionID]meta.Leader {
+func (a *Announcer) takeQueued() map[meta.PartitionID]announcement {
 	a.Lock()
 	defer a.Unlock()
 	taken := a.waiting
-	a.waiting = make(map[meta.PartitionID]meta.Leader)
+	a.waiting = make(map[meta.PartitionID]announcement)
 	return taken
 }
 
 // Run sends announcements until ctx ends. If one fails, it and the rest of the batch wait for
 // retryMeta. So while etcd is away, only one partition at a time is tried.
-func (a *Announcer) Run(ctx context.Context, registry meta.Announcer, logger *slog.Logger) error {
+func (a *Announcer) Run(ctx context.Context, registry meta.Store, logger *slog.Logger) error {
 	well := true
 	for {
 		select {
@@ -71,10 +77,13 @@ func (a *Announcer) Run(ctx context.Context, registry meta.Announcer, logger *sl
 }
 
 // announceAll stops at the first announcement that fails, and queues the remaining ones again.
-func (a *Announcer) announceAll(ctx context.Context, registry meta.Announcer) error {
+func (a *Announcer) announceAll(ctx context.Context, registry meta.Store) error {
 	taken := a.takeQueued()
 	for id, l := range taken {
-		err := registry.SetLeader(ctx, l)
+		if ns := registry.View().Namespaces[id.Namespace]; ns != nil && ns.MagicCode != l.magic {
+			continue // its term would keep the later namespace's leaders from being announced
+		}
+		err := registry.SetLeader(ctx, l.Leader)
 		if err != nil && !errors.Is(err, meta.ErrStale) && !errors.Is(err, meta.ErrNotFound) {
 			a.requeue(taken)
 			return err
@@ -85,11 +94,11 @@ func (a *Announcer) announceAll(ctx context.Context, registry meta.Announcer) er
 }
 
 // requeue queues announcements again, except where a newer one is queued.
-func (a *Announcer) requeue(all map[meta.PartitionID]meta.Leader) {
+func (a *Announcer) requeue(all map[meta.PartitionID]announcement) {
 	a.Lock()
 	defer a.Unlock()
 	for id, l := range all {
-		if newer, ok := a.waiting[id]; !ok || newer.Term < l.Term {
+		if newer, ok := a.waiting[id]; !ok || newer.magic == l.magic && newer.Term < l.Term {
 			a.waiting[id] = l
 		}
 	}
