@@ -115,7 +115,8 @@ func (n *Node) openRaft() (err error) {
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Transport: n.transport, Now: o.clock(), Logger: o.Logger,
 	})
 	if o.ClockOffset != 0 {
-		o.Logger.Error("THE CLOCK IS OFF ON PURPOSE: that is for tests; versions and expiries are wrong by this", "offset", o.ClockOffset)
+		o.Logger.Error("THE CLOCK IS OFF ON PURPOSE: that is for tests; versions and expiries are wrong by this",
+			"offset", o.ClockOffset)
 	}
 	return nil
 }

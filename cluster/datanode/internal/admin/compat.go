@@ -45,7 +45,9 @@ func (a compat) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/leader/{partition}", a.tellLeader)
 	mux.HandleFunc("GET /cluster/members/{partition}", a.tellMembers)
 	mux.HandleFunc("GET /db/stats", a.engineStats)
-	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, a.o.Log.Stats()) })
+	mux.HandleFunc("GET /waldb/stats", func(w http.ResponseWriter, _ *http.Request) {
+		nodeapi.Reply(w, a.o.Log.Stats())
+	})
 	for instead, patterns := range replaced {
 		for _, pattern := range patterns {
 			mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {

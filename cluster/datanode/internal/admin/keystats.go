@@ -46,7 +46,9 @@ func (sv *Surveys) tableStats(w http.ResponseWriter, req *http.Request) {
 		r := s.replicas[i]
 		list, err := r.Tables(&q, enough)
 		if err == nil {
-			report.Add(&q, r.Namespace.Meta.Name, &tablestats.Namespace{Partitions: []int{int(r.Partition())}, List: list})
+			report.Add(&q, r.Namespace.Meta.Name, &tablestats.Namespace{
+				Partitions: []int{int(r.Partition())}, List: list,
+			})
 		}
 		return err
 	}))

@@ -51,7 +51,8 @@ func (a raftGroups) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 			nodeapi.Refuse(w, changeStatus(err), err)
 			return
 		}
-		a.o.Logger.Info("the members of a partition's raft group are", "partition", c.Partition, "voters", conf.Voters, "learners", conf.Learners)
+		a.o.Logger.Info("the members of a partition's raft group are",
+			"partition", c.Partition, "voters", conf.Voters, "learners", conf.Learners)
 		nodeapi.Reply(w, map[string]nodeapi.RaftConf{"conf": nodeapi.RaftConf(conf)})
 	}
 }
@@ -85,7 +86,8 @@ func (a raftGroups) awaitReplica(ctx context.Context, c *nodeapi.MemberChange) e
 	ctx, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
 	defer cancel()
 	for view := range a.o.Meta.Watch(ctx) {
-		if p := view.Partition(replicas.PartitionID(c.Partition)); p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
+		p := view.Partition(replicas.PartitionID(c.Partition))
+		if p != nil && p.Placement.RaftIDs[c.Node] == c.Replica && c.Replica != 0 {
 			return nil
 		}
 	}

@@ -24,7 +24,8 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 		}
 		nodes, conf := r.Members(), status.Conf()
 		all = append(all, nodeapi.RaftGroup{
-			Partition: r.Name(), GroupID: r.Namespace.Meta.GroupID(int(r.Partition())), Leader: meta.NodeID(nodes[status.Lead]),
+			Partition: r.Name(), GroupID: r.Namespace.Meta.GroupID(int(r.Partition())),
+			Leader:  meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
 			Known: a.o.Meta.KnownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),

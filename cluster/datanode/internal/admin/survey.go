@@ -69,7 +69,8 @@ func (sv *Surveys) Done() { <-sv.running }
 
 // survey calls look for each replica, with a function that tells when the replica's share of the time
 // until end is used up. The shares follow the numbers of keys. It returns each replica's error.
-func survey(ctx context.Context, local []replicas.Held, end time.Time, look func(i int, enough func() bool) error) []error {
+func survey(ctx context.Context, local []replicas.Held, end time.Time,
+	look func(i int, enough func() bool) error) []error {
 	weights, left := make([]float64, len(local)), 0.0
 	for i, r := range local {
 		keys, _, _ := r.Size()

@@ -58,7 +58,8 @@ func CheckReplica(dir string, id ReplicaID) error {
 		return Write(dir, ReplicaFile, id.String())
 	case have != id:
 		return fmt.Errorf("%w: %s has replica %d of group %d, and metadata places replica %d of group %d here. If etcd was restored from an older backup, "+
-			"restore a newer one. Otherwise move the folder away and restart the node", ErrOtherReplica, dir, have.Raft, have.Group, id.Raft, id.Group)
+			"restore a newer one. Otherwise move the folder away and restart the node",
+			ErrOtherReplica, dir, have.Raft, have.Group, id.Raft, id.Group)
 	}
 	return nil
 }
@@ -106,7 +107,8 @@ func ReadMagic(dir string) (int64, error) {
 	}
 	code, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s %w: %w: it holds the magic code of the namespace, as etcd has it in NamespaceMeta", path, ErrGarbled, err)
+		return 0, fmt.Errorf("%s %w: %w: it holds the magic code of the namespace, as etcd has it in NamespaceMeta",
+			path, ErrGarbled, err)
 	}
 	return code, nil
 }

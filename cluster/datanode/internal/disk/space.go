@@ -114,8 +114,9 @@ func (s *Space) lookAtSpace() {
 	case now.space == multiraft.SpaceEnough:
 		s.o.Logger.Info("the disk has space again: clients can write", "folder", disk.Folder, "free_bytes", disk.Free)
 	default:
-		s.o.Logger.Error("the disk is full: writes are refused until there is space", "folder", disk.Folder, "free_bytes", disk.Free,
-			"needed_bytes", disk.Full(), "deletes", now.space == multiraft.SpaceLow)
+		s.o.Logger.Error("the disk is full: writes are refused until there is space",
+			"folder", disk.Folder, "free_bytes", disk.Free, "needed_bytes", disk.Full(),
+			"deletes", now.space == multiraft.SpaceLow)
 	}
 }
 

@@ -49,7 +49,9 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	parts := make([]feed.Partition, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		parts[i] = feed.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, d.feeds.o.Table.LeaderOf(namespace, i, p))}
+		parts[i] = feed.Partition{
+			Number: uint32(i), Leader: metacache.GRPCAddress(view, d.feeds.o.Table.LeaderOf(namespace, i, p)),
+		}
 		for _, id := range p.Placement.Nodes {
 			if addr := metacache.GRPCAddress(view, id); addr != "" {
 				parts[i].Replicas = append(parts[i].Replicas, addr)

@@ -117,7 +117,8 @@ func (sv *Service) openChangefeeds() error {
 	}
 	sv.Source = &Source{feeds: sv, Far: far}
 	sv.admin = admin.NewServer(admin.Options{
-		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf, Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
+		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf,
+		Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
 		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{

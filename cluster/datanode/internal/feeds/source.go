@@ -59,7 +59,8 @@ func (s *Source) Preference(namespace string, number uint32) time.Duration {
 }
 
 // Open implements changefeed.Source.
-func (s *Source) Open(ctx context.Context, namespace string, number uint32, at changefeed.Place) (changefeed.Stream, error) {
+func (s *Source) Open(ctx context.Context, namespace string, number uint32,
+	at changefeed.Place) (changefeed.Stream, error) {
 	from, err := worker.ReadFrom(at)
 	if err != nil {
 		return nil, err
@@ -78,7 +79,8 @@ func (s *Source) Open(ctx context.Context, namespace string, number uint32, at c
 
 // Snapshot implements changefeed.Source. Single keys are read from the replica here, if it has
 // the changes asked for.
-func (s *Source) Snapshot(ctx context.Context, namespace string, number uint32, want changefeed.Want) (changefeed.Rows, error) {
+func (s *Source) Snapshot(ctx context.Context, namespace string, number uint32,
+	want changefeed.Want) (changefeed.Rows, error) {
 	if len(want.Keys) > 0 {
 		if rows := s.OpenKeys(namespace, number, want); rows != nil {
 			return rows, nil
@@ -167,7 +169,8 @@ func (s *nearStream) Next(ctx context.Context) (*changefeed.Item, error) {
 		if err == nil || ctx.Err() != nil || final(err) {
 			return item, err
 		}
-		s.source.feeds.o.Logger.Info("a changefeed goes on at another replica", "partition", s.replica.Name(), "after", s.at.After.String(), "reason", err)
+		s.source.feeds.o.Logger.Info("a changefeed goes on at another replica",
+			"partition", s.replica.Name(), "after", s.at.After.String(), "reason", err)
 		s.local.Close()
 		s.local = nil
 	}

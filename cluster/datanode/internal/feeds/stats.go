@@ -119,7 +119,9 @@ func infoOf(r *worker.Running) resp.InfoField {
 	if t := p.Trouble; t != nil {
 		text += fmt.Sprintf(",stage=%s,code=%s", t.Stage, t.Code)
 	}
-	return resp.InfoField{Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text}
+	return resp.InfoField{
+		Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text,
+	}
 }
 
 // Stats returns the section cdc of /stats.
@@ -149,7 +151,8 @@ func (sv *Service) LogSent() []nodeapi.LogSent {
 		g, f := &r.Progress, &r.Progress.Figures
 		all = append(all, nodeapi.LogSent{
 			LogPosition: nodeapi.LogPosition{
-				Name: metrics.PartitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index, Timestamp: g.Time, Leader: true,
+				Name: metrics.PartitionName(r.Namespace, r.Partition), Term: g.Position.Term, Index: g.Position.Index,
+				Timestamp: g.Time, Leader: true,
 			},
 			Changefeed: r.Feed, State: g.State, Trouble: g.Trouble,
 			LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds,

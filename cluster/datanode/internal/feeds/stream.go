@@ -17,7 +17,8 @@ import (
 const feedPatience = 5 * time.Second
 
 // OpenFeed implements resp.Feed.
-func (sv *Service) OpenFeed(ctx context.Context, namespace string, partition int, from command.FeedFrom) resp.FeedReader {
+func (sv *Service) OpenFeed(ctx context.Context, namespace string, partition int,
+	from command.FeedFrom) resp.FeedReader {
 	return &stream{feeds: sv, ctx: ctx, namespace: namespace, partition: uint32(partition), from: feedFrom(from)}
 }
 
@@ -171,7 +172,8 @@ func (s *stream) connect(follow bool) (err error) {
 	ctx, stop := context.WithCancel(s.ctx)
 	s.stop = stop
 	s.far, err = feed.Open(ctx, feed.Config{
-		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition, From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
+		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition,
+		From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
 		Dial: []grpc.DialOption{s.feeds.o.Dial.Option()},
 	})
 	if err != nil {

@@ -159,7 +159,8 @@ func (l *learner) syncOnce(ctx context.Context, normalInit bool) (err error) {
 		return errors.New("no data node of the cluster is up")
 	}
 	s, err := l.o.SyncRole.Open(reach, SyncSource{
-		Process: l.o.Address, Nodes: nodes, Feed: l.o.Feeds.ForLearner(l.o.ID, l.o.SyncRole.Name), NormalInit: normalInit,
+		Process: l.o.Address, Nodes: nodes, Feed: l.o.Feeds.ForLearner(l.o.ID, l.o.SyncRole.Name),
+		NormalInit: normalInit,
 	})
 	if err != nil {
 		return err

@@ -25,7 +25,8 @@ func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	sizes := m.Sizes.Counts()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
-		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{}, Sent: c.o.Feeds.LogSent(),
+		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{},
+		Sent: c.o.Feeds.LogSent(),
 	}
 	active := c.activities()
 	for ns, r := range c.o.Table.All {
@@ -96,7 +97,8 @@ func syncedOf(r *partition.Replica, p *intake.ReplicationStatus, s *intake.Sende
 		LogPosition: nodeapi.LogPosition{
 			Name: r.Name(), Term: at.Term, Index: at.Index, Timestamp: s.Time, Leader: p.Leading,
 		},
-		Cluster: s.ID.Cluster, Source: metrics.PartitionName(s.ID.Namespace, s.ID.Partition), Reached: s.Reached.String(),
+		Cluster: s.ID.Cluster, Source: metrics.PartitionName(s.ID.Namespace, s.ID.Partition),
+		Reached:    s.Reached.String(),
 		LagSeconds: lag(s.Time, now), ETASeconds: -1, NeedsSync: needsSync(s, p.Watermark),
 	}
 	if s.Sync != nil {
@@ -157,8 +159,9 @@ func (c *Clusters) runnings(w http.ResponseWriter, _ *http.Request) {
 			continue
 		}
 		one := RunningSender{
-			Name: metrics.PartitionName(a.Namespace, a.Partition), Cluster: a.Sender.Cluster, Source: metrics.PartitionName(a.Sender.Namespace, a.Sender.Partition),
-			From: a.From, Since: a.Since, Last: a.Last, Calls: a.Calls, Applied: a.Applied, Skipped: a.Skipped, Conflicts: a.Conflicts,
+			Name: metrics.PartitionName(a.Namespace, a.Partition), Cluster: a.Sender.Cluster,
+			Source: metrics.PartitionName(a.Sender.Namespace, a.Sender.Partition),
+			From:   a.From, Since: a.Since, Last: a.Last, Calls: a.Calls, Applied: a.Applied, Skipped: a.Skipped, Conflicts: a.Conflicts,
 			Syncing: a.Syncing, LagSeconds: lag(a.Time, now), ETASeconds: eta(&a),
 		}
 		if !a.OK {

@@ -106,7 +106,8 @@ func (c *Clusters) doNormalInit(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		c.o.Logger.Warn("normal init failed", "source", want.source, "namespace", want.namespace, "error", err)
 	} else {
-		c.o.Logger.Info("normal init", "source", done.Source, "namespace", want.namespace, "equal", done.Equal, "forced", want.force)
+		c.o.Logger.Info("normal init", "source", done.Source,
+			"namespace", want.namespace, "equal", done.Equal, "forced", want.force)
 	}
 	nodeapi.ReplyStatus(w, initStatus(err), answer)
 }

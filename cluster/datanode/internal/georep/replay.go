@@ -53,7 +53,8 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 	if r == nil || d.logOnly {
 		return nil, leader, nil
 	}
-	return target{r, number, store.Partitioning{Hash: here.Meta.PartitionHash, Partitions: uint32(len(here.Replicas))}}, leader, nil
+	cut := store.Partitioning{Hash: here.Meta.PartitionHash, Partitions: uint32(len(here.Replicas))}
+	return target{r, number, cut}, leader, nil
 }
 
 // Topology implements serve.Directory.

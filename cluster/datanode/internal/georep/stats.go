@@ -69,14 +69,17 @@ func (c *Clusters) Collect(out metric.Scrape) {
 	out.Histogram(replayNet, &m.Net)
 	out.Histogram(replayAll, &m.All)
 	active := c.activities()
-	c.o.Latency.EachReadable(func(ns *replicas.Namespace, r *partition.Replica) { c.collectPartition(ns, r, active, out) })
+	c.o.Latency.EachReadable(func(ns *replicas.Namespace, r *partition.Replica) {
+		c.collectPartition(ns, r, active, out)
+	})
 	if c.learner != nil {
 		c.learner.Collect(out)
 	}
 }
 
 // collectPartition exports the figures of one partition.
-func (c *Clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica, active map[activityKey]*serve.Activity, out metric.Scrape) {
+func (c *Clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica,
+	active map[activityKey]*serve.Activity, out metric.Scrape) {
 	if !r.Leading() {
 		return
 	}
@@ -106,7 +109,8 @@ func (c *Clusters) collectPartition(ns *replicas.Namespace, r *partition.Replica
 	}
 }
 
-func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time, out metric.Scrape) {
+func collectSender(name string, p *intake.ReplicationStatus, s *intake.SenderState, a *serve.Activity, now time.Time,
+	out metric.Scrape) {
 	id := s.ID.String()
 	out.Gauge(replayIndex, float64(s.Reached.Position.Index), name, id)
 	out.Gauge(replayTime, float64(s.Time)/1e9, name, id)
@@ -144,7 +148,8 @@ func ReplicationOf(r *partition.Replica, now time.Time) *nodeapi.ReplicationStat
 	}
 	for _, peer := range p.Peers {
 		out.Peers = append(out.Peers, nodeapi.LogPeer{
-			Name: r.Name(), Leader: p.Leading, Cluster: peer.Cluster, Timestamp: peer.Confirmed, LagSeconds: lag(peer.Confirmed, now),
+			Name: r.Name(), Leader: p.Leading, Cluster: peer.Cluster, Timestamp: peer.Confirmed,
+			LagSeconds: lag(peer.Confirmed, now),
 		})
 	}
 	return out
@@ -161,8 +166,9 @@ func (c *Clusters) Stats() any {
 		}
 	}
 	return map[string]any{
-		"memory_used": used, "memory_max": total, "calls": c.Server.Calls(), "ranges": m.Ranges.Load(), "chunks": m.Chunks.Load(),
-		"bytes": m.Bytes.Load(), "plain_bytes": m.Plain.Load(), "applied": m.Applied.Load(), "skipped": m.Skipped.Load(), "conflicts": m.Conflicts.Load(),
+		"memory_used": used, "memory_max": total, "calls": c.Server.Calls(), "ranges": m.Ranges.Load(),
+		"chunks": m.Chunks.Load(), "bytes": m.Bytes.Load(), "plain_bytes": m.Plain.Load(),
+		"applied": m.Applied.Load(), "skipped": m.Skipped.Load(), "conflicts": m.Conflicts.Load(),
 		"refusals": refusals,
 	}
 }

@@ -130,7 +130,8 @@ func (h *Mover) Leave(ctx context.Context) {
 			_ = wait.For(ctx, h.Raft.ElectionTimeout()/20)
 		}
 	}
-	h.Logger.Info("leaderships are handed over", "given", given, "kept", kept, "took", time.Since(began).Round(time.Millisecond).String())
+	h.Logger.Info("leaderships are handed over",
+		"given", given, "kept", kept, "took", time.Since(began).Round(time.Millisecond).String())
 }
 
 // handOver hands leaderships over to nodes that are ready. It returns how many were, and for how many a
@@ -215,7 +216,8 @@ func (r *returning) choose(h *Mover, led []Leadership, now time.Time) *Leadershi
 		if h.Differs(id.String()) { // the preferred leader may be the odd one
 			continue
 		}
-		if to := l.Placement.Nodes[0]; to == h.ID || !h.Ready(l, to) || now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
+		if to := l.Placement.Nodes[0]; to == h.ID || !h.Ready(l, to) ||
+			now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
 			continue
 		}
 		if since[id] = now; !r.ready[id].IsZero() {
@@ -228,6 +230,7 @@ func (r *returning) choose(h *Mover, led []Leadership, now time.Time) *Leadershi
 		return nil
 	}
 	return slices.MinFunc(able, func(a, b *Leadership) int {
-		return cmp.Or(since[a.Placement.Partition].Compare(since[b.Placement.Partition]), a.Placement.Partition.Compare(b.Placement.Partition))
+		return cmp.Or(since[a.Placement.Partition].Compare(since[b.Placement.Partition]),
+			a.Placement.Partition.Compare(b.Placement.Partition))
 	})
 }

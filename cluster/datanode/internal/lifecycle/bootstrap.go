@@ -196,10 +196,11 @@ func (k *Keeper) checkNotGivenUp(ns *replicas.Namespace, p *meta.Placement) erro
 	if p.RaftIDs[k.o.ID] > givenUp {
 		return nil
 	}
-	if has, err := datadir.Exists(datadir.ReplicaDir(k.o.DataDir, p.Partition)); has || err != nil {
+	if has, err := datadir.Exists(k.replicaDir(p.Partition)); has || err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd", errGivenUp, p.RaftIDs[k.o.ID])
+	return fmt.Errorf("%w: replica %d. A node that knows the newer placement corrects etcd",
+		errGivenUp, p.RaftIDs[k.o.ID])
 }
 
 // closeGone closes a replica that has left its group without an order to delete it: the node opened it
@@ -209,7 +210,7 @@ func (k *Keeper) closeGone(ns *replicas.Namespace, number int, p *meta.Placement
 	if r == nil {
 		return nil
 	}
-	id, err := datadir.ReadReplica(datadir.ReplicaDir(k.o.DataDir, p.Partition))
+	id, err := datadir.ReadReplica(k.replicaDir(p.Partition))
 	if err != nil || id.Raft == 0 || id.Raft == p.RaftIDs[k.o.ID] || id.Raft > p.MaxRaftID {
 		return nil // a damaged file is reported at the next start
 	}

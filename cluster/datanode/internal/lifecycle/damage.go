@@ -53,7 +53,7 @@ func hasOthers(self meta.NodeID, p *meta.Placement) bool {
 // replaceable reports whether this node's replica of a partition should make way when it is damaged.
 func (rs *Rebuilds) replaceable(id meta.PartitionID) bool {
 	p := rs.o.Meta.View().Partition(id)
-	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)
+	return p != nil && hasOthers(rs.o.ID, &p.Placement) && !datadir.HasFile(rs.replicaDir(id), keepFile)
 }
 
 func markDamaged(dir string, reason error) error {
@@ -81,7 +81,7 @@ func (rs *Rebuilds) awaitsCopy(ns *replicas.Namespace, number int, p *meta.Place
 	group := ns.Meta.GroupID(number)
 	switch {
 	case err == nil:
-		if err = markedDamage(datadir.ReplicaDir(rs.o.DataDir, p.Partition)); err == nil || !rs.replaceable(p.Partition) {
+		if err = markedDamage(rs.replicaDir(p.Partition)); err == nil || !rs.replaceable(p.Partition) {
 			return false
 		}
 	case partition.IsDamage(err):
@@ -157,7 +157,7 @@ func (rs *Rebuilds) Damaged(groups []multiraft.GroupState) (all []health.Damaged
 	for _, r := range rs.o.Table.All {
 		if err := r.Damage(); err != nil && !r.Retired() {
 			all = append(all, health.Damaged{
-				Partition: r.Name(), Dir: datadir.ReplicaDir(rs.o.DataDir, replicas.PartitionID(r.Name())), Reason: err.Error(),
+				Partition: r.Name(), Dir: rs.replicaDir(replicas.PartitionID(r.Name())), Reason: err.Error(),
 				Serving: true, Obstacle: health.LastCopy,
 			})
 		}
@@ -170,7 +170,9 @@ func (rs *Rebuilds) Damaged(groups []multiraft.GroupState) (all []health.Damaged
 		}
 	}
 	for _, b := range rs.byGroup {
-		d := health.Damaged{Partition: b.id.String(), Dir: datadir.ReplicaDir(rs.o.DataDir, b.id), Reason: b.reason.Error(), Obstacle: b.obstacle}
+		d := health.Damaged{
+			Partition: b.id.String(), Dir: rs.replicaDir(b.id), Reason: b.reason.Error(), Obstacle: b.obstacle,
+		}
 		if d.Obstacle == health.NoObstacle && !b.led {
 			d.Obstacle = health.NoSource
 		}

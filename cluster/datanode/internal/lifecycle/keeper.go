@@ -92,7 +92,8 @@ func (k *Keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceV
 		was := k.o.Table.Lookup(nv.Name)
 		ns := k.o.Table.Put(withHomeLock(view, &nv.Namespace))
 		if ns == nil {
-			k.refuseReplica(nv.Name, fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
+			k.refuseReplica(nv.Name,
+				fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
 			continue
 		}
 		if was != nil && was != ns {
@@ -145,7 +146,8 @@ func (k *Keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 			return fmt.Errorf("remove %s: %w", p.Partition, err)
 		}
 	}
-	if closed := k.Rebuilds.tendDamage(ns, number, p, saved); !closed && ns.Replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
+	closed := k.Rebuilds.tendDamage(ns, number, p, saved)
+	if !closed && ns.Replicas[number].Load() == nil && p.HasReplica(k.o.ID) {
 		if err := k.openReplica(ns, number, p, saved); err != nil {
 			return err
 		}
@@ -163,7 +165,7 @@ func (k *Keeper) holdReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 }
 
 func (k *Keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) error {
-	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
+	dir := k.replicaDir(p.Partition)
 	if err := k.checkNotGivenUp(ns, p); err != nil {
 		k.refuseReplica(filepath.Base(dir), err)
 		return nil
@@ -246,7 +248,8 @@ func (k *Keeper) Close() {
 	for _, r := range k.o.Table.All {
 		group.Go(func() {
 			if err := r.Close(); err != nil {
-				k.o.Logger.Warn("partition closed with an error; the next start recovers it from the log", "partition", r.Name(), "error", err)
+				k.o.Logger.Warn("partition closed with an error; the next start recovers it from the log",
+					"partition", r.Name(), "error", err)
 			}
 		})
 	}
@@ -282,8 +285,8 @@ func withHomeLock(view *meta.View, ns *meta.Namespace) *meta.Namespace {
 func (k *Keeper) takeSettings(was, ns *replicas.Namespace) {
 	switch {
 	case ns.Meta.Deleted() && !was.Meta.Deleted():
-		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while", "namespace", ns.Meta.Name,
-			"until", time.Unix(0, ns.Meta.Deletion.Until).UTC())
+		k.o.Logger.Warn("a namespace was deleted: clients are refused, and its data is kept for a while",
+			"namespace", ns.Meta.Name, "until", time.Unix(0, ns.Meta.Deletion.Until).UTC())
 	case was.Meta.Deleted() && !ns.Meta.Deleted():
 		k.o.Logger.Info("a deleted namespace is back", "namespace", ns.Meta.Name)
 	default:

@@ -56,6 +56,8 @@ type shared struct {
 	refused sync.Map // partitions and namespaces whose refusal has been logged
 }
 
+func (s *shared) replicaDir(id meta.PartitionID) string { return datadir.ReplicaDir(s.o.DataDir, id) }
+
 // refuseReplica logs once why a partition or namespace that is placed here isn't opened. The node
 // serves its other partitions.
 func (s *shared) refuseReplica(what string, err error) {
@@ -89,5 +91,5 @@ func (s *shared) place(o *partition.Options, ns *replicas.Namespace, p *meta.Pla
 	o.Namespace, o.Partition = ns.Meta.Name, uint32(p.Partition.Number)
 	o.Group, o.Replica, o.Members = ns.Meta.GroupID(p.Partition.Number), p.RaftIDs[s.o.ID], membersOf(p)
 	o.Log, o.Node, o.LogOnly = s.o.Log, s.o.Raft, s.logOnly(p.Partition)
-	o.Dir, o.OpenEngine = datadir.ReplicaDir(s.o.DataDir, p.Partition), s.stores.open
+	o.Dir, o.OpenEngine = s.replicaDir(p.Partition), s.stores.open
 }

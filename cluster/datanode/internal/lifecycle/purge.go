@@ -121,7 +121,8 @@ func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) err
 	}
 	p.k.o.Rejoin.quarantine.purgeKept(order.Name)
 	if len(dirs) > 0 {
-		p.k.o.Logger.Info("this node's data of a namespace that was deleted for good is deleted", "namespace", order.Name, "partitions", len(dirs))
+		p.k.o.Logger.Info("this node's data of a namespace that was deleted for good is deleted",
+			"namespace", order.Name, "partitions", len(dirs))
 	}
 	return nil
 }
@@ -141,6 +142,7 @@ func (p *purger) confirm(ctx context.Context, order *meta.Purge) {
 		return p.k.o.Meta.ConfirmPurge(ctx, order.MagicCode, p.k.o.ID)
 	})
 	if err != nil && ctx.Err() == nil {
-		p.k.o.Logger.Warn("the deletion of a namespace's data can't be confirmed; the next start tries again", "namespace", order.Name, "err", err)
+		p.k.o.Logger.Warn("the deletion of a namespace's data can't be confirmed; the next start tries again",
+			"namespace", order.Name, "err", err)
 	}
 }

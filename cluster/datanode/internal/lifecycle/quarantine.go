@@ -76,7 +76,8 @@ func (q *quarantine) keep(path, name string, reason error) error {
 	}
 	_ = os.WriteFile(filepath.Join(dir, "reason"), []byte(reason.Error()+"\n"), 0o600) // the node's log has it, too
 	q.logger.Warn("damaged files are kept for inspection", "directory", dir)
-	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(q.dataDir), durable.SyncDir(filepath.Dir(path)))
+	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(q.dataDir),
+		durable.SyncDir(filepath.Dir(path)))
 }
 
 // boundKept deletes the kept files that exceed the bounds, until ctx ends.

@@ -108,7 +108,7 @@ func (rs *Rebuilds) viewsToFollow(ctx context.Context) iter.Seq[*meta.View] {
 // tendDamage takes the next step for a partition's replica, if that is damaged. It reports whether the
 // replica has to stay closed.
 func (rs *Rebuilds) tendDamage(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) (closed bool) {
-	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+	group, dir := ns.Meta.GroupID(number), rs.replicaDir(p.Partition)
 	if r := ns.Replicas[number].Load(); r != nil {
 		if r.Damage() == nil {
 			return false
@@ -154,7 +154,7 @@ func (rs *Rebuilds) serveDamaged(r *partition.Replica, dir string) {
 func (rs *Rebuilds) beginRebuild(group uint64, id meta.PartitionID, reason error) {
 	rs.o.Logger.Error("a replica is damaged and doesn't serve; it is rebuilt if another one is healthy",
 		"partition", id.String(), "reason", reason)
-	b := &rebuild{id: id, reason: reason, kept: datadir.HasFile(datadir.ReplicaDir(rs.o.DataDir, id), keepFile)}
+	b := &rebuild{id: id, reason: reason, kept: datadir.HasFile(rs.replicaDir(id), keepFile)}
 	rs.o.Rejoin.mu.Lock() // see MaybeRejoined
 	defer rs.o.Rejoin.mu.Unlock()
 	rs.mu.Lock()
@@ -175,7 +175,7 @@ func (rs *Rebuilds) closeDamaged(ns *replicas.Namespace, number int, r *partitio
 
 // tendStandIn does steps 2 and 3, and decides whether the stand-in asks for a copy.
 func (rs *Rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Placement, saved bool) {
-	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+	group, dir := ns.Meta.GroupID(number), rs.replicaDir(p.Partition)
 	b, _ := rs.get(group)
 	s, obstacle := b.standIn, health.NoObstacle
 	if s == nil && hasOthers(rs.o.ID, p) {
@@ -208,8 +208,9 @@ func (rs *Rebuilds) tendStandIn(ns *replicas.Namespace, number int, p *meta.Plac
 	})
 }
 
-func (rs *Rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Placement, reason error) (*partition.StandIn, error) {
-	group, dir := ns.Meta.GroupID(number), datadir.ReplicaDir(rs.o.DataDir, p.Partition)
+func (rs *Rebuilds) openStandIn(ns *replicas.Namespace, number int, p *meta.Placement,
+	reason error) (*partition.StandIn, error) {
+	group, dir := ns.Meta.GroupID(number), rs.replicaDir(p.Partition)
 	// A voter's log that knows nothing of the group may have lost promises.
 	if p.Has(rs.o.ID) && !logKnows(rs.o.Log.Group(group)) {
 		if err := rs.loseHistory(reason); err != nil {

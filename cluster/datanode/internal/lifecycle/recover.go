@@ -30,7 +30,7 @@ func (s *shared) ordersRecovery(p *meta.Placement) bool {
 	if p.Recovery.Replica == 0 || p.RaftIDs[s.o.ID] != p.Recovery.Replica {
 		return false
 	}
-	have, err := datadir.ReadReplica(datadir.ReplicaDir(s.o.DataDir, p.Partition))
+	have, err := datadir.ReadReplica(s.replicaDir(p.Partition))
 	return err == nil && have.Raft == p.Recovery.From
 }
 
@@ -41,7 +41,8 @@ func (k *Keeper) closeToRecover(ns *replicas.Namespace, number int, p *meta.Plac
 	}
 	if r := ns.Replicas[number].Swap(nil); r != nil {
 		if err := r.Close(); err != nil {
-			k.o.Logger.Warn("a replica that is to be recovered closed with an error; it is recovered from the log", "partition", r.Name(), "error", err)
+			k.o.Logger.Warn("a replica that is to be recovered closed with an error; it is recovered from the log",
+				"partition", r.Name(), "error", err)
 		}
 	}
 }
@@ -78,7 +79,7 @@ func (k *Keeper) tellEnd(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("no partition %s in this cluster", id))
 		return
 	}
-	have, err := datadir.ReadReplica(datadir.ReplicaDir(k.o.DataDir, id))
+	have, err := datadir.ReadReplica(k.replicaDir(id))
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusInternalServerError, err)
 		return

@@ -63,7 +63,8 @@ func (j *Rejoin) withRemedy(err error) error {
 	case errors.Is(err, wal.ErrLost), errors.Is(err, multiraft.ErrLogLost), errors.Is(err, multiraft.ErrStateLost):
 		return fmt.Errorf("%w. Put back what is missing, as it was when the node stopped. If that is lost for good, create the file %s and start again: %s", err, marker, take)
 	case damaged != nil:
-		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s", err, filepath.Join(j.o.DataDir, datadir.LogFolder), marker, take)
+		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s",
+			err, filepath.Join(j.o.DataDir, datadir.LogFolder), marker, take)
 	}
 	return err
 }
@@ -92,7 +93,8 @@ func hasPartitions(dir string) (bool, error) {
 func (j *Rejoin) NoteLostHistory() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return datadir.Write(j.o.DataDir, datadir.RejoinFile, "another node remembers more of this node's log than there was\n")
+	return datadir.Write(j.o.DataDir, datadir.RejoinFile,
+		"another node remembers more of this node's log than there was\n")
 }
 
 // MaybeRejoined removes RejoinFile when every replica placed here has caught up. This can't hide a

@@ -49,7 +49,7 @@ func (k *Keeper) Removing() bool { return k.removals.running.Load() > 0 }
 // grow, and a node has one replica of a partition at a time. So an order to delete a newer replica
 // than the one here means that this one was to go earlier, and the node has missed that view.
 func (k *Keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) error {
-	dir := datadir.ReplicaDir(k.o.DataDir, meta.PartitionID{Namespace: ns.Meta.Name, Number: number})
+	dir := k.replicaDir(meta.PartitionID{Namespace: ns.Meta.Name, Number: number})
 	magic, err := datadir.ReadMagic(dir)
 	if errors.Is(err, os.ErrNotExist) || err == nil && magic != ns.Meta.MagicCode {
 		return nil
@@ -65,7 +65,8 @@ func (k *Keeper) removeReplica(ns *replicas.Namespace, number int, upTo uint64) 
 	defer k.removals.running.Add(-1)
 	k.past.giveUp(ns.Meta.MinGID, number, id.Raft)
 	k.closeReplica(ns, number)
-	k.o.Logger.Info("this node's replica of a partition left the raft group and is deleted", "partition", filepath.Base(dir), "replica", id.Raft)
+	k.o.Logger.Info("this node's replica of a partition left the raft group and is deleted",
+		"partition", filepath.Base(dir), "replica", id.Raft)
 	return k.removals.removeFolder(dir, id)
 }
 
@@ -96,7 +97,7 @@ func (rm *removals) removeFolder(dir string, id datadir.ReplicaID) error {
 // noteStray logs once that the node has data of a partition that metadata neither places here nor
 // wants deleted. That happens after etcd was restored from an older backup.
 func (k *Keeper) noteStray(ns *replicas.Namespace, p *meta.Placement) {
-	dir := datadir.ReplicaDir(k.o.DataDir, p.Partition)
+	dir := k.replicaDir(p.Partition)
 	if magic, err := datadir.ReadMagic(dir); err != nil || magic != ns.Meta.MagicCode {
 		return
 	}
@@ -197,7 +198,7 @@ func (rm *removals) nameReplicas() error {
 	for _, ns := range rm.o.Meta.SavedView().Namespaces {
 		for i := range ns.Partitions {
 			p := &ns.Partitions[i].Placement
-			dir := datadir.ReplicaDir(rm.o.DataDir, p.Partition)
+			dir := rm.replicaDir(p.Partition)
 			magic, err := datadir.ReadMagic(dir)
 			if err != nil || magic != ns.MagicCode || !p.HasReplica(rm.o.ID) {
 				continue
@@ -205,7 +206,8 @@ func (rm *removals) nameReplicas() error {
 			if have, err := datadir.ReadReplica(dir); err != nil || have != (datadir.ReplicaID{}) {
 				continue
 			}
-			if err := datadir.CheckReplica(dir, datadir.ReplicaID{Raft: p.RaftIDs[rm.o.ID], Group: ns.GroupID(i)}); err != nil {
+			id := datadir.ReplicaID{Raft: p.RaftIDs[rm.o.ID], Group: ns.GroupID(i)}
+			if err := datadir.CheckReplica(dir, id); err != nil {
 				return err
 			}
 		}

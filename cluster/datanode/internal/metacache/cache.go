@@ -78,7 +78,9 @@ type Cache struct {
 
 // Open reads the saved view from a data directory. Set OnFirst, Audit and FirstTLS before Run.
 func Open(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.Logger) (*Cache, error) {
-	k := &Cache{Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster}}
+	k := &Cache{
+		Store: store, dir: dir, logger: logger, lostChanged: make(chan struct{}, 1), saved: savedView{Cluster: cluster},
+	}
 	k.Announcer.init()
 	k.lost.Store(&[]lostNamespace{})
 	k.tls.Store(new(secure.Modes))

@@ -60,10 +60,11 @@ func (k *Cache) Register(ctx context.Context, node meta.Node) error {
 // registered again with other content.
 func (k *Cache) present(ctx context.Context, node meta.Node) (again bool, err error) {
 	var session meta.Session
-	err = Persist(ctx, k.logger, "this node isn't registered there yet, so that it gets no new partitions", func() (err error) {
-		session, err = k.RegisterNode(ctx, node)
-		return err
-	})
+	err = Persist(ctx, k.logger, "this node isn't registered there yet, so that it gets no new partitions",
+		func() (err error) {
+			session, err = k.RegisterNode(ctx, node)
+			return err
+		})
 	if err != nil {
 		if ctx.Err() != nil {
 			return false, nil
@@ -75,7 +76,8 @@ func (k *Cache) present(ctx context.Context, node meta.Node) (again bool, err er
 	case <-k.lostChanged:
 		again = true
 	case <-session.Lost():
-		return false, fmt.Errorf("node %d was registered by another process: two nodes share the id in %s", k.memory.self, k.dir)
+		return false, fmt.Errorf("node %d was registered by another process: two nodes share the id in %s",
+			k.memory.self, k.dir)
 	}
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()

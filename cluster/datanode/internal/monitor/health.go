@@ -167,7 +167,8 @@ func (m *Health) Report() *health.Report {
 	case <-timeout.C:
 	}
 	pace := m.o.Latency.Now() // the check may wait for the disk itself
-	if time.Since(s.picture.Now) < outdated*m.o.Raft.ElectionTimeout() && (pace.Hung == "" || s.picture.Pace.Hung != "") {
+	if time.Since(s.picture.Now) < outdated*m.o.Raft.ElectionTimeout() &&
+		(pace.Hung == "" || s.picture.Pace.Hung != "") {
 		return s.report
 	}
 	var w health.Watch
@@ -201,7 +202,10 @@ func (m *Health) ping(w http.ResponseWriter, _ *http.Request) {
 
 // Look makes a new picture of the node.
 func (m *Health) Look(ctx context.Context) *health.Picture {
-	p := &health.Picture{Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(), Etcd: *m.etcd.Load()}
+	p := &health.Picture{
+		Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(),
+		Etcd: *m.etcd.Load(),
+	}
 	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
 	p.ClientsRefused = m.o.Front.LackedMemory()
 	p.Opening = m.o.Table.Opening()

@@ -18,7 +18,8 @@ func (st *Stats) Info(c *resp.Namespace, section string) []resp.InfoField {
 	switch section {
 	case "server":
 		return []resp.InfoField{
-			{Name: "zankv_cluster_id", Value: st.ClusterID}, {Name: "zankv_node_id", Value: strconv.FormatUint(uint64(st.Self.ID), 10)},
+			{Name: "zankv_cluster_id", Value: st.ClusterID},
+			{Name: "zankv_node_id", Value: strconv.FormatUint(uint64(st.Self.ID), 10)},
 			{Name: "rocksdb", Value: st.EngineName}, {Name: "http_port", Value: strconv.Itoa(st.Self.HTTPPort)},
 			{Name: "grpc_port", Value: strconv.Itoa(st.Self.GRPCPort)},
 		}

@@ -42,11 +42,12 @@ func (t *Table) ReplicaOf(name string) (*partition.Replica, int, error) {
 	return r, 0, nil
 }
 
-// EachOf visits this node's replicas of a namespace with its databases, or of all namespaces if c is nil. It leaves out those whose
-// stores aren't open yet, because INFO must not wait for them.
+// EachOf visits this node's replicas of a namespace with its databases, or of all namespaces if c is nil.
+// It leaves out those whose stores aren't open yet, because INFO must not wait for them.
 func (t *Table) EachOf(c *resp.Namespace, visit func(*partition.Replica)) {
 	for ns, r := range t.All {
-		if !r.Late() && (c == nil || ns.Config.Name == c.Name || database.Home(ns.Config.Name, ns.Config.Database) == c.Name) {
+		if !r.Late() && (c == nil || ns.Config.Name == c.Name ||
+			database.Home(ns.Config.Name, ns.Config.Database) == c.Name) {
 			visit(r)
 		}
 	}

@@ -120,7 +120,10 @@ func (t *Table) Put(m *meta.Namespace) *Namespace {
 		return ns
 	}
 	config.Users = loadUsers(m, old.byName[m.Name])
-	ns := &Namespace{Config: config, Meta: *m, Replicas: make([]atomic.Pointer[partition.Replica], m.Partitions), Followed: make([]int64, m.Partitions)}
+	ns := &Namespace{
+		Config: config, Meta: *m, Replicas: make([]atomic.Pointer[partition.Replica], m.Partitions),
+		Followed: make([]int64, m.Partitions),
+	}
 	if was := old.byName[m.Name]; was != nil {
 		for i := range was.Replicas {
 			ns.Replicas[i].Store(was.Replicas[i].Load())
