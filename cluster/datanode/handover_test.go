@@ -47,6 +47,13 @@ func (c *testCluster) preferred() (leaders []*testNode) {
 	return leaders
 }
 
+// endPromptly stops a node, which must not sit out Options.HandOver. It may wait an election timeout for
+// a follower that lags, and a little for its clients.
+func (c *testCluster) endPromptly(n *testNode) {
+	c.t.Helper()
+	testkit.Within(c.t, 2*time.Second, "the stop", func() { n.end(c.t) })
+}
+
 // Nodes stop while clients write. No client gets an error, and no write happens twice. The last node
 // doesn't wait for others that could lead.
 func TestPlannedStop(t *testing.T) {
@@ -87,7 +94,7 @@ func TestPlannedStop(t *testing.T) {
 		goOn()
 		leader, _ := c.leads(0)
 		pace.hurry()
-		leader.end(t)
+		c.endPromptly(leader)
 		for i := range uint32(4) { // without an election after the stop
 			if !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n != leader && n.replica("default", i).Leadership().Leading }) {
 				t.Errorf("partition %d was led by the stopped node until its end", i)
@@ -97,7 +104,7 @@ func TestPlannedStop(t *testing.T) {
 		done.Store(true)
 		clients.Wait()
 		for _, n := range c.nodes {
-			n.end(t)
+			c.endPromptly(n)
 		}
 	})
 }
@@ -109,7 +116,7 @@ func TestStopWithOneReplica(t *testing.T) {
 		c := startTuned(t, 2, 4, 1, 0, func(o *Options) { o.HandOver = time.Hour })
 		c.fill(c.nodes[0], 0, 10)
 		for _, n := range c.nodes {
-			n.end(t)
+			testkit.Within(t, time.Duration(c.electionTicks)*tick, "the stop", func() { n.end(t) })
 		}
 	})
 }
@@ -134,7 +141,7 @@ func TestBlockedClientsOutliveTheLeader(t *testing.T) {
 		testkit.Eventually(t, "both wait", func() bool {
 			return follower.front.Stats().Blocked+leader.front.Stats().Blocked == 2
 		})
-		leader.end(t)
+		c.endPromptly(leader)
 		var reply redis.Error
 		if err := <-cut; err == nil || errors.As(err, &reply) {
 			t.Errorf("the client of the stopped node: %v, want a closed connection", err)
@@ -168,7 +175,7 @@ func TestPreferredLeaders(t *testing.T) {
 			}
 		}
 		testkit.Eventually(t, "they return", home)
-		preferred[0].end(t)
+		c.endPromptly(preferred[0])
 		c.fill(preferred[1], 0, 50) // every partition has a leader that stays
 	})
 }

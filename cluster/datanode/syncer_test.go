@@ -109,8 +109,10 @@ func TestProcessesOutside(t *testing.T) {
 		c.nodes = c.nodes[1:]
 		write(c.nodes[0])
 		owners("somebody's", all("a", "b"))
-		a.end(t)
-		owners("the second's", all("b"))
+		testkit.Within(t, remote.Patience/2, "the takeover", func() {
+			a.end(t)
+			owners("the second's", all("b"))
+		})
 		write(c.nodes[0])
 		if n := len(b.manager.Feeds()); n != partitions {
 			t.Errorf("the second runs %d", n)
