@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,9 +100,7 @@ func Open(spec *changefeed.Spec, o Options) (*Sink, error) {
 	if o.Confirm == nil {
 		return nil, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Final: true, What: "replay: no Confirmer was given: the source wouldn't keep tombstones"}
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Sink{config: c, namespace: c.namespaceFor(spec.Namespace), confirm: o.Confirm, log: o.Logger, pace: usualPace, chunks: usualChunks, opening: make(chan struct{}, openAtOnce),
 		client: NewClient(ClientOptions{Nodes: c.Nodes, Dial: o.Dial, Logger: o.Logger})}
 	s.limit.PerSecond = c.Bandwidth

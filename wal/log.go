@@ -55,9 +55,7 @@ func (o *Options) setDefaults() error {
 	o.CacheBytes = cmp.Or(o.CacheBytes, 64<<20)
 	o.IndexBytes = cmp.Or(o.IndexBytes, 32<<20)
 	o.RecycleSegments = cmp.Or(o.RecycleSegments, 2)
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.FS == nil {
 		o.FS = OS
 	}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,10 +81,7 @@ func Partitions(folder string) ([]Partition, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b Partition) int {
-		if c := strings.Compare(a.Namespace, b.Namespace); c != 0 {
-			return c
-		}
-		return int(a.Number) - int(b.Number)
+		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), int(a.Number)-int(b.Number))
 	})
 	return out, nil
 }

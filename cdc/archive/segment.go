@@ -18,10 +18,7 @@ import (
 type key struct{ epoch, number uint64 }
 
 func (k key) compare(o key) int {
-	if c := cmp.Compare(k.epoch, o.epoch); c != 0 {
-		return c
-	}
-	return cmp.Compare(k.number, o.number)
+	return cmp.Or(cmp.Compare(k.epoch, o.epoch), cmp.Compare(k.number, o.number))
 }
 
 // segment describes a file by its name.

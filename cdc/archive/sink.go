@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,9 +69,7 @@ func newSink(cfg Config, o Options, fs fileSystem, clock func() time.Time) *Sink
 	if from := o.Source; from != nil {
 		s.source = client.Options{Nodes: from.Nodes, AskWithin: librariesWithin, GRPC: from.Dial}
 	}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
+	s.log = cmp.Or(s.log, slog.New(slog.DiscardHandler))
 	return s
 }
 

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -270,9 +271,7 @@ func (s *scan) take(line []byte, at int64, l *event.Line) bool {
 		return true
 	}
 	end := at + int64(len(line))
-	if s.first == 0 {
-		s.first = end
-	}
+	s.first = cmp.Or(s.first, end)
 	s.found.bytes, s.found.position = end, l.Stamp.Position
 	s.found.line = append(s.found.line[:0], bytes.TrimSuffix(line, []byte("\n"))...)
 	return true

@@ -1,6 +1,7 @@
 package changefeed
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -179,15 +180,9 @@ func ValidateID(s string) error {
 
 // SetDefaults fills in the fields that are empty.
 func (s *Spec) SetDefaults() {
-	if s.From == "" {
-		s.From = "earliest"
-	}
-	if s.Format == "" {
-		s.Format = JSON
-	}
-	if s.Heartbeat == 0 {
-		s.Heartbeat = Duration(DefaultHeartbeat)
-	}
+	s.From = cmp.Or(s.From, "earliest")
+	s.Format = cmp.Or(s.Format, JSON)
+	s.Heartbeat = cmp.Or(s.Heartbeat, Duration(DefaultHeartbeat))
 }
 
 // Validate checks the definition by itself. The sink checks whether its URI makes sense.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -70,9 +71,7 @@ type Node struct {
 // New returns a client that connects at its first call. The caller must close it.
 func New(o Options) *Client {
 	o.Nodes = slices.Clone(o.Nodes)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{o: o, http: direct.HTTP(idleHTTP, o.Dial)}
 	c.pool.Limit = o.MaxNodes
 	c.pool.Options = append([]grpc.DialOption{

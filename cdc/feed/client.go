@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,12 +86,8 @@ func Open(ctx context.Context, cfg Config) (*Reader, error) {
 	if cfg.Namespace == "" {
 		return nil, errors.New("feed: open: no namespace given")
 	}
-	if cfg.Silence == 0 {
-		cfg.Silence = 15 * time.Second
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Silence = cmp.Or(cfg.Silence, 15*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Reader{cfg: cfg}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	// A reader that stops at the end of the log wants all acknowledged writes, so it prefers the

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,24 +68,12 @@ type Metrics struct {
 
 // NewServer returns a server for the partitions that dir knows.
 func NewServer(dir Directory, opts Options) *Server {
-	if opts.MaxStreams == 0 {
-		opts.MaxStreams = 1024
-	}
-	if opts.MaxSnapshots == 0 {
-		opts.MaxSnapshots = 16
-	}
-	if opts.Patience == 0 {
-		opts.Patience = 10 * time.Minute
-	}
-	if opts.Bookmark == 0 {
-		opts.Bookmark = time.Second
-	}
-	if opts.Leaderless == 0 {
-		opts.Leaderless = 5 * time.Second
-	}
-	if opts.Linger == 0 {
-		opts.Linger = 20 * time.Millisecond
-	}
+	opts.MaxStreams = cmp.Or(opts.MaxStreams, 1024)
+	opts.MaxSnapshots = cmp.Or(opts.MaxSnapshots, 16)
+	opts.Patience = cmp.Or(opts.Patience, 10*time.Minute)
+	opts.Bookmark = cmp.Or(opts.Bookmark, time.Second)
+	opts.Leaderless = cmp.Or(opts.Leaderless, 5*time.Second)
+	opts.Linger = cmp.Or(opts.Linger, 20*time.Millisecond)
 	return &Server{dir: dir, opts: opts}
 }
 

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -141,12 +142,8 @@ func OpenSnapshot(ctx context.Context, cfg SnapshotConfig) (*SnapshotReader, err
 	if cfg.Namespace == "" {
 		return nil, errors.New("feed: open snapshot: no namespace given")
 	}
-	if cfg.Silence == 0 {
-		cfg.Silence = 15 * time.Second
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Silence = cmp.Or(cfg.Silence, 15*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &SnapshotReader{cfg: cfg}
 	ctx, r.cancel = context.WithCancel(ctx)
 	r.search = search{ctx: ctx, nodes: cfg.Nodes, namespace: cfg.Namespace, partition: cfg.Partition, giveUp: cfg.GiveUp, dial: cfg.Dial, logger: cfg.Logger}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -56,9 +57,7 @@ func (c *Config) tableTopic(cluster, namespace string, table []byte) string {
 		}
 		return '_'
 	}, string(table))
-	if name == "" {
-		name = "_"
-	}
+	name = cmp.Or(name, "_")
 	name = strings.NewReplacer("{cluster}", cluster, "{namespace}", namespace, tablePlaceholder, name).Replace(c.Template)
 	return name[:min(len(name), maxTopic)]
 }

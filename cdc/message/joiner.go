@@ -2,6 +2,7 @@ package message
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 )
 
@@ -88,10 +89,7 @@ func (j *Joiner) part(m *Message) ([]byte, error) {
 }
 
 func (j *Joiner) most() uint64 {
-	if j.MaxBytes == 0 {
-		return DefaultJoinBytes
-	}
-	return j.MaxBytes
+	return cmp.Or(j.MaxBytes, DefaultJoinBytes)
 }
 
 // same reports whether a part belongs to the same line as the last one.

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -79,10 +80,7 @@ func (c *checker) partition(k id) (*partition, error) {
 	}
 	p := c.partitions[k]
 	if p == nil {
-		limit := c.o.MaxPartitions
-		if limit == 0 {
-			limit = DefaultMaxPartitions
-		}
+		limit := cmp.Or(c.o.MaxPartitions, DefaultMaxPartitions)
 		if len(c.partitions) >= limit {
 			return nil, fmt.Errorf("verify: %s has more than %d partitions: check some of them at a time, or allow more", c.report.Source, limit)
 		}

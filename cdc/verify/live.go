@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,10 +112,7 @@ func (r *run) feed(nodes []string, namespace string, number uint32) error {
 	} else if place != nil {
 		from = feed.AfterPosition(place.Position).Of(place.History)
 	}
-	giveUp := r.o.GiveUp
-	if giveUp == 0 {
-		giveUp = defaultGiveUp
-	}
+	giveUp := cmp.Or(r.o.GiveUp, defaultGiveUp)
 	reader, err := feed.Open(r.ctx, feed.Config{Nodes: nodes, Namespace: namespace, Partition: number, From: from, GiveUp: giveUp, Dial: r.o.Dial, Logger: r.o.Logger})
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -70,10 +71,7 @@ func (r *recent) remember(key mutationKey, hash [16]byte) {
 	if r.said == nil {
 		r.said = make(map[mutationKey][16]byte)
 	}
-	limit := r.limit
-	if limit == 0 {
-		limit = recentMutations
-	}
+	limit := cmp.Or(r.limit, recentMutations)
 	if len(r.ring) < limit {
 		r.ring = append(r.ring, key)
 	} else {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -42,9 +43,7 @@ func listNodes(c *cli.Context, d *drivers) error {
 		if n.Disk > 0 {
 			free, disk = term.Bytes(n.Free), term.Bytes(n.Disk)
 		}
-		if dc == "" {
-			dc = term.None
-		}
+		dc = cmp.Or(dc, term.None)
 		return []string{fmt.Sprint(n.ID), n.Address, dc, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leaders), free, disk, state}
 	})
 }

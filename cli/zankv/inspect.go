@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -182,10 +183,7 @@ func inspectLog(c *cli.Context, i *inspection) error {
 		all = append(all, groupSummary{Partition: names[g.ID()], Group: g.ID(), First: s.First, Last: last, Term: g.HardState().Term, Bytes: s.Bytes})
 	}
 	return show(c, all, []string{"PARTITION", ">GROUP", ">FIRST INDEX", ">LAST ENTRY", ">TERM", ">SIZE"}, func(g *groupSummary) []string {
-		name := g.Partition
-		if name == "" {
-			name = "(no folder)"
-		}
+		name := cmp.Or(g.Partition, "(no folder)")
 		return []string{name, fmt.Sprint(g.Group), fmt.Sprint(g.First), g.Last.String(), fmt.Sprint(g.Term), term.Bytes(g.Bytes)}
 	})
 }

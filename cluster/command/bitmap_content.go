@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -116,18 +117,9 @@ func (c *Context) replyContent(key []byte, r *row, from, to int64) error {
 		problem = c.replyZeros(to - done)
 	}
 	if err != nil || problem != nil {
-		return firstError(err, problem)
+		return cmp.Or(err, problem)
 	}
 	c.Reply.Buf = append(c.Reply.Buf, '\r', '\n')
-	return nil
-}
-
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -341,7 +342,7 @@ func (c *Context) geoFind(q *geoQuery) (all []geoFound, err error) {
 			}
 			return true
 		})
-		if err = firstError(err, c.Reply.Err()); err != nil {
+		if err = cmp.Or(err, c.Reply.Err()); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -275,8 +276,5 @@ func (c *Context) eachElement(r *row, show func(sub []byte, e *Element)) error {
 		gone = c.Reply.Part()
 		return gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }

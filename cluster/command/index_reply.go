@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -201,10 +202,7 @@ func (w *hitWriter) everything() error {
 		}
 		return stopped == nil
 	})
-	if err != nil {
-		return err
-	}
-	return stopped
+	return cmp.Or(err, stopped)
 }
 
 // source returns the hash field or the path that RETURN means.

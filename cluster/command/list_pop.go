@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -155,7 +156,7 @@ func (c *Context) walk(l *list, left bool, n int64, visit func(sub []byte, e *El
 		seen++
 		return seen < n && c.Reply.Err() == nil
 	})
-	if err = firstError(err, c.Reply.Err()); err == nil && seen < n {
+	if err = cmp.Or(err, c.Reply.Err()); err == nil && seen < n {
 		err = l.missingItem(seen)
 	}
 	return err

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 )
 
@@ -78,9 +79,7 @@ func (c *Context) replyItems(l *list, start, n int64) error {
 		gone = c.Reply.Part()
 		return left > 0 && gone == nil
 	})
-	if err == nil {
-		err = gone
-	}
+	err = cmp.Or(err, gone)
 	if err == nil && left > 0 {
 		err = l.missingItem(start + n - left)
 	}

@@ -1,6 +1,10 @@
 package command
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"cmp"
+
+	"github.com/zankv/zankv/cdc/event"
+)
 
 func runLTrim(c *Context) error {
 	start, end, ok := c.rangeArgs()
@@ -60,7 +64,7 @@ func (c *Context) fewItems(l *list, from, n, most int64) (items [][]byte, ok boo
 		items = append(items, c.hold(e.Value))
 		return c.mayHold(e.Value) && int64(len(items)) < n
 	})
-	return items, int64(len(items)) == n, firstError(err, c.Reply.Err())
+	return items, int64(len(items)) == n, cmp.Or(err, c.Reply.Err())
 }
 
 // cutEnds is cut with an event that names the removed items. It removes the left ones first.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -181,9 +182,7 @@ func runMemoryUsage(c *Context) error {
 		}
 		samples = n
 	}
-	if samples == 0 {
-		samples = math.MaxInt64
-	}
+	samples = cmp.Or(samples, math.MaxInt64)
 	r, there, err := c.lookObject()
 	if !there {
 		return err

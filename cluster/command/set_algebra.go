@@ -191,10 +191,7 @@ func (c *Context) replyCombined(combine combination) error {
 		gone = c.Reply.Part()
 		return gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }
 
 // storeCombined stores the combination of the sets Args[2:] as the whole content of Args[1]. If the

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"math/bits"
 	"slices"
@@ -138,10 +139,7 @@ func (c *Context) visitOne(r *row, show func(sub []byte, e *Element)) error {
 		err = nil
 		return false
 	})
-	if failed != nil {
-		return failed
-	}
-	return err
+	return cmp.Or(failed, err)
 }
 
 // visitSome shows k distinct random elements, for 0 < k ≤ Count.
@@ -179,7 +177,7 @@ func (c *Context) gather(h *handful, r *row, values bool) (ok bool, err error) {
 		return ok
 	})
 	c.Reply.Hold(len(h.buf))
-	return ok, firstError(err, c.Reply.Err())
+	return ok, cmp.Or(err, c.Reply.Err())
 }
 
 // at returns the i-th element of the handful.

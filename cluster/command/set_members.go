@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -84,7 +85,7 @@ func (p *memberIterator) readPage() error {
 		return true
 	})
 	p.reply.Hold(cap(p.buf) + cap(p.from) - had)
-	return firstError(err, p.reply.Err())
+	return cmp.Or(err, p.reply.Err())
 }
 
 // member returns the current member, which is valid until the iterator moves. ok is false after the

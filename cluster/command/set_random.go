@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -138,8 +139,5 @@ func (c *Context) replyChosen(r *row, n int64, per int, values bool, show func(s
 		gone = c.Reply.Part()
 		return gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }

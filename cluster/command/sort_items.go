@@ -55,7 +55,7 @@ func (c *Context) loadItems(r *row, o *sortOptions, start, n int64) (items []sor
 			items = append(items, sortItem{text: c.hold(member)})
 			return c.mayHold(member) && int64(len(items)) < n
 		})
-		return items, firstError(err, c.Reply.Err())
+		return items, cmp.Or(err, c.Reply.Err())
 	}
 	in := Range{Skip: start, Reverse: o.unsorted && o.desc && r.Type == event.TypeList}
 	err = c.View.Elements(c.Args[1], &r.Meta, in, func(sub []byte, e *Element) bool {
@@ -65,7 +65,7 @@ func (c *Context) loadItems(r *row, o *sortOptions, start, n int64) (items []sor
 		items = append(items, sortItem{text: c.hold(sub)})
 		return c.mayHold(sub) && int64(len(items)) < n
 	})
-	return items, firstError(err, c.Reply.Err())
+	return items, cmp.Or(err, c.Reply.Err())
 }
 
 // weighItem determines the weight of an element. ok is false if it should be a number but isn't.

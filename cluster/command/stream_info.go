@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 
@@ -363,9 +364,7 @@ func (c *Context) replyEdge(s *stream, last bool) error {
 
 // replyGroup replies a group with its consumers, and at most count pending entries of each.
 func (c *Context) replyGroup(g *group, count int64) error {
-	if count == 0 {
-		count = math.MaxInt64
-	}
+	count = cmp.Or(count, math.MaxInt64)
 	all := func(*delivery) bool { return true }
 	consumers, err := c.consumers(g)
 	if err != nil {

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -111,10 +112,7 @@ func (c *Context) replyEntries(s *stream, in Range, count int64) error {
 		gone = c.Reply.Part()
 		return left > 0 && gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }
 
 // visitEntries visits the entries in a range.

@@ -176,7 +176,7 @@ func (c *Context) zunited(q *zcombine) (all []scored, err error) {
 			all = append(all, scored{member: c.hold(member), score: score})
 			return c.Reply.Hold(2*len(member) + heldOverhead) // index has a copy
 		})
-		if err = firstError(err, c.Reply.Err()); err != nil {
+		if err = cmp.Or(err, c.Reply.Err()); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -36,10 +37,7 @@ func runZRandMember(c *Context) error {
 		gone = c.Reply.Part()
 		return gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }
 
 // randomOptions parses the count and the option word, WITHVALUES or WITHSCORES. ok is false if an
@@ -91,7 +89,7 @@ func (c *Context) replyDrawn(r *row, drawn []uint64, withScores bool) error {
 		members = append(members, scored{member: c.hold(member), score: e.Score})
 		return c.Reply.Hold(len(member))
 	})
-	if err = firstError(err, c.Reply.Err()); err != nil {
+	if err = cmp.Or(err, c.Reply.Err()); err != nil {
 		return err
 	}
 	for _, place := range drawn {

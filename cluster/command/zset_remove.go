@@ -1,6 +1,10 @@
 package command
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"cmp"
+
+	"github.com/zankv/zankv/cdc/event"
+)
 
 const zremComplexity = "O(log(N)+M), N being the size of the sorted set and M the number of members removed"
 
@@ -73,7 +77,7 @@ func (c *Context) removePage(key []byte, r *row, run *zrun, show func(score floa
 		m.Elements = append(m.Elements, event.Element{Sub: c.hold(member), Exists: true, Was: score})
 		return c.Reply.Hold(len(member))
 	})
-	if err = firstError(err, c.Reply.Err()); err != nil {
+	if err = cmp.Or(err, c.Reply.Err()); err != nil {
 		return err
 	}
 	for i := range m.Elements {

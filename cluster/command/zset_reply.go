@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/tidwall/redcon"
@@ -124,8 +125,5 @@ func (c *Context) streamRun(key []byte, r *row, run *zrun, withScores bool) erro
 		gone = c.Reply.Part()
 		return gone == nil
 	})
-	if err != nil {
-		return err
-	}
-	return gone
+	return cmp.Or(err, gone)
 }

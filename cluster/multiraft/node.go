@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,21 +66,11 @@ func (o *Options) mostBacklog() int64 {
 }
 
 func (o *Options) setDefaults() {
-	if o.Tick == 0 {
-		o.Tick = 100 * time.Millisecond
-	}
-	if o.ElectionTicks == 0 {
-		o.ElectionTicks = 10
-	}
-	if o.HeartbeatTicks == 0 {
-		o.HeartbeatTicks = 1
-	}
-	if o.MaxBacklog == 0 {
-		o.MaxBacklog = 64 << 20
-	}
-	if o.MaxCatchUp == 0 {
-		o.MaxCatchUp = limits.CatchUp
-	}
+	o.Tick = cmp.Or(o.Tick, 100*time.Millisecond)
+	o.ElectionTicks = cmp.Or(o.ElectionTicks, 10)
+	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 1)
+	o.MaxBacklog = cmp.Or(o.MaxBacklog, 64<<20)
+	o.MaxCatchUp = cmp.Or(o.MaxCatchUp, limits.CatchUp)
 	if o.Space == nil {
 		o.Space = func() Space { return SpaceEnough }
 	}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -116,9 +117,7 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	if o.FlightBytes == 0 {
-		o.FlightBytes = flightBytes
-	}
+	o.FlightBytes = cmp.Or(o.FlightBytes, flightBytes)
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
@@ -131,18 +130,10 @@ func (o *Options) setDefaults() {
 	if o.LogOnly == nil {
 		o.LogOnly = func(uint64) bool { return false }
 	}
-	if o.MaxEventBytes == 0 {
-		o.MaxEventBytes = 64 << 20
-	}
-	if o.QueuedRequests == 0 {
-		o.QueuedRequests = 1 << 16
-	}
-	if o.BlockedRequests == 0 {
-		o.BlockedRequests = 1 << 16
-	}
-	if o.ProposalTimeout == 0 {
-		o.ProposalTimeout = 4 * time.Second
-	}
+	o.MaxEventBytes = cmp.Or(o.MaxEventBytes, 64<<20)
+	o.QueuedRequests = cmp.Or(o.QueuedRequests, 1<<16)
+	o.BlockedRequests = cmp.Or(o.BlockedRequests, 1<<16)
+	o.ProposalTimeout = cmp.Or(o.ProposalTimeout, 4*time.Second)
 	if o.ExpiryBudget == nil {
 		o.ExpiryBudget = new(ExpiryBudget)
 	}

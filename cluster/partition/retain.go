@@ -28,19 +28,11 @@ type Retention struct {
 }
 
 func (t *Retention) setDefaults() {
-	if t.Age == 0 {
-		t.Age = 24 * time.Hour
-	}
-	if t.Bytes == 0 {
-		t.Bytes = 64 << 20
-	}
-	if t.MaxBytes == 0 {
-		t.MaxBytes = 256 << 20
-	}
+	t.Age = cmp.Or(t.Age, 24*time.Hour)
+	t.Bytes = cmp.Or(t.Bytes, 64<<20)
+	t.MaxBytes = cmp.Or(t.MaxBytes, 256<<20)
 	t.MaxBytes = max(t.MaxBytes, t.Bytes)
-	if t.ConsumerAge == 0 {
-		t.ConsumerAge = 72 * time.Hour
-	}
+	t.ConsumerAge = cmp.Or(t.ConsumerAge, 72*time.Hour)
 }
 
 const (

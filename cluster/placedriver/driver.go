@@ -1,6 +1,7 @@
 package placedriver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,12 +86,8 @@ const farewell = 3 * time.Second
 
 // New returns a driver that does nothing until Run.
 func New(opts Options) *Driver {
-	if opts.Grace == 0 {
-		opts.Grace = 16 * time.Minute
-	}
-	if opts.Interval == 0 {
-		opts.Interval = 5 * time.Second
-	}
+	opts.Grace = cmp.Or(opts.Grace, 16*time.Minute)
+	opts.Interval = cmp.Or(opts.Interval, 5*time.Second)
 	if opts.Limits == (placement.Limits{}) {
 		opts.Limits = placement.DefaultLimits()
 	}

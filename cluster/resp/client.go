@@ -194,9 +194,7 @@ func (c *conn) line() string {
 			flags += f.name
 		}
 	}
-	if flags == "" {
-		flags = "N"
-	}
+	flags = cmp.Or(flags, "N")
 	cmdName := "NULL"
 	if spec := c.meter.last.Load(); spec != nil {
 		cmdName = spec.Name

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -74,14 +75,7 @@ func readRange(who *session, partition int, q *command.XRange, found *feedEntrie
 	defer cancel()
 	in := who.feed().OpenFeed(ctx, who.mu.bound, partition, q.From)
 	defer in.Close()
-	return found.fill(who.srv, in, q.To, countOr(q.Count, feedCount), feedBytes)
-}
-
-func countOr(n, standard int64) int64 {
-	if n == 0 {
-		return standard
-	}
-	return n
+	return found.fill(who.srv, in, q.To, cmp.Or(q.Count, feedCount), feedBytes)
 }
 
 // replyEntries writes entries after the header of their array. Earlier replies may be pending only
@@ -224,7 +218,7 @@ func (f *feedReading) read() (problem string) {
 		if s.in == nil {
 			continue
 		}
-		count := countOr(f.q.Count, feedCount)
+		count := cmp.Or(f.q.Count, feedCount)
 		if f.q.From[i].Last {
 			count = 1
 		}

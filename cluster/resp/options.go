@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -151,29 +152,19 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	defaultInt(&o.MaxClients, 10000)
-	defaultInt(&o.IdleTimeout, 5*time.Minute)
-	defaultInt(&o.OutputTimeout, 30*time.Second)
-	defaultInt(&o.MemoryBudget, 512<<20)
-	defaultInt(&o.SearchBytes, 2*largeAnswers)
-	defaultInt(&o.RetryFor, 4*time.Second)
-	defaultInt(&o.ForwardTimeout, 10*time.Second)
-	defaultInt(&o.MaxCursors, 1<<16)
-	defaultInt(&o.MaxScanJobs, 10)
+	o.MaxClients = cmp.Or(o.MaxClients, 10000)
+	o.IdleTimeout = cmp.Or(o.IdleTimeout, 5*time.Minute)
+	o.OutputTimeout = cmp.Or(o.OutputTimeout, 30*time.Second)
+	o.MemoryBudget = cmp.Or(o.MemoryBudget, 512<<20)
+	o.SearchBytes = cmp.Or(o.SearchBytes, 2*largeAnswers)
+	o.RetryFor = cmp.Or(o.RetryFor, 4*time.Second)
+	o.ForwardTimeout = cmp.Or(o.ForwardTimeout, 10*time.Second)
+	o.MaxCursors = cmp.Or(o.MaxCursors, 1<<16)
+	o.MaxScanJobs = cmp.Or(o.MaxScanJobs, 10)
 	o.Limits.SetDefaults()
-	defaultInt(&o.MaxBulk, limits.Argument(o.Limits.Event))
-	defaultInt(&o.MaxQuery, limits.Query(o.Limits.Event))
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	if o.Version == "" {
-		o.Version = "dev"
-	}
+	o.MaxBulk = cmp.Or(o.MaxBulk, limits.Argument(o.Limits.Event))
+	o.MaxQuery = cmp.Or(o.MaxQuery, limits.Query(o.Limits.Event))
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Version = cmp.Or(o.Version, "dev")
 	return o
-}
-
-func defaultInt[T ~int | ~int64](p *T, value T) {
-	if *p == 0 {
-		*p = value
-	}
 }

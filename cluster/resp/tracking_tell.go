@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"encoding/binary"
 	"strings"
 
@@ -19,10 +20,7 @@ func (c *conn) invalidate(keys []string, first bool) {
 	if mode == nil {
 		return
 	}
-	to := c
-	if mode.redirect != nil {
-		to = mode.redirect
-	}
+	to := cmp.Or(mode.redirect, c)
 	switch p := to.reach.Load(); {
 	case to.gone.Load():
 		c.tellBroken(to)

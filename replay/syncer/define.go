@@ -126,9 +126,7 @@ func (s *Syncer) sinkURI(before *replay.Config) string {
 	options := url.Values{}
 	bandwidth, compression := s.o.Bandwidth, s.o.Compression
 	if before != nil {
-		if bandwidth == nil {
-			bandwidth = &before.Bandwidth
-		}
+		bandwidth = cmp.Or(bandwidth, &before.Bandwidth)
 		if compression == nil {
 			compression = new(compressionOf(before))
 		}

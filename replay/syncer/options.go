@@ -77,9 +77,7 @@ func (o *Options) setDefaults() error {
 	o.Name = cmp.Or(o.Name, "syncer@"+host+":"+strconv.Itoa(os.Getpid()))
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, worker.DefaultBudget)
 	o.LookEvery = cmp.Or(o.LookEvery, time.Second)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	switch {
 	case len(o.Source) == 0:
 		return errors.New("syncer: no node of the source is named: name at least one, as 10.0.0.1:12382")

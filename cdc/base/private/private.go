@@ -6,6 +6,7 @@
 package private
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -86,9 +87,7 @@ func Tighten(dir string) (first error) {
 		case err == nil && owned(info) && info.Mode()&fs.ModeSymlink == 0 && info.Mode()&0o077 != 0:
 			err = os.Chmod(path, info.Mode()&^0o077)
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 		return nil
 	})
 	return first

@@ -57,9 +57,7 @@ type Server struct {
 func NewServer(o Options) *Server {
 	o.PauseWithin = cmp.Or(o.PauseWithin, 15*time.Second)
 	o.ShowWithin = cmp.Or(o.ShowWithin, 2*time.Second)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Databases == nil {
 		o.Databases = func(string) []int { return nil }
 	}

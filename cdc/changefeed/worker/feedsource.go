@@ -53,9 +53,7 @@ func NewFeedSource(o FeedSourceOptions) (*FeedSource, error) {
 		return nil, errors.New("changefeed worker: a source wants the cluster's id and at least one node, host:port")
 	}
 	o.GiveUp = cmp.Or(o.GiveUp, 5*time.Second)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &FeedSource{o: o, consumers: feed.NewConsumers(o.Nodes, o.Dial...)}, nil
 }
 

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -92,10 +93,7 @@ func (m *Manager) Feeds() []Running {
 	}
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b Running) int {
-		if c := strings.Compare(a.Feed, b.Feed); c != 0 {
-			return c
-		}
-		return int(a.Partition) - int(b.Partition)
+		return cmp.Or(strings.Compare(a.Feed, b.Feed), int(a.Partition)-int(b.Partition))
 	})
 	return all
 }

@@ -63,9 +63,7 @@ func (o *Options) setDefaults() error {
 	if o.Budget == nil {
 		o.Budget = changefeed.NewBudget(DefaultBudget)
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.SaveEvery = cmp.Or(o.SaveEvery, 5*time.Second)
 	o.SavesEvery = cmp.Or(o.SavesEvery, 30*time.Second)
 	o.RestEvery = cmp.Or(o.RestEvery, 5*time.Minute)

@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 
@@ -112,14 +113,9 @@ func (s *Sink) stream(ctx context.Context, l *link, subject string) (jetstream.S
 	if !s.config.Create || !isMissing(err) {
 		return nil, err
 	}
-	limit := func(n int64) int64 { // here -1 means no limit
-		if n == 0 {
-			return -1
-		}
-		return n
-	}
+	maxBytes := cmp.Or(s.config.MaxBytes, -1) // here -1 means no limit
 	return l.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name: streamName(subject), Subjects: []string{subject}, Storage: jetstream.FileStorage, Replicas: s.config.Replicas,
-		MaxAge: s.config.MaxAge, MaxBytes: limit(s.config.MaxBytes), Description: "written by a changefeed of ZanKV",
+		MaxAge: s.config.MaxAge, MaxBytes: maxBytes, Description: "written by a changefeed of ZanKV",
 	})
 }

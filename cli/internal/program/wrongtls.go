@@ -2,6 +2,7 @@ package program
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -35,9 +36,7 @@ func CheckTLS(ctx context.Context, option string, addresses []string, below dire
 		if reached && why == "" {
 			return nil
 		}
-		if first == "" {
-			first = why
-		}
+		first = cmp.Or(first, why)
 	}
 	if first == "" {
 		return nil

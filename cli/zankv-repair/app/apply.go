@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -79,10 +80,7 @@ func runApply(c *cli.Context) error {
 	if err := program.Confirm(c, "Carry it out?"); err != nil {
 		return err
 	}
-	undo := c.String("undo")
-	if undo == "" {
-		undo = path + ".undo"
-	}
+	undo := cmp.Or(c.String("undo"), path+".undo")
 	if o.Undo, err = apply.OpenUndo(undo, path, o.Plan.Head); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -53,9 +54,7 @@ type reader struct {
 }
 
 func (r *reader) fail(problem string) {
-	if r.problem == "" {
-		r.problem = problem
-	}
+	r.problem = cmp.Or(r.problem, problem)
 	r.p = nil
 }
 

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,10 +89,7 @@ func (m *machine) runCommand() (problem string) {
 		return "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
 	}
 	m.call.Host.Trace(args)
-	limits := m.call.Limits
-	if limits == nil {
-		limits = &command.DefaultLimits
-	}
+	limits := cmp.Or(m.call.Limits, &command.DefaultLimits)
 	if problem := spec.Check(args, limits); problem != "" {
 		return problem
 	}

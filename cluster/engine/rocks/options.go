@@ -1,6 +1,7 @@
 package rocks
 
 import (
+	"cmp"
 	"reflect"
 	"unsafe"
 
@@ -18,12 +19,8 @@ type Options struct {
 }
 
 func (o *Options) complete() {
-	if o.MemtableBytes == 0 {
-		o.MemtableBytes = 16 << 20
-	}
-	if o.OpenFiles == 0 {
-		o.OpenFiles = 256
-	}
+	o.MemtableBytes = cmp.Or(o.MemtableBytes, 16<<20)
+	o.OpenFiles = cmp.Or(o.OpenFiles, 256)
 }
 
 // unnamed sets the options that have no function in the C interface: no flush at close, no resuming

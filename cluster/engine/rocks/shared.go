@@ -1,6 +1,7 @@
 package rocks
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -39,18 +40,12 @@ type SharedOptions struct {
 const usualMemtables, usualGathered = 256 << 20, 64 << 20
 
 func (o *SharedOptions) complete() {
-	if o.BlockCacheBytes == 0 {
-		o.BlockCacheBytes = 128 << 20
-	}
-	if o.MemtableBytes == 0 {
-		o.MemtableBytes = usualMemtables
-	}
+	o.BlockCacheBytes = cmp.Or(o.BlockCacheBytes, 128<<20)
+	o.MemtableBytes = cmp.Or(o.MemtableBytes, usualMemtables)
 	if o.GatheredBytes == 0 || o.GatheredBytes > usualGathered {
 		o.GatheredBytes = usualGathered
 	}
-	if o.FlushThreads == 0 {
-		o.FlushThreads = 1
-	}
+	o.FlushThreads = cmp.Or(o.FlushThreads, 1)
 	if o.CompactionThreads == 0 {
 		o.CompactionThreads = usualCompactionThreads()
 	}

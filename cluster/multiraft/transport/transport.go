@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -80,29 +81,20 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	setDefault(&o.QueueBytes, limits.Queue)
-	setDefault(&o.MaxMessageBytes, limits.Message)
-	setDefault(&o.DialTimeout, 3*time.Second)
-	setDefault(&o.WriteTimeout, 5*time.Second)
-	setDefault(&o.MinBackoff, 50*time.Millisecond)
-	setDefault(&o.MaxBackoff, time.Second)
-	setDefault(&o.IncomingSnapshots, defaultSnapshots)
-	setDefault(&o.OutgoingSnapshots, defaultSnapshots)
-	setDefault(&o.SnapshotIdle, 30*time.Second)
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.QueueBytes = cmp.Or(o.QueueBytes, limits.Queue)
+	o.MaxMessageBytes = cmp.Or(o.MaxMessageBytes, limits.Message)
+	o.DialTimeout = cmp.Or(o.DialTimeout, 3*time.Second)
+	o.WriteTimeout = cmp.Or(o.WriteTimeout, 5*time.Second)
+	o.MinBackoff = cmp.Or(o.MinBackoff, 50*time.Millisecond)
+	o.MaxBackoff = cmp.Or(o.MaxBackoff, time.Second)
+	o.IncomingSnapshots = cmp.Or(o.IncomingSnapshots, defaultSnapshots)
+	o.OutgoingSnapshots = cmp.Or(o.OutgoingSnapshots, defaultSnapshots)
+	o.SnapshotIdle = cmp.Or(o.SnapshotIdle, 30*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Dial == nil {
 		o.Dial = dialTCP
 	}
 	return o
-}
-
-func setDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/maphash"
@@ -241,10 +242,7 @@ func (r *Receiver) readConflictLog() error {
 		r.noteDiverged(d.Key, d.Source)
 		return true
 	})
-	if err == nil {
-		err = broken
-	}
-	return err
+	return cmp.Or(err, broken)
 }
 
 func countsOf(s *store.Store) (counts, error) {

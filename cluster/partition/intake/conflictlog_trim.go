@@ -2,6 +2,7 @@ package intake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -68,10 +69,7 @@ func conflictPage(s *store.Store, after []byte, limit int, pass func(*conflict.R
 		}
 		return next == nil
 	})
-	if err == nil {
-		err = broken
-	}
-	return rows, next, err
+	return rows, next, cmp.Or(err, broken)
 }
 
 // PurgeConflicts removes rows of the conflict log by their ids, and returns how many existed.

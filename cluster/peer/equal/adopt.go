@@ -1,6 +1,7 @@
 package equal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +48,7 @@ type AdoptedPlace struct {
 // both clusters have equal content. If they differ and Force isn't set, the error wraps ErrDiffer.
 // Then the only change is that the source keeps tombstones for the target. Adopt can be repeated.
 func Adopt(ctx context.Context, source, target *Cluster, namespace string, o AdoptOptions) (*Adopted, error) {
-	if o.Tries == 0 {
-		o.Tries = 3
-	}
+	o.Tries = cmp.Or(o.Tries, 3)
 	to, err := target.Topology(ctx, namespace)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package equal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,9 +44,7 @@ var ErrUnsettled = errors.New("equal: the clusters' tombstone watermarks went on
 
 // Compare compares the content of a namespace in two clusters.
 func Compare(ctx context.Context, a, b *Cluster, namespace string, o Options) (*Result, error) {
-	if o.Pause == 0 {
-		o.Pause = 500 * time.Millisecond
-	}
+	o.Pause = cmp.Or(o.Pause, 500*time.Millisecond)
 	for try := 1; ; try++ {
 		r, err := compare(ctx, a, b, namespace, &o)
 		if err != nil || r.Equal() || try >= o.Tries {

@@ -67,9 +67,7 @@ func NewServer(dir Directory, o Options) *Server {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{dir: dir, opts: o, budget: newBudget(o.MemoryBytes, o.Patience)}
 	s.activity.init()
 	return s

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -70,9 +71,7 @@ type Broker struct {
 
 // New returns a Broker that knows no other node yet.
 func New(opt Options) *Broker {
-	if opt.Logger == nil {
-		opt.Logger = slog.Default()
-	}
+	opt.Logger = cmp.Or(opt.Logger, slog.Default())
 	b := &Broker{opt: opt, version: 1, local: newTable[map[Subscriber]struct{}](), remotes: make(map[uint64]*remote), links: make(map[uint64]*link)}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	return b

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -105,9 +106,7 @@ func (r *Request) parseSearch(a *arguments) {
 			r.Arrays = a.number(word, 1, 4) >= 3
 		case "TIMEOUT":
 			r.Timeout = min(time.Duration(a.number(word, 0, math.MaxInt32))*time.Millisecond, MaxTimeout)
-			if r.Timeout == 0 {
-				r.Timeout = MaxTimeout
-			}
+			r.Timeout = cmp.Or(r.Timeout, MaxTimeout)
 		case "VERBATIM", "NOSTOPWORDS", "WITHCOUNT", "WITHOUTCOUNT": // they change no answer
 		case "WITHSCORES", "WITHPAYLOADS", "WITHSORTKEYS", "GEOFILTER", "INFIELDS", "SUMMARIZE", "HIGHLIGHT", "SLOP",
 			"INORDER", "LANGUAGE", "EXPANDER", "SCORER", "EXPLAINSCORE", "PAYLOAD":

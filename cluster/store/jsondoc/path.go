@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -109,9 +110,7 @@ type pathScanner struct {
 }
 
 func (s *pathScanner) fail(problem string) {
-	if s.problem == "" {
-		s.problem = problem
-	}
+	s.problem = cmp.Or(s.problem, problem)
 }
 
 func (s *pathScanner) skipSpace() {

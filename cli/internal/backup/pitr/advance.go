@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,10 +118,7 @@ func (r *run) all(ctx context.Context) error {
 			return err
 		}
 	}
-	limit := r.PartBytes
-	if limit == 0 {
-		limit = partBytes
-	}
+	limit := cmp.Or(r.PartBytes, partBytes)
 	for i, size := range r.spill.size {
 		parts := uint64(1 + size/limit)
 		for part := range parts {

@@ -1,6 +1,7 @@
 package feeds
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -183,10 +184,7 @@ func partitions(w io.Writer, all []standing.Partition) {
 	for i := range all {
 		s := &all[i]
 		f := &s.Progress.Figures
-		owner := s.Owner
-		if owner == "" {
-			owner = term.None
-		}
+		owner := cmp.Or(s.Owner, term.None)
 		if !s.Begun {
 			t.Row(fmt.Sprint(s.Partition), string(s.State), term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, owner)
 			continue

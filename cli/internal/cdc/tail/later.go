@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -36,7 +37,7 @@ func (s *starter) run(ctx context.Context) {
 
 func (s *starter) follow(ctx context.Context) error {
 	if err := s.start(ctx, s.cfg.Partitions); err != nil || s.cfg.More == nil {
-		return orEOF(err)
+		return cmp.Or(err, io.EOF)
 	}
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
@@ -55,20 +56,13 @@ func (s *starter) follow(ctx context.Context) error {
 			return err
 		}
 		if s.running == 0 { // that was the last look
-			return orEOF(failed)
+			return cmp.Or(failed, io.EOF)
 		}
 		if failed != nil && ctx.Err() == nil && s.cfg.Feed.Logger != nil {
 			nodes := strings.Join(s.cfg.Feed.Nodes, ",")
 			s.cfg.Feed.Logger.Warn("can't look for new databases", "nodes", nodes, "err", failed)
 		}
 	}
-}
-
-func orEOF(err error) error {
-	if err == nil {
-		return io.EOF
-	}
-	return err
 }
 
 // start announces partitions to the merger before their printers can end.

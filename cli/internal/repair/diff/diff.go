@@ -101,9 +101,7 @@ type run struct {
 }
 
 func newRun(ctx context.Context, o Options) (r *run, err error) {
-	if o.Patience == 0 {
-		o.Patience = patience
-	}
+	o.Patience = cmp.Or(o.Patience, patience)
 	r = &run{Options: o, count: cmp.Or(o.Keys, rangeOf(o.A.Partitions(), o.B.Partitions()))}
 	if r.ways, err = findWays(ctx, o.A, o.B, o.Patience); err != nil {
 		return nil, err

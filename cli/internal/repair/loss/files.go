@@ -2,6 +2,7 @@ package loss
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,9 +163,7 @@ func (s *fileSet) read(in io.Reader, path string, number int) error {
 		if err != nil {
 			return err
 		}
-		if s.cluster == "" {
-			s.cluster = l.Stamp.Cluster
-		}
+		s.cluster = cmp.Or(s.cluster, l.Stamp.Cluster)
 		if l.Stamp.Cluster != s.cluster {
 			return fmt.Errorf("a line is of cluster %s, and earlier ones are of %s", l.Stamp.Cluster, s.cluster)
 		}

@@ -2,6 +2,7 @@ package switchover
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -309,8 +310,5 @@ func (report *Report) advice(b *bytes.Buffer) {
 
 // nodesOf returns the addresses of a cluster's nodes, or a placeholder if they aren't known.
 func nodesOf(cluster, nodes string) string {
-	if nodes == "" {
-		return "NODE-OF-" + cluster + ":12382"
-	}
-	return nodes
+	return cmp.Or(nodes, "NODE-OF-"+cluster+":12382")
 }

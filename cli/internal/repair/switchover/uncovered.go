@@ -2,6 +2,7 @@ package switchover
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,10 +16,7 @@ import (
 // uncovered adds to a report the databases and namespaces of which To has nothing from From. Only
 // From knows all of them, and it is asked if the failover was forced while it answered.
 func (r *Run) uncovered(report *Report, to *replaypb.TopologyResponse) {
-	top := to
-	if r.answering != nil {
-		top = r.answering
-	}
+	top := cmp.Or(r.answering, to)
 	names := report.namespaces
 	if len(r.Namespaces) == 0 {
 		names = top.Namespaces
