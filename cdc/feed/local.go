@@ -83,8 +83,7 @@ func (l *Local) begin(ctx context.Context) error {
 		return err
 	}
 	c, want, err := l.sub.start(ctx, st)
-	var problem *Error
-	if errors.As(err, &problem) && problem.Kind == Ahead {
+	if problem, ok := errors.AsType[*Error](err); ok && problem.Kind == Ahead {
 		l.ahead = want.Index
 		return nil
 	}

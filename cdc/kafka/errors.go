@@ -125,8 +125,7 @@ func judge(err error) verdict {
 // answerOverdue reports whether a connected broker doesn't answer. It returns false if the broker
 // can't be reached.
 func answerOverdue(err error) bool {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return false
 	}
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
@@ -134,8 +133,7 @@ func answerOverdue(err error) bool {
 
 // problem returns the error that the operator reads.
 func problem(err error, format string, args ...any) *changefeed.Error {
-	var already *changefeed.Error
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[*changefeed.Error](err); ok {
 		return already
 	}
 	v := judge(err)

@@ -57,8 +57,7 @@ func (c *RawClient) denied(rights string) error {
 
 // explain turns the error of a request into one line with a remedy.
 func (c *RawClient) explain(err error, format string, args ...any) error {
-	var already *rawError
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[*rawError](err); ok {
 		return already
 	}
 	remedy, kind := c.remedy(err)

@@ -57,8 +57,7 @@ func (s *Server) validateSink(ctx context.Context, spec *changefeed.Spec) error 
 			spec.ID, changefeed.Hidden)
 	}
 	err := check(ctx, spec)
-	var cause *changefeed.Error
-	if errors.As(err, &cause) && cause.Action != "" {
+	if cause, ok := errors.AsType[*changefeed.Error](err); ok && cause.Action != "" {
 		return failure(Invalid, "changefeed %s: %v: %s", spec.ID, err, cause.Action)
 	}
 	if err != nil {

@@ -92,8 +92,7 @@ func (s *sinks) open(spec *changefeed.Spec) (changefeed.Sink, error) {
 	if err == nil {
 		return sink, nil
 	}
-	var known *changefeed.Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*changefeed.Error](err); ok {
 		return nil, known
 	}
 	bad.Err = err

@@ -71,8 +71,7 @@ func troubleOf(id string, err *changefeed.Error) *changefeed.Trouble {
 
 // asError returns err as a *changefeed.Error. An error without a known cause counts as a bug.
 func asError(err error) *changefeed.Error {
-	var known *changefeed.Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*changefeed.Error](err); ok {
 		return known
 	}
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, What: "the sink failed and named no cause", Err: err}

@@ -104,8 +104,7 @@ func (e *Error) GRPCStatus() *status.Status {
 // no server reported a problem. The request or its answer may have been lost, so the outcome is
 // unknown.
 func Of(err error) (*Error, bool) {
-	var known *Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*Error](err); ok {
 		return known, true
 	}
 	st, ok := status.FromError(err)

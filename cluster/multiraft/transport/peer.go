@@ -83,8 +83,7 @@ func (p *outbound) failed(ctx context.Context, err error) {
 		p.lastError = text
 	}
 	p.t.reports.add(p.to)
-	var remote *RemoteError
-	if errors.As(err, &remote) && remote.Status.mismatch() {
+	if remote, ok := errors.AsType[*RemoteError](err); ok && remote.Status.mismatch() {
 		long := wait.Backoff{First: 10 * p.t.opts.MaxBackoff, Longest: 10 * p.t.opts.MaxBackoff, Jitter: true}
 		_ = long.Wait(ctx)
 		return
