@@ -1,6 +1,7 @@
 package placedriver
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/zankv/zankv/cluster/meta"
@@ -36,9 +37,7 @@ func newGroup(leader meta.NodeID, r *nodeapi.RaftGroup) *group {
 		g.conf, g.voters, g.learners = r.Conf.Index, r.Conf.Voters, r.Conf.Learners
 		return g
 	}
-	for id := range r.Stat.Progress {
-		g.voters = append(g.voters, id)
-	}
+	g.voters = slices.AppendSeq(g.voters, maps.Keys(r.Stat.Progress))
 	return g
 }
 

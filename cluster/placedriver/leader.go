@@ -194,10 +194,7 @@ func (l *leader) again() {
 func (l *leader) steps() []*running {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var all []*running
-	for _, r := range l.mu.steps {
-		all = append(all, r)
-	}
+	all := slices.Collect(maps.Values(l.mu.steps))
 	slices.SortFunc(all, func(a, b *running) int { return a.Partition.Compare(b.Partition) })
 	return all
 }

@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -163,10 +164,7 @@ func parseClientList(args [][]byte) (ids []uint64, kind, problem string) {
 // connections returns the open connections, ordered by id.
 func (s *Server) connections() []*conn {
 	s.mu.Lock()
-	all := make([]*conn, 0, len(s.mu.conns))
-	for _, c := range s.mu.conns {
-		all = append(all, c)
-	}
+	all := slices.AppendSeq(make([]*conn, 0, len(s.mu.conns)), maps.Values(s.mu.conns))
 	s.mu.Unlock()
 	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.session.id, b.session.id) })
 	return all

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -407,10 +409,7 @@ func (v *servedStream) cancel(c *forwardpb.Cancel) {
 // cancelAll ends all waits, because the node that asked for them is gone.
 func (v *servedStream) cancelAll() {
 	v.mu.Lock()
-	var all []*waiting
-	for _, w := range v.mu.waits {
-		all = append(all, w)
-	}
+	all := slices.Collect(maps.Values(v.mu.waits))
 	v.mu.Unlock()
 	for _, w := range all {
 		w.exec.Unblock(w.req, command.UnblockGone)

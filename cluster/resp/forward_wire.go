@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"github.com/tidwall/redcon"
+	"slices"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
@@ -66,12 +67,7 @@ func encodeLane(l *lane) *forwardpb.Lane {
 }
 
 func (l *lane) writes() bool {
-	for _, k := range l.calls {
-		if k.isWrite() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.calls, (*call).isWrite)
 }
 
 func flagsOf(k *call) (flags byte) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cluster/auth/password"
@@ -75,10 +76,5 @@ func (r *Rules) knows(ctx context.Context, c Caller, ns Namespace) bool {
 }
 
 func (r *Rules) anyHas(given []byte) bool {
-	for _, stored := range r.opts.Passwords() {
-		if password.Matches(stored, given) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.opts.Passwords(), func(stored string) bool { return password.Matches(stored, given) })
 }

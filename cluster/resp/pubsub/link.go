@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -257,10 +259,7 @@ func (l *link) fail(err error) {
 // that are slow or can't be reached.
 func (b *Broker) Settle() {
 	b.mu.RLock()
-	version, links := b.version, make([]*link, 0, len(b.links))
-	for _, l := range b.links {
-		links = append(links, l)
-	}
+	version, links := b.version, slices.AppendSeq(make([]*link, 0, len(b.links)), maps.Values(b.links))
 	b.mu.RUnlock()
 	if len(links) == 0 {
 		return

@@ -96,10 +96,7 @@ func row(key []byte, v *rdb.Value, expireAt int64, first event.Type) *event.Muta
 
 // dump returns a folded key in Redis's serialised form.
 func dump(fold *event.Fold, key []byte, meta *event.Meta) []byte {
-	var all []event.Folded
-	for e := range fold.Elements(key) {
-		all = append(all, e)
-	}
+	all := slices.Collect(fold.Elements(key))
 	switch meta.Type {
 	case event.TypeString, event.TypeJSON:
 		w := rdb.Begin(nil, meta.Type, 0)
