@@ -12,7 +12,7 @@ func replyKeys(r *Reply, args [][]byte, flags bool) {
 		r.Error(problem)
 		return
 	}
-	s, _ := resolveName(args)
+	s := ResolveName(args)
 	r.Array(len(keys))
 	for _, i := range keys {
 		if !flags {
@@ -25,19 +25,19 @@ func replyKeys(r *Reply, args [][]byte, flags bool) {
 	}
 }
 
-// resolveName finds the command or subcommand that a command line names, or returns nil.
-func resolveName(args [][]byte) (s *Spec, stale bool) {
-	s, stale = LookupStale(args[0])
+// ResolveName finds the command or subcommand that a command line names, or returns nil.
+func ResolveName(args [][]byte) *Spec {
+	s, _ := LookupStale(args[0])
 	if s != nil && len(s.Subcommands) > 0 && len(args) > 1 {
 		s = s.Subcommand(args[1])
 	}
-	return s, stale
+	return s
 }
 
 // keysOfLine returns the indexes of the keys in a command line. problem is the error to reply, or
 // "".
 func keysOfLine(args [][]byte) (keys []int, problem string) {
-	s, _ := resolveName(args)
+	s := ResolveName(args)
 	switch {
 	case s == nil:
 		return nil, ErrKeysCommand

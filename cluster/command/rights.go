@@ -54,7 +54,7 @@ func (s *Spec) KeyNeeds(at int, args [][]byte) (read, write bool) {
 // ResolveDry finds the command for ACL DRYRUN, which checks only the number of arguments. If problem isn't
 // empty, it is the error to reply.
 func ResolveDry(args [][]byte) (s *Spec, problem string) {
-	switch s, _ = resolveName(args); {
+	switch s = ResolveName(args); {
 	case s == nil:
 		return nil, "ERR Command '" + string(args[0]) + "' not found"
 	case !s.arityFits(len(args)):

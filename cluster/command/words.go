@@ -46,7 +46,7 @@ func quoted(word, s []byte, quote byte) (_, rest []byte, ok bool) {
 			word, s = append(word, s[0]), s[1:]
 		case quote == '\'':
 			word, s = append(word, '\''), s[2:]
-		case s[1] == 'x' && len(s) >= 4 && isHex(s[2]) && isHex(s[3]):
+		case s[1] == 'x' && len(s) >= 4 && isDigit(s[2], true) && isDigit(s[3], true):
 			word, s = append(word, unhex(s[2])<<4|unhex(s[3])), s[4:]
 		default:
 			word, s = append(word, unescape(s[1])), s[2:]
@@ -76,10 +76,6 @@ func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 // endsWord reports whether c ends an unquoted word. Vertical tabs and form feeds don't: they are
 // skipped only between words.
 func endsWord(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
-
-func isHex(c byte) bool {
-	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
-}
 
 func unhex(c byte) byte {
 	switch {

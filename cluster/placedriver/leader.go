@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/placement"
@@ -183,12 +184,7 @@ func (l *leader) record(name string, value any) error {
 }
 
 // again asks for a new plan.
-func (l *leader) again() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
+func (l *leader) again() { wakeup.Send(l.wake) }
 
 // steps returns the running steps, ordered by partition.
 func (l *leader) steps() []*running {

@@ -114,7 +114,7 @@ func ftInfo(who *session, r *command.Reply, args [][]byte) error {
 	named("key_type").Status(x.KeyType())
 	named("default_score").Double(1)
 	named("prefixes")
-	replyStrings(r, x.Prefixes)
+	replyTexts(r, x.Prefixes)
 	named("attributes").Array(len(x.Fields))
 	for i := range x.Fields {
 		replyIndexField(r, &x.Fields[i])
@@ -136,21 +136,14 @@ func replyIndexField(r *command.Reply, f *index.Field) {
 		pairs = append(pairs, "SEPARATOR", f.Separator)
 	}
 	if !r.RESP3 {
-		replyStrings(r, append(pairs, f.Flags()...))
+		replyTexts(r, append(pairs, f.Flags()...))
 		return
 	}
 	r.Map(len(pairs)/2 + 1)
 	for _, s := range append(pairs, "flags") {
 		r.BulkString(s)
 	}
-	replyStrings(r, f.Flags())
-}
-
-func replyStrings(r *command.Reply, all []string) {
-	r.Array(len(all))
-	for _, s := range all {
-		r.BulkString(s)
-	}
+	replyTexts(r, f.Flags())
 }
 
 func oneIf(b bool) int64 {

@@ -169,7 +169,7 @@ func latencyHistogram(who *session, r *command.Reply, args [][]byte) {
 		if sub != "" {
 			words = append(words, []byte(sub))
 		}
-		if spec := commandNamed(words); spec != nil {
+		if spec := command.ResolveName(words); spec != nil {
 			specs = append(specs, spec)
 		}
 	}

@@ -144,18 +144,9 @@ func (t *tally) flushBucket() {
 // rejected counts a command that was refused before it ran.
 func (m *meter) rejected(args [][]byte) {
 	m.restart()
-	if spec := commandNamed(args); spec != nil {
+	if spec := command.ResolveName(args); spec != nil {
 		m.srv.stats.specs[spec].rejected.Add(1)
 	}
-}
-
-// commandNamed returns the command or subcommand with the name in args, or nil.
-func commandNamed(args [][]byte) *command.Spec {
-	spec, _ := command.LookupStale(args[0])
-	if spec != nil && len(spec.Subcommands) > 0 && len(args) > 1 {
-		spec = spec.Subcommand(args[1])
-	}
-	return spec
 }
 
 // slow adds a slow command to the slow log and to the latency events.

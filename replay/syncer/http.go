@@ -47,10 +47,6 @@ func reply(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-func partitionName(namespace string, number uint32) string {
-	return metrics.PartitionName(namespace, number)
-}
-
 // synced is the replication state of a source partition.
 type synced struct {
 	nodeapi.LogPosition
@@ -148,7 +144,8 @@ type running struct {
 func (s *Syncer) Runnings() any {
 	all := []running{}
 	for _, r := range s.manager.Feeds() {
-		all = append(all, running{Name: partitionName(r.Namespace, r.Partition), Changefeed: r.Feed, Source: s.sourceID, Target: s.targetID, Epoch: r.Epoch,
+		all = append(all, running{Name: metrics.PartitionName(r.Namespace, r.Partition), Changefeed: r.Feed,
+			Source: s.sourceID, Target: s.targetID, Epoch: r.Epoch,
 			Since: r.Since, State: r.Progress.State})
 	}
 	return all

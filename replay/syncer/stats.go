@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/replay"
 )
@@ -20,7 +21,7 @@ type Partition struct {
 }
 
 // Name returns the partition's name, namespace-n.
-func (p *Partition) Name() string { return partitionName(p.Namespace, p.Running.Partition) }
+func (p *Partition) Name() string { return metrics.PartitionName(p.Namespace, p.Running.Partition) }
 
 // Partitions returns the partitions that this process carries, in order. It may be called from any
 // goroutine.
