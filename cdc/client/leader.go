@@ -87,13 +87,11 @@ type Call struct {
 	Partition uint32
 	// Within bounds each attempt; 0 means no limit.
 	Within time.Duration
-	// Retrying gets each error that another attempt follows. It may be nil.
-	Retrying func(error)
 }
 
 // AtLeader calls a partition's leader, and repeats the call as Retry does.
 func (c *Client) AtLeader(ctx context.Context, call Call, do func(context.Context, Node) error) error {
-	return c.Retry(ctx, call.Retrying, func() error { return c.TryLeader(ctx, call, do) })
+	return c.Retry(ctx, nil, func() error { return c.TryLeader(ctx, call, do) })
 }
 
 // TryLeader makes one attempt of AtLeader, for a caller that schedules its retries itself.

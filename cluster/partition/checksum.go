@@ -119,14 +119,9 @@ type ChecksumOf struct {
 	Watermark, Wall int64
 }
 
-// Checksum computes the checksum of this replica's content at a position; the zero position means
+// ChecksumOf computes the checksum of this replica's content at of.At; the zero position means
 // the state as applied at the call. It waits for a later position until ctx ends, and returns
 // ErrPast if more is applied already. No snapshot of another node is installed before it is done.
-func (a *applier) Checksum(ctx context.Context, at event.Position) (store.Checksum, error) {
-	return a.ChecksumOf(ctx, ChecksumOf{At: at})
-}
-
-// ChecksumOf is Checksum with more options.
 func (a *applier) ChecksumOf(ctx context.Context, of ChecksumOf) (sum store.Checksum, err error) {
 	err = a.readAt(ctx, of.At, of.Wait, func(ctx context.Context, view *fixedView) (err error) {
 		sum, err = view.store.ChecksumAbove(ctx, view.snap, of.Watermark, of.Wall)

@@ -21,7 +21,7 @@ type sumAt struct {
 func (m *member) sum(ctx context.Context, at event.Position) *sumAt {
 	s := &sumAt{done: make(chan struct{})}
 	go func() {
-		s.sum, s.err = m.replica.Checksum(ctx, at)
+		s.sum, s.err = m.replica.ChecksumOf(ctx, ChecksumOf{At: at})
 		close(s.done)
 	}()
 	return s
@@ -142,7 +142,7 @@ func TestCloseWithOpenViews(t *testing.T) {
 		case <-time.After(time.Minute):
 			t.Fatal("not closed within a minute after the last view")
 		}
-		if _, err := m.replica.Checksum(t.Context(), event.Position{}); !errors.Is(err, ErrClosed) {
+		if _, err := m.replica.ChecksumOf(t.Context(), ChecksumOf{}); !errors.Is(err, ErrClosed) {
 			t.Errorf("after the end: %v, want ErrClosed", err)
 		}
 		m.stop()

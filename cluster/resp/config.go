@@ -42,7 +42,6 @@ func (s *Server) parameters() map[string]string {
 	s.mu.Unlock()
 	s.settings.add(p)
 	maps.Copy(p, limitParameters(&s.opt.Limits))
-	maps.Copy(p, s.opt.Config)
 	return p
 }
 

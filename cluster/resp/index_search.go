@@ -169,7 +169,7 @@ func (q *search) ask(first, end int, share index.Share) ([]index.Answer, error) 
 	return answers, err
 }
 
-func (q *search) forbids(h index.Hit) bool { return !q.user.MayAccess(nil, nil, h.Key, q.need) }
+func (q *search) forbids(h index.Hit) bool { return !q.user.MayAccess(h.Key, q.need) }
 
 // unreadyIndexes returns the indexes that the partitions have used, unless all have the same and have
 // built it.

@@ -147,8 +147,6 @@ type Options struct {
 	// Throttle slows and logs wrong passwords. Audit records changes of the cluster. Both may be nil.
 	Throttle *password.Throttle
 	Audit    *audit.Log
-	// Config holds further parameters for CONFIG GET.
-	Config map[string]string
 }
 
 func (o Options) withDefaults() Options {

@@ -79,7 +79,7 @@ func (s *subscriptions) allowedTo(user *acl.User) bool {
 // whichever channel or pattern it comes by. Any goroutine may call it.
 func (s *session) mayHear(m *pubsub.Message) bool {
 	key, ok := keyevent.KeyOf(m.Channel, m.Payload)
-	return !ok || s.rightsNow().MayAccess(nil, nil, key, acl.Read)
+	return !ok || s.rightsNow().MayAccess(key, acl.Read)
 }
 
 // remember copies the command of a wait for other goroutines. Its own arguments change while it waits.

@@ -54,15 +54,6 @@ type State struct {
 	Indexed bool
 }
 
-// ClusterID returns the id of the cluster with this number; ok is false if none has it.
-func (s *State) ClusterID(n event.ClusterNumber) (id string, ok bool) {
-	if uint64(n) >= uint64(len(s.Clusters)) {
-		return "", false
-	}
-	id = s.Clusters[n]
-	return id, id != ""
-}
-
 // maxClusters bounds cluster numbers, which index a slice.
 const maxClusters = 1 << 16
 

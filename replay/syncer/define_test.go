@@ -19,8 +19,8 @@ func ids(feeds map[string]*changefeed.Feed) []string { return slices.Sorted(maps
 func TestDefines(t *testing.T) {
 	a, b := newSide(t, "dc-a", "default", "orders", "mine"), newSide(t, "dc-b", "orders", "default", "theirs")
 	s, _ := mustOpen(t, a, b, nil)
-	if s.Source() != "dc-a" || s.Target() != "dc-b" || s.names() != "default,orders" {
-		t.Fatalf("%s to %s: %s", s.Source(), s.Target(), s.names())
+	if s.sourceID != "dc-a" || s.targetID != "dc-b" || s.names() != "default,orders" {
+		t.Fatalf("%s to %s: %s", s.sourceID, s.targetID, s.names())
 	}
 	feeds := until(t, a, "two", func(f map[string]*changefeed.Feed) bool { return len(f) == 2 })
 	f := feeds["sync-orders-to-dc-b"]

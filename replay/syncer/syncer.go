@@ -179,13 +179,6 @@ func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 	return watched, nil
 }
 
-// Source and Target return the ids of the clusters. A producer's target is "kafka:TOPIC".
-func (s *Syncer) Source() string { return s.sourceID }
-func (s *Syncer) Target() string { return s.targetID }
-
-// Name returns the process's name, as shown to operators.
-func (s *Syncer) Name() string { return s.o.Name }
-
 // Run replicates changes until ctx is done. Then it waits until the events that it took are
 // written, saves the checkpoints and releases the partitions, which takes a few seconds at most.
 // Call it once.

@@ -28,9 +28,6 @@ type FeedSourceOptions struct {
 	Nodes []string
 	// Dial is added to the gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
-	// Preference returns how long this process should leave a partition to others; nil means not at
-	// all.
-	Preference func(namespace string, partition uint32) time.Duration
 	// GiveUp is how long replicas may fail to answer before that counts as a failure; 0 is 5 s.
 	GiveUp time.Duration
 	// Linger is passed on as feed.Config.Linger.
@@ -64,13 +61,8 @@ func (s *FeedSource) Close() error { return s.consumers.Close() }
 // Cluster implements changefeed.Source.
 func (s *FeedSource) Cluster() string { return s.o.Cluster }
 
-// Preference implements changefeed.Source.
-func (s *FeedSource) Preference(namespace string, partition uint32) time.Duration {
-	if s.o.Preference == nil {
-		return 0
-	}
-	return s.o.Preference(namespace, partition)
-}
+// Preference implements changefeed.Source. This process leaves no partition to others.
+func (s *FeedSource) Preference(string, uint32) time.Duration { return 0 }
 
 // Partitions asks one node after the other.
 func (s *FeedSource) Partitions(ctx context.Context, namespace string) (uint32, error) {

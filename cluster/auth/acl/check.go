@@ -80,10 +80,9 @@ func (u *User) Check(spec *command.Spec, args [][]byte) Denial {
 	return worst
 }
 
-// MayAccess reports whether one selector allows the command line and also gives the rights to a key that the
-// line doesn't name. If spec is nil, only the key counts.
-func (u *User) MayAccess(spec *command.Spec, args [][]byte, key []byte, need Rights) bool {
-	return u.anySelector(spec, args, func(s *selector) bool {
+// MayAccess reports whether one selector gives the rights to a key.
+func (u *User) MayAccess(key []byte, need Rights) bool {
+	return u.anySelector(nil, nil, func(s *selector) bool {
 		for i := range s.keys {
 			if p := &s.keys[i]; p.rights&need == need && p.matches(key) {
 				return true

@@ -154,8 +154,8 @@ func (s *Server) sender(pb *replaypb.Sender, cut bool) (senderCut, error) {
 }
 
 // place carries out a call that returns the sender's checkpoint.
-func (s *Server) place(namespace string, number uint32, pb *replaypb.Sender, cut bool, call func(*led, senderCut) (intake.SenderStatus, error)) (*replaypb.OpenResponse, error) {
-	sender, err := s.sender(pb, cut)
+func (s *Server) place(namespace string, number uint32, pb *replaypb.Sender, call func(*led, senderCut) (intake.SenderStatus, error)) (*replaypb.OpenResponse, error) {
+	sender, err := s.sender(pb, true)
 	if err != nil {
 		return nil, s.answer(err)
 	}
@@ -172,14 +172,14 @@ func (s *Server) place(namespace string, number uint32, pb *replaypb.Sender, cut
 
 // Open implements the service.
 func (s *Server) Open(ctx context.Context, req *replaypb.OpenRequest) (*replaypb.OpenResponse, error) {
-	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), true, func(t *led, sender senderCut) (intake.SenderStatus, error) {
+	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), func(t *led, sender senderCut) (intake.SenderStatus, error) {
 		return t.OpenSender(ctx, sender.id, sender.partitions, sender.hash, sender.life)
 	})
 }
 
 // Begin implements the service.
 func (s *Server) Begin(ctx context.Context, req *replaypb.BeginRequest) (*replaypb.OpenResponse, error) {
-	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), true, func(t *led, sender senderCut) (intake.SenderStatus, error) {
+	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), func(t *led, sender senderCut) (intake.SenderStatus, error) {
 		b := &intake.Begin{
 			Sender: sender.id, Life: sender.life, Base: positionOf(req.GetBase()), Time: req.GetTime(), Horizons: req.GetHorizons(), Gaps: gapsOf(req.GetGaps()), Anew: req.GetAnew(),
 		}
@@ -219,7 +219,7 @@ func checkBegin(b *intake.Begin) error {
 
 // Adopt implements the service.
 func (s *Server) Adopt(ctx context.Context, req *replaypb.AdoptRequest) (*replaypb.OpenResponse, error) {
-	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), true, func(t *led, sender senderCut) (intake.SenderStatus, error) {
+	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), func(t *led, sender senderCut) (intake.SenderStatus, error) {
 		position := positionOf(req.GetPosition())
 		if position.IsZero() {
 			return intake.SenderStatus{}, problem.New(problem.Invalid, "replay: adopt: no position is given")
