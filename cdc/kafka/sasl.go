@@ -27,7 +27,7 @@ func (c *conn) authenticate(ctx context.Context, who SASL) error {
 		return nil
 	}
 	if err := c.dialogue(ctx, m); err != nil {
-		if _, ok := errors.AsType[kafkago.Error](err); ok || ctx.Err() == nil {
+		if _, refused := errors.AsType[kafkago.Error](err); refused || ctx.Err() == nil {
 			return &authError{fmt.Errorf("SASL %s as user %s: %w", m.Name(), who.User, err)}
 		}
 		return err

@@ -2,8 +2,9 @@ package resp
 
 import (
 	"cmp"
-	"github.com/tidwall/redcon"
 	"slices"
+
+	"github.com/tidwall/redcon"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"

@@ -94,6 +94,7 @@ func (u *User) MayAccess(key []byte, need Rights) bool {
 
 // MayAccessAll is MayAccess for all keys that begin with a prefix; an empty prefix means every key. Only
 // patterns that consist of a literal text and one star can give that right.
+// Unless spec is nil, the same selector must also allow the command line.
 func (u *User) MayAccessAll(spec *command.Spec, args [][]byte, prefix []byte, need Rights) bool {
 	return u.anySelector(spec, args, func(s *selector) bool { return s.allowsPrefix(prefix, need) })
 }
