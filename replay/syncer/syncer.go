@@ -27,7 +27,7 @@ type Syncer struct {
 	o                  Options
 	log                *slog.Logger
 	began              time.Time
-	sourceID, targetID string // cluster ids
+	sourceID, targetID string // cluster ids; a producer's target is "kafka:TOPIC"
 	// atStart is the source's first topology.
 	atStart *replaypb.TopologyResponse
 
