@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/partition/intake"
+	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/conflict"
 )
 
@@ -263,8 +264,13 @@ func TestConflictCounts(t *testing.T) {
 		m.running.Wait() // the raft loop takes no more proposals
 		submit := func(r *Replica, i int) {
 			s := senders[i]
-			held, _, err := r.store.Sender(s.id)
-			must(t, err)
+			var held store.Sender
+			must(t, r.store.Senders(func(id store.SenderID, at store.Sender) bool {
+				if id == s.id {
+					held = at
+				}
+				return true
+			}))
 			rng := s.next(held, 0, []event.Mutation{pushBy("l", made(7+int64(i)), made(6), 2, "theirs")})
 			go func() { _, _ = r.Replay(t.Context(), rng) }() // ends with the replica at the latest
 			var calls []func()

@@ -27,7 +27,7 @@ func TestOriginsOfRelays(t *testing.T) {
 		}}
 		at.Reached.Position = event.Position{Term: 1, Index: 5}
 		write(SenderChange(id, &at), RelayChange(id, &at.Relay))
-		if got, _, err := s.Sender(id); err != nil || !reflect.DeepEqual(got.Relay, at.Relay) {
+		if got, _, err := findSender(s, id); err != nil || !reflect.DeepEqual(got.Relay, at.Relay) {
 			t.Errorf("read %+v, %v; want %+v", got.Relay, err, at.Relay)
 		}
 	}

@@ -26,7 +26,7 @@ func TestSenderHistory(t *testing.T) {
 		Sync:    &FullSync{Base: event.Position{Term: 1, Index: 3}, Through: []byte("q"), HasAbsent: true, Absent: []byte("k1"), Gaps: map[string]event.Gap{"c": {After: 1, Before: 2}, "a": {Before: 7}}},
 	}
 	put(SenderChange(id, &want), SenderHistoryChange(id, &want))
-	got, ok, err := s.Sender(id)
+	got, ok, err := findSender(s, id)
 	must(t, err)
 	got.Sync.Within = nil
 	if !ok || !reflect.DeepEqual(got, want) {
@@ -40,7 +40,7 @@ func TestSenderHistory(t *testing.T) {
 		t.Errorf("it goes on after %q, before the stream began", got.ResumeAfter())
 	}
 	put(SenderHistoryChange(id, nil))
-	if got, _, err = s.Sender(id); err != nil || got.History != 0 || got.Sync == nil {
+	if got, _, err = findSender(s, id); err != nil || got.History != 0 || got.Sync == nil {
 		t.Errorf("without it: %+v, %v", got, err)
 	}
 }

@@ -215,33 +215,6 @@ func visitSenders(r engine.Reader, visit func(SenderID, Sender) bool) error {
 	})
 }
 
-// Sender reads one sender's row; false if the partition has none for it. Any goroutine may call it.
-func (s *Store) Sender(id SenderID) (Sender, bool, error) { return readSender(s.engine, id) }
-
-// Sender is Store.Sender on the snapshot.
-func (n *Snapshot) Sender(id SenderID) (Sender, bool, error) { return readSender(n.reader, id) }
-
-func readSender(r engine.Reader, id SenderID) (Sender, bool, error) {
-	row, ok, err := r.Get(nil, appendOwnKey(nil, event.OwnSender, SenderKey(id)))
-	if err != nil {
-		return Sender{}, false, fmt.Errorf("store: read sender %s: %w", id, err)
-	}
-	if !ok {
-		return Sender{}, false, nil
-	}
-	at, err := decodeSender(row)
-	if err == nil {
-		err = readSenderHistory(r, SenderKey(id), &at)
-	}
-	if err == nil {
-		at.Relay, err = readRelay(r, SenderKey(id))
-	}
-	if err != nil {
-		return Sender{}, false, fmt.Errorf("sender %s: %w", id, err)
-	}
-	return at, true, nil
-}
-
 // Peers visits the partition's peers in the order of their cluster ids until visit returns false.
 // Any goroutine may call it.
 func (s *Store) Peers(visit func(cluster string, p Peer) bool) error {

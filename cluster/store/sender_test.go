@@ -118,15 +118,13 @@ func TestSendersAndPeers(t *testing.T) {
 	}
 	check := func(what string, r interface {
 		Senders(func(SenderID, Sender) bool) error
-		Sender(SenderID) (Sender, bool, error)
 		Peers(func(string, Peer) bool) error
 	}, want ...int) {
 		t.Helper()
 		var got []SenderID
 		must(t, r.Senders(func(id SenderID, at Sender) bool {
-			one, ok, err := r.Sender(id)
-			if err != nil || !ok || !reflect.DeepEqual(one, at) || !reflect.DeepEqual(at, senders()[want[len(got)]+1]) {
-				t.Errorf("%s: %s: %+v, %v, %v; visited %+v", what, id, one, ok, err, at)
+			if i := want[len(got)]; id != ids[i] || !reflect.DeepEqual(at, senders()[i+1]) {
+				t.Errorf("%s: %s: %+v", what, id, at)
 			}
 			got = append(got, id)
 			return true
@@ -149,7 +147,7 @@ func TestSendersAndPeers(t *testing.T) {
 	put(SenderChange(ids[1], nil), PeerChange("peer1", nil))
 	check("one removed", s, 0, 2)
 	check("the snapshot", snap, 0, 1, 2)
-	if _, ok, err := s.Sender(ids[1]); ok || err != nil {
+	if _, ok, err := findSender(s, ids[1]); ok || err != nil {
 		t.Errorf("removed: %v, %v", ok, err)
 	}
 	if st := s.State(); st.Events != 0 {
@@ -197,4 +195,15 @@ func TestRegionOf(t *testing.T) {
 			t.Errorf("%q among %d regions: %+v, %v, want base %d", c.key, len(c.s.Regions), g, ok, c.want)
 		}
 	}
+}
+
+// findSender returns one sender's row, or false if the store has none.
+func findSender(s *Store, want SenderID) (found Sender, ok bool, err error) {
+	err = s.Senders(func(id SenderID, at Sender) bool {
+		if id == want {
+			found, ok = at, true
+		}
+		return !ok
+	})
+	return found, ok, err
 }
