@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"cmp"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -125,9 +126,7 @@ type Options struct {
 func (o *Options) setDefaults() {
 	o.Limits.SetDefaults()
 	o.Memory = o.Memory.OrUsual()
-	if o.Replication.ConflictBytes == 0 {
-		o.Replication.ConflictBytes = 256 << 20
-	}
+	o.Replication.ConflictBytes = cmp.Or(o.Replication.ConflictBytes, 256<<20)
 	if o.DiskSpace == nil {
 		o.DiskSpace = disk.Statfs
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/store"
@@ -90,10 +91,7 @@ func (o *Optimizer) noteLocked(name string, delay time.Duration, more *deleted) 
 }
 
 func (o *Optimizer) wake() {
-	select {
-	case o.noted <- struct{}{}:
-	default:
-	}
+	wakeup.Send(o.noted)
 }
 
 // reclaim compacts deleted ranges when they are due, until ctx ends.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 // savedFormat is the version of the file, which is one JSON object: savedRecords. Nothing depends
@@ -37,10 +39,7 @@ func (s *Scrubber) keep(name string, rec *record) {
 		return
 	}
 	if !s.mu.unsaved || rec.urgent() {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Send(s.wake)
 	}
 	s.mu.records[name], s.mu.unsaved = rec, true
 }

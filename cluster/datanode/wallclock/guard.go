@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wakeup"
 )
 
 const (
@@ -182,9 +184,6 @@ func (g *Guard) decideLocked(checked, outlier bool) {
 	g.used.Store(int64(m.used)) // first, so that whoever sees checked gets that time
 	g.checked.Store(m.checked)
 	if m.checked != checked || m.outlier != outlier {
-		select {
-		case g.changed <- struct{}{}:
-		default:
-		}
+		wakeup.Send(g.changed)
 	}
 }

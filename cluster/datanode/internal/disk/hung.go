@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -34,10 +35,7 @@ func (lt *Latency) Probe(ctx context.Context) error {
 	if !lt.o.ProbeDisk {
 		return nil
 	}
-	fs := lt.o.LogFS
-	if fs == nil {
-		fs = wal.OS
-	}
+	fs := cmp.Or(lt.o.LogFS, wal.OS)
 	var file wal.File
 	write := func() {
 		if file == nil {

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"sync/atomic"
@@ -61,10 +62,7 @@ type logCut struct {
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
 // The log leaves half as much again as writes need.
 func (c *logCap) next(o *SpaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
-	wanted := o.LogDiskBytes
-	if wanted == 0 {
-		wanted = mostLogBytes
-	}
+	wanted := cmp.Or(o.LogDiskBytes, mostLogBytes)
 	if d.Size == 0 {
 		return wanted, false
 	}
