@@ -1,6 +1,6 @@
 // The logged form of change events: the data of a raft entry, which the feed sends unchanged.
 //
-// An entry's data is one byte with the format, 1 to 6, followed by one Event. Empty data is no event. If the first byte has an unknown
+// An entry's data is one byte with the format (see wire.go), followed by one Event. Empty data is no event. If the first byte has an unknown
 // value, refuse the data by name, don't guess. Within a format the schema evolves by protobuf's rules. Fields are added, never
 // renumbered or given another meaning, and a reader skips unknown fields.
 //
