@@ -1,4 +1,4 @@
-// Command verdict reads `go test -json` and prints only what matters: the closing line of each
+// Command runner reads `go test -json` and prints only what matters: the closing line of each
 // package, the whole output of failed tests, and at the end once more how each of these outputs
 // begins, and the names of skipped tests. It exits with 1 if a test failed or was skipped. Where
 // everything that tests need is installed, nobody ever runs a skipped test.
