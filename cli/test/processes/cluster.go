@@ -177,6 +177,7 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	conf := *config.Default()
 	conf.ClusterID, conf.EtcdAddresses = o.ClusterID, config.Addresses{"http://" + etcd}
 	conf.BroadcastAddr, conf.DataDir = loopback, filepath.Join(o.Dir, name)
+	conf.DiskReserveBytes = 1 // whatever this machine's disk has left
 	if o.Network != nil {
 		conf.BroadcastAddr, conf.Allow = o.Network.hosts[i].address, config.Addresses{Subnet}
 	} else if o.Site != nil {
