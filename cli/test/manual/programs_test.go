@@ -24,6 +24,9 @@ func must[T any](v T, err error) func(*testing.T) T {
 // programs returns the paths of all commands.
 func programs(t *testing.T) []string {
 	t.Helper()
+	if err := processes.SeeSources(); err != nil {
+		t.Fatal(err)
+	}
 	b := must(processes.Build(false))(t)
 	return []string{b.Zankv, b.Driver, b.CDC, b.Repair, b.Backup, b.Restore, must(processes.BuildBench())(t)}
 }

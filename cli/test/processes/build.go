@@ -98,7 +98,7 @@ func goBuild(root, dir string, args []string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
-	cmd := exec.Command("go", append([]string{"build", "-o", dir + string(filepath.Separator)}, args...)...)
+	cmd := exec.Command("go", append([]string{"build", "-ldflags=-w", "-o", dir + "/"}, args...)...)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	return cmd.Run()
 }

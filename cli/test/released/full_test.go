@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/verify"
+	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/local"
 )
 
@@ -84,13 +85,14 @@ func testArchive(t *testing.T, dir string, partitions int) {
 
 // testBackup restores the backup into a new cluster, first alone and then with the archive's changes.
 func testBackup(t *testing.T, dir string, want map[int][]exchange, sample fullSample) {
-	root, err := testkit.Root()
+	must(t, processes.SeeSources())
+	built, err := processes.Build(false)
 	must(t, err)
 	withCluster(t, t.TempDir(), "new", func(node local.Addresses) {
 		restore := func(args ...string) {
-			cmd := exec.CommandContext(t.Context(), "go", "run", "./cli/restore",
+			cmd := exec.CommandContext(t.Context(), built.Restore,
 				"-lookup", node.GRPC, "-data", filepath.Join(dir, "backup"), "-qps", "0")
-			cmd.Dir, cmd.Args = root, append(cmd.Args, args...)
+			cmd.Args = append(cmd.Args, args...)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("restore %q: %v\n%s", args, err, out)
 			}
