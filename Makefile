@@ -22,10 +22,14 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 FAST := -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
-.PHONY: help run build dist test test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3 deps deps-test clean
+.PHONY: help run build dist test test-system test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
+.PHONY: deps deps-main deps-check deps-test clean
+
+# The suites have real timeouts, and the installers share apt's lock.
+.NOTPARALLEL:
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 12
+	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 13
 
 # The cluster doesn't wait for the other commands: they are built beside it. With one partition it is to applications like a single Redis.
 run: deps ## install what is missing, build, start a cluster on this machine
@@ -42,25 +46,27 @@ dist: deps ## build an archive and a .deb for other machines, into dist/
 # The race detector doubles the time of most packages. The build server uses it.
 RACE :=
 
-test: deps deps-test ## run all tests; a skipped one fails (RACE=-race)
-	@echo 'running all tests: that takes up to 35 minutes on two cores'
-	@.ci/test $(RACE)
+test: deps-main ## test all packages, and the main job end to end; a skipped test fails (RACE=-race)
+	@go run ./cli/test/runner $(RACE) main
+
+test-system: deps-test ## run the other tests: applications, browser, S3, packages, matrix, drills, faults (RACE=-race)
+	@go run ./cli/test/runner $(RACE) system
 
 test-race: RACE := -race
-test-race: test ## the same with the race detector
+test-race: test test-system ## both, with the race detector
 
 quick: check ## the checks, and the tests that need no other process
-	@.ci/test -short
+	@go run ./cli/test/runner short
 
 # How often `make stress` runs the tests of PKG, or those of them that match RUN.
 ROUNDS := 20
 RUN := .
 
-stress: deps deps-test ## repeat tests while all cores are busy (PKG=./cluster/resp ROUNDS=20 RUN=. RACE=-race)
+stress: deps-test ## repeat tests while all cores are busy (PKG=./cluster/resp ROUNDS=20 RUN=. RACE=-race)
 	@$(if $(PKG),,echo 'which package? make stress PKG=./cluster/partition' >&2; exit 2)
 	@.ci/stress $(ROUNDS) $(RACE) -run '$(value RUN)' $(PKG)
 
-check: deps deps-test ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
+check: deps-check ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
 	@.ci/check
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
@@ -72,16 +78,16 @@ containers: deps ## check the Dockerfile, the Compose files and the Helm chart w
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
 	@.ci/fuzz $(FUZZTIME)
 
-bench: deps deps-test ## measure against redis-server, Valkey and etcd (BENCHFLAGS=--quick)
+bench: deps-test ## measure against redis-server, Valkey and etcd (BENCHFLAGS=--quick)
 	@.ci/bench $(BENCHFLAGS)
 
 # How long `make soak` runs.
 LASTING := 30m
 
-soak: deps deps-test ## run a cluster under load; fails if time, memory or disk space grow (LASTING=30m)
+soak: deps-test ## run a cluster under load; fails if time, memory or disk space grow (LASTING=30m)
 	@.ci/bench soak --lasting $(LASTING)
 
-proto: deps deps-test ## generate code from the .proto files anew
+proto: deps-check ## generate code from the .proto files anew
 	go generate ./...
 
 rocksdb: deps ## install RocksDB, and print the variables with which any go command finds it
@@ -101,12 +107,18 @@ deps: ## install what building needs, if it is missing
 	@deployments/toolchain/go/install.sh
 	@deployments/toolchain/rocksdb/install.sh
 
-deps-test: ## install what testing needs, if it is missing
-	@deployments/toolchain/deps.sh test
-	@deployments/toolchain/clients/install.sh
+deps-main: deps ## the same for `make test`
+	@deployments/toolchain/deps.sh test kafka
+	@deployments/toolchain/kafka/install.sh
+
+deps-check: deps ## the same for `make check`
+	@deployments/toolchain/deps.sh check
 	@deployments/toolchain/linters/install.sh
 	@deployments/toolchain/web/install.sh
-	@deployments/toolchain/kafka/install.sh
+
+deps-test: deps-main deps-check ## the same for all tests and checks
+	@deployments/toolchain/deps.sh system
+	@deployments/toolchain/clients/install.sh
 	@deployments/toolchain/s3/install.sh
 
 clean: ## remove what was built, and the local cluster's data

@@ -1,3 +1,4 @@
+//zankv:test norace
 package conflict
 
 import (

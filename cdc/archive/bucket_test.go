@@ -101,6 +101,8 @@ func bucketUnits(t *testing.T, uri string, units []streamtest.Unit) int {
 
 // TestBucketOwnersAtOnce lets owners write on after others took over, and keepers merge meanwhile.
 // The stream must contain exactly the data of the current owners.
+//
+//zankv:test system
 func TestBucketOwnersAtOnce(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(2).Fill(200, true).Units
@@ -161,6 +163,8 @@ func segmentNames(t *testing.T, b *s3.Bucket) (names []string) {
 
 // TestForeignSegmentsAreMergedLate checks that an owner leaves its predecessor's segments alone while
 // a third one may rely on another part of them.
+//
+//zankv:test system
 func TestForeignSegmentsAreMergedLate(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(21).Fill(60, false).Units
@@ -185,6 +189,8 @@ func TestForeignSegmentsAreMergedLate(t *testing.T) {
 
 // TestMerging checks that merged segments replace the small ones, which stay for an hour, and that a
 // reader that has listed those continues after they are gone.
+//
+//zankv:test system
 func TestMerging(t *testing.T) {
 	server := s3test.Start(t)
 	s := streamtest.New(21).Fill(150, false)
@@ -235,6 +241,8 @@ func TestMerging(t *testing.T) {
 }
 
 // TestBucketRetention checks that the oldest segments are removed, and that the rest can be read.
+//
+//zankv:test system
 func TestBucketRetention(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(22).Fill(120, false).Units
@@ -255,6 +263,8 @@ func TestBucketRetention(t *testing.T) {
 }
 
 // TestWeekInBucket merges a week of uploads by calculation, and counts what a reader finds.
+//
+//zankv:test norace
 func TestWeekInBucket(t *testing.T) {
 	const most = 16 << 20
 	for _, size := range []int64{300, 20 << 10, 1 << 20} { // only heartbeats; 4 and 200 KiB/s
@@ -290,6 +300,8 @@ func TestWeekInBucket(t *testing.T) {
 
 // TestBucketResume closes the real sink's writer after some units and continues with another one.
 // Uploads that fail meanwhile lose nothing that was acknowledged.
+//
+//zankv:test system
 func TestBucketResume(t *testing.T) {
 	ctx := t.Context()
 	server := s3test.Start(t)
@@ -343,6 +355,8 @@ func TestBucketResume(t *testing.T) {
 
 // TestLateUpload lets an upload arrive after the same owner's next life has begun. The stream must not
 // have its content twice.
+//
+//zankv:test system
 func TestLateUpload(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(21).Fill(40, false).Units
@@ -364,6 +378,8 @@ func TestLateUpload(t *testing.T) {
 
 // TestIncompleteEventWaits checks that a segment never ends within an event, unless a filter leaves
 // gaps: then the rest may never come.
+//
+//zankv:test system
 func TestIncompleteEventWaits(t *testing.T) {
 	server := s3test.Start(t)
 	s := streamtest.New(5)
@@ -394,6 +410,8 @@ func TestIncompleteEventWaits(t *testing.T) {
 }
 
 // TestBucketRefusals checks what an owner says when it can't write.
+//
+//zankv:test system
 func TestBucketRefusals(t *testing.T) {
 	server := s3test.Start(t)
 	target := changefeed.Target{Spec: specOf(""), Cluster: "dc-a", Partition: 3, Partitions: 4, Epoch: 1}
@@ -423,6 +441,8 @@ func TestBucketRefusals(t *testing.T) {
 }
 
 // A new changefeed's user hears at once of a bucket that isn't there.
+//
+//zankv:test system
 func TestCheckTriesTheBucket(t *testing.T) {
 	uri := s3test.Start(t).URI("{cluster}")
 	for uri, good := range map[string]bool{uri: true, strings.Replace(uri, "s3://", "s3://no", 1): false, "file:///nowhere": true} {

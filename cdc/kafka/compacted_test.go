@@ -64,6 +64,8 @@ func TestCompacted(t *testing.T) {
 }
 
 // TestQuota checks that throttling is counted and obeyed.
+//
+//zankv:test system
 func TestQuota(t *testing.T) {
 	b := startBroker(t, "", "quota.window.num=2\n")
 	r, err := b.admin().AlterClientQuotas(within(t, testkit.Patience), &kafkago.AlterClientQuotasRequest{Entries: []kafkago.AlterClientQuotaEntry{{
@@ -101,6 +103,8 @@ func TestQuota(t *testing.T) {
 
 // TestForgottenProducer lets Kafka forget the previous owner's producer id and issue another one.
 // The new id doesn't fence the old one, so the takeover must write a separate fence.
+//
+//zankv:test system
 func TestForgottenProducer(t *testing.T) {
 	b := startBroker(t, "", "transactional.id.expiration.ms=1500\ntransaction.remove.expired.transaction.cleanup.interval.ms=200\n")
 	topic := topicOf(t)

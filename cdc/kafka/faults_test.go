@@ -47,6 +47,8 @@ func feeder(ctx context.Context, s *Sink, all []message.Message, size int) error
 }
 
 // TestBrokerKilled kills the broker with kill -9 during writes, several times.
+//
+//zankv:test system
 func TestBrokerKilled(t *testing.T) {
 	b := startBroker(t, "", "")
 	topic := topicOf(t)

@@ -299,6 +299,7 @@ func formats(t *testing.T, test func(t *testing.T, format changefeed.Format)) {
 	}
 }
 
+//zankv:test norace
 func TestWhatIsWrittenFoldsToTheSameState(t *testing.T) {
 	formats(t, func(t *testing.T, format changefeed.Format) {
 		for seed := range uint64(testkit.Rounds(t, 8)) {
@@ -357,6 +358,8 @@ func sameMessages(a, b []Message) string {
 
 // If a partition's owner dies after any message, the next owner continues so that the stream is the
 // same as without the crash.
+//
+//zankv:test norace
 func TestCrashAtEveryMessage(t *testing.T) {
 	filters := map[string]changefeed.Spec{
 		"all":      {},

@@ -102,6 +102,8 @@ func publish(ctx context.Context, t *testing.T, w changefeed.Writer, units []str
 
 // TestTopics checks messages that the real sink wrote into a real broker, including values in
 // parts. It must find an event that the sink never got.
+//
+//zankv:test system
 func TestTopics(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()

@@ -135,6 +135,8 @@ func TestCachingFromBetween(t *testing.T) {
 // TestReadsNeverGoBackward: while one goroutine applies, readers read one key through cache,
 // engine, iterator and State. They must only see it grow, and never see less than a State that they
 // have read before.
+//
+//zankv:test race
 func TestReadsNeverGoBackward(t *testing.T) {
 	s := openStore(t, memEngine(t), NewCache(1))
 	s.SetCaching(true)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs what is missing of the Debian packages that a purpose needs: build, test, kafka (a broker).
+# Installs what is missing of the Debian packages that a purpose needs: build, check, test, kafka (a broker), or
+# system (for `make test-system`, besides all of those).
 #
 #   deployments/toolchain/deps.sh build test
 #
@@ -15,14 +16,16 @@ for purpose in "$@"; do
       if "$here/go/install.sh" --needed; then packages+=(python3-pip); fi
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
-    test) packages+=(redis-server redis-tools protobuf-compiler rsync zstd curl openssl binutils passwd)
+    test) packages+=(redis-server redis-tools rsync zstd curl) ;;
+    check) packages+=(protobuf-compiler)
       command -v shellcheck > /dev/null || packages+=(shellcheck)
       # Those of other languages may come from anywhere: what counts is that there are commands.
       command -v node > /dev/null || packages+=(nodejs)
       command -v npm > /dev/null || packages+=(npm)
-      command -v javac > /dev/null || packages+=(default-jdk-headless)
-      command -v mvn > /dev/null || packages+=(maven)
       python3 -m pip --version > /dev/null 2>&1 || packages+=(python3 python3-pip)
+      ;;
+    system) packages+=(openssl binutils passwd)
+      command -v javac > /dev/null || packages+=(default-jdk-headless)
       command -v ip > /dev/null || packages+=(iproute2)
       # The browser for the console's tests. Ubuntu has it only as a snap, which its package installs.
       if ! command -v chromium chromium-browser google-chrome > /dev/null; then
@@ -40,7 +43,7 @@ for purpose in "$@"; do
       command -v java > /dev/null || packages+=(default-jre-headless)
       command -v mvn > /dev/null || packages+=(maven)
       ;;
-    *) echo "deps.sh: no purpose '$purpose': build, test or kafka" >&2; exit 2 ;;
+    *) echo "deps.sh: no purpose '$purpose': build, check, test, kafka or system" >&2; exit 2 ;;
   esac
 done
 

@@ -68,6 +68,8 @@ func TestParse(t *testing.T) {
 
 // TestLogin checks that each source of credentials is found, and that nobody is asked if there is
 // none.
+//
+//zankv:test system
 func TestLogin(t *testing.T) {
 	s := s3test.Start(t)
 	b := open(t, s.URI("x"))
@@ -103,8 +105,10 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// TestRefusals checks the words for mistakes that a user makes.
-func TestRefusals(t *testing.T) {
+// TestServerRefuses checks the words for mistakes that a user makes.
+//
+//zankv:test system
+func TestServerRefuses(t *testing.T) {
 	s := s3test.Start(t)
 	access, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 	for words, prepare := range map[string]func() string{
@@ -128,6 +132,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+//zankv:test system
 func TestObjects(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()
@@ -171,6 +176,8 @@ func TestObjects(t *testing.T) {
 }
 
 // TestCreate checks that a second writer can't replace an object.
+//
+//zankv:test system
 func TestCreate(t *testing.T) {
 	s := s3test.Start(t)
 	b := open(t, s.URI("p"))
@@ -189,6 +196,8 @@ func TestCreate(t *testing.T) {
 
 // TestLostAnswer drops the answer to the first upload. The client repeats it, and must find out that
 // the object is its own.
+//
+//zankv:test system
 func TestLostAnswer(t *testing.T) {
 	createAfter(t, func(server http.Handler, _ http.ResponseWriter, r *http.Request) {
 		server.ServeHTTP(httptest.NewRecorder(), r)
@@ -198,6 +207,8 @@ func TestLostAnswer(t *testing.T) {
 
 // TestConflictWithAFailedWrite refuses the first upload because another one is under way, which then
 // leaves no object.
+//
+//zankv:test system
 func TestConflictWithAFailedWrite(t *testing.T) {
 	createAfter(t, func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<Error><Code>ConditionalRequestConflict</Code></Error>", http.StatusConflict)
@@ -232,6 +243,8 @@ func createAfter(t *testing.T, first func(server http.Handler, w http.ResponseWr
 
 // TestBrokenConnection restarts the server while an object is read. The reader continues, but not in
 // an object that replaced it.
+//
+//zankv:test system
 func TestBrokenConnection(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()
@@ -272,6 +285,8 @@ func TestBrokenConnection(t *testing.T) {
 }
 
 // TestTLS reaches a server whose certificate a private authority has signed.
+//
+//zankv:test system
 func TestTLS(t *testing.T) {
 	s := s3test.StartTLS(t)
 	ctx := t.Context()
@@ -317,6 +332,8 @@ func (d *dying) Read(p []byte) (int, error) {
 }
 
 // TestRemoveParts lets uploads break off in a way that leaves their parts in the bucket.
+//
+//zankv:test system
 func TestRemoveParts(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()

@@ -36,6 +36,8 @@ func rowsOf(t *testing.T, file []byte) []row {
 }
 
 // The files of a real server have each line once and in order, whatever happens to their owners.
+//
+//zankv:test system
 func TestOwners(t *testing.T) {
 	server := s3test.Start(t)
 	sinktest.Run(t, sinktest.Kind{
@@ -69,6 +71,8 @@ func TestOwners(t *testing.T) {
 }
 
 // A takeover says what is wrong with the bucket or with its last file.
+//
+//zankv:test system
 func TestTakeovers(t *testing.T) {
 	server := s3test.Start(t)
 	uri := server.URI("lake") + "&format=parquet"

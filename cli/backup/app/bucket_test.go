@@ -14,6 +14,8 @@ import (
 )
 
 // TestBucket runs every command on backups in a bucket.
+//
+//zankv:test system
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

@@ -31,7 +31,8 @@ func expect(t *testing.T, args []string, code int, parts ...string) (stdout stri
 	return stdout
 }
 
-func TestDatabases(t *testing.T) {
+//zankv:test system
+func TestBackupOfDatabases(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 1)
 	pairtest.MustSet(t, s, "other:1", "v")
 	restoretest.Do(t, restoretest.Select(t, s.Client, 3), "MSET", "users:1", "Ada", "users:2", "Eve")

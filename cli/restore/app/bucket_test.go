@@ -16,6 +16,8 @@ import (
 )
 
 // TestBucket restores a moment from a backup and an archive that are both in a bucket.
+//
+//zankv:test system
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

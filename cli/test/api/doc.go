@@ -12,4 +12,6 @@
 //
 // apidiff judges the changes. It follows aliases only within a package, so both sides are flattened
 // into one package first. There, cdc/event.Position is called Cdc_event_Position.
+//
+//zankv:test check norace
 package api

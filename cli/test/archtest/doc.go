@@ -3,4 +3,6 @@
 // name only folders that exist.
 //
 // It has no code but its test, which reads the sources and compiles nothing.
+//
+//zankv:test check norace
 package archtest

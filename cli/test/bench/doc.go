@@ -31,4 +31,6 @@
 //
 // A run is one goroutine. Beside it run only the systems' processes and a measurement's own
 // clients.
+//
+//zankv:test system norace
 package bench

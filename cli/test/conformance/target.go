@@ -5,6 +5,8 @@
 // A Target answers commands. It is a connection to a server (Dial) or code in the test's own
 // process. Run compares any two targets, so the same suite tests the pure command layer and a whole
 // cluster.
+//
+//zankv:test norace
 package conformance
 
 import (

@@ -3,4 +3,6 @@
 //
 // The tests prepare the clusters, and testdata/browse.js drives the browser. With SCREENSHOTS set to a
 // directory, it leaves a picture of each page there.
+//
+//zankv:test system norace
 package console

@@ -10,4 +10,6 @@
 //     has shown the choice.
 //  2. Nothing that was deleted is back.
 //  3. In the end no expired key and no tombstone is stored, and no consumer retains the log.
+//
+//zankv:test system norace
 package drills

@@ -16,6 +16,7 @@
 //	readers_test.go    Flink, Kafka Streams, Kafka Connect and kcat, which copy a namespace. The
 //	                   other readers_ files start them and read their copies
 //	consumer_test.go   the example consumer of a changefeed's topic
+//	sync_test.go       zankv-cdc sync, and zankv-repair diff --since
 //	doctor_test.go     faults, and their names in zankv-cdc doctor
 //	http_test.go       the HTTP API
 //	input_test.go      invalid input
@@ -28,4 +29,6 @@
 // Tests that do no harm share one cluster, each with its own namespace. Tests that kill processes
 // have their own cluster. The shared one has a long election timeout, so that a busy machine doesn't
 // move its leaders. Each failure's message includes the last lines of the processes' logs.
+//
+//zankv:test system alone norace
 package e2e

@@ -3,8 +3,10 @@ package e2e
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -43,6 +45,10 @@ func run(m *testing.M) (code int, err error) {
 	}
 	if len(os.Args) > 1 && os.Args[1] == goSuiteArg {
 		return 0, runGoSuite(os.Args[2:])
+	}
+	// Most tests wait for other processes. The flag -parallel overrides this.
+	if err := flag.Set("test.parallel", fmt.Sprint(3*runtime.GOMAXPROCS(0))); err != nil {
+		return 1, err
 	}
 	dir, err := os.MkdirTemp("", "zankv-e2e")
 	if err != nil {

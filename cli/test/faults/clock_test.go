@@ -93,6 +93,8 @@ func TestWrongClockOfTwo(t *testing.T) {
 }
 
 // All clocks are ahead for a while, so that nobody notices. One request repairs the partitions.
+//
+//zankv:test race
 func TestTimeThatRanAheadIsRepaired(t *testing.T) {
 	Run(t, Options{Partitions: 2}, func(c *Cluster) {
 		n, w := c.Nodes[0], c.Write()

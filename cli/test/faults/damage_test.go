@@ -127,6 +127,7 @@ func TestWriteThatMeetsDamageGoesToAnotherReplica(t *testing.T) {
 	})
 }
 
+//zankv:test race
 func TestMoveDoesNotCopyDamage(t *testing.T) {
 	Run(t, damageOptions(Options{Rocks: true}), func(c *Cluster) {
 		damageFill(c)

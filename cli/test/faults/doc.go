@@ -30,4 +30,6 @@
 //     faults, but not every interleaving.
 //
 // Concurrency: call all methods from the goroutine of the test, unless their comment allows more.
+//
+//zankv:test system first norace
 package faults

@@ -47,6 +47,8 @@ func etcdNames(c *Cluster, nodes ...*Node) {
 
 // TestEtcdRestoredAfterMoves restores a backup from before two replicas moved. The emptied nodes found
 // no group, also after a restart and without their saved placements, and etcd gets the newest placement.
+//
+//zankv:test race
 func TestEtcdRestoredAfterMoves(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Nodes: 3, Partitions: 1, Replicas: 3}, func(c *Cluster) {

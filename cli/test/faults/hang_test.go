@@ -48,6 +48,7 @@ func hangAnswers(c *Cluster, n *Node, limit time.Duration, args ...string) (stri
 	return reply, err
 }
 
+//zankv:test race
 func TestLeaderWithAHungDiskIsReplaced(t *testing.T) {
 	for name, parts := range map[string]Part{"log": Log, "store": Stores, "both": Whole} {
 		t.Run(name, func(t *testing.T) {
@@ -77,6 +78,7 @@ func TestLeaderWithAHungDiskIsReplaced(t *testing.T) {
 	}
 }
 
+//zankv:test race
 func TestIdleLeaderWithAHungDiskIsReplaced(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
 		hung, other := c.Leader(0), c.Followers(0)[0]
@@ -204,6 +206,7 @@ func hangSmallDisk(size uint64, logBytes int64) func(*Node, *datanode.Options) {
 	}
 }
 
+//zankv:test race
 func TestLogYieldsOnASmallDisk(t *testing.T) {
 	const size, value = 16 << 20, 100 << 10
 	for name, logBytes := range map[string]int64{"default cap": 0, "cap above the disk's size": 1 << 30} {

@@ -43,6 +43,7 @@ func connectTo(n *Node, port int) *Conn {
 	return newConn(conn)
 }
 
+//zankv:test race
 func TestOneOfConcurrentIndexChangesWins(t *testing.T) {
 	Run(t, Options{Partitions: 3}, func(c *Cluster) {
 		c.Nodes[0].Must("HSET", "t:1", "n0", "1", "n1", "1", "n2", "1")

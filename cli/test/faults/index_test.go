@@ -61,6 +61,7 @@ func indexRounds(t *indextest.Table, rounds int, writers, asked []redis.Universa
 	return err
 }
 
+//zankv:test race
 func TestQueriesSeeEveryAcknowledgedWrite(t *testing.T) {
 	for name, change := range map[string]func(*meta.Namespace){
 		"lease":          func(*meta.Namespace) {},

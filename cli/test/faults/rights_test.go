@@ -208,6 +208,7 @@ func TestRightsAreCheckedAgainAtExec(t *testing.T) {
 	})
 }
 
+//zankv:test race
 func TestWaitsEndWithTheirRights(t *testing.T) {
 	withUsers(t, Options{Partitions: 3}, "+@all ~*", func(c *Cluster) {
 		var waiting []talker
@@ -234,6 +235,7 @@ func TestWaitsEndWithTheirRights(t *testing.T) {
 	})
 }
 
+//zankv:test race
 func TestListenersEndWithTheirRights(t *testing.T) {
 	withUsers(t, Options{}, "+@all ~* &a &b &b*", func(c *Cluster) {
 		listen := func(line, reply string) talker {

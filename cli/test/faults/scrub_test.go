@@ -101,6 +101,8 @@ func TestOddFollowerIsFoundAndRebuilt(t *testing.T) {
 }
 
 // A copy of the leader in the odd follower's place would outvote the only good replica.
+//
+//zankv:test race
 func TestOddLeaderAndOddFollowerAreRebuiltFromTheThird(t *testing.T) {
 	Run(t, Options{Node: scrubbingSlowly(0)}, func(c *Cluster) {
 		scrubFill(c)
@@ -125,6 +127,7 @@ func scrubMove(c *Cluster) {
 	})
 }
 
+//zankv:test race
 func TestOddLeaderAndItsCopyDoNotOutvoteTheLastGoodReplica(t *testing.T) {
 	Run(t, Options{Node: scrubbing(0)}, func(c *Cluster) {
 		scrubFill(c)

@@ -142,6 +142,7 @@ func publishing(c *Cluster, from, to *Node) (check func()) {
 	}
 }
 
+//zankv:test race
 func TestFromClearTextToRequiredTLSAndAnotherAuthority(t *testing.T) {
 	t.Parallel()
 	s := &certificates{t: t, dir: t.TempDir()}

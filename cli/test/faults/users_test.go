@@ -104,6 +104,7 @@ func TestUsersLogInOnAllPortsAndNodes(t *testing.T) {
 	})
 }
 
+//zankv:test race
 func TestDeletedUsersLoseTheirConnections(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")

@@ -7,4 +7,6 @@
 //
 // With the build tag "containers" the package also checks the Dockerfile, the Compose files and the
 // Helm chart. `make containers` installs the tools for that.
+//
+//zankv:test system first norace
 package install

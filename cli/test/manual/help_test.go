@@ -63,7 +63,7 @@ func walk(t *testing.T, path string, words ...string) []command {
 	return all
 }
 
-func TestHelp(t *testing.T) {
+func TestHelpOfAllCommands(t *testing.T) {
 	t.Parallel()
 	defaults := regexp.MustCompile(`\(default\b|[;,] default [^,]`)
 	unnamed := regexp.MustCompile(`^(--?[\w-]+,? )+value\b`)

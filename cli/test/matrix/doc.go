@@ -7,4 +7,6 @@
 //
 // Each kind has commands for two phases. A path gets the first as existing data, and the second as
 // changes while it runs. Paths that only read share one source cluster.
+//
+//zankv:test system alone norace
 package matrix

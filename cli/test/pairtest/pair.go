@@ -1,5 +1,7 @@
 // Package pairtest runs two real clusters in one process, for tests of the replication between
 // them.
+//
+//zankv:test system
 package pairtest
 
 import (

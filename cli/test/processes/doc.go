@@ -7,4 +7,6 @@
 //
 // Concurrency: any goroutine may signal a Process. Only its owner starts and ends it, one call at a
 // time.
+//
+//zankv:test system first norace
 package processes

@@ -16,4 +16,6 @@
 //	reads.json  a list of [database, command, reply] for the last state; DBSIZE is each database's first
 //
 // fullSamples says which databases the backup and the archive cover, and which users the cluster has.
+//
+//zankv:test system norace
 package released

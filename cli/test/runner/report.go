@@ -18,8 +18,8 @@ type event struct {
 
 type testName struct{ pkg, test string }
 
-// summary is the state after the events so far.
-type summary struct {
+// report turns the events of go test into the lines that matter.
+type report struct {
 	out      io.Writer
 	short    bool
 	output   map[testName]*strings.Builder // of running tests
@@ -27,6 +27,9 @@ type summary struct {
 	failures []failure
 	failed   bool
 	passed   int
+
+	pending        map[testName]bool // expected tests without a result
+	done, packages int
 }
 
 // failure is a failed test with the beginning of its output. Tests report what went wrong before
@@ -39,84 +42,109 @@ type failure struct {
 // The beginning of a failed test's output that is repeated at the end.
 const beginningLines, beginningWidth = 12, 600
 
-// report reads events from in and writes what matters to out at once. At the end it repeats how the
-// output of each failed test begins, because the whole output is often too long to find the reason.
-// It returns true if tests ran and none failed. Unless short is set, none may have been skipped.
-func report(in io.Reader, out io.Writer, short bool) (bool, error) {
-	s := summary{out: out, short: short, output: map[testName]*strings.Builder{}}
+// newReport returns a report that writes to out. With short it accepts skipped tests.
+func newReport(out io.Writer, short bool) *report {
+	return &report{out: out, short: short, output: map[testName]*strings.Builder{}, pending: map[testName]bool{}}
+}
+
+// expect adds tests that must run, and the number of their packages.
+func (r *report) expect(packages int, tests []testName) {
+	r.packages += packages
+	for _, t := range tests {
+		r.pending[t] = true
+	}
+}
+
+// read takes events until in ends, and prints results at once.
+func (r *report) read(in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
 		var e event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			fmt.Fprintln(out, lines.Text()) // not from test2json: a build message of the go command
+			fmt.Fprintln(r.out, lines.Text()) // not from test2json: a build message of the go command
 			continue
 		}
-		s.add(e)
+		r.add(e)
 	}
 	if err := lines.Err(); err != nil {
-		return false, fmt.Errorf("read test events: %w", err)
+		return fmt.Errorf("read test events: %w", err)
 	}
-	for _, f := range s.failures {
-		fmt.Fprintf(out, "failed: %s %s\n%s", f.pkg, f.test, f.beginning)
-	}
-	if short {
-		fmt.Fprintf(out, "%d tests passed; %d that need another process are left to make test\n", s.passed, len(s.skipped))
-		s.skipped = nil
-	}
-	for _, t := range s.skipped {
-		fmt.Fprintf(out, "skipped: %s %s\n", t.pkg, t.test)
-	}
-	if s.passed == 0 && !s.failed {
-		fmt.Fprintln(out, "no test ran")
-	}
-	return !s.failed && len(s.skipped) == 0 && s.passed > 0, nil
+	return nil
 }
 
-func (s *summary) add(e event) {
+// finish repeats how the output of each failed test begins, because the whole output is often too
+// long to find the reason. It returns true if tests ran, and none failed, was skipped or is missing.
+func (r *report) finish() bool {
+	for _, f := range r.failures {
+		fmt.Fprintf(r.out, "failed: %s %s\n%s", f.pkg, f.test, f.beginning)
+	}
+	if r.short {
+		fmt.Fprintf(r.out, "%d tests passed; %d that need another process are left out\n", r.passed, len(r.skipped))
+		r.skipped = nil
+	}
+	for _, t := range r.skipped {
+		fmt.Fprintf(r.out, "skipped: %s %s\n", t.pkg, t.test)
+	}
+	if !r.failed { // a panic or a failed build explains missing tests
+		for t := range r.pending {
+			fmt.Fprintf(r.out, "didn't run: %s %s\n", t.pkg, t.test)
+		}
+	}
+	if r.passed == 0 && !r.failed {
+		fmt.Fprintln(r.out, "no test ran")
+	}
+	return !r.failed && len(r.skipped) == 0 && len(r.pending) == 0 && r.passed > 0
+}
+
+func (r *report) add(e event) {
 	t := testName{e.Package, e.Test}
 	switch e.Action {
 	case "output":
-		s.keep(t, e.Output)
+		r.keep(t, e.Output)
 	case "build-output":
-		fmt.Fprint(s.out, e.Output)
+		fmt.Fprint(r.out, e.Output)
 	case "fail", "build-fail":
-		s.failed = true
-		s.tell(t)
-		if kept := s.output[t]; t.test != "" && kept != nil {
-			s.failures = append(s.failures, failure{t, beginning(kept.String())})
+		r.failed = true
+		r.tell(t)
+		if kept := r.output[t]; t.test != "" && kept != nil {
+			r.failures = append(r.failures, failure{t, beginning(kept.String())})
 		}
 		if t.test == "" {
-			s.tellUnfinished(t.pkg)
+			r.tellUnfinished(t.pkg)
 		}
 	case "skip":
 		if e.Test != "" { // a package without tests isn't a skipped test
-			s.skipped = append(s.skipped, t)
-			if !s.short {
-				s.tell(t)
+			r.skipped = append(r.skipped, t)
+			if !r.short {
+				r.tell(t)
 			}
 		}
 	case "pass":
 		if e.Test != "" {
-			s.passed++
+			r.passed++
 		}
 	}
 	if e.Action == "pass" || e.Action == "fail" || e.Action == "skip" {
-		delete(s.output, t)
+		delete(r.output, t)
+		delete(r.pending, t)
 	}
 }
 
 // keep prints a package's closing line at once, and buffers a test's output until the test's result
 // is known. A package's output outside of tests, such as a panic, is printed if the package fails.
-func (s *summary) keep(t testName, text string) {
+func (r *report) keep(t testName, text string) {
 	if t.test == "" && closing(text) {
-		fmt.Fprint(s.out, text)
+		if r.done++; r.packages > 0 {
+			text = fmt.Sprintf("%s\t[%d/%d]\n", strings.TrimSuffix(text, "\n"), r.done, r.packages)
+		}
+		fmt.Fprint(r.out, text)
 		return
 	}
-	if s.output[t] == nil {
-		s.output[t] = &strings.Builder{}
+	if r.output[t] == nil {
+		r.output[t] = &strings.Builder{}
 	}
-	s.output[t].WriteString(text)
+	r.output[t].WriteString(text)
 }
 
 func closing(line string) bool {
@@ -128,18 +156,18 @@ func closing(line string) bool {
 	return false
 }
 
-func (s *summary) tell(t testName) {
-	if kept := s.output[t]; kept != nil {
-		fmt.Fprint(s.out, kept.String())
+func (r *report) tell(t testName) {
+	if kept := r.output[t]; kept != nil {
+		fmt.Fprint(r.out, kept.String())
 	}
 }
 
 // tellUnfinished prints the output of tests that a panic or a timeout cut off.
-func (s *summary) tellUnfinished(pkg string) {
-	for t := range s.output {
+func (r *report) tellUnfinished(pkg string) {
+	for t := range r.output {
 		if t.pkg == pkg && t.test != "" {
-			s.tell(t)
-			delete(s.output, t)
+			r.tell(t)
+			delete(r.output, t)
 		}
 	}
 }

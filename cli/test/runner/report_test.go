@@ -19,8 +19,22 @@ func TestShortCountsSkippedTests(t *testing.T) {
 {"Action":"skip","Package":"p","Test":"TestB"}
 `
 	var out strings.Builder
-	ok, err := report(strings.NewReader(in), &out, true)
-	if want := "1 tests passed; 1 that need another process are left to make test\n"; err != nil || !ok || out.String() != want {
+	r := newReport(&out, true)
+	err, ok := r.read(strings.NewReader(in)), r.finish()
+	if want := "1 tests passed; 1 that need another process are left out\n"; err != nil || !ok || out.String() != want {
+		t.Errorf("got %t, %v and %q, want %q", ok, err, out.String(), want)
+	}
+}
+
+func TestMissingTestFails(t *testing.T) {
+	const in = `{"Action":"pass","Package":"p","Test":"TestA"}
+{"Action":"output","Package":"p","Output":"ok  \tp\t0.1s\n"}
+`
+	var out strings.Builder
+	r := newReport(&out, false)
+	r.expect(2, []testName{{"p", "TestA"}, {"q", "TestA"}})
+	err, ok := r.read(strings.NewReader(in)), r.finish()
+	if want := "ok  \tp\t0.1s\t[1/2]\ndidn't run: q TestA\n"; err != nil || ok || out.String() != want {
 		t.Errorf("got %t, %v and %q, want %q", ok, err, out.String(), want)
 	}
 }
@@ -60,7 +74,8 @@ func TestReport(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out strings.Builder
-			ok, err := report(strings.NewReader(c.in), &out, false)
+			r := newReport(&out, false)
+			err, ok := r.read(strings.NewReader(c.in)), r.finish()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,4 +17,6 @@
 //
 // All clusters write the other keys. If two clusters get each other's changes and differ in such a
 // key, it has an open record in one of them, or in a cluster whose changes they get.
+//
+//zankv:test system
 package shapes

@@ -37,6 +37,7 @@ func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 	return now, late
 }
 
+//zankv:test system
 func TestLinksThroughKafka(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()

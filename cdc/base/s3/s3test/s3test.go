@@ -57,6 +57,9 @@ func StartTLS(t *testing.T) *Server {
 func start(t *testing.T, secure bool) *Server {
 	t.Helper()
 	testkit.NeedsProcess(t)
+	if os.Getenv("ZANKV_SUITE") == "main" {
+		t.Fatal("s3test: `make test` installs no S3 server: declare this test with //zankv:test system")
+	}
 	Login(t, accessKey, secretKey)
 	dir := t.TempDir()
 	s := &Server{Folder: filepath.Join(dir, "objects"), metadata: filepath.Join(dir, "metadata")}

@@ -25,6 +25,8 @@ func machine(t *testing.T) {
 
 // TestBucket breaks off a run at the upload. The next one completes it, and the bucket then has the
 // same as a folder.
+//
+//zankv:test system
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	machine(t)
@@ -77,6 +79,8 @@ func TestBucket(t *testing.T) {
 }
 
 // TestBucketLock lets a run on one machine die. Another machine waits until its lock is old.
+//
+//zankv:test system
 func TestBucketLock(t *testing.T) {
 	server := s3test.Start(t)
 	machine(t)
@@ -136,6 +140,8 @@ func TestBucketLock(t *testing.T) {
 }
 
 // TestParts removes what an interrupted upload has left in the bucket.
+//
+//zankv:test system
 func TestParts(t *testing.T) {
 	server := s3test.Start(t)
 	w := newWorld(t, six(0))
