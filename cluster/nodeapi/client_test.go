@@ -78,7 +78,9 @@ func TestAskPeer(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		web, node := startNode(t)
 		var got Role
-		ask := func(path string) error { return AskPeer(t.Context(), web, "GET", node, path, url.Values{"p": {"a&b"}}, &got) }
+		ask := func(path string) error {
+			return AskPeer(t.Context(), web, "GET", node, path, url.Values{"p": {"a&b"}}, &got)
+		}
 		if err := ask("/role"); err != nil || got.Partition != "a&b" {
 			t.Errorf("got %+v, %v", got, err)
 		}
