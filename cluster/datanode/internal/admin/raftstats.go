@@ -13,7 +13,7 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 	var groups []*multiraft.Group
 	for ns, r := range a.o.Table.All {
 		if (only == "" || ns.Config.Name == only) && (!leadersOnly || r.Leading()) {
-			local, groups = append(local, replicas.Held{ns, r}), append(groups, r.Group())
+			local, groups = append(local, replicas.Held{Namespace: ns, Replica: r}), append(groups, r.Group())
 		}
 	}
 	all, statuses := []nodeapi.RaftGroup{}, a.o.Raft.Statuses(groups)

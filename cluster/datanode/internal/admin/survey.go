@@ -124,7 +124,7 @@ func (sv *Surveys) scopeOf(req *http.Request, name string, only map[meta.Partiti
 				refusal = refused
 				s.missing.Add(refused.Error(), id.String())
 			case r != nil && (r.Leading() || !leadersOnly):
-				s.replicas = append(s.replicas, replicas.Held{ns, r})
+				s.replicas = append(s.replicas, replicas.Held{Namespace: ns, Replica: r})
 			case only == nil:
 				s.elsewhere = append(s.elsewhere, id.String())
 			default:

@@ -103,7 +103,7 @@ func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 			continue
 		}
 		if p, ok := statsOf(r, st.Now()); ok {
-			parts, local = append(parts, p), append(local, replicas.Held{ns, r})
+			parts, local = append(parts, p), append(local, replicas.Held{Namespace: ns, Replica: r})
 		}
 	}
 	for i, keys := range st.Surveys.KeyStatsOf(req, local) {
