@@ -93,8 +93,6 @@ func killed(t *testing.T, r *rand.Rand, c *processes.Cluster, p *processes.Proce
 }
 
 // TestGuidesBackupCommands runs the commands as the operations guide prints them.
-//
-//zankv:test main
 func TestGuidesBackupCommands(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)

@@ -153,8 +153,6 @@ func clients(t *testing.T, c *processes.Cluster, namespace string, commands int6
 // TestChangefeedIntoKafka checks that the topic gets all writes: all types, with deletions,
 // expiries and counters, whichever node runs the changefeed. Kafka's partitions must correspond to
 // the namespace's, and their folds must equal the content that clients read.
-//
-//zankv:test main
 func TestChangefeedIntoKafka(t *testing.T) {
 	t.Parallel()
 	c, k := sharedCluster(t), sharedBroker(t)

@@ -85,7 +85,6 @@ func scatter(t *testing.T, c *redis.Client, prefix string) {
 	}
 }
 
-//zankv:test main
 func TestGoRedis(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -104,8 +103,6 @@ func TestGoRedis(t *testing.T) {
 
 // TestGoRedisCluster checks that the cluster client finds all nodes from a single address and is
 // redirected to leaders.
-//
-//zankv:test main
 func TestGoRedisCluster(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -140,8 +137,6 @@ func TestGoRedisCluster(t *testing.T) {
 }
 
 // TestRedisCLICluster checks that redis-cli -c follows MOVED from any node.
-//
-//zankv:test main
 func TestRedisCLICluster(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)

@@ -16,7 +16,6 @@
 //	readers_test.go    Flink, Kafka Streams, Kafka Connect and kcat, which copy a namespace. The
 //	                   other readers_ files start them and read their copies
 //	consumer_test.go   the example consumer of a changefeed's topic
-//	sync_test.go       zankv-cdc sync, and zankv-repair diff --since
 //	doctor_test.go     faults, and their names in zankv-cdc doctor
 //	http_test.go       the HTTP API
 //	input_test.go      invalid input

@@ -59,8 +59,6 @@ func partitionOf(t *testing.T, c *processes.Cluster, key string, partitions int)
 
 // TestTailShowsWhatWasSet checks a newcomer's first steps: zankv-cdc tail shows a value that
 // redis-cli set, with its position.
-//
-//zankv:test main
 func TestTailShowsWhatWasSet(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -167,8 +165,6 @@ func (f *follow) until(t *testing.T, key string) {
 
 // TestTailFollows checks that a follower sees each change at once, and that it ends cleanly on a
 // signal or when its output is closed.
-//
-//zankv:test main
 func TestTailFollows(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
