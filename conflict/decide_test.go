@@ -361,6 +361,8 @@ func decideTwice(t *testing.T, st *Stored, m *event.Mutation, policy Policy) {
 
 // TestTotal: every mutation gets a decision, and the same one again. A mutation that waits emits
 // nothing.
+//
+//zankv:test system
 func TestTotal(t *testing.T) {
 	versions := []event.Version{never, at(3, 'a'), at(5, 'a'), at(5, 'z'), at(7, 'm')}
 	states := []*Stored{{}}

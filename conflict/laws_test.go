@@ -340,12 +340,16 @@ var (
 
 // TestConverge: under the timestamp rule, clusters that have decided the same mutations have equal
 // content, in whatever order the mutations came.
+//
+//zankv:test system
 func TestConverge(t *testing.T) {
 	converge(t, PolicyDefault, timestampCommands[1:], even, beginnings)
 	converge(t, PolicyDefault, timestampCommands[1:], odd, beginnings[1:2])
 }
 
 // TestConvergeElements: under PolicyElement the same holds for sets and sorted sets.
+//
+//zankv:test system
 func TestConvergeElements(t *testing.T) {
 	sets := []string{"set", "del", "expire", "sadd x", "sadd y", "srem x", "sstore x"}
 	converge(t, PolicyElement, sets, even, [][]string{nil, {"sadd x", "sadd y"}, {"sadd x", "srem x"}})

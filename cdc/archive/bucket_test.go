@@ -264,7 +264,7 @@ func TestBucketRetention(t *testing.T) {
 
 // TestWeekInBucket merges a week of uploads by calculation, and counts what a reader finds.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestWeekInBucket(t *testing.T) {
 	const most = 16 << 20
 	for _, size := range []int64{300, 20 << 10, 1 << 20} { // only heartbeats; 4 and 200 KiB/s

@@ -135,7 +135,7 @@ func testConfig() Config {
 // TestEveryFailureOnce lets every operation of the file system fail once. The next life of the same
 // owner continues, then the machine or the process dies, and another owner finishes the stream.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestEveryFailureOnce(t *testing.T) {
 	units := streamtest.New(1).Fill(60, true).Units
 	for _, keep := range []bool{false, true} {
@@ -291,7 +291,7 @@ func TestSnapshotEndsItsSegment(t *testing.T) {
 
 // TestEveryCut cuts the newest segment at nearly every byte, as a dying process may leave it.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestEveryCut(t *testing.T) {
 	units := streamtest.New(3).Fill(9, true).Units
 	rng := rand.New(rand.NewPCG(3, 3))

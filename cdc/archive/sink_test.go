@@ -99,7 +99,7 @@ func TestEmptyFolder(t *testing.T) {
 // TestResumeAfterEveryUnit closes the real sink's writer after each unit and continues with another
 // writer.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestResumeAfterEveryUnit(t *testing.T) {
 	ctx := context.Background()
 	s := streamtest.New(31).Fill(60, false)

@@ -46,7 +46,7 @@ func code(err error) changefeed.Code {
 // TestEventsFromEveryPlace starts at each event and heartbeat, and expects exactly the events after
 // it.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestEventsFromEveryPlace(t *testing.T) {
 	s := streamtest.New(11).Fill(150, false)
 	disk := archiveOf(t, s.Units)
@@ -233,7 +233,7 @@ func TestEventsOfFilteredArchives(t *testing.T) {
 
 // TestEventsThatWereAltered flips bytes of segments and checks that no altered event is returned.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestEventsThatWereAltered(t *testing.T) {
 	s := streamtest.New(13).Fill(26, false)
 	rng := rand.New(rand.NewPCG(13, 13))

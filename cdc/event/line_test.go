@@ -293,6 +293,8 @@ func redundant(lines [][]byte, i int) bool {
 }
 
 // Every flipped bit of every line is found, unless the line still has the same content.
+//
+//zankv:test system
 func TestEveryBitOfLinesOfAllKinds(t *testing.T) {
 	bothFormats(t, func(t *testing.T, debezium bool) {
 		raw := newStream(21, 16).mixed(debezium)

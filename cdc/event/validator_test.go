@@ -191,6 +191,8 @@ func TestEverySingleFaultInLinesIsFound(t *testing.T) {
 }
 
 // Every altered byte of a line is found, for all ops.
+//
+//zankv:test system
 func TestEveryAlteredByteIsFound(t *testing.T) {
 	s := newStream(12, 60)
 	ops := map[Op]bool{}

@@ -359,7 +359,7 @@ func sameMessages(a, b []Message) string {
 // If a partition's owner dies after any message, the next owner continues so that the stream is the
 // same as without the crash.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestCrashAtEveryMessage(t *testing.T) {
 	filters := map[string]changefeed.Spec{
 		"all":      {},

@@ -92,7 +92,7 @@ func must(t *testing.T, at event.Position, err error) {
 // Streams with heartbeats and snapshots also continue after a crash at any message. The result is
 // valid and folds to the same state. An incomplete snapshot is started again.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestCrashInAStreamOfAllKinds(t *testing.T) {
 	formats(t, func(t *testing.T, format changefeed.Format) {
 		h := newHistory(11)
@@ -141,7 +141,7 @@ func TestCrashInAStreamOfAllKinds(t *testing.T) {
 
 // A sink of lines, such as files, knows only its last line. That is enough.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestCrashOfASinkOfLines(t *testing.T) {
 	formats(t, func(t *testing.T, format changefeed.Format) {
 		h := newHistory(24)

@@ -106,6 +106,8 @@ func unitsOf(units []streamtest.Unit) (unit []int, last []int) {
 
 // TestEverySingleFaultIsFound removes, repeats, swaps or alters each line of a stream. The fault
 // must be found there or in the next unit.
+//
+//zankv:test system
 func TestEverySingleFaultIsFound(t *testing.T) {
 	for seed := range uint64(testkit.Rounds(t, 2)) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -149,6 +151,8 @@ func within(last []int, unit int, units []streamtest.Unit) int {
 }
 
 // TestEveryAlteredByteIsFound alters each byte of a short stream.
+//
+//zankv:test system
 func TestEveryAlteredByteIsFound(t *testing.T) {
 	s := streamtest.New(5).Fill(12, true)
 	end := s.Heartbeat().Reached.Position
@@ -164,6 +168,8 @@ func TestEveryAlteredByteIsFound(t *testing.T) {
 }
 
 // TestTruncationIsFound cuts a stream at every byte.
+//
+//zankv:test system
 func TestTruncationIsFound(t *testing.T) {
 	s := streamtest.New(6).Fill(8, true)
 	s.Event()

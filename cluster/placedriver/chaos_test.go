@@ -32,6 +32,8 @@ func (w *world) silence(node meta.NodeID) {
 
 // TestChaos asks for changes in any order while nodes fall silent and drivers are deposed. The world
 // checks each change of a group. In the end everything must be as wanted.
+//
+//zankv:test system
 func TestChaos(t *testing.T) {
 	seed := testkit.Seed(t)
 	for round := range testkit.Rounds(t, 24) {

@@ -16,7 +16,7 @@ for purpose in "$@"; do
       if "$here/go/install.sh" --needed; then packages+=(python3-pip); fi
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
-    test) packages+=(redis-server redis-tools rsync zstd curl) ;;
+    test) packages+=(redis-server redis-tools rsync) ;;
     check) packages+=(protobuf-compiler)
       command -v shellcheck > /dev/null || packages+=(shellcheck)
       # Those of other languages may come from anywhere: what counts is that there are commands.
@@ -24,7 +24,7 @@ for purpose in "$@"; do
       command -v npm > /dev/null || packages+=(npm)
       python3 -m pip --version > /dev/null 2>&1 || packages+=(python3 python3-pip)
       ;;
-    system) packages+=(openssl binutils passwd)
+    system) packages+=(zstd curl openssl binutils passwd)
       command -v javac > /dev/null || packages+=(default-jdk-headless)
       command -v ip > /dev/null || packages+=(iproute2)
       # The browser for the console's tests. Ubuntu has it only as a snap, which its package installs.

@@ -184,6 +184,8 @@ func load(t *testing.T, s *pairtest.Side, name string) {
 
 // A and B replicate each other, and C reads B's topic too. So A's changes reach C through two
 // links.
+//
+//zankv:test system
 func TestThreeClusters(t *testing.T) {
 	t.Parallel()
 	a, b, c := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 3), pairtest.NewSide(t, "dc-c", 1)
@@ -277,6 +279,8 @@ func TestThreeClusters(t *testing.T) {
 }
 
 // Only lost events cost a full sync. A change of the way and deleted topics don't.
+//
+//zankv:test system
 func TestFullSyncOnlyAfterLoss(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
@@ -338,7 +342,9 @@ func TestFullSyncOnlyAfterLoss(t *testing.T) {
 }
 
 // A running producer follows a lower limit in the log, in snapshots and in the catalog.
-func TestLimitLowered(t *testing.T) {
+//
+//zankv:test system
+func TestTopicLimitLowered(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
 	large := strings.Repeat("0123456789", 2<<10)
@@ -370,6 +376,8 @@ func (s truncated) Open(ctx context.Context, name string, n uint32, at changefee
 }
 
 // The topic keeps a dead source's last writes until somebody deletes it.
+//
+//zankv:test system
 func TestRebuiltSource(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)

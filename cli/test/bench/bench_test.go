@@ -86,7 +86,7 @@ func TestInTurn(t *testing.T) {
 }
 
 // Ratios are computed for each round, so that one slow round doesn't distort them.
-func TestTable(t *testing.T) {
+func TestReportTable(t *testing.T) {
 	taken := Results{"x.rps": {100, 10, 120}, "y.rps": {200, 20, 200}, "m.mib": {401, 390, 395}}
 	rep, err := newReport([]string{"a machine"}, []Section{{Name: "s", Rows: []Row{
 		{What: "x, /s", Of: "x.rps"},

@@ -6,7 +6,7 @@
 // process. Run compares any two targets, so the same suite tests the pure command layer and a whole
 // cluster.
 //
-//zankv:test norace
+//zankv:test system norace
 package conformance
 
 import (

@@ -78,6 +78,8 @@ func forget(t *testing.T, in *pairtest.Side, other string) {
 }
 
 // dc-a feeds dc-b and dc-c, and dies while dc-c is ahead.
+//
+//zankv:test system
 func TestLossOfAnotherSurvivor(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
@@ -136,6 +138,8 @@ func TestLossOfAnotherSurvivor(t *testing.T) {
 }
 
 // dc-a feeds dc-b and dc-c, dc-b feeds dc-c too, and dc-a dies while dc-b is ahead.
+//
+//zankv:test system
 func TestLastWritesReachTheThird(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
@@ -188,7 +192,9 @@ func TestLastWritesReachTheThird(t *testing.T) {
 }
 
 // The changes of dc-c reach dc-b through dc-a.
-func TestChain(t *testing.T) {
+//
+//zankv:test system
+func TestChainOfClusters(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
 	c.SetClosed(t, false)

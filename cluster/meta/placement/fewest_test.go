@@ -13,6 +13,8 @@ import (
 
 // TestFewestCopies compares the number of copied replicas with the lowest possible one, in small
 // clusters after a change. A minimum-cost flow finds the lowest number. Next may need 3 % more.
+//
+//zankv:test system
 func TestFewestCopies(t *testing.T) {
 	copies, fewest := 0, 0
 	for name, change := range map[string]func(w *world, rng *rand.Rand){

@@ -32,6 +32,8 @@ type sim struct {
 // every event and step it checks what must always hold. After each round of trouble the cluster
 // calms down. Then it checks that the plans end, that everything is as wanted, and that not many
 // more replicas were copied than necessary.
+//
+//zankv:test system
 func TestSimulation(t *testing.T) {
 	for seed := *simSeed; seed < *simSeed+uint64(testkit.Rounds(t, 1)); seed++ {
 		s := newSim(seed)
