@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"testing"
 
 	"github.com/redis/go-redis/v9"
 
@@ -177,7 +178,9 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	conf := *config.Default()
 	conf.ClusterID, conf.EtcdAddresses = o.ClusterID, config.Addresses{"http://" + etcd}
 	conf.BroadcastAddr, conf.DataDir = loopback, filepath.Join(o.Dir, name)
-	conf.DiskReserveBytes = 1 // whatever this machine's disk has left
+	if testing.Testing() {
+		conf.DiskReserveBytes = 1 // whatever this machine's disk has left
+	}
 	if o.Network != nil {
 		conf.BroadcastAddr, conf.Allow = o.Network.hosts[i].address, config.Addresses{Subnet}
 	} else if o.Site != nil {
