@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// TestTranscripts runs the stories in testdata. Each is about one key in two clusters, alpha
+// TestStories runs the stories in testdata. Each is about one key in two clusters, alpha
 // (here) and zeta (there). A write is named by its time and its cluster's first letter: 12z is
 // zeta's write at time 12, and also the value that it writes. Commands:
 //
@@ -23,7 +23,7 @@ import (
 //	decide            each cluster decides the writes of the other one
 //
 // The writes are those of the model in command_test.go.
-func TestTranscripts(t *testing.T) {
+func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		there, here := newWorld(1, PolicyDefault), newWorld(2, PolicyDefault)
 		c := &transcript{here: here, there: there, decided: map[*world]int{}}
