@@ -236,12 +236,20 @@ func checkUndeclaredReads(t *testing.T, n *testNode, writer *talker, leads bool)
 			t.Errorf("after %q: %q", commands, got)
 		}
 	}
-	// The key changes before the node hears that the script has read it.
+	// The key changes before the node hears that the script has read it. The change may be told several
+	// times, but only a message after the script's reply removes the value from a cache.
 	client := talk(t, n, n.bound, "HELLO 3", "CLIENT TRACKING ON")
-	client.do(read, "INCR u")
-	if got := client.next(); got != "invalidate u" {
-		t.Errorf("after a change in the same pipeline: %q", got)
+	old := writer.do("GET u")
+	fmt.Fprint(client.conn, read+"\r\nINCR u\r\n")
+	for got := client.next(); got != old; got = client.next() {
+		if got != "invalidate u" {
+			t.Fatalf("before the script's reply %s: %q", old, got)
+		}
 	}
+	if a, b := client.next(), client.next(); a != "invalidate u" && b != "invalidate u" {
+		t.Errorf("after a change in the same pipeline: %q, %q", a, b)
+	}
+	client = talk(t, n, n.bound, "HELLO 3", "CLIENT TRACKING ON")
 	client.do(`EVAL_RO "for i = 1, 200 do redis.call('GET', ('k'):rep(8000) .. i) end" 0`)
 	if got := client.next(); got != "invalidate nil" {
 		t.Errorf("after too many reads: %.40q", got)
