@@ -21,7 +21,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
-	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
@@ -256,7 +255,8 @@ func TestHealthOfADisk(t *testing.T) {
 			"200 disk-low.":  func(free uint64) uint64 { return 2 * free },
 		} {
 			c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-				free, _ := disk.Statfs(o.DataDir)
+				const free = 100 << 30
+				o.DiskSpace = func(string) (uint64, uint64) { return free, 20 * free }
 				o.DiskReserveBytes = int64(reserve(free))
 			})
 			c.reports(c.nodes[0], want)
