@@ -272,7 +272,7 @@ func TestHealthOfADisk(t *testing.T) {
 func TestHealthOfANodeThatRefusesClients(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.Memory.Clients, o.DiskReserveBytes = 32<<10, 1 })
+		c := startTuned(t, 1, 1, 1, 0, func(o *Options) { o.Memory.Clients = 32 << 10 })
 		c.reports(c.nodes[0], "200.")
 		if got := ask(t, c.nodes[0], "ECHO", strings.Repeat("x", 100<<10)); !strings.Contains(got, "buffers are full") {
 			t.Fatalf("got %.80q", got)

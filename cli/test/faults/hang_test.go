@@ -190,7 +190,7 @@ func TestNodeKilledDuringAHangEnds(t *testing.T) {
 // hangSmallDisk returns options for nodes on a disk of this size.
 func hangSmallDisk(size uint64, logBytes int64) func(*Node, *datanode.Options) {
 	return func(_ *Node, o *datanode.Options) {
-		o.DiskReserveBytes, o.LogDiskBytes, o.LogSegmentBytes = 0, logBytes, 256<<10
+		o.LogDiskBytes, o.LogSegmentBytes = logBytes, 256<<10
 		o.DiskSpace = func(dir string) (uint64, uint64) {
 			used := uint64(0)
 			_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error { // files come and go

@@ -134,7 +134,7 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
 		ProbeDisk: true, Memory: memory.Parts{RowCache: 1 << 20},
 		LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
-		DiskReserveBytes: 1, // whatever this machine's disk has left
+		DiskSpace: testkit.EmptyDisk,
 	}
 	if tune := n.c.opts.Node; tune != nil {
 		tune(n, &opts)

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -78,9 +79,31 @@ type stageUnderTest struct {
 	archive string
 }
 
+// ensureFreeSpace mounts a tmpfs at dir if its disk is nearly full, because a placement driver moves no
+// replica to such a disk. Only a process that is apart may call it.
+func ensureFreeSpace(t *testing.T, dir string) {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		t.Fatal(err)
+	}
+	if disk.Bavail > disk.Blocks/6 {
+		return
+	}
+	t.Logf("the disk is nearly full, so the files in %s are in memory and won't be kept", dir)
+	if err := syscall.Mount("zankv-stage", dir, "tmpfs", 0, "size=8g,mode=0700"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func startStage(t *testing.T, ctx context.Context) *stageUnderTest {
 	t.Helper()
 	dir := artifacts(t)
+	ensureFreeSpace(t, dir)
 	network, err := processes.NewNetwork(len(centres))
 	if err != nil {
 		t.Fatal(err)

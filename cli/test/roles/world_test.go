@@ -223,7 +223,7 @@ func (c *cluster) startNode(host string) *datanode.Node {
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Dial: c.from(host), Tick: time.Second, ElectionTicks: 10,
 		Memory:       memory.Parts{RowCache: 1 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1,
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk,
 		Allow: allow, OperatorToken: c.setup.token, TLSMode: c.setup.mode, TLS: c.processKeys(host),
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(), Off: true, // no sink is ever opened for writing

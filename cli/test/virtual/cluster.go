@@ -126,7 +126,7 @@ func (c *Cluster) options(t *testing.T) datanode.Options {
 		Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, ClockOffset: c.Clock,
 		Tick: time.Second, ElectionTicks: 10, // a lone node needs few ticks, and each costs CPU time
 		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskReserveBytes: 1, StartClosed: c.StartClosed,
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk, StartClosed: c.StartClosed,
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(),
 			Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,

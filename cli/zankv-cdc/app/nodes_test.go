@@ -54,7 +54,7 @@ func newNodeCluster(t *testing.T, id string, partitions int, tune ...func(*datan
 		ClusterID: id, DataDir: t.TempDir(), Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Tick: 20 * time.Millisecond, ElectionTicks: 10, Memory: memory.Parts{RowCache: 1 << 20, Changefeeds: 16 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 8 << 20, DiskReserveBytes: 1,
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 8 << 20, DiskSpace: testkit.EmptyDisk,
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 		},
