@@ -20,7 +20,7 @@ const (
 )
 
 // PlacementFile holds the latest view of metadata, so that the node can start while etcd is away.
-// It is a savedView as JSON. Only this user may read it, because it contains the namespaces'
+// Package metacache writes it. Only this user may read it, because it contains the namespaces'
 // passwords.
 const PlacementFile = "placement.json"
 

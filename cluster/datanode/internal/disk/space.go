@@ -73,7 +73,7 @@ func (s *Space) askDisk() health.Disk {
 	return health.Disk{Folder: s.o.DataDir, Free: free, Size: size, Reserve: uint64(s.o.DiskReserveBytes)}
 }
 
-// Statfs is the default of Options.DiskSpace.
+// Statfs is the default of datanode.Options.DiskSpace.
 func Statfs(dir string) (free, size uint64) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {

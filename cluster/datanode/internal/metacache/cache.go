@@ -65,11 +65,11 @@ type Cache struct {
 	OnFirst func(*meta.View)
 	// Audit gets the edits that the node sees for the first time. It may be nil.
 	Audit *audit.Log
-	// tls holds the newest modes of TLS, from the start on (tls.go). FirstTLS is Options.TLSMode.
+	// tls holds the newest modes of TLS, from the start on (tls.go). FirstTLS is the configured one.
 	tls      atomic.Pointer[secure.Modes]
 	FirstTLS secure.Mode
 
-	// The goroutine of run owns the fields below.
+	// The goroutine of Run owns the fields below.
 	memory recollection
 	saved  savedView
 	shown  *meta.View // the latest view with the store's content; nil before the first

@@ -16,7 +16,7 @@ import (
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-// Namespace is a namespace that this node serves. The front end keeps pointers to config.
+// Namespace is a namespace that this node serves. The front end keeps pointers to Config.
 type Namespace struct {
 	Config   resp.Namespace
 	Meta     meta.Namespace
