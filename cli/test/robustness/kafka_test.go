@@ -267,6 +267,7 @@ func (s *star) rebuild() {
 	s.a.reaches(namespace, s.b, s.c)
 	s.b.reaches(namespace, s.a)
 	s.a.greets("last")
+	s.isExactIn(s.b) // the markers may have come in the middle of A's full sync
 	s.during(s.writes)
 	s.a.reaches(namespace, s.b, s.c)
 	for _, c := range []*centre{s.b, s.c} {
