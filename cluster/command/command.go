@@ -46,10 +46,10 @@
 //     last element was removed.) The write clears the expiry, so ExpiryVersion is Assigned. If a
 //     tombstone has no expiry, its ExpiryVersion is kept, so that an older EXPIRE can't take effect
 //     later.
-//   - There is no old row. ExpiryVersion is then the watermark, with no cluster. It tells another
-//     cluster, where such a key may have expired without being removed yet, up to which time the
-//     writing cluster knew the key's whole past (see package conflict). In a namespace that doesn't
-//     replicate it is zero.
+//   - There is no old row. ExpiryVersion is then the later of Watermark and SyncedUntil, with no
+//     cluster. It tells another cluster, where such a key may have expired without being removed
+//     yet, up to which time the writing cluster knew the key's whole past (see package conflict). In
+//     a namespace that doesn't replicate it is zero.
 //
 // # Invariants
 //
@@ -167,6 +167,9 @@ type Context struct {
 	// Watermark is the replicated tombstone watermark in ns, or 0. Tombstones at or below it don't
 	// exist, and the view doesn't show them.
 	Watermark int64
+	// SyncedUntil is the time (ns) up to which a full sync has brought all changes of other clusters,
+	// or 0. It is below the versions that are assigned here.
+	SyncedUntil int64
 	// Resume is where a command that works in pages continues: nil for the first call, then the
 	// More of the call before.
 	Resume []byte

@@ -104,7 +104,7 @@ func (c *Context) clearedExpiry(r *row) event.Version {
 	case v.Cluster != 0:
 		return v
 	default:
-		return event.Version{Time: max(v.Time, c.Watermark)}
+		return event.Version{Time: max(v.Time, c.Watermark, c.SyncedUntil)}
 	}
 }
 

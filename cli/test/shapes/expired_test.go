@@ -55,3 +55,35 @@ func TestSlowClockProlongs(t *testing.T) {
 		w.expectReply("hget session f", "1", slow, fast)
 	})
 }
+
+// A cluster joins after its sender has removed an expired key, and creates that key at once. A third
+// cluster still has the expired row, and must not let the new content expire with it.
+func TestNewClusterRecreatesExpiredKey(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		a, b := w.pair(0)
+		c := w.add(a.setup)
+		w.link(a, b, 0)
+		late := w.link(a, c, 0)
+		pass(15 * time.Second)
+		w.script(a, "hset session old 1,expire session 10,rpush queue old,expire queue 10,incr n,expire n 10")
+		pass(2 * time.Second)
+		late.stop()
+		pass(3 * time.Minute)
+		w.expectReply("dbsize", "0", b)
+		w.expectReply("dbsize", "3", c)
+
+		d := w.add(a.setup)
+		w.link(d, c, 0)
+		w.link(b, d, 0)
+		pass(3 * time.Second)
+		w.script(d, "hset session new 2,rpush queue new")
+		d.restart()
+		w.script(d, "incr n")
+		w.start(late)
+		pass(3 * time.Minute)
+		w.expectReply("hkeys session", "[new]", c, d)
+		w.expectReply("lrange queue 0 -1", "[new]", c, d)
+		w.expectReply("get n", "1", c, d)
+	})
+}

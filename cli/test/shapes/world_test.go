@@ -70,6 +70,7 @@ type cluster struct {
 	grpc, http string
 	client     *redis.Client
 	stop       func() // nil when the cluster is lost
+	restart    func()
 }
 
 func (c *cluster) String() string { return c.id }
@@ -88,6 +89,11 @@ func (w *world) add(s setup) *cluster {
 	c.stop = func() {
 		c.stop = nil
 		node.Stop()
+	}
+	c.restart = func() {
+		node.Stop()
+		node.Start(w.t)
+		c.client = node.Client(0)
 	}
 	return c
 }

@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -47,4 +48,28 @@ func (r *Receiver) slowestWall(now time.Time) (int64, error) {
 		return least > 0
 	})
 	return least, err
+}
+
+// noteSynced records the time up to which the changes of all other clusters are here. It is called
+// when a full sync has ended, and for a new leader, which can't know when the last one did.
+//
+// A snapshot lacks the expired keys that its sender has removed, and a third cluster may still have
+// their rows. If a client creates such a key here, the write must name a time after the key's end.
+// Otherwise it joins the expired row there, and is lost. The watermark doesn't suffice, because it
+// rises only after the peers have confirmed.
+func (r *Receiver) noteSynced() error {
+	origins, err := r.origins()
+	if err != nil {
+		return fmt.Errorf("partition %s: origins: %w", r.opts.Name, err)
+	}
+	origins = slices.DeleteFunc(origins, func(o store.Origin) bool { return o.Gone })
+	if len(origins) == 0 {
+		return nil
+	}
+	until := r.core.Store().State().Clock
+	for _, o := range origins {
+		until = min(until, o.Time)
+	}
+	r.syncedUntil = max(r.syncedUntil, until)
+	return nil
 }

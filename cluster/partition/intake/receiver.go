@@ -51,6 +51,7 @@ type term struct {
 	sources      sources
 	senderCounts map[string]int
 	forgotten    []store.Origin // as applied
+	syncedUntil  int64          // see noteSynced
 	recent       recentChanges
 	retraction   retraction
 	// moving holds the batches in flight, by the sender's or peer's row that they change.
@@ -88,7 +89,7 @@ func (r Hooks) Begin(c *Clusters) error {
 	r.outcomes.reset()
 	since, err := r.core.Store().Replicates()
 	r.replicates = !since.IsZero()
-	return errors.Join(err, r.readSenders(), r.readConflictLog())
+	return errors.Join(err, r.readSenders(), r.readConflictLog(), r.noteSynced())
 }
 
 func (r *Receiver) readSenders() error {

@@ -328,8 +328,15 @@ func (r *Receiver) settleMoves(b *Batch, applied bool) {
 		}
 		r.outcomes.add(&m.counted)
 		r.replicates = r.replicates || m.switches
-		if m.to != nil {
-			r.updateSender(m)
+		if m.to == nil {
+			continue
+		}
+		was := r.senders[m.rowKey]
+		r.updateSender(m)
+		if was != nil && was.at.Sync != nil && m.to.at.Sync == nil {
+			if err := r.noteSynced(); err != nil {
+				r.opts.Fatal(err)
+			}
 		}
 	}
 }

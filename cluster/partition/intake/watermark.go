@@ -31,7 +31,7 @@ type watermarkCheck struct {
 
 // Prepare sets the fields of an evaluation's context that depend on the namespace's replication.
 func (r Hooks) Prepare(c *command.Context) {
-	c.Replicates, c.Watermark = r.replicates, 0
+	c.Replicates, c.Watermark, c.SyncedUntil = r.replicates, 0, r.syncedUntil
 	if r.replicates {
 		c.Watermark = r.core.Store().Watermark()
 	}
