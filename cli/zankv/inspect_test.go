@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/local"
 )
 
@@ -31,9 +32,17 @@ func printed(t *testing.T, args ...string) (out, warnings string, err error) {
 // digest returns a digest of a folder's names and contents.
 func digest(t *testing.T, dir string) string {
 	t.Helper()
+	sum, err := digestOf(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sum
+}
+
+func digestOf(dir string) (string, error) {
 	sum := sha256.New()
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		fmt.Fprintln(sum, path)
+		fmt.Fprintln(sum, strings.TrimPrefix(path, dir))
 		if err != nil || e.IsDir() {
 			return err
 		}
@@ -41,10 +50,23 @@ func digest(t *testing.T, dir string) string {
 		sum.Write(data)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("%x", sum.Sum(nil))
+	return fmt.Sprintf("%x", sum.Sum(nil)), err
+}
+
+// copyAtRest copies a running node's folder as it is at one moment. A copy during a flush could have the
+// manifest and an unfinished table, which no crash leaves.
+func copyAtRest(t *testing.T, to, running string) {
+	t.Helper()
+	testkit.Await(t, "a folder at rest", func() error {
+		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(running))); err != nil {
+			return err
+		}
+		now, err := digestOf(running)
+		if err == nil && now != digest(t, to) {
+			return errors.New("it has changed during the copy")
+		}
+		return err
+	})
 }
 
 // TestInspect reads the folder of a node as a killed process leaves it: its writes are only in the log.
@@ -73,15 +95,7 @@ func TestInspect(t *testing.T) {
 	if _, _, err := printed(t, "inspect", "log", data); err == nil || !strings.Contains(err.Error(), "did you mean "+running) {
 		t.Errorf("the folder above: %v", err)
 	}
-	err = os.CopyFS(dir, os.DirFS(running))
-	for again := 0; errors.Is(err, fs.ErrNotExist) && again < 10; again++ { // the node has renamed a file
-		if err = os.RemoveAll(dir); err == nil {
-			err = os.CopyFS(dir, os.DirFS(running))
-		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	copyAtRest(t, dir, running)
 	before := digest(t, dir)
 	for line, want := range map[string]string{
 		"partition":                 `(?m)^default-0 +1 +2-6 +2-6 +nothing else$`,
