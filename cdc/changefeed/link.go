@@ -36,3 +36,9 @@ func (s *Spec) Partitions(ofNamespace uint32) uint32 {
 	}
 	return uint32(n)
 }
+
+// IsLink reports whether the changefeed replicates between clusters.
+func (s *Spec) IsLink() bool {
+	scheme := s.scheme()
+	return scheme == "zankv" || scheme == ToKafka || scheme == FromKafka
+}

@@ -102,6 +102,11 @@ type Spec struct {
 	Parent           string `json:"parent,omitempty"`
 	ParentCreated    int64  `json:"parent_created,omitempty"`
 	ParentGeneration uint64 `json:"parent_generation,omitempty"`
+	// Handover says that the sink's readers follow a planned switch to another cluster without a snapshot:
+	// they know event.Predecessor.
+	Handover bool `json:"handover,omitempty"`
+	// Takeover is set if another cluster began the sink's stream.
+	Takeover *Takeover `json:"takeover,omitempty"`
 	// Paused says that the user paused the changefeed.
 	Paused bool `json:"paused,omitempty"`
 	// Created is when the changefeed was defined, in ns since 1970. Generation grows with each
@@ -180,6 +185,9 @@ func ValidateID(s string) error {
 
 // SetDefaults fills in the fields that are empty.
 func (s *Spec) SetDefaults() {
+	if s.Takeover != nil {
+		s.From = cmp.Or(s.From, FromSnapshot)
+	}
 	s.From = cmp.Or(s.From, "earliest")
 	s.Format = cmp.Or(s.Format, JSON)
 	s.Heartbeat = cmp.Or(s.Heartbeat, Duration(DefaultHeartbeat))
@@ -211,7 +219,9 @@ func (s *Spec) Validate() error {
 	if s.BandwidthBytes < 0 {
 		return fmt.Errorf("changefeed %s: bandwidth of %d bytes a second: want none below 0", s.ID, s.BandwidthBytes)
 	}
-	for _, check := range []func() error{s.validateRecords, s.validateOptions, s.validateDatabases, s.Filter.validate} {
+	for _, check := range []func() error{
+		s.validateRecords, s.validateOptions, s.validateDatabases, s.validateTakeover, s.Filter.validate,
+	} {
 		if err := check(); err != nil {
 			return err
 		}

@@ -379,6 +379,11 @@ const (
 	// OwnRestored marks a partition that was filled from a backup before its first link. Package intake
 	// (restored.go) describes its Value. The entry needs RestoredFormat.
 	OwnRestored OwnKind = 20
+	// OwnGeneration orders the openings of a namespace across clusters. cluster/store (role.go) draws its Value.
+	OwnGeneration OwnKind = 21
+	// OwnProfile is what another cluster has beside its keys. ID is that cluster's id, and Value the JSON of
+	// package profile.
+	OwnProfile OwnKind = 22
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -84,6 +84,8 @@ type Line struct {
 	// Check is a digest of the whole line, for a heartbeat or a snapshot's begin. If the line is
 	// Large, it is the mutation's digest.
 	Check Digest
+	// TakesOver is nil unless the line names the stream that it continues.
+	TakesOver *Predecessor
 	// Large says that the line lacks the mutation's content.
 	Large Large
 	// Mutation has the content that the JSON shows. Floor and ExpiryVersion equal the version if

@@ -77,6 +77,7 @@ const (
 	hasRead
 	hasFieldExpiries
 	hasExpired
+	hasTakesOver
 	hasFieldNames // fields as an array
 	hasPrevs      // prev as an object
 
@@ -104,7 +105,7 @@ var fieldBits = map[string]uint64{
 	"segments": hasSegments, "length": hasLength, "whole": hasWhole, "entries": hasRowStrings,
 	"digests": hasDigests, "snapshot": hasSnapshot, "last_position": hasLastPosition, "rows": hasRows, "base_chain": hasBaseChain,
 	"digest": hasDigest, "history": hasHistory, "too_large": hasTooLarge, "bytes": hasBytes, "read": hasRead,
-	"fields_expire_at": hasFieldExpiries, "expired": hasExpired,
+	"fields_expire_at": hasFieldExpiries, "expired": hasExpired, "takes_over": hasTakesOver,
 }
 
 // Parse reads one line of any kind, with or without its line feed, in the format of AppendJSON or
@@ -112,7 +113,7 @@ var fieldBits = map[string]uint64{
 // history.
 //
 // A missing, unknown or repeated field is an error, and so is a table that isn't the key's. So a
-// line has no content that escapes the chain or a digest, except the history and what a line
+// line has no content that escapes the chain or a digest, except the history, a Predecessor, and what a line
 // without content (Large) tells of its key.
 //
 // l's byte fields, digests and origin belong to the parser and are valid until its next Parse. An
@@ -191,6 +192,8 @@ func (p *Parser) field(s *lineScanner, bit uint64, l *Line, c *content) (err err
 	case hasOrigin:
 		m.Origin = &p.origin
 		err = p.parseOrigin(s)
+	case hasTakesOver:
+		l.TakesOver, err = p.predecessor(s)
 	case hasTooLarge, hasBytes, hasRead:
 		err = p.large(s, bit, l)
 	case hasFields, hasMembers, hasScores, hasItems, hasCount, hasIndexes, hasSegments, hasLength, hasWhole, hasRowStrings, hasFieldExpiries, hasExpired:
@@ -337,8 +340,11 @@ func (p *Parser) finishLine(l *Line, seen uint64) error {
 	if int(l.Kind) >= len(lineFields) || lineFields[l.Kind] == 0 {
 		return errors.New("no op")
 	}
-	want := lineFields[l.Kind]
-	if lacks, extra := want&^seen, seen&^(want|hasHistory); lacks|extra != 0 {
+	want, free := lineFields[l.Kind], uint64(hasHistory)
+	if l.Kind == LineHeartbeat || l.Kind == LineSnapshotBegin {
+		free |= hasTakesOver
+	}
+	if lacks, extra := want&^seen, seen&^(want|free); lacks|extra != 0 {
 		return fmt.Errorf("op %s: lacks fields %s, has also %s", l.Kind, fieldNames(lacks), fieldNames(extra))
 	}
 	l.Digests = p.digests

@@ -88,16 +88,16 @@ func putHeader(b []byte, p *producer, c Compression, n int, first, latest int64)
 
 // recordEncoder encodes the records of one partition's stream. It is for one goroutine.
 type recordEncoder struct {
-	common    []byte // headers of every record
-	closing   []byte // further headers of a batch's last record
-	compacted bool
-	fenceKey  string
-	headers   []byte // scratch
+	common         []byte // headers of every record
+	closing        []byte // further headers of a batch's last record
+	closingHeaders int    // the number of those
+	compacted      bool
+	fenceKey       string
+	headers        []byte // scratch
 }
 
 const (
-	commonHeaders  = 4
-	closingHeaders = 2
+	commonHeaders = 4
 	// varHeaders bounds the size of the headers that differ between records, with their names and
 	// with numbers of maximal length.
 	varHeaders = 450
@@ -114,6 +114,11 @@ func newRecordEncoder(id identity, compacted bool) *recordEncoder {
 	e.common = appendHeader(e.common, HeaderFormat, id.format)
 	e.closing = appendHeader(e.closing, HeaderChangefeed, id.changefeed)
 	e.closing = appendHeader(e.closing, HeaderEpoch, strconv.FormatUint(id.epoch, 10))
+	if e.closingHeaders = 2; id.turn > 0 {
+		e.closing = appendHeader(e.closing, HeaderFounder, id.founder)
+		e.closing = appendHeader(e.closing, HeaderTurn, strconv.FormatUint(id.turn, 10))
+		e.closingHeaders += 2
+	}
 	return e
 }
 
@@ -133,7 +138,7 @@ func (e *recordEncoder) append(dst []byte, m *message.Message, first, at int64, 
 	n := commonHeaders + e.own(m, at)
 	if last {
 		e.headers = append(e.headers, e.closing...)
-		n += closingHeaders
+		n += e.closingHeaders
 	}
 	prefix, key := e.key(m)
 	return appendRecord(dst, at-first, i, prefix, key, m.Value, n, e.common, e.headers)
@@ -206,7 +211,7 @@ func (e *recordEncoder) key(m *message.Message) (prefix string, key []byte) {
 // fence encodes a record without content. It only announces the new writer.
 func (e *recordEncoder) fence(dst []byte) []byte {
 	e.headers = append(appendHeader(e.headers[:0], HeaderType, typeFence), e.closing...)
-	return appendRecord(dst, 0, 0, e.fenceKey, nil, nil, commonHeaders+1+closingHeaders, e.common, e.headers)
+	return appendRecord(dst, 0, 0, e.fenceKey, nil, nil, commonHeaders+1+e.closingHeaders, e.common, e.headers)
 }
 
 func appendRecord(dst []byte, delta int64, i int, prefix string, key, value []byte, headers int, common, own []byte) []byte {

@@ -36,6 +36,8 @@
 //	changefeed     only in the last record of each record batch, and in fences: the
 //	               changefeed's id
 //	epoch          likewise: the epoch of its owner's claim, decimal
+//	founder, turn  likewise, after a takeover: the cluster that began the stream, and a
+//	               number that grows with each takeover (changefeed.Takeover)
 //
 // A fence has no position, seq and of. Consumers ignore types that they don't know.
 //

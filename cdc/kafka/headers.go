@@ -1,5 +1,7 @@
 package kafka
 
+import "github.com/zankv/zankv/cdc/changefeed"
+
 // Names of the headers. All values are text. The package comment describes them.
 const (
 	HeaderCluster      = "cluster"
@@ -18,6 +20,8 @@ const (
 	HeaderTime         = "time"
 	HeaderChangefeed   = "changefeed"
 	HeaderEpoch        = "epoch"
+	HeaderFounder      = "founder"
+	HeaderTurn         = "turn"
 )
 
 // typeFence is the header type of a record without content. It announces a new owner.
@@ -47,8 +51,17 @@ type identity struct {
 	format             string
 	changefeed         string
 	epoch              uint64
+	founder            string // see changefeed.Takeover
+	turn               uint64
 	fence              string // key of fences, if it isn't the usual one
 	// spread names the topic and its partition, if the records of a partition of the namespace are
 	// spread over several. Each of these may have the records of all partitions of the namespace.
 	spread string
+}
+
+func identityOf(t *changefeed.Target) identity {
+	return identity{
+		cluster: t.Cluster, namespace: t.Spec.Namespace, partition: t.Partition, format: string(t.Spec.Format),
+		changefeed: t.Spec.ID, epoch: t.Epoch, founder: t.Spec.Founder(t.Cluster), turn: t.Spec.Turn(),
+	}
 }

@@ -35,9 +35,16 @@ func (s *stream) List(ctx context.Context) (message.Listing, error) {
 
 // List implements message.Lister. It covers every partition of every topic that may have a record.
 func (a *spread) List(ctx context.Context) (message.Listing, error) {
+	l, err := a.listing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return l.read, nil
+}
+
+func (a *spread) listing(ctx context.Context) (*listing, error) {
 	t := &a.target
-	l := &listing{sink: a.sink, ends: map[place]int64{},
-		own: identity{cluster: t.Cluster, namespace: t.Spec.Namespace, partition: t.Partition}}
+	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t)}
 	topics, err := l.topics(ctx)
 	if err != nil {
 		return nil, problem(err, "asking the brokers for the changefeed's topics")
@@ -52,7 +59,7 @@ func (a *spread) List(ctx context.Context) (message.Listing, error) {
 			}
 		}
 	}
-	return l.read, nil
+	return l, nil
 }
 
 // add has the listing cover a partition up to its present end.
@@ -126,7 +133,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 			if ok, err := c.records.next(&r); err != nil || !ok || r.offset >= end {
 				return err
 			}
-			ours := r.ours && r.cluster == l.own.cluster && r.namespace == l.own.namespace &&
+			ours := r.ours && (r.cluster == l.own.cluster || l.own.turn > 0) && r.namespace == l.own.namespace &&
 				l.belongs(&r.message, at.topic)
 			if known = known || ours; !known && !r.fence {
 				return errForeign

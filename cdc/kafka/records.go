@@ -122,6 +122,9 @@ type record struct {
 	// changefeed is "" otherwise.
 	changefeed string
 	epoch      uint64
+	// founder and turn come with them after a takeover.
+	founder string
+	turn    uint64
 }
 
 // parse decodes a record. rec refers to b afterwards.
@@ -183,6 +186,10 @@ func (rec *record) header(name, value []byte) (err error) {
 		m.Time, err = strconv.ParseInt(string(value), 10, 64)
 	case HeaderChangefeed:
 		rec.changefeed = string(value)
+	case HeaderFounder:
+		rec.founder = string(value)
+	case HeaderTurn:
+		rec.turn, err = number[uint64](value, 64)
 	case HeaderEpoch:
 		rec.epoch, err = number[uint64](value, 64)
 	}

@@ -27,6 +27,8 @@ type Sink struct {
 	learned atomic.Int64
 	// byKey says that a record's key chooses its partition.
 	byKey bool
+	// spec is nil if the sink wasn't opened for a definition.
+	spec *changefeed.Spec
 }
 
 var _ changefeed.Sink = (*Sink)(nil)
@@ -52,7 +54,7 @@ func OpenSpec(spec *changefeed.Spec, logger *slog.Logger) (*Sink, error) {
 	if err != nil {
 		return nil, misconfigured(err)
 	}
-	s.byKey = spec.Partitioner == changefeed.Murmur2
+	s.byKey, s.spec = spec.Partitioner == changefeed.Murmur2, spec
 	return s, nil
 }
 
@@ -63,7 +65,8 @@ func misconfigured(err error) error {
 
 // Check does the first steps of Open without writing into a partition. It connects to the brokers
 // and checks that the topic has a partition for each of the namespace's. A missing topic is created if
-// the URI allows it. Errors are *changefeed.Error.
+// the URI allows it. A topic that another cluster writes is refused, unless the definition takes it over.
+// Errors are *changefeed.Error.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions uint32) error {
 	if s.config.byTable() { // the tables aren't known yet
 		err := persist(ctx, nil, func(ctx context.Context) error {
@@ -80,7 +83,10 @@ func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions 
 		return misconfigured(err)
 	}
 	_, err = s.cluster.ensureTopic(ctx, s.config, topic, s.least(partitions), partitions, nil)
-	return err
+	if err != nil || s.spec == nil || s.spec.Paused {
+		return err
+	}
+	return s.refuseOtherCluster(ctx, cluster, topic)
 }
 
 // least returns how many partitions a topic must have.
@@ -109,7 +115,8 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err := a.checkCompacted(&t, end); err != nil {
 		return nil, err
 	}
-	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted, Tail: message.Tail{Last: end.last, Expired: end.expired, Store: a.topicID},
+	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted,
+		Tail:       end.forWriter(a.topicID),
 		Tombstones: s.tombstones(a), BatchBytes: writerBatch, Linger: message.DefaultLinger})
 	if err != nil {
 		return nil, problem(err, "partition %d of topic %s: going on after its end", t.Partition, a.topic)
@@ -168,8 +175,7 @@ func (s *Sink) shapeOf(ctx context.Context, t *changefeed.Target, topic string) 
 
 // stream returns the stream of a topic's partition, which isn't taken over yet.
 func (s *Sink) stream(t *changefeed.Target, topic string, shape *shape, partition uint32) (*stream, error) {
-	id := identity{cluster: t.Cluster, namespace: t.Spec.Namespace, partition: t.Partition, format: string(t.Spec.Format),
-		changefeed: t.Spec.ID, epoch: t.Epoch}
+	id := identityOf(t)
 	if t.Spec.Records == changefeed.States {
 		id.fence = string(message.StateKey(t.Spec, []byte(stateFence)))
 	}

@@ -51,6 +51,11 @@ func (s *Sink) openSpread(ctx context.Context, t changefeed.Target) (changefeed.
 	if err != nil {
 		return nil, err
 	}
+	if t.Spec.Takeover != nil && t.Acknowledged.Position.IsZero() {
+		if err := a.fenceAll(ctx); err != nil {
+			return nil, err
+		}
+	}
 	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true, Store: store},
 		BatchBytes: writerBatch, Linger: message.DefaultLinger, StateHeartbeats: s.config.HeartbeatTopic != ""})
 	if err != nil {

@@ -37,6 +37,11 @@ type tail struct {
 	other  string
 	opened int64 // offset of the first fence found; -1 if there is none
 	opener string
+	// stranger is the founder of a stream that another cluster has written here, if that isn't ours.
+	stranger string
+	// predecessor is the cluster that wrote last in an earlier turn; "" if ours has written since.
+	// successor is one that has a later turn.
+	predecessor, successor string
 }
 
 func newTail(own identity) *tail {
@@ -68,9 +73,10 @@ func (t *tail) record(r *record, b *batchInfo) {
 		return
 	}
 	other := t.foreign(r)
-	if r.changefeed != "" && other == "" && r.partition == t.own.partition {
+	if r.changefeed != "" && other == "" && r.turn == t.own.turn && r.partition == t.own.partition {
 		t.epoch = max(t.epoch, r.epoch)
 	}
+	t.noteTurn(r, other != "")
 	if r.fence {
 		if t.opened < 0 || r.offset < t.opened {
 			t.opened, t.opener = r.offset, other
@@ -89,7 +95,8 @@ func (t *tail) record(r *record, b *batchInfo) {
 // foreign describes a record's source; "" if it is ours. Only some records name a changefeed.
 func (t *tail) foreign(r *record) string {
 	switch {
-	case r.cluster != t.own.cluster || r.namespace != t.own.namespace || r.partition != t.own.partition && t.own.spread == "":
+	case !t.own.sharesStream(r) || r.namespace != t.own.namespace ||
+		r.partition != t.own.partition && t.own.spread == "":
 		return fmt.Sprintf("cluster %s, namespace %s, partition %d", r.cluster, r.namespace, r.partition)
 	case r.changefeed != "" && r.changefeed != t.own.changefeed:
 		return "changefeed " + r.changefeed
@@ -116,8 +123,10 @@ func (t *tail) check(s *stream) error {
 		other = t.opener
 	}
 	switch {
+	case t.successor != "":
+		return t.takenOver(at)
 	case other != "":
-		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, Action: actionForeign,
+		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, Action: t.remedy(),
 			What: fmt.Sprintf("%s has the stream of %s, not that of changefeed %s of cluster %s, namespace %s: two in one topic can't be told apart",
 				at, other, t.own.changefeed, t.own.cluster, t.own.namespace)}
 	case t.epoch > t.own.epoch:

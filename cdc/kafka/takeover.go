@@ -23,9 +23,9 @@ const (
 )
 
 // transactionalID names a partition of a changefeed to Kafka. All its owners share the id, so each
-// gets a higher epoch than the one before.
+// gets a higher epoch than the one before. That includes the owners in other clusters.
 func transactionalID(id identity) string {
-	return fmt.Sprintf("zankv/%s/%s/%s-%d%s", id.cluster, id.changefeed, id.namespace, id.partition, id.spread)
+	return fmt.Sprintf("zankv/%s/%s/%s-%d%s", id.founder, id.changefeed, id.namespace, id.partition, id.spread)
 }
 
 // takeOver makes this process the partition's only writer, and returns the partition's tail. The

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/changefeed"
 )
 
 // DefaultTemplate is the topic's name if the URI has none.
-const DefaultTemplate = "{cluster}.{namespace}"
+const DefaultTemplate = changefeed.DefaultTopic
 
 // maxTopic is the length of the longest name that Kafka allows.
 const maxTopic = 249

@@ -42,6 +42,9 @@ func (w *Writer) Event(ctx context.Context, st *event.Stamp, ev *event.Event, na
 		w.linger()
 		return err
 	}
+	if err := w.announce(ctx, st, ev.Time); err != nil {
+		return err
+	}
 	skip, err := w.checkContinues(st)
 	if skip || err != nil {
 		return err

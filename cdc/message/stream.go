@@ -59,9 +59,11 @@ func (w *Writer) Heartbeat(ctx context.Context, position event.Position, last *e
 
 // control appends a message about the stream itself.
 func (w *Writer) control(ctx context.Context, m *Message, encode func(dst []byte) []byte) error {
-	if err := w.appendLine(ctx, m, nil, true, int64(w.fixed), &eventProgress{}, encode); err != nil {
+	line := func(dst []byte) []byte { return w.namePredecessor(encode(dst)) }
+	if err := w.appendLine(ctx, m, nil, true, int64(w.fixed), &eventProgress{}, line); err != nil {
 		return w.failUnless(ctx, err)
 	}
+	w.predecessor = nil
 	return nil
 }
 

@@ -15,6 +15,10 @@ type Tail struct {
 	Last Message
 	// Whole is the line that Last is a part of, if it is known.
 	Whole []byte
+	// Inherited is the last message of a stream that the changefeed takes over from the cluster
+	// InheritedFrom. Last is empty then.
+	Inherited     Message
+	InheritedFrom string
 	// Expired and Store are copied to Resume.
 	Expired bool
 	Store   string

@@ -117,6 +117,9 @@ type Writer struct {
 		err      error
 		closed   bool
 	}
+	// predecessor is for the first line of a stream that was taken over; otherwise nil.
+	predecessor *event.Predecessor
+
 	limit    limiter
 	lingers  time.Duration
 	began    time.Time     // used by the sender: when it took the last batch
@@ -177,6 +180,7 @@ func newWriter(o Options) (*Writer, error) {
 	if spec.Records == changefeed.States {
 		w.openStates(&o)
 	}
+	w.takeOver(&o)
 	w.digestsPerLine = min(max((w.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
 	return w, nil
 }

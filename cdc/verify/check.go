@@ -21,6 +21,9 @@ type checker struct {
 	last       *partition // partition of the last line; usually the next line's, too
 	readable   bool       // the last line could be parsed
 	recent     recent
+	streams    map[id]*stream // by ids without a cluster
+	// oneWriter says that only a takeover lets another cluster write a partition, as in a Kafka topic.
+	oneWriter bool
 }
 
 // id identifies a partition.
@@ -32,6 +35,7 @@ type id struct {
 // partition is the state of one partition's check.
 type partition struct {
 	id     id
+	stream *stream
 	expect Expect
 	check  event.Validator
 	found  Partition
@@ -54,7 +58,7 @@ type where interface {
 const strayKept = 100
 
 func newChecker(source string, o *Options) *checker {
-	return &checker{o: o, report: &Report{Source: source}, partitions: make(map[id]*partition)}
+	return &checker{o: o, report: &Report{Source: source}, partitions: map[id]*partition{}, streams: map[id]*stream{}}
 }
 
 // add checks a line. After an error the rest of the stream can't be checked.
@@ -70,6 +74,9 @@ func (c *checker) add(line []byte, at where) error {
 		return err
 	}
 	p.check.AnyOrder = event.Reordered(line)
+	if err := c.checkTakeover(p); err != nil {
+		p.violated(err, st.Position, at)
+	}
 	p.add(c, at)
 	return nil
 }
@@ -85,6 +92,7 @@ func (c *checker) partition(k id) (*partition, error) {
 			return nil, fmt.Errorf("verify: %s has more than %d partitions: check some of them at a time, or allow more", c.report.Source, limit)
 		}
 		p = newPartition(k, c.o)
+		p.stream = c.streamOf(k)
 		c.partitions[k] = p
 	}
 	c.last = p
@@ -151,6 +159,7 @@ func (c *checker) torn(line []byte, at where) {
 	}
 	if p == nil {
 		p = newPartition(k, c.o)
+		p.stream = c.streamOf(k)
 		c.partitions[k] = p
 	}
 	problem.Position = p.near(line)
@@ -243,11 +252,16 @@ func (p *partition) checkHistory(l *event.Line, replays bool) error {
 			What: fmt.Sprintf("it is of history %s, what came before is of %s, and no snapshot lies between: readers can't tell what they lack", h, before)}
 	}
 	p.found.Histories++
+	p.restart(replays)
+	return nil
+}
+
+// restart begins the check again, because the next line doesn't continue the positions so far.
+func (p *partition) restart(replays bool) {
 	p.snapshots += int64(p.check.Snapshots())
 	p.countUnproved()
 	p.check, p.forgotten = event.Validator{AllowReplays: replays, AnyOrder: p.check.AnyOrder}, event.Position{}
 	p.found.Reached = event.Position{}
-	return nil
 }
 
 // begin determines from the first line and Expect where the stream begins.
@@ -365,7 +379,7 @@ func (p *partition) countUnproved() {
 
 func (p *partition) end() {
 	p.countUnproved()
-	if p.found.Problem != nil {
+	if p.found.Problem != nil || p.found.Successor != "" && p.found.Unproved == 0 {
 		return
 	}
 	if v, ok := errors.AsType[*event.Violation](p.check.End()); ok {

@@ -71,6 +71,8 @@ type Partition struct {
 	Rows      int64 `json:"rows"`
 	// Histories counts changes to another history of the partition's log, each with a snapshot.
 	Histories int64 `json:"histories,omitempty"`
+	// Successor is the cluster that has taken the stream over; "" if none has.
+	Successor string `json:"successor,omitempty"`
 	// Replays counts repeated events.
 	Replays int64 `json:"replays"`
 	// Unproved counts events and rows with sorted JSON keys whose original order couldn't be found.
@@ -170,6 +172,9 @@ func (p *Partition) text(b *strings.Builder) {
 		}
 	}
 	fmt.Fprintf(b, ", complete up to %s, chain %s\n", p.Reached, p.Chain)
+	if p.Successor != "" {
+		fmt.Fprintf(b, "    cluster %s has taken the stream over\n", p.Successor)
+	}
 	if p.Problem != nil {
 		fmt.Fprintf(b, "    %s\n", p.Problem)
 	}

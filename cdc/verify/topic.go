@@ -13,6 +13,7 @@ import (
 // topic checks all messages that a Kafka topic has at the beginning of the check, one of its
 // partitions after the other.
 func (r *run) topic(source string) error {
+	r.oneWriter = true
 	cfg, err := kafka.ParseURI(source)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Heartbeat: int64(s.Heartbeat), Digests: s.Digests, Archive: s.Archive, BandwidthBytes: s.BandwidthBytes, Paused: s.Paused,
 		Created: s.Created, Generation: s.Generation, Runner: s.Runner,
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
-		OldValue: s.OldValue, PlainKeys: s.PlainKeys,
+		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
 		AllDatabases: s.AllDatabases, Parent: s.Parent,
 	}
 }
@@ -41,8 +41,23 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		Runner: s.GetRunner(), Records: changefeed.Records(s.GetRecords()), Schemas: s.GetSchemas(),
 		Large: changefeed.Large(s.GetLarge()), Partitioner: changefeed.Partitioner(s.GetPartitioner()), Masks: masksFromPB(s.GetMasks()),
 		OldValue: s.GetOldValue(), PlainKeys: s.GetPlainKeys(),
+		Handover: s.GetHandover(), Takeover: takeoverFromPB(s.GetTakeover()),
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 	}
+}
+
+func takeoverToPB(t *changefeed.Takeover) *adminpb.Takeover {
+	if t == nil {
+		return nil
+	}
+	return &adminpb.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After}
+}
+
+func takeoverFromPB(t *adminpb.Takeover) *changefeed.Takeover {
+	if t == nil {
+		return nil
+	}
+	return &changefeed.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After}
 }
 
 func masksToPB(masks []changefeed.Mask) (all []*adminpb.Mask) {
@@ -160,7 +175,7 @@ type Change struct {
 	Filter                             *changefeed.Filter
 	Format                             *changefeed.Format
 	Heartbeat                          *time.Duration
-	Digests, AllDatabases              *bool
+	Digests, AllDatabases, Handover    *bool
 	BandwidthBytes                     *int64
 	// Generation is the generation that the definition must have; 0 accepts any.
 	Generation uint64
@@ -172,7 +187,7 @@ func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 	r := &adminpb.UpdateRequest{
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
 		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
-		AllDatabases: c.AllDatabases,
+		AllDatabases: c.AllDatabases, Handover: c.Handover,
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)
@@ -210,6 +225,9 @@ func changed(s changefeed.Spec, r *adminpb.UpdateRequest) (_ changefeed.Spec, be
 	}
 	if r.AllDatabases != nil && *r.AllDatabases != s.AllDatabases {
 		s.AllDatabases, s.FromDatabases = *r.AllDatabases, nil
+	}
+	if r.Handover != nil {
+		s.Handover = *r.Handover
 	}
 	if r.BandwidthBytes != nil {
 		s.BandwidthBytes = *r.BandwidthBytes

@@ -110,6 +110,11 @@ func (s *Server) choose(ctx context.Context, spec *changefeed.Spec) {
 		spec.Runner = spec.FittingRunner()
 	}
 	spec.SinkURI = withArrayBody(spec.SinkURI)
+	if t := spec.Takeover; t != nil {
+		t.Turn = cmp.Or(t.Turn, uint64(s.now().UnixMilli()))
+		spec.From = cmp.Or(spec.From, changefeed.FromSnapshot)
+		spec.PinTopic()
+	}
 	if len(spec.Masks) > 0 {
 		spec.MaskKey = []byte(rand.Text())
 	}

@@ -121,7 +121,7 @@ func startAfter(d changefeed.Reached, chainKnown bool) startPoint {
 }
 
 func startFrom(spec *changefeed.Spec, partition uint32) (startPoint, error) {
-	from, err := forPartition(spec.From, partition, "earliest")
+	from, err := forPartition(spec.Start(), partition, "earliest")
 	if from == changefeed.FromSnapshot {
 		return startPoint{snapshot: true, first: true}, nil
 	}

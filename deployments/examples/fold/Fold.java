@@ -28,6 +28,11 @@ public class Fold {
     void apply(JsonNode line) {
       String op = line.get("op").asText();
       long at = Long.parseLong(line.get("position").asText().split("-")[1]), number = line.path("seq").asLong();
+      if (line.has("takes_over")) { // another cluster continues the stream, with positions of its own
+        history = "";
+        index = 0;
+        seq = -1;
+      }
       String own = line.path("history").asText(history);
       if (!op.equals("snapshot-begin") && !history.isEmpty() && !own.equals(history))
         throw new IllegalStateException("the partition was made anew, and no snapshot precedes " + line.get("position"));

@@ -34,6 +34,8 @@ class Partition:
 
     def apply(self, line):
         op, history = line["op"], line.get("history")
+        if "takes_over" in line:  # another cluster continues the stream, with positions of its own
+            self.history, self.last = None, (0, -1)
         if op != "snapshot-begin" and history and self.history and history != self.history:
             raise ValueError(f"the partition was made anew, and no snapshot precedes {line['position']}")
         self.history = history or self.history

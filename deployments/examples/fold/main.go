@@ -80,6 +80,9 @@ func apply(namespaces map[string]map[uint32]*partition, text []byte) error {
 		p = &partition{}
 		partitions[l.Stamp.Partition] = p
 	}
+	if l.TakesOver != nil { // another cluster continues the stream, with positions of its own
+		*p = partition{keys: p.keys}
+	}
 	if l.Stamp.History.Differs(p.history) && l.Kind != event.LineSnapshotBegin {
 		return fmt.Errorf("the partition was made anew, and no snapshot precedes %s", l.Stamp.Position)
 	}

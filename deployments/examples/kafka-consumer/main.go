@@ -49,7 +49,8 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return errors.New("want --topic NAME, and --print json or fold")
 	}
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: strings.Split(o.brokers, ","), Topic: o.topic, GroupID: o.group,
-		StartOffset: kafka.FirstOffset, MaxWait: 100 * time.Millisecond})
+		StartOffset: kafka.FirstOffset, MaxWait: 100 * time.Millisecond,
+		CommitInterval: time.Second}) // a request for each message would limit it to some hundred a second
 	c := consumer{partitions: map[int]*partition{}}
 	if o.print == "json" {
 		c.lines = out

@@ -49,9 +49,11 @@ func (p *partition) take(m *kafka.Message) ([]byte, error) {
 	case "change", "snapshot-begin", "snapshot-row", "snapshot-end":
 	case "tombstone":
 		return nil, p.tombstone(m.Key, headers)
+	case "heartbeat":
+		return nil, p.takeOver(m.Value)
 	default:
-		// Heartbeats report the partition's progress. "filtered" messages stand for omitted
-		// changes. Fences are for Kafka and ZanKV. Unknown types come from a later version.
+		// "filtered" messages stand for omitted changes. Fences are for Kafka and ZanKV. Unknown types
+		// come from a later version.
 		return nil, nil
 	}
 	line, err := p.join(m.Value, headers)
@@ -99,6 +101,17 @@ func (p *partition) follows(l *event.Line) error {
 		p.history = h
 	}
 	return nil
+}
+
+// takeOver notices the heartbeat with which another cluster continues the stream after a planned switch.
+// The state stays, and the positions begin again.
+func (p *partition) takeOver(heartbeat []byte) error {
+	var l event.Line
+	err := p.parser.Parse(heartbeat, &l)
+	if l.TakesOver != nil {
+		p.history, p.began = 0, false
+	}
+	return err
 }
 
 // tombstone removes a key. The change before it removes the key too, but compaction leaves only the

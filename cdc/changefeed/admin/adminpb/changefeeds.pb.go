@@ -104,6 +104,8 @@ type Spec struct {
 	Masks          []*Mask                `protobuf:"bytes,20,rep,name=masks,proto3" json:"masks,omitempty"`
 	OldValue       bool                   `protobuf:"varint,21,opt,name=old_value,json=oldValue,proto3" json:"old_value,omitempty"`
 	PlainKeys      bool                   `protobuf:"varint,22,opt,name=plain_keys,json=plainKeys,proto3" json:"plain_keys,omitempty"`
+	Handover       bool                   `protobuf:"varint,23,opt,name=handover,proto3" json:"handover,omitempty"`
+	Takeover       *Takeover              `protobuf:"bytes,24,opt,name=takeover,proto3" json:"takeover,omitempty"`
 	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"` // the cluster keeps a child changefeed for each further database
 	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                  // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
@@ -294,6 +296,20 @@ func (x *Spec) GetPlainKeys() bool {
 	return false
 }
 
+func (x *Spec) GetHandover() bool {
+	if x != nil {
+		return x.Handover
+	}
+	return false
+}
+
+func (x *Spec) GetTakeover() *Takeover {
+	if x != nil {
+		return x.Takeover
+	}
+	return nil
+}
+
 func (x *Spec) GetAllDatabases() bool {
 	if x != nil {
 		return x.AllDatabases
@@ -308,6 +324,67 @@ func (x *Spec) GetParent() string {
 	return ""
 }
 
+// Takeover is changefeed.Takeover.
+type Takeover struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Founder       string                 `protobuf:"bytes,1,opt,name=founder,proto3" json:"founder,omitempty"`
+	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"` // 0 in Create: the node's present time
+	After         map[string]string      `protobuf:"bytes,3,rep,name=after,proto3" json:"after,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Takeover) Reset() {
+	*x = Takeover{}
+	mi := &file_changefeeds_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Takeover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Takeover) ProtoMessage() {}
+
+func (x *Takeover) ProtoReflect() protoreflect.Message {
+	mi := &file_changefeeds_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
+func (*Takeover) Descriptor() ([]byte, []int) {
+	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Takeover) GetFounder() string {
+	if x != nil {
+		return x.Founder
+	}
+	return ""
+}
+
+func (x *Takeover) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *Takeover) GetAfter() map[string]string {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 // Mask is changefeed.Mask.
 type Mask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -320,7 +397,7 @@ type Mask struct {
 
 func (x *Mask) Reset() {
 	*x = Mask{}
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +409,7 @@ func (x *Mask) String() string {
 func (*Mask) ProtoMessage() {}
 
 func (x *Mask) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +422,7 @@ func (x *Mask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mask.ProtoReflect.Descriptor instead.
 func (*Mask) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+	return file_changefeeds_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Mask) GetPath() string {
@@ -381,7 +458,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +470,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +483,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{3}
+	return file_changefeeds_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Filter) GetTables() []string {
@@ -451,7 +528,7 @@ type Changefeed struct {
 
 func (x *Changefeed) Reset() {
 	*x = Changefeed{}
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +540,7 @@ func (x *Changefeed) String() string {
 func (*Changefeed) ProtoMessage() {}
 
 func (x *Changefeed) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +553,7 @@ func (x *Changefeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changefeed.ProtoReflect.Descriptor instead.
 func (*Changefeed) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{4}
+	return file_changefeeds_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Changefeed) GetSpec() *Spec {
@@ -526,7 +603,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +615,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +628,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{5}
+	return file_changefeeds_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -603,7 +680,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +692,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +705,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{6}
+	return file_changefeeds_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Progress) GetPosition() *Position {
@@ -728,7 +805,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +817,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +830,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{7}
+	return file_changefeeds_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Trouble) GetStage() string {
@@ -815,7 +892,7 @@ type Figures struct {
 
 func (x *Figures) Reset() {
 	*x = Figures{}
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +904,7 @@ func (x *Figures) String() string {
 func (*Figures) ProtoMessage() {}
 
 func (x *Figures) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +917,7 @@ func (x *Figures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figures.ProtoReflect.Descriptor instead.
 func (*Figures) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{8}
+	return file_changefeeds_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Figures) GetLagEntries() uint64 {
@@ -964,7 +1041,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1053,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1066,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{9}
+	return file_changefeeds_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateRequest) GetSpec() *Spec {
@@ -1021,13 +1098,14 @@ type UpdateRequest struct {
 	Restart bool `protobuf:"varint,13,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Databases that it adds begin with their first write. Nodes that don't know the field ignore it.
 	AllDatabases  *bool `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3,oneof" json:"all_databases,omitempty"`
+	Handover      *bool `protobuf:"varint,14,opt,name=handover,proto3,oneof" json:"handover,omitempty"` // nodes that don't know the field ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1117,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1130,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{10}
+	return file_changefeeds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateRequest) GetId() string {
@@ -1153,6 +1231,13 @@ func (x *UpdateRequest) GetAllDatabases() bool {
 	return false
 }
 
+func (x *UpdateRequest) GetHandover() bool {
+	if x != nil && x.Handover != nil {
+		return *x.Handover
+	}
+	return false
+}
+
 type PauseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1162,7 +1247,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1259,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1272,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{11}
+	return file_changefeeds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PauseRequest) GetId() string {
@@ -1206,7 +1291,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1303,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1316,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{12}
+	return file_changefeeds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResumeRequest) GetId() string {
@@ -1250,7 +1335,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1347,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1360,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{13}
+	return file_changefeeds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveRequest) GetId() string {
@@ -1293,7 +1378,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1390,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1403,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{14}
+	return file_changefeeds_proto_rawDescGZIP(), []int{15}
 }
 
 type ListRequest struct {
@@ -1330,7 +1415,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1427,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1440,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{15}
+	return file_changefeeds_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -1374,7 +1459,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1471,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1484,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{16}
+	return file_changefeeds_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListResponse) GetChangefeeds() []*Changefeed {
@@ -1418,7 +1503,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1430,7 +1515,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1528,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{17}
+	return file_changefeeds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetRequest) GetId() string {
@@ -1468,7 +1553,7 @@ type SetCheckpointRequest struct {
 
 func (x *SetCheckpointRequest) Reset() {
 	*x = SetCheckpointRequest{}
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1565,7 @@ func (x *SetCheckpointRequest) String() string {
 func (*SetCheckpointRequest) ProtoMessage() {}
 
 func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1578,7 @@ func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*SetCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{18}
+	return file_changefeeds_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetCheckpointRequest) GetId() string {
@@ -1531,7 +1616,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xbb\x05\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\x92\x06\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1558,9 +1643,19 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x05masks\x18\x14 \x03(\v2\x19.zankv.changefeed.v1.MaskR\x05masks\x12\x1b\n" +
 	"\told_value\x18\x15 \x01(\bR\boldValue\x12\x1d\n" +
 	"\n" +
-	"plain_keys\x18\x16 \x01(\bR\tplainKeys\x12#\n" +
+	"plain_keys\x18\x16 \x01(\bR\tplainKeys\x12\x1a\n" +
+	"\bhandover\x18\x17 \x01(\bR\bhandover\x129\n" +
+	"\btakeover\x18\x18 \x01(\v2\x1d.zankv.changefeed.v1.TakeoverR\btakeover\x12#\n" +
 	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
-	"\x06parent\x18) \x01(\tR\x06parent\"B\n" +
+	"\x06parent\x18) \x01(\tR\x06parent\"\xb2\x01\n" +
+	"\bTakeover\x12\x18\n" +
+	"\afounder\x18\x01 \x01(\tR\afounder\x12\x12\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12>\n" +
+	"\x05after\x18\x03 \x03(\v2(.zankv.changefeed.v1.Takeover.AfterEntryR\x05after\x1a8\n" +
+	"\n" +
+	"AfterEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
 	"\x04Mask\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\x12\x12\n" +
@@ -1629,7 +1724,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0foldest_retained\x18\x0f \x01(\tR\x0eoldestRetained\x12%\n" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xce\x04\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xfc\x04\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -1647,7 +1742,9 @@ const file_changefeeds_proto_rawDesc = "" +
 	"generation\x12\x1b\n" +
 	"\x06runner\x18\f \x01(\tH\bR\x06runner\x88\x01\x01\x12\x18\n" +
 	"\arestart\x18\r \x01(\bR\arestart\x12(\n" +
-	"\rall_databases\x18( \x01(\bH\tR\fallDatabases\x88\x01\x01B\v\n" +
+	"\rall_databases\x18( \x01(\bH\tR\fallDatabases\x88\x01\x01\x12\x1f\n" +
+	"\bhandover\x18\x0e \x01(\bH\n" +
+	"R\bhandover\x88\x01\x01B\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
@@ -1660,7 +1757,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\b_archiveB\x12\n" +
 	"\x10_bandwidth_bytesB\t\n" +
 	"\a_runnerB\x10\n" +
-	"\x0e_all_databases\"\x1e\n" +
+	"\x0e_all_databasesB\v\n" +
+	"\t_handover\"\x1e\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1f\n" +
 	"\rResumeRequest\x12\x0e\n" +
@@ -1704,61 +1802,65 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
-	(*Mask)(nil),                 // 2: zankv.changefeed.v1.Mask
-	(*Filter)(nil),               // 3: zankv.changefeed.v1.Filter
-	(*Changefeed)(nil),           // 4: zankv.changefeed.v1.Changefeed
-	(*Partition)(nil),            // 5: zankv.changefeed.v1.Partition
-	(*Progress)(nil),             // 6: zankv.changefeed.v1.Progress
-	(*Trouble)(nil),              // 7: zankv.changefeed.v1.Trouble
-	(*Figures)(nil),              // 8: zankv.changefeed.v1.Figures
-	(*CreateRequest)(nil),        // 9: zankv.changefeed.v1.CreateRequest
-	(*UpdateRequest)(nil),        // 10: zankv.changefeed.v1.UpdateRequest
-	(*PauseRequest)(nil),         // 11: zankv.changefeed.v1.PauseRequest
-	(*ResumeRequest)(nil),        // 12: zankv.changefeed.v1.ResumeRequest
-	(*RemoveRequest)(nil),        // 13: zankv.changefeed.v1.RemoveRequest
-	(*RemoveResponse)(nil),       // 14: zankv.changefeed.v1.RemoveResponse
-	(*ListRequest)(nil),          // 15: zankv.changefeed.v1.ListRequest
-	(*ListResponse)(nil),         // 16: zankv.changefeed.v1.ListResponse
-	(*GetRequest)(nil),           // 17: zankv.changefeed.v1.GetRequest
-	(*SetCheckpointRequest)(nil), // 18: zankv.changefeed.v1.SetCheckpointRequest
+	(*Takeover)(nil),             // 2: zankv.changefeed.v1.Takeover
+	(*Mask)(nil),                 // 3: zankv.changefeed.v1.Mask
+	(*Filter)(nil),               // 4: zankv.changefeed.v1.Filter
+	(*Changefeed)(nil),           // 5: zankv.changefeed.v1.Changefeed
+	(*Partition)(nil),            // 6: zankv.changefeed.v1.Partition
+	(*Progress)(nil),             // 7: zankv.changefeed.v1.Progress
+	(*Trouble)(nil),              // 8: zankv.changefeed.v1.Trouble
+	(*Figures)(nil),              // 9: zankv.changefeed.v1.Figures
+	(*CreateRequest)(nil),        // 10: zankv.changefeed.v1.CreateRequest
+	(*UpdateRequest)(nil),        // 11: zankv.changefeed.v1.UpdateRequest
+	(*PauseRequest)(nil),         // 12: zankv.changefeed.v1.PauseRequest
+	(*ResumeRequest)(nil),        // 13: zankv.changefeed.v1.ResumeRequest
+	(*RemoveRequest)(nil),        // 14: zankv.changefeed.v1.RemoveRequest
+	(*RemoveResponse)(nil),       // 15: zankv.changefeed.v1.RemoveResponse
+	(*ListRequest)(nil),          // 16: zankv.changefeed.v1.ListRequest
+	(*ListResponse)(nil),         // 17: zankv.changefeed.v1.ListResponse
+	(*GetRequest)(nil),           // 18: zankv.changefeed.v1.GetRequest
+	(*SetCheckpointRequest)(nil), // 19: zankv.changefeed.v1.SetCheckpointRequest
+	nil,                          // 20: zankv.changefeed.v1.Takeover.AfterEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
-	3,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
-	2,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
-	1,  // 2: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
-	5,  // 3: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
-	6,  // 4: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
-	0,  // 5: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	7,  // 6: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	8,  // 7: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	1,  // 8: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	3,  // 9: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	4,  // 10: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	9,  // 11: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	10, // 12: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	11, // 13: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	12, // 14: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	13, // 15: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	15, // 16: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	17, // 17: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	18, // 18: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	4,  // 19: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	4,  // 20: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	4,  // 21: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	4,  // 22: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	14, // 23: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	16, // 24: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	4,  // 25: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	4,  // 26: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	19, // [19:27] is the sub-list for method output_type
-	11, // [11:19] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	4,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
+	3,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
+	2,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
+	20, // 3: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
+	1,  // 4: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
+	6,  // 5: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
+	7,  // 6: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
+	0,  // 7: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
+	8,  // 8: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	9,  // 9: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	1,  // 10: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	4,  // 11: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	5,  // 12: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	10, // 13: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	11, // 14: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	12, // 15: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	13, // 16: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	14, // 17: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	16, // 18: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	18, // 19: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	19, // 20: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	5,  // 21: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 22: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 23: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 24: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	15, // 25: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	17, // 26: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	5,  // 27: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 28: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	21, // [21:29] is the sub-list for method output_type
+	13, // [13:21] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -1766,14 +1868,14 @@ func file_changefeeds_proto_init() {
 	if File_changefeeds_proto != nil {
 		return
 	}
-	file_changefeeds_proto_msgTypes[10].OneofWrappers = []any{}
+	file_changefeeds_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

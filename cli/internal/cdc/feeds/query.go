@@ -100,6 +100,12 @@ func options(b *strings.Builder, s *changefeed.Spec) {
 	if s.Parent != "" {
 		line(b, "parent", "%s: pause, resume, update and remove that changefeed", s.Parent)
 	}
+	if s.Handover {
+		line(b, "handover", "a planned switch to another cluster writes no snapshot")
+	}
+	if s.Takeover != nil {
+		line(b, "takeover", "it continues a stream that cluster %s began", s.Takeover.Founder)
+	}
 	if s.PlainKeys {
 		line(b, "keys", "plain: base64 only if the key itself isn't UTF-8")
 	}
