@@ -57,9 +57,10 @@ type Node struct {
 	GRPCPort      int    `json:"RpcPort"`
 	// RaftAddr is the address of the node's raft transport, host:port.
 	RaftAddr string `json:"RaftTransportAddr"`
-	// NamespacePorts and ClusterPorts map a namespace to the port that serves only this namespace.
+	// These map a namespace to a port that serves only this namespace.
 	NamespacePorts map[string]int    `json:"NamespacePorts,omitempty"`
 	ClusterPorts   map[string]int    `json:"ClusterPorts,omitempty"`
+	SentinelPorts  map[string]int    `json:"SentinelPorts,omitempty"`
 	Version        string            `json:"Version,omitempty"`
 	Tags           map[string]string `json:"Tags,omitempty"`
 	// Lost names the namespaces that the node has data of, but that were missing in the metadata
@@ -132,6 +133,13 @@ type Namespace struct {
 	// Earlier releases keep and ignore both (see users.go). Replace Users, and don't change it in place.
 	Users map[string]User `json:"Users,omitempty"`
 	Lock  Lock            `json:"Lock,omitzero"`
+	// Stamps has the time of the last change of each shared setting, in ms since 1970 (see shared.go). Users
+	// that were deleted up to Forgotten have none. Replace Stamps, and don't change it in place.
+	Stamps    map[string]int64 `json:"Stamps,omitempty"`
+	Forgotten int64            `json:"Forgotten,omitempty"`
+	// SentinelPeers are the HTTP addresses of nodes in the namespace's other clusters, separated by commas.
+	// With them, the cluster follows the primary (see package primary).
+	SentinelPeers string `json:"SentinelPeers,omitempty"`
 	// RetainSeconds and RetainBytes set how long, and how much per partition, the log is kept for
 	// consumers that haven't registered a position. 0 leaves it to the node.
 	RetainSeconds int64 `json:"RetainSeconds,omitempty"`
@@ -199,7 +207,7 @@ func (n *Namespace) Validate() error {
 		return fmt.Errorf("meta: namespace %s: deletions are remembered for %d s: want %d to %d, or 0 for the nodes' setting",
 			n.Name, n.TombstoneSeconds, minTombstoneSeconds, maxTombstoneSeconds)
 	}
-	return n.validateExpiration()
+	return cmp.Or(n.validateExpiration(), n.validatePeers())
 }
 
 // ValidateNamespaceName returns an error if s can't be a namespace's name.

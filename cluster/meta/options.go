@@ -65,6 +65,9 @@ var Options = []Option{
 		field: func(ns *Namespace) any { return &ns.RefuseCrossSlot }},
 	{Name: "sdk_routing", Flag: "sdk-routing", field: func(ns *Namespace) any { return &ns.SDKRouting },
 		Usage: "let the original SDK send commands to the leaders; needs murmur3, and selects it for a new namespace"},
+	{Name: "sentinel_peers", Flag: "sentinel-peers", field: func(ns *Namespace) any { return &ns.SentinelPeers },
+		Usage: "`HOST:HTTP[,…]` of nodes in the namespace's other clusters: Sentinel then names the open cluster, " +
+			"a closed one answers READONLY, and an old primary closes itself"},
 	{Name: "tags", Flag: "tags",
 		Usage: "tags that a data node must have to hold replicas: `NAME[=VALUE],…`", field: func(ns *Namespace) any { return &ns.Tags }},
 	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds",
@@ -203,7 +206,7 @@ func validateFixed(stored, ns Namespace) error {
 	}
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
 	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
-	stored.Users, stored.Lock = ns.Users, ns.Lock
+	stored.Users, stored.Lock, stored.Stamps, stored.Forgotten = ns.Users, ns.Lock, ns.Stamps, ns.Forgotten
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

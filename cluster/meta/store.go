@@ -129,6 +129,7 @@ func Changed(stored Namespace, change func(*Namespace) error) (Namespace, error)
 	}
 	if ns.Version == stored.Version && !reflect.DeepEqual(ns, stored) {
 		ns.Version++
+		ns.stamp(&stored, time.Now().UnixMilli())
 	}
 	return ns, ns.Validate()
 }

@@ -17,7 +17,7 @@ func CreateDatabase(ctx context.Context, s Store, home meta.Namespace, number in
 		return errors.New(home.WhyDeleted())
 	}
 	ns := home
-	ns.Users = nil
+	ns.Users, ns.Stamps, ns.Forgotten = nil, nil, 0
 	ns.Name, ns.Database, ns.Tags = database.Name(home.Name, number), number, maps.Clone(home.Tags)
 	ns.Edits = nil
 	_, err := CreateNamespace(ctx, s, CreateOptions{Namespace: ns})

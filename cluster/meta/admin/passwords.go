@@ -11,12 +11,12 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// hashedFormat is the first format of events that only releases with hashed passwords know. A namespace
+// HashedFormat is the first format of events that only releases with hashed passwords know. A namespace
 // has it only after all nodes were upgraded and have given up the way back. A node of an earlier release
 // that starts even so takes the hash for the password, and so refuses clients.
-const hashedFormat = event.IndexFormat
+const HashedFormat = event.IndexFormat
 
-// Hasher replaces clear-text passwords by their hashes in the namespaces that have hashedFormat. It gives
+// Hasher replaces clear-text passwords by their hashes in the namespaces that have HashedFormat. It gives
 // a namespace and its databases the same hash, so that nodes have to compute only one. It is for one
 // goroutine.
 type Hasher map[clearText]string
@@ -47,7 +47,7 @@ func (h Hasher) hash(ns *meta.Namespace) {
 // unhashed returns the namespace's passwords that could be hashes and aren't.
 func unhashed(ns *meta.Namespace) (all []*string) {
 	for _, stored := range []*string{&ns.Password, &ns.Lock.Former} {
-		if *stored != "" && ns.EventFormat >= hashedFormat && !password.IsHash(*stored) {
+		if *stored != "" && ns.EventFormat >= HashedFormat && !password.IsHash(*stored) {
 			all = append(all, stored)
 		}
 	}

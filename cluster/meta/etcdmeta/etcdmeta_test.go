@@ -2,8 +2,10 @@ package etcdmeta
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -323,7 +325,8 @@ func TestUpdateRewritesRecord(t *testing.T) {
 	}{
 		{"p", record, 2},
 		{"", `{"ConflictPolicy":"element","ExpirationPolicy":"local_deletion","Forward":true,"MagicCode":1766512345678901234,"MinGID":10000,"Newer":{"a":[1]},` +
-			`"OptimizedFsync":false,"PartitionHash":"crc16","PartitionNum":1,"Replica":1,"SettingsVersion":1}`, 3},
+			`"OptimizedFsync":false,"PartitionHash":"crc16","PartitionNum":1,"Replica":1,"SettingsVersion":1,` +
+			`"Stamps":{"conflict_policy":NOW,"password":NOW}}`, 3},
 	} {
 		ns, err := s.Update(t.Context(), "default", func(ns *meta.Namespace) error {
 			if ns.Password = step.password; ns.Password == "" {
@@ -334,6 +337,7 @@ func TestUpdateRewritesRecord(t *testing.T) {
 		if err != nil || ns.Password != step.password || ns.MagicCode != 1766512345678901234 {
 			t.Fatalf("got %+v, %v", ns, err)
 		}
+		step.want = strings.ReplaceAll(step.want, "NOW", fmt.Sprint(ns.Stamps["password"]))
 		r, err := s.get(t.Context(), key)
 		if err != nil || string(r.Kvs[0].Value) != step.want || r.Kvs[0].Version != step.version {
 			t.Errorf("got %v, %v, want version %d: %s", r, err, step.version, step.want)

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -272,6 +274,12 @@ func testUpdate(t *testing.T, connect func(*testing.T) meta.Store) {
 	if err := changeAll(&created); err != nil {
 		t.Fatal(err)
 	}
+	stamped := slices.Sorted(maps.Keys(changed.Stamps))
+	want := []string{"conflict_policy", "forward", "notify_keyspace_events", "password"}
+	if !slices.Equal(stamped, want) {
+		t.Errorf("the times of %v are noted, want %v", stamped, want)
+	}
+	created.Stamps = changed.Stamps
 	if created.Version++; !reflect.DeepEqual(changed, created) {
 		t.Errorf("changed to %+v, want %+v", changed, created)
 	}
