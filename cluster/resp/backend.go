@@ -81,6 +81,8 @@ type Namespace struct {
 	Indexes bool
 	// IndexOptions says the same of INDEXMISSING and INDEXEMPTY.
 	IndexOptions bool
+	// FollowsPrimary means that it has Sentinel's peers in other clusters (see standby.go).
+	FollowsPrimary bool
 	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
 	Deleted bool
 	// Password is the password for AUTH, for password.Matches. If it is empty, none is needed and any is accepted.

@@ -188,7 +188,7 @@ func (s *spreadWait) take(partition int, keys ...int) bool {
 	case isNull(reply) || isNullArray(reply):
 		return false
 	case bytes.HasPrefix(reply, []byte("-"+command.ErrSyncerOnly)): // it names EXEC
-		s.k.Reply.Error(withCommandAndKey(command.ErrSyncerOnly, s.k.Args[0], firstKey(s.k)))
+		s.k.Reply.Error(closedRefusal(false, s.k))
 	default:
 		s.k.Reply.Buf = append(s.k.Reply.Buf[:0], reply...)
 	}
@@ -314,6 +314,6 @@ func (s *spreadWait) newPart(run keyRun, done func()) *waitingPart {
 		s.setTimeLeft(p.Spec, p.Args, s.attempt)
 	}
 	p.lane = lane{ns: p.ns, partition: p.partition, calls: []*call{&p.call}}
-	p.lanes = lanes{srv: s.c.srv, done: done}
+	p.lanes = lanes{srv: s.c.srv, replica: s.c.lanes.replica, done: done}
 	return p
 }

@@ -36,6 +36,7 @@ type conn struct {
 	closing     bool                 // the connection ends after this round
 	until       time.Time            // when the client of a closing server must have sent its command
 	killed      atomic.Bool          // CLIENT KILL
+	dismissed   atomic.Bool          // see Server.Dismiss
 	blocked     atomic.Pointer[wait] // the wait for which the connection counts as blocked, or nil
 	userChanges uint64               // Server.userChanges as of session.rights
 	hung        hungRound            // Server.sweep owns it
@@ -74,7 +75,7 @@ func (c *conn) run() {
 // serve reads, runs and answers commands until the client is idle, disconnects or breaks the protocol, or the
 // server closes.
 func (c *conn) serve() (idle bool) {
-	for !c.killed.Load() && (!c.srv.stopping.Load() || c.mayFinish()) {
+	for !c.killed.Load() && !c.dismissed.Load() && (!c.srv.stopping.Load() || c.mayFinish()) {
 		switch received := c.read(); {
 		case received && !c.answer():
 			return false
@@ -168,7 +169,7 @@ func (c *conn) protocolError(err error) {
 // release closes the connection and frees everything it held.
 func (c *conn) release() {
 	c.meter.account()
-	if c.srv.stopping.Load() && c.out.broken == nil {
+	if (c.srv.stopping.Load() || c.dismissed.Load()) && c.out.broken == nil {
 		c.part()
 	}
 	c.nc.Close()

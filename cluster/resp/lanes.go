@@ -34,6 +34,7 @@ type laneKey struct {
 type lanes struct {
 	srv     *Server
 	cluster bool    // on a cluster port other nodes' partitions get MOVED
+	replica bool    // the client sees a closed namespace as a replica
 	relay   bool    // this round is forwarded, whatever the port and the namespace say
 	patient bool    // it also waits for a leader, whatever the namespace says
 	hurried bool    // this round doesn't wait for a leader
@@ -180,6 +181,9 @@ func (ls *lanes) sendsBack(l *lane) bool { return !ls.patient && !ls.cluster && 
 func (ls *lanes) attempt() (started bool) {
 	ls.pending.Store(1)
 	for _, l := range ls.all[:ls.open] {
+		if !l.settled {
+			ls.refuseFenced(l)
+		}
 		if !l.settled && ls.start(l) {
 			started = true
 		}
@@ -273,7 +277,7 @@ func (ls *lanes) settle(l *lane) bool {
 				k.Reply.Error(unknownOutcome)
 			case string(k.Reply.Buf) == syncerOnly:
 				k.Reply.Buf = k.Reply.Buf[:0]
-				k.Reply.Error(withCommandAndKey(command.ErrSyncerOnly, k.Args[0], firstKey(k)))
+				k.Reply.Error(closedRefusal(ls.replica, k))
 			}
 		case command.Elsewhere:
 			k.Reply.Buf = k.Reply.Buf[:0]

@@ -128,6 +128,9 @@ type Options struct {
 	// OpenDatabase creates a database of a namespace, unless it exists, and returns when this node can serve
 	// it. If it is nil, clients have database 0 only.
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
+	// Standby returns the state of a namespace with FollowsPrimary. It must not block, and is required if
+	// there is such a namespace.
+	Standby func(namespace string) Standby
 	// Unused answers for databases that don't exist yet. If it is nil, their first command creates them.
 	Unused Unused
 	// OlderNodes reports whether a node of the cluster finds libraries of functions only in the selected

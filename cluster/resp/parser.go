@@ -214,3 +214,22 @@ func (p *parser) moved(n int) {
 		}
 	}
 }
+
+var errTooLong = errors.New("the command is too long")
+
+// FirstCommand parses the first command in buf, for a port whose commands have at most limit bytes. size is its
+// length, or 0 if it is incomplete. The arguments may point into buf.
+func FirstCommand(buf []byte, limit int) (args [][]byte, size int, err error) {
+	p := newParser(limit, limit)
+	whole, err := p.next(buf, false)
+	if err == nil && !whole && len(buf) >= limit {
+		err = errTooLong
+	}
+	if err != nil || !whole {
+		return nil, 0, err
+	}
+	for i := range p.count() {
+		args = append(args, p.arg(buf, i))
+	}
+	return args, p.pos, nil
+}

@@ -8,12 +8,15 @@ import (
 )
 
 // Partitions replicate, not nodes. But clients ask for a node's role to learn whether they may write to it. So
-// a node is a replica only on a port that doesn't forward, and only while it leads no partition. INFO, ROLE and
-// HELLO all take their answer from masterOf.
+// a node is a replica only on a port that doesn't forward, and only while it leads no partition, or in a standby
+// (see standby.go). INFO, ROLE and HELLO all take their answer from masterOf.
 
 // masterOf returns the node that this one is a replica of, in the eyes of a client. It returns false if this
 // node is a master. On a cluster port the answer is that of CLUSTER NODES.
 func masterOf(who *session) (master Node, replica bool) {
+	if master, replica = standbyMaster(who); replica {
+		return master, true
+	}
 	if who.home == nil || who.home.Forward && who.kind != ClusterPort {
 		return Node{}, false
 	}
@@ -69,9 +72,13 @@ func infoRole(who *session) []InfoField {
 	if !replica {
 		return []InfoField{{"role", "master"}}
 	}
+	link := "up"
+	if master.Host == unknownHost {
+		link = "down"
+	}
 	return []InfoField{
 		{"role", "slave"}, {"master_host", master.Host}, {"master_port", strconv.Itoa(master.port(who.kind))},
-		{"master_link_status", "up"},
+		{"master_link_status", link},
 	}
 }
 

@@ -111,12 +111,8 @@ func (s *Server) replaceStandIn(ns *Namespace) (db *Namespace, problem string) {
 }
 
 // refusesWrite returns the error for a command that a closed database would refuse, else "".
-func (s *Server) refusesWrite(ns *Namespace, k *call) (problem string) {
-	flags := k.Spec.Flags
-	for i := range k.Queue {
-		flags |= k.Queue[i].Spec.Flags
-	}
-	if flags&command.Write == 0 || k.Spec.Flags&command.ReadOnly != 0 {
+func (s *Server) refusesWrite(ns *Namespace, k *call, replica bool) (problem string) {
+	if !k.needsOpen() {
 		return ""
 	}
 	if role := ns.standIn; !role.asked {
@@ -129,7 +125,7 @@ func (s *Server) refusesWrite(ns *Namespace, k *call) (problem string) {
 		role.asked, role.closed = true, closed
 	}
 	if ns.standIn.closed {
-		return withCommandAndKey(command.ErrSyncerOnly, k.Args[0], firstKey(k))
+		return closedRefusal(replica, k)
 	}
 	return ""
 }
@@ -141,7 +137,7 @@ func (ls *lanes) runUnused(l *lane) {
 	db := srv.database(ns.Name, ns.Database)
 	for db == nil && len(l.calls) > 0 {
 		k := l.calls[0]
-		problem := srv.refusesWrite(ns, k)
+		problem := srv.refusesWrite(ns, k, ls.replica)
 		ns.standIn.equip(k)
 		if problem == "" && !srv.opt.Unused.Answer(ns, l.partition, &k.Request) {
 			if db, problem = srv.createDatabase(ns.home(), ns.Database); problem == "" {

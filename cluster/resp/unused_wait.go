@@ -24,7 +24,7 @@ func (s *Server) awaitDatabase(ctx context.Context, ns *Namespace) (db *Namespac
 func (w *wait) leaveUnused(t *target) bool {
 	srv, k := w.c.srv, w.k
 	var db *Namespace
-	problem := srv.refusesWrite(t.ns, k)
+	problem := srv.refusesWrite(t.ns, k, w.c.lanes.replica)
 	switch {
 	case problem != "":
 	case !srv.opt.Unused.Answer(t.ns, 0, &k.Request):

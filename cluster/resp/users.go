@@ -27,6 +27,7 @@ func (s *session) revoked(home *Namespace) bool {
 // refresh looks up the client's namespace and user, and ends the connection if its login has ended.
 func (c *conn) refresh() {
 	c.session.lookUp()
+	c.lanes.replica = c.session.follows()
 	if c.session.revoked(c.session.home) {
 		c.session.rights, c.closing = acl.Nobody, true
 	}

@@ -1,0 +1,151 @@
+package sentinel
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cdc/event/glob"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp"
+)
+
+const switchChannel = "+switch-master"
+
+// client is a connection. Its lock guards the subscriptions and the protocol, and orders the writes.
+type client struct {
+	server *Server
+	nc     net.Conn
+	news   chan string // the latest message of switchChannel that isn't written yet
+	quits  bool
+
+	mu                 sync.Mutex
+	resp3              bool
+	channels, patterns []string
+}
+
+func newClient(s *Server, nc net.Conn) *client {
+	return &client{server: s, nc: nc, news: make(chan string, 1)}
+}
+
+// run serves the client until it disconnects, breaks the protocol, or ctx ends.
+func (c *client) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var pushing sync.WaitGroup
+	defer pushing.Wait()
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = c.nc.Close() })
+	pushing.Go(func() {
+		defer cancel()
+		for c.push(ctx) == nil {
+		}
+	})
+	for in := make([]byte, 0, maxCommand); !c.quits; {
+		args, size, err := resp.FirstCommand(in, maxCommand)
+		switch {
+		case err != nil:
+			_ = c.send(func(r *command.Reply) { r.Error("ERR Protocol error: " + err.Error()) }) // it ends anyway
+		case size == 0:
+			in, err = c.read(in)
+		default:
+			if len(args) > 0 {
+				err = c.send(func(r *command.Reply) { c.answer(ctx, r, args) })
+			}
+			in = append(in[:0], in[size:]...)
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+func (c *client) read(in []byte) ([]byte, error) {
+	var until time.Time
+	if !c.subscribed() { // only this goroutine changes that
+		until = time.Now().Add(idleFor)
+	}
+	if err := c.nc.SetReadDeadline(until); err != nil {
+		return nil, err
+	}
+	n, err := c.nc.Read(in[len(in):cap(in)])
+	return in[:len(in)+n], err
+}
+
+// send writes what fill appends. fill runs under the lock.
+func (c *client) send(fill func(*command.Reply)) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := command.Reply{RESP3: c.resp3}
+	if fill(&r); len(r.Buf) == 0 {
+		return nil
+	}
+	if err := c.nc.SetWriteDeadline(time.Now().Add(writeWithin)); err != nil {
+		return err
+	}
+	_, err := c.nc.Write(r.Buf)
+	return err
+}
+
+// push waits for a message, and writes it for each subscription that fits.
+func (c *client) push(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case message := <-c.news:
+		return c.send(func(r *command.Reply) {
+			if slices.Contains(c.channels, switchChannel) {
+				r.Push(3)
+				bulks(r, "message", switchChannel, message)
+			}
+			for _, pattern := range c.patterns {
+				if glob.Match([]byte(pattern), []byte(switchChannel)) {
+					r.Push(4)
+					bulks(r, "pmessage", pattern, switchChannel, message)
+				}
+			}
+		})
+	}
+}
+
+func (c *client) subscribed() bool { return len(c.channels)+len(c.patterns) > 0 }
+
+// subscribe answers SUBSCRIBE, PSUBSCRIBE and their opposites.
+func (c *client) subscribe(r *command.Reply, verb string, names []string) {
+	list := &c.channels
+	if strings.HasPrefix(verb, "p") {
+		list = &c.patterns
+	}
+	ends := strings.HasSuffix(verb, "unsubscribe")
+	if len(names) == 0 {
+		names = slices.Clone(*list)
+	}
+	confirm := func(name func()) {
+		r.Push(3)
+		r.BulkString(verb)
+		name()
+		r.Int(int64(len(c.channels) + len(c.patterns)))
+	}
+	if len(names) == 0 {
+		confirm(r.Null)
+	}
+	for _, name := range names {
+		*list = slices.DeleteFunc(*list, func(other string) bool { return other == name })
+		if !ends && len(*list) == maxChannels {
+			r.Error("ERR too many subscriptions")
+			return
+		}
+		if !ends {
+			*list = append(*list, name)
+		}
+		confirm(func() { r.BulkString(name) })
+	}
+}
+
+func bulks(r *command.Reply, texts ...string) {
+	for _, text := range texts {
+		r.BulkString(text)
+	}
+}
