@@ -46,6 +46,7 @@ func listen(conf *config.Config) (l datanode.Listeners, err error) {
 	l.GRPC = bound("grpc_api_port", conf.GRPCPort)
 	l.Raft = on(conf.RaftListen())
 	l.Namespace, l.Cluster = byNamespace("namespace_ports", conf.NamespacePorts), byNamespace("cluster_ports", conf.ClusterPorts)
+	l.Sentinel = byNamespace("sentinel_ports", conf.SentinelPorts)
 	if err != nil {
 		for _, ln := range open {
 			err = errors.Join(err, ln.Close())

@@ -58,6 +58,9 @@ func printAddresses(w io.Writer, c *local.Cluster, tls bool) {
 		if a.Cluster != "" {
 			fmt.Fprintf(w, "  cluster port %s", a.Cluster)
 		}
+		if a.Sentinel != "" {
+			fmt.Fprintf(w, "  sentinel port %s", a.Sentinel)
+		}
 		fmt.Fprintln(w)
 	}
 	if c.DriverAddress() != "" {

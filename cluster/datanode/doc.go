@@ -19,6 +19,7 @@
 //	handover   planned changes of leaders
 //	feeds      the change stream and changefeeds
 //	georep     replication with other clusters
+//	primary    which node of which cluster takes writes; Sentinel
 //	databases  the databases behind SELECT
 //	admin      operations over HTTP
 //	monitor    health, metrics and INFO

@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
+	"github.com/zankv/zankv/cluster/datanode/internal/primary"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -58,9 +59,10 @@ type Node struct {
 	clocks    *monitor.Clocks
 	feeds     *feeds.Service
 	roles     *georep.Roles
+	users     *auth.Users
 	databases *databases.Catalog
 	clusters  *georep.Clusters
-	users     *auth.Users
+	primary   *primary.Finder
 	backend   *frontend.Backend
 	admin     *admin.API
 	keeper    *lifecycle.Keeper

@@ -26,6 +26,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
+	"github.com/zankv/zankv/cluster/datanode/internal/primary"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
@@ -135,6 +136,7 @@ func (n *Node) openStreams() (err error) {
 	}
 	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
 	n.roles = georep.NewRoles(n.id, n.known, n.table, n.peers)
+	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
 	n.databases = &databases.Catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
@@ -146,6 +148,10 @@ func (n *Node) openStreams() (err error) {
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
 			OpenDatabase: n.databases.CreateForPeer,
+			Profiles: &georep.Profiles{
+				ClusterID: o.ClusterID, Table: n.table, Meta: n.known, Registry: o.Changefeeds.Registry,
+				Roles: n.roles, Users: n.users, Logger: o.Logger,
+			},
 		},
 	})
 	return nil
@@ -156,7 +162,13 @@ func (n *Node) openFrontEnd() (err error) {
 	o := &n.opts
 	may := o.connections()
 	o.Listeners.HTTP, o.Listeners.GRPC = may.bounded(o.Listeners.HTTP), may.bounded(o.Listeners.GRPC)
-	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
+	for namespace, l := range o.Listeners.Sentinel {
+		o.Listeners.Sentinel[namespace] = may.bounded(l)
+	}
+	n.primary = primary.New(primary.Options{
+		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Roles: n.roles, Logger: o.Logger,
+		Nodes: n.peers, Peers: direct.HTTP(1, n.gate.DialAny(nil)), Ports: o.Listeners.Sentinel,
+	})
 	n.backend = &frontend.Backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
 	}
@@ -169,12 +181,13 @@ func (n *Node) openFrontEnd() (err error) {
 		OlderNodes: n.backend.OlderNodes, OtherScanner: n.backend.Scanner.Other, DiskHangs: n.latency.HungLong,
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
-		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(),
+		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(), Standby: n.primary.Standby,
 		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
 	})
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)
 	}
+	n.primary.Front = n.front
 	return nil
 }
 

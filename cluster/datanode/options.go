@@ -28,8 +28,8 @@ import (
 // Listeners holds the node's open ports. The node closes them.
 type Listeners struct {
 	Redis, HTTP, GRPC, Raft net.Listener
-	// Namespace and Cluster map namespaces to their ports.
-	Namespace, Cluster map[string]net.Listener
+	// These map namespaces to their ports.
+	Namespace, Cluster, Sentinel map[string]net.Listener
 }
 
 // Options configures a Node. ClusterID, DataDir, Advertise, Listeners, Meta, OpenEngine and Logger
@@ -143,7 +143,8 @@ func (o *Options) registration(id meta.NodeID) meta.Node {
 	node := meta.Node{
 		ID: id, BroadcastAddr: o.Advertise, RedisPort: port(l.Redis), HTTPPort: port(l.HTTP), GRPCPort: port(l.GRPC),
 		RaftAddr: net.JoinHostPort(o.Advertise, strconv.Itoa(port(l.Raft))), Version: o.Version, Tags: o.Tags,
-		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), Role: o.roleName(),
+		NamespacePorts: ports(l.Namespace), ClusterPorts: ports(l.Cluster), SentinelPorts: ports(l.Sentinel),
+		Role: o.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
 	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexOptionsFormat, true, true

@@ -17,13 +17,16 @@ import (
 )
 
 // awaitRoutes waits until the node knows the namespaces, so that no client is told that they don't
-// exist. Without metadata, clients get that answer after a while.
+// exist, and until it has asked whether another cluster is their primary. Without metadata, clients get
+// that answer after a while.
 func (n *Node) awaitRoutes(ctx context.Context) {
 	select {
 	case <-n.table.Routed:
 	case <-time.After(2 * metacache.Patience):
+		return
 	case <-ctx.Done():
 	}
+	n.primary.AwaitStart(ctx)
 }
 
 // serve runs the ports until ctx ends.
@@ -74,6 +77,7 @@ func (n *Node) routes() http.Handler {
 	n.keeper.Routes(mux)
 	n.feeds.Routes(mux)
 	n.roles.Routes(mux)
+	n.primary.Routes(mux)
 	n.clusters.Routes(mux)
 	n.databases.Routes(mux)
 	n.admin.Routes(mux)

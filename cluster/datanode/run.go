@@ -60,7 +60,7 @@ func (n *Node) loops() []func(context.Context) error {
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.Rules.Watch,
 		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
-		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.clusters.Run,
+		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.clusters.Run, n.primary.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
 		n.health.Run, n.health.WatchEtcd, n.clocks.Run,
 		func(ctx context.Context) error { return n.backend.WatchLeaders(ctx, n.front) },

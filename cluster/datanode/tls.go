@@ -28,7 +28,7 @@ func (n *Node) openGate() (err error) {
 	o.Listeners = Listeners{
 		Redis: n.gate.Listen(l.Redis, secure.Redis), Namespace: redis(l.Namespace), Cluster: redis(l.Cluster),
 		HTTP: n.gate.Listen(l.HTTP, secure.HTTP), GRPC: n.gate.Listen(l.GRPC, secure.GRPC),
-		Raft: n.gate.Listen(l.Raft, secure.Raft),
+		Raft: n.gate.Listen(l.Raft, secure.Raft), Sentinel: redis(l.Sentinel),
 	}
 	o.Dial = n.gate.Dial()
 	return nil

@@ -60,6 +60,7 @@ type Options struct {
 	RedisPort, HTTPPort, GRPCPort int
 	RaftPort                      int
 	NamespacePort, ClusterPort    int // 0: none
+	SentinelPort                  int // 0: none
 	// DriverPort is the port of the placement driver, 0: none. If another process has the port, the
 	// system chooses one (see DriverAddress).
 	DriverPort              int
@@ -124,13 +125,16 @@ type Cluster struct {
 
 // Addresses holds the addresses of one node's ports. An address is empty if the port isn't open.
 type Addresses struct {
-	Redis, HTTP, GRPC, Raft, Namespace, Cluster string
+	Redis, HTTP, GRPC, Raft, Namespace, Cluster, Sentinel string
 }
 
 // Start starts a cluster and returns when every partition has a leader.
 func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	if opts.Replicas > opts.Nodes {
 		return nil, fmt.Errorf("%d replicas need as many nodes; there are %d", opts.Replicas, opts.Nodes)
+	}
+	if opts.SentinelPort != 0 && opts.NamespacePort == 0 {
+		return nil, errors.New("a Sentinel port names the namespace's port: give both")
 	}
 	c := &Cluster{opts: opts}
 	if err := c.resolveHosts(); err != nil {
@@ -301,6 +305,11 @@ func (c *Cluster) listen(i int) (l datanode.Listeners, a Addresses, err error) {
 		var ln net.Listener
 		ln, a.Cluster = listen(c.opts.ClusterPort)
 		l.Cluster = map[string]net.Listener{Namespace: ln}
+	}
+	if c.opts.SentinelPort != 0 {
+		var ln net.Listener
+		ln, a.Sentinel = listen(c.opts.SentinelPort)
+		l.Sentinel = map[string]net.Listener{Namespace: ln}
 	}
 	if err != nil {
 		for _, ln := range open {

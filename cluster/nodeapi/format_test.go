@@ -33,7 +33,7 @@ func TestFields(t *testing.T) {
 	var got strings.Builder
 	for _, v := range []any{
 		Info{}, Stats{}, TopKeys{}, RaftGroup{}, MemberChange{}, ReplicaEnd{}, LogSync{}, Roles{}, Checksum{},
-		RangeRequest{}, RangeReply{}, TimeRepairs{}, Refusal{},
+		RangeRequest{}, RangeReply{}, TimeRepairs{}, Refusal{}, Primary{},
 	} {
 		fmt.Fprintf(&got, "%T\n", v)
 		describe(&got, reflect.TypeOf(v), "  ")

@@ -10,6 +10,9 @@ type Role struct {
 	// after it. It is empty if there never was a switch.
 	Position string      `json:"position,omitempty"`
 	Leader   meta.NodeID `json:"leader_node_id,omitempty"`
+	// Generation and Sole are those of the partition's last opening: see store.Generation.
+	Generation int64 `json:"generation,omitempty"`
+	Sole       bool  `json:"sole,omitempty"`
 	// Databases has bit n set if the leader's node knows database n of the namespace. Only the answer
 	// for a single partition has it.
 	Databases uint16 `json:"database_bits,omitempty"`
@@ -33,3 +36,19 @@ func (r *Roles) Closed() bool { return r.Complete && r.SyncerWriteOnly }
 
 // Open reports whether clients can write to all partitions.
 func (r *Roles) Open() bool { return r.Complete && !r.SyncerWriteOnly }
+
+// Primary is a node's answer to the question where a namespace takes writes.
+type Primary struct {
+	Cluster string `json:"cluster"`
+	// InContact says that a leader of the namespace has answered the node within the last seconds. Writable
+	// says that the node also takes clients' writes.
+	InContact bool `json:"in_contact"`
+	Writable  bool `json:"writable"`
+	// Generation and Sole are those of the cluster's last opening.
+	Generation int64 `json:"generation,omitempty"`
+	Sole       bool  `json:"sole,omitempty"`
+	// Master is the address that the node names to Sentinel's clients; "" if it knows none. Sentinel is its
+	// own Sentinel port; "" if it has none.
+	Master   string `json:"master,omitempty"`
+	Sentinel string `json:"sentinel,omitempty"`
+}

@@ -111,7 +111,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 func (c *cluster) newRoleLane() (*lane, *store.Role, chan struct{}) {
 	l, done := newLane(&command.Request{Spec: switchRole})
 	found := &store.Role{}
-	l.task = c.leader().replica.lead.switchTask(true, found)
+	l.task = c.leader().replica.lead.switchTask(RoleSwitch{SyncerOnly: true}, found)
 	l.task.ctx = c.t.Context()
 	return l, found, done
 }
@@ -158,7 +158,7 @@ func TestRoleCallerGone(t *testing.T) {
 			r.lead.runLane(l)
 			r.proposer.closeBatch() // in flight, so the switch waits
 			go func() {
-				_, err := m.replica.SetRole(ctx, true)
+				_, err := m.replica.SetRole(ctx, RoleSwitch{SyncerOnly: true})
 				result <- err
 			}()
 			arrived := func() bool {

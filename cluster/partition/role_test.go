@@ -21,7 +21,7 @@ const closedToClients = "-" + command.ErrSyncerOnly + "\r\n"
 func (c *cluster) setRole(syncerOnly bool) (role store.Role) {
 	c.t.Helper()
 	testkit.Eventually(c.t, "the role is switched", func() bool {
-		got, err := c.leader().replica.SetRole(c.t.Context(), syncerOnly)
+		got, err := c.leader().replica.SetRole(c.t.Context(), RoleSwitch{SyncerOnly: syncerOnly})
 		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknownOutcome) {
 			c.t.Fatal(err)
 		}
@@ -81,7 +81,7 @@ func TestRoleRepeats(t *testing.T) {
 		expect(t, "a write", c.do("set", "k", "w"), "+OK\r\n")
 		c.agreeOnRole(open)
 		for _, other := range c.members {
-			if _, err := other.replica.SetRole(t.Context(), true); other != m && !errors.Is(err, ErrNotLeader) {
+			if _, err := other.replica.SetRole(t.Context(), RoleSwitch{SyncerOnly: true}); other != m && !errors.Is(err, ErrNotLeader) {
 				t.Errorf("node %d: %v, want ErrNotLeader", other.id, err)
 			}
 		}
@@ -128,7 +128,7 @@ func TestRoleProposedAlone(t *testing.T) {
 		last := old.replica.log.LastIndex()
 		result := make(chan error, 1)
 		go func() {
-			_, err := old.replica.SetRole(t.Context(), true)
+			_, err := old.replica.SetRole(t.Context(), RoleSwitch{SyncerOnly: true})
 			result <- err
 		}()
 		testkit.Eventually(t, "the switch is in the log", func() bool { return old.replica.log.LastIndex() > last })
@@ -298,6 +298,32 @@ func TestStartClosedWithoutTheFirstLeader(t *testing.T) {
 		for _, m := range c.members {
 			c.transfer(m)
 			expect(t, "a write after it was opened", c.do("set", "k", "w"), "+OK\r\n")
+		}
+	})
+}
+
+// News of another primary close a partition only if it wasn't opened since.
+func TestRoleYieldsToHigherGeneration(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.do("set", "k", "v")
+		for _, step := range []struct {
+			to     RoleSwitch
+			closed bool
+			stored int64
+		}{
+			{RoleSwitch{Generation: 20}, false, 20},
+			{RoleSwitch{SyncerOnly: true, Generation: 10}, false, 20},
+			{RoleSwitch{SyncerOnly: true, Generation: 20}, false, 20},
+			{RoleSwitch{Generation: 30}, false, 30},
+			{RoleSwitch{SyncerOnly: true, Generation: 40}, true, 30},
+			{RoleSwitch{Generation: 5}, false, 31},
+		} {
+			got, err := c.leader().replica.SetRole(t.Context(), step.to)
+			if err != nil || got.SyncerOnly != step.closed || got.Generation != (store.Generation{Number: step.stored, Sole: true}) {
+				t.Fatalf("%+v: got %+v, %v", step, got, err)
+			}
+			c.agreeOnRole(got)
 		}
 	})
 }

@@ -274,8 +274,17 @@ func expiresAt(r engine.Reader, buf, key []byte, at int64) (bool, []byte, error)
 
 // OwnIn works like Own, for the rows whose ids lie in a range with both bounds.
 func (s *Store) OwnIn(kind event.OwnKind, in Range, visit func(id, value []byte) bool) error {
+	return visitOwnIn(s.engine, kind, in, visit)
+}
+
+// OwnIn is Store.OwnIn on the snapshot.
+func (n *Snapshot) OwnIn(kind event.OwnKind, in Range, visit func(id, value []byte) bool) error {
+	return visitOwnIn(n.reader, kind, in, visit)
+}
+
+func visitOwnIn(r engine.Reader, kind event.OwnKind, in Range, visit func(id, value []byte) bool) error {
 	prefix := len(appendOwnKey(nil, kind, nil))
-	return walk(s.engine, appendOwnKey(nil, kind, in.From), appendOwnKey(nil, kind, in.To), in.Reverse, in.Skip, func(key, value []byte) (bool, error) {
+	return walk(r, appendOwnKey(nil, kind, in.From), appendOwnKey(nil, kind, in.To), in.Reverse, in.Skip, func(key, value []byte) (bool, error) {
 		return visit(key[prefix:], value), nil
 	})
 }

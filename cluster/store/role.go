@@ -13,6 +13,43 @@ type Role struct {
 	// Since is the position of the entry that switched the role. The role applies to everything
 	// after it. It is zero if the role was never switched.
 	Since event.Position
+	// Generation is that of the last opening; zero if there was none.
+	Generation Generation
+}
+
+// Generation orders the openings of a namespace across its clusters.
+type Generation struct {
+	// Number is a time in ms since 1970, unless an earlier opening had a higher one.
+	Number int64 `json:"generation,omitempty"`
+	// Sole says that a switchover or a failover made the cluster the only primary.
+	Sole bool `json:"sole,omitempty"`
+}
+
+// The row of kind OwnGeneration, which has no id:
+//
+//	offset  size
+//	0       8     Number, little-endian
+//	8       1     1 if Sole, else 0
+const generationRow = 9
+
+// GenerationChange returns the change that stores the generation of an opening.
+func GenerationChange(g Generation) event.OwnChange {
+	row := append(binary.LittleEndian.AppendUint64(nil, uint64(g.Number)), 0)
+	if g.Sole {
+		row[8] = 1
+	}
+	return event.OwnChange{Kind: event.OwnGeneration, Value: row}
+}
+
+func (s *Store) generation() (Generation, error) {
+	v, ok, err := s.OwnValue(nil, event.OwnGeneration, nil)
+	if err != nil || !ok {
+		return Generation{}, err
+	}
+	if len(v) != generationRow {
+		return Generation{}, corruptf("generation of %s: %x", s.id, v)
+	}
+	return Generation{Number: int64(binary.LittleEndian.Uint64(v)), Sole: v[8] == 1}, nil
 }
 
 // The row of kind OwnRole, which has no id:
@@ -60,8 +97,10 @@ func (s *Store) Role() (Role, error) {
 	if len(v) != roleRow || v[0] != roleEverybody && v[0] != roleSyncerOnly {
 		return Role{}, corruptf("role of %s: %x", s.id, v)
 	}
+	g, err := s.generation()
 	return Role{
+		Generation: g,
 		SyncerOnly: v[0] == roleSyncerOnly,
 		Since:      event.Position{Term: binary.LittleEndian.Uint64(v[1:]), Index: binary.LittleEndian.Uint64(v[9:])},
-	}, nil
+	}, err
 }

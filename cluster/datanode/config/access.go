@@ -29,7 +29,9 @@ type AccessConfig struct {
 type Bind map[string]Addresses
 
 // bindKeys are the keys of ports that Bind accepts.
-var bindKeys = []string{"redis_api_port", "http_api_port", "grpc_api_port", "namespace_ports", "cluster_ports"}
+var bindKeys = []string{
+	"redis_api_port", "http_api_port", "grpc_api_port", "namespace_ports", "cluster_ports", "sentinel_ports",
+}
 
 // UnmarshalJSON accepts a list of addresses, as a string with commas or an array, or an object.
 func (b *Bind) UnmarshalJSON(text []byte) error {

@@ -48,6 +48,8 @@ type Config struct {
 	// Redis Cluster's protocol. Port 0: none.
 	NamespacePorts map[string]int `json:"namespace_ports,omitempty"`
 	ClusterPorts   map[string]int `json:"cluster_ports,omitempty"`
+	// SentinelPorts speak Redis Sentinel's protocol, and name ports of NamespacePorts.
+	SentinelPorts map[string]int `json:"sentinel_ports,omitempty"`
 	AccessConfig
 	secure.Settings
 	SyncRoleConfig

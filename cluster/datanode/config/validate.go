@@ -123,13 +123,19 @@ func (c *Config) validatePorts() (errs []error) {
 	} else {
 		take("local_raft_addr", port)
 	}
-	for key, ports := range map[string]map[string]int{"namespace_ports": c.NamespacePorts, "cluster_ports": c.ClusterPorts} {
+	for key, ports := range map[string]map[string]int{
+		"namespace_ports": c.NamespacePorts, "cluster_ports": c.ClusterPorts, "sentinel_ports": c.SentinelPorts,
+	} {
 		for _, ns := range slices.Sorted(maps.Keys(ports)) {
 			if err := meta.ValidateNamespaceName(ns); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", key, err))
 			}
 			if ports[ns] != 0 {
 				take(key+"."+ns, ports[ns])
+			}
+			if key == "sentinel_ports" && ports[ns] != 0 && c.NamespacePorts[ns] == 0 {
+				errs = append(errs, fmt.Errorf("%s.%s: Sentinel names the port in namespace_ports: add one there",
+					key, ns))
 			}
 		}
 	}
@@ -188,7 +194,8 @@ func (c *Config) Node() (meta.Node, error) {
 	return meta.Node{
 		BroadcastAddr: broadcast, RedisPort: c.RedisPort, HTTPPort: c.HTTPPort, GRPCPort: c.GRPCPort,
 		RaftAddr:       net.JoinHostPort(host, strconv.Itoa(port)),
-		NamespacePorts: withoutZero(c.NamespacePorts), ClusterPorts: withoutZero(c.ClusterPorts), Tags: c.Tags,
+		NamespacePorts: withoutZero(c.NamespacePorts), ClusterPorts: withoutZero(c.ClusterPorts),
+		SentinelPorts: withoutZero(c.SentinelPorts), Tags: c.Tags,
 	}, nil
 }
 

@@ -37,6 +37,8 @@ type Options struct {
 	MaxCalls int
 	// OpenDatabase serves the call of that name (nil: the call is unimplemented).
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
+	// Profiles serves the service of that name (nil: it is unimplemented).
+	Profiles Profiles
 	// Clock is the wall clock (time.Now). Only statistics use it.
 	Clock  func() time.Time
 	Logger *slog.Logger
@@ -79,6 +81,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterConflictsServer(g, s)
 	replaypb.RegisterLibrariesServer(g, libraryServer{server: s})
 	replaypb.RegisterRestoredServer(g, restoredServer{server: s})
+	replaypb.RegisterProfilesServer(g, profileServer{server: s})
 }
 
 // Wait waits for the server's goroutines. Call it after the gRPC server has stopped.

@@ -15,6 +15,10 @@ var (
 	definesCDC = access.Rule{
 		Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true, Changes: true,
 	}
+	// A profile has the hashes of passwords, can make an administrator, and can close a namespace.
+	exports = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true}
+	notes   = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Write, Replication: true}
+	merges  = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Write, Replication: true, Changes: true}
 	runsCDC = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true}
 )
 
@@ -44,6 +48,14 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Restored/Discard":    purges,
 	"/zankv.replay.v1.Conflicts/List":      reads,
 	"/zankv.replay.v1.Conflicts/Purge":     purges,
+
+	"/zankv.replay.v1.Profiles/Read":        sends,
+	"/zankv.replay.v1.Profiles/Groups":      sends,
+	"/zankv.replay.v1.Profiles/ReadScripts": sends,
+	"/zankv.replay.v1.Profiles/AddScripts":  receives,
+	"/zankv.replay.v1.Profiles/Export":      exports,
+	"/zankv.replay.v1.Profiles/Note":        notes,
+	"/zankv.replay.v1.Profiles/Merge":       merges,
 
 	"/zankv.compare.v1.Compare/Digests":   reads,
 	"/zankv.compare.v1.Compare/Keys":      reads,

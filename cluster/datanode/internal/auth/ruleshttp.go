@@ -21,6 +21,7 @@ var httpRules = access.Table{
 	"GET /syncer/normalinit":                access.Public,
 	"GET /synceronly":                       access.Public,
 	"GET /synceronly/{partition}":           access.Public,
+	"GET /primary/{namespace}":              access.Public,
 	"GET /namespaces/lost":                  access.Public,
 	"GET /node/allready":                    access.Public,
 	"GET /kv/optimize":                      access.Public,

@@ -70,7 +70,7 @@ func (us *Users) Change(ctx context.Context, name string, change func(*acl.Direc
 		if switched {
 			err = switchDatabases(ctx, us.Meta, &stored)
 		}
-		return errors.Join(err, us.awaitSettings(ctx, &stored))
+		return errors.Join(err, us.AwaitSettings(ctx, &stored))
 	}, nil
 }
 
@@ -137,9 +137,9 @@ func (us *Users) tellSettings(w http.ResponseWriter, req *http.Request) {
 	nodeapi.Reply(w, us.settingsOf(req.PathValue("namespace")))
 }
 
-// awaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
+// AwaitSettings returns nil when all nodes that serve clients apply the given settings or later ones.
 // Otherwise the error names the others.
-func (us *Users) awaitSettings(ctx context.Context, ns *meta.Namespace) error {
+func (us *Users) AwaitSettings(ctx context.Context, ns *meta.Namespace) error {
 	ctx, cancel := context.WithTimeout(ctx, usersWait)
 	defer cancel()
 	nodes := us.Meta.View().Nodes

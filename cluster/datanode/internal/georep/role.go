@@ -68,9 +68,11 @@ func Since(role store.Role) string {
 	return role.Since.String()
 }
 
-// roleRequest is a request to /synceronly. change is true for a switch, and syncerOnly is the new
-// role.
-type roleRequest struct{ change, syncerOnly bool }
+// roleRequest is a request to /synceronly. change is true for a switch.
+type roleRequest struct {
+	change bool
+	partition.RoleSwitch
+}
 
 func parseRole(req *http.Request) (want roleRequest, err error) {
 	if req.Method == http.MethodGet {
@@ -79,39 +81,66 @@ func parseRole(req *http.Request) (want roleRequest, err error) {
 	want.change = true
 	switch enable := req.URL.Query().Get("enable"); enable {
 	case "true":
-		want.syncerOnly = true
+		want.SyncerOnly = true
 	case "false":
 	default:
 		err = fmt.Errorf("enable=%.40q: want true, so that only the syncer may write, or false, so that clients may", enable)
+	}
+	if text := req.URL.Query().Get("generation"); text != "" && err == nil {
+		if want.Generation, err = strconv.ParseInt(text, 10, 53); err != nil || want.Generation < 1 {
+			err = fmt.Errorf("generation=%.40q: want a time in ms since 1970", text)
+		}
 	}
 	return want, err
 }
 
 // role answers /synceronly[?namespace=<name>] for every partition of the cluster, or of a namespace
-// and its databases. POST with enable=true|false switches who may write; GET returns the current
-// role. A repeated request changes nothing, and any node can be asked. Status 503 means that some
-// partitions couldn't be reached; the others have been switched.
+// and its databases. POST with enable=true|false switches who may write, and generation is that of
+// partition.RoleSwitch. GET returns the current role. A repeated request changes nothing, and any node
+// can be asked. Status 503 means that some partitions couldn't be reached; the others have been switched.
 func (s *Roles) role(w http.ResponseWriter, req *http.Request) {
 	want, err := parseRole(req)
 	if err != nil {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	ids, err := metacache.PartitionsNamed(s.meta.View(), req.URL.Query().Get("namespace"))
-	if err != nil {
+	switch answer, err := s.ofNamespace(req.Context(), req.URL.Query().Get("namespace"), want); {
+	case err != nil:
 		nodeapi.Refuse(w, http.StatusNotFound, err)
-		return
+	case answer.Message != "":
+		nodeapi.ReplyStatus(w, http.StatusServiceUnavailable, answer)
+	default:
+		nodeapi.Reply(w, answer)
 	}
-	all := s.rolesOf(req.Context(), ids, want)
-	all = append(all, s.rolesOf(req.Context(), s.missedDatabases(req.Context(), ids, all, want), want)...)
+}
+
+func (s *Roles) ofNamespace(ctx context.Context, namespace string, want roleRequest) (nodeapi.Roles, error) {
+	ids, err := metacache.PartitionsNamed(s.meta.View(), namespace)
+	if err != nil {
+		return nodeapi.Roles{}, err
+	}
+	all := s.rolesOf(ctx, ids, want)
+	all = append(all, s.rolesOf(ctx, s.missedDatabases(ctx, ids, all, want), want)...)
 	for i := range all {
 		all[i].Databases = 0
 	}
-	if answer := summarize(all); answer.Message != "" {
-		nodeapi.ReplyStatus(w, http.StatusServiceUnavailable, answer)
-	} else {
-		nodeapi.Reply(w, answer)
+	return summarize(all), nil
+}
+
+// Yield closes a namespace and its databases, because another cluster is the sole primary of a generation.
+// Partitions that were opened since stay open. nil promises that all partitions have answered.
+func (s *Roles) Yield(ctx context.Context, namespace string, generation int64) error {
+	want := roleRequest{true, partition.RoleSwitch{SyncerOnly: true, Generation: generation}}
+	answer, err := s.ofNamespace(ctx, namespace, want)
+	if err == nil && answer.Message != "" {
+		return errors.New(answer.Message)
 	}
+	return err
+}
+
+// Ask asks a partition's leader for its role, once.
+func (s *Roles) Ask(ctx context.Context, id meta.PartitionID) (nodeapi.Role, error) {
+	return s.askLeader(ctx, id, roleRequest{})
 }
 
 // rolesOf asks several partitions in parallel.
@@ -187,7 +216,10 @@ func (s *Roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 	method := http.MethodGet
 	if want.change {
 		method = http.MethodPost
-		query.Set("enable", strconv.FormatBool(want.syncerOnly))
+		query.Set("enable", strconv.FormatBool(want.SyncerOnly))
+	}
+	if want.Generation != 0 {
+		query.Set("generation", strconv.FormatInt(want.Generation, 10))
 	}
 	var got nodeapi.Role
 	err := nodeapi.AskPeer(ctx, s.nodes, method, node, "/synceronly/"+id.String(), query, &got)
@@ -200,13 +232,16 @@ func (s *Roles) askLeader(ctx context.Context, id meta.PartitionID, want roleReq
 func (s *Roles) askReplica(ctx context.Context, r *partition.Replica, want roleRequest) (nodeapi.Role, error) {
 	role := r.LeaderRole
 	if want.change {
-		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.syncerOnly) }
+		role = func(ctx context.Context) (store.Role, error) { return r.SetRole(ctx, want.RoleSwitch) }
 	}
 	got, err := role(ctx)
 	if err != nil {
 		return nodeapi.Role{}, err
 	}
-	return nodeapi.Role{Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: Since(got), Leader: s.self}, nil
+	return nodeapi.Role{
+		Partition: r.Name(), SyncerWriteOnly: got.SyncerOnly, Position: Since(got), Leader: s.self,
+		Generation: got.Generation.Number, Sole: got.Generation.Sole,
+	}, nil
 }
 
 // roleHere answers /synceronly/<namespace>-<n> like role, for one partition that is led here. On

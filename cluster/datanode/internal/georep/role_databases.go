@@ -87,7 +87,7 @@ func (s *Roles) OfHome(ctx context.Context, home string) (partition.HomeRole, er
 		}
 		id := meta.PartitionID{Namespace: home, Number: number % len(ns.Partitions)}
 		try, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
-		got, err := s.askLeader(try, id, roleRequest{})
+		got, err := s.Ask(try, id)
 		cancel()
 		switch {
 		case err != nil:

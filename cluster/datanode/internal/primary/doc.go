@@ -1,0 +1,24 @@
+// Package primary tells clients which node of which cluster takes a namespace's writes.
+//
+// # Model
+//
+// A node watches each namespace that has a Sentinel port here, or peers in other clusters. It asks a leader
+// for the namespace's role, and asks GET /primary of a few nodes of its own cluster and of all peers. From the
+// answers it names one node, the master. While its own cluster is open that is a live node there, and
+// otherwise the node that the open peer names.
+//
+// # Invariants
+//
+//  1. The master changes only if its node dies or its cluster closes. Without forwarding it follows the leader.
+//  2. Subscribers hear the master's address whenever one of the candidates dies. Another node's Sentinel may
+//     have named that one, and some clients move only on a message.
+//  3. A node that hears of a sole primary with a higher generation refuses writes at once, and until all
+//     partitions are closed. A partition that was opened later stays open, so old news do no harm.
+//  4. A node that starts takes no write before a peer has answered, or askFor has passed.
+//  5. Clients of a cluster that closes are disconnected once: when the new master is known, or after dismissAfter.
+//
+// # Cost
+//
+// A watched namespace costs each node four requests a second to a leader, and as many to each of about three
+// nodes and to each peer. While no master is known, it is ten.
+package primary

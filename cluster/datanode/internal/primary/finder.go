@@ -1,0 +1,204 @@
+package primary
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/resp/sentinel"
+)
+
+// Front is the part of the Redis front end that this package needs.
+type Front interface {
+	Dismiss(namespace string)
+	Admits(nc net.Conn, namespace, user string, password []byte) bool
+}
+
+// Options configure a Finder. All are required. The caller may set Front until it calls Run.
+type Options struct {
+	ID        meta.NodeID
+	ClusterID string
+	Meta      meta.Watcher
+	Table     *replicas.Table
+	Roles     Roles
+	Front     Front
+	// Nodes reaches the HTTP APIs of the own cluster, and Peers those of any cluster.
+	Nodes, Peers *http.Client
+	// Ports are the Sentinel ports by namespace. Run closes them.
+	Ports  map[string]net.Listener
+	Logger *slog.Logger
+
+	started chan struct{} // closed when the watches from the node's start have asked their peers
+}
+
+// Finder watches the namespaces of a node. Any goroutine may call its methods.
+type Finder struct {
+	Options
+	sentinels map[string]*sentinel.Server
+	roles     sync.Map // namespace → *knownRole
+	watches   sync.Map // namespace → *watch
+}
+
+// New returns a Finder.
+func New(o Options) *Finder {
+	o.started = make(chan struct{})
+	f := &Finder{Options: o, sentinels: map[string]*sentinel.Server{}}
+	for name := range o.Ports {
+		f.sentinels[name] = sentinel.New(sentinel.Options{
+			Namespace: name,
+			Master: func(ctx context.Context) string {
+				if w := f.watch(name); w != nil {
+					return w.refresh(ctx).Master
+				}
+				return ""
+			},
+			Others: func() []string {
+				if w := f.watch(name); w != nil {
+					return w.verdict.Load().others
+				}
+				return nil
+			},
+			Admits: func(nc net.Conn, user string, password []byte) bool {
+				return f.Front.Admits(nc, name, user, password)
+			},
+		})
+	}
+	return f
+}
+
+func (f *Finder) watch(namespace string) *watch {
+	w, _ := f.watches.Load(namespace)
+	found, _ := w.(*watch)
+	return found
+}
+
+func (f *Finder) role(namespace string) *knownRole {
+	k, _ := f.roles.LoadOrStore(namespace, newKnownRole(f.Roles, namespace))
+	return k.(*knownRole)
+}
+
+// AwaitStart returns when the node knows its namespaces and has asked their peers, or when ctx ends.
+func (f *Finder) AwaitStart(ctx context.Context) { await(ctx, f.started) }
+
+// Standby is resp.Options.Standby.
+func (f *Finder) Standby(namespace string) (s resp.Standby) {
+	if w := f.watch(namespace); w != nil {
+		s = w.verdict.Load().standby
+	}
+	s.Fenced = s.Fenced || !isClosed(f.started)
+	return s
+}
+
+// Run serves the Sentinel ports, and keeps a watch for each namespace that needs one, until ctx ends.
+func (f *Finder) Run(ctx context.Context) error {
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer f.Peers.CloseIdleConnections()
+	for name, ln := range f.Ports {
+		group.Go(func() { f.sentinels[name].Serve(ctx, ln) })
+	}
+	await(ctx, f.Table.Routed)
+	stops := map[int64]context.CancelFunc{} // by magic code
+	for ctx.Err() == nil {
+		seen := f.Table.Generation()
+		f.adjust(ctx, &group, stops)
+		if !isClosed(f.started) {
+			for _, w := range f.watches.Range {
+				await(ctx, w.(*watch).asked)
+			}
+			close(f.started)
+		}
+		_ = f.Table.Await(ctx, func() bool { return f.Table.Generation() != seen }) // the loop sees the end of ctx
+	}
+	return nil
+}
+
+func await(ctx context.Context, signal <-chan struct{}) {
+	select {
+	case <-signal:
+	case <-ctx.Done():
+	}
+}
+
+// adjust starts and ends watches, so that they fit the table.
+func (f *Finder) adjust(ctx context.Context, group *sync.WaitGroup, stops map[int64]context.CancelFunc) {
+	wanted := map[int64]string{}
+	for ns := range f.Table.Configs() {
+		if ns.Database == 0 && !ns.Deleted && (ns.FollowsPrimary || f.Ports[ns.Name] != nil) {
+			wanted[ns.MagicCode] = ns.Name
+		}
+	}
+	for magic, stop := range stops {
+		if wanted[magic] == "" {
+			stop()
+			delete(stops, magic)
+		}
+	}
+	for name := range f.roles.Range {
+		if f.Table.Lookup(name.(string)) == nil {
+			f.roles.Delete(name)
+		}
+	}
+	for magic, name := range wanted {
+		if stops[magic] != nil {
+			continue
+		}
+		w := newWatch(&f.Options, name, f.role(name), f.sentinels[name])
+		watching, stop := context.WithCancel(ctx)
+		stops[magic] = stop
+		f.watches.Store(name, w)
+		group.Go(func() {
+			w.run(watching)
+			f.watches.CompareAndDelete(name, w)
+		})
+	}
+}
+
+// Routes adds the route for load balancers and other nodes.
+func (f *Finder) Routes(mux *http.ServeMux) { mux.HandleFunc("GET /primary/{namespace}", f.tell) }
+
+// tell answers with status 200 if this node takes the namespace's writes, and otherwise with 503.
+func (f *Finder) tell(w http.ResponseWriter, req *http.Request) {
+	name := req.PathValue("namespace")
+	ns := f.Table.Lookup(name)
+	if ns == nil {
+		nodeapi.Refuse(w, http.StatusNotFound, fmt.Errorf("this node serves no namespace %.80q", name))
+		return
+	}
+	var answer nodeapi.Primary
+	if watched := f.watch(name); watched != nil {
+		answer = watched.verdict.Load().Primary
+	} else {
+		known := f.role(name)
+		known.refresh(req.Context(), ns.Meta.Partitions)
+		role, inContact := known.get()
+		view := f.Meta.View()
+		answer = answerOf(&f.Options, view, &ns.Meta, role, inContact && isClosed(f.started))
+		if self := view.Nodes[f.ID]; self != nil && answer.Writable {
+			answer.Master = portOf(self, self.NamespacePorts[name])
+		}
+	}
+	status := http.StatusOK
+	if !answer.Writable {
+		status = http.StatusServiceUnavailable
+	}
+	nodeapi.ReplyStatus(w, status, answer)
+}
+
+// answerOf returns the node's answer as far as a role decides it.
+func answerOf(o *Options, view *meta.View, ns *meta.Namespace, role nodeapi.Role, inContact bool) nodeapi.Primary {
+	a := nodeapi.Primary{Cluster: o.ClusterID, InContact: inContact, Generation: role.Generation, Sole: role.Sole}
+	self := view.Nodes[o.ID]
+	if self != nil {
+		a.Sentinel = portOf(self, self.SentinelPorts[ns.Name])
+	}
+	a.Writable = inContact && !role.SyncerWriteOnly && !ns.Deleted() && (self == nil || self.Role == "")
+	return a
+}

@@ -1,0 +1,98 @@
+package primary
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/nodeapi"
+)
+
+const (
+	// answerWithin is how long a node may be silent before it counts as dead. A refused connection counts at once.
+	answerWithin = 2 * time.Second
+	maxAnswer    = 4 << 10
+)
+
+// probes asks some nodes for GET /primary again and again. Each has a goroutine, so a dead one delays no other.
+type probes struct {
+	client    *http.Client
+	namespace string
+	pause     func() time.Duration
+	changed   func()
+
+	running sync.WaitGroup
+	stops   map[string]context.CancelFunc // belongs to the caller of set
+
+	mu sync.Mutex
+	// answers has the last answer by HTTP address: nil after a failure, and no entry before the first request ends.
+	answers map[string]*nodeapi.Primary
+}
+
+func newProbes(client *http.Client, namespace string, pause func() time.Duration, changed func()) *probes {
+	return &probes{
+		client: client, namespace: namespace, pause: pause, changed: changed,
+		stops: map[string]context.CancelFunc{}, answers: map[string]*nodeapi.Primary{},
+	}
+}
+
+// set asks these addresses from now on, until ctx ends.
+func (p *probes) set(ctx context.Context, addresses []string) {
+	for address, stop := range p.stops {
+		if !slices.Contains(addresses, address) {
+			stop()
+			delete(p.stops, address)
+			p.mu.Lock()
+			delete(p.answers, address)
+			p.mu.Unlock()
+		}
+	}
+	for _, address := range addresses {
+		if p.stops[address] == nil {
+			asking, stop := context.WithCancel(ctx)
+			p.stops[address] = stop
+			p.running.Go(func() { p.run(asking, address) })
+		}
+	}
+}
+
+func (p *probes) run(ctx context.Context, address string) {
+	for {
+		got := p.ask(ctx, address)
+		p.mu.Lock()
+		was, asked := p.answers[address]
+		if ctx.Err() == nil {
+			p.answers[address] = got
+		}
+		p.mu.Unlock()
+		if !asked || (was == nil) != (got == nil) || got != nil && *was != *got {
+			p.changed()
+		}
+		if wait.For(ctx, p.pause()) != nil {
+			return
+		}
+	}
+}
+
+// ask returns a node's answer, or nil.
+func (p *probes) ask(ctx context.Context, address string) *nodeapi.Primary {
+	c := nodeapi.Client{HTTP: p.client, Timeout: answerWithin, Limit: maxAnswer}
+	a, err := c.Do(ctx, nodeapi.Request{Address: address, Target: "/primary/" + p.namespace})
+	var got nodeapi.Primary
+	if err != nil || json.Unmarshal(a.Body, &got) != nil || got.Cluster == "" {
+		return nil
+	}
+	return &got
+}
+
+// all returns a copy of answers.
+func (p *probes) all() map[string]*nodeapi.Primary {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.answers)
+}

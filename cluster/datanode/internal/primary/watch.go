@@ -1,0 +1,284 @@
+package primary
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/base/wakeup"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/resp"
+	"github.com/zankv/zankv/cluster/resp/sentinel"
+)
+
+const (
+	// calmPause lies between two requests while a master is known, and hurriedPause while none is.
+	calmPause    = 250 * time.Millisecond
+	hurriedPause = 100 * time.Millisecond
+	// askFor is how long a node that starts waits for a peer's answer.
+	askFor = 5 * time.Second
+	// dismissAfter is how long the clients of a closed cluster stay if no master is known. By then no node's
+	// Sentinel names this cluster.
+	dismissAfter = time.Second
+)
+
+// watch follows the primary of one namespace.
+type watch struct {
+	o         *Options
+	namespace string
+	role      *knownRole
+	nodes     *probes          // of the own cluster
+	peers     *probes          // of the other clusters
+	sentinel  *sentinel.Server // nil without a port
+	// fences and closes wake the goroutines that close the partitions and disconnect the clients.
+	fences, closes chan struct{}
+	// asked is closed when a peer has answered, or need not.
+	asked   chan struct{}
+	verdict atomic.Pointer[verdict]
+
+	mu struct {
+		sync.Mutex
+		began time.Time
+		// heard is the highest generation of another sole primary, and yielded the one for which all
+		// partitions were closed.
+		heard, yielded int64
+		alive          []string  // the candidates that were alive at the last decision
+		announced      string    // the last master that was known
+		served         bool      // the node has taken writes since it last saw the cluster closed
+		closing        time.Time // when the cluster closed; zero once its clients are disconnected
+	}
+}
+
+// verdict is the immutable result of a decision.
+type verdict struct {
+	nodeapi.Primary
+	standby resp.Standby
+	others  []string // Sentinel ports
+}
+
+func newWatch(o *Options, namespace string, role *knownRole, server *sentinel.Server) *watch {
+	w := &watch{
+		o: o, namespace: namespace, role: role, sentinel: server,
+		fences: make(chan struct{}, 1), closes: make(chan struct{}, 1), asked: make(chan struct{}),
+	}
+	w.nodes = newProbes(o.Nodes, namespace, w.pause, w.decide)
+	w.peers = newProbes(o.Peers, namespace, w.pause, w.decide)
+	w.verdict.Store(&verdict{Primary: nodeapi.Primary{Cluster: o.ClusterID}})
+	w.mu.began = time.Now()
+	return w
+}
+
+func (w *watch) pause() time.Duration {
+	if w.verdict.Load().Master == "" {
+		return hurriedPause
+	}
+	return calmPause
+}
+
+// run watches until ctx ends.
+func (w *watch) run(ctx context.Context) {
+	var group sync.WaitGroup
+	defer w.nodes.running.Wait()
+	defer w.peers.running.Wait()
+	defer group.Wait()
+	group.Go(func() { onEach(ctx, w.fences, func() { w.yield(ctx) }) })
+	group.Go(func() { onEach(ctx, w.closes, func() { w.o.Front.Dismiss(w.namespace) }) })
+	for {
+		var nodes []string
+		for _, c := range candidates(w.o.Meta.View(), w.namespace) {
+			if c.id != w.o.ID {
+				nodes = append(nodes, c.http)
+			}
+		}
+		w.nodes.set(ctx, nodes)
+		if ns := w.o.Table.Lookup(w.namespace); ns != nil {
+			w.peers.set(ctx, ns.Meta.Peers())
+		}
+		w.refresh(ctx)
+		if wait.For(ctx, w.pause()) != nil {
+			return
+		}
+	}
+}
+
+func onEach(ctx context.Context, signal <-chan struct{}, do func()) {
+	for {
+		select {
+		case <-signal:
+			do()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// refresh asks for the role, and returns the new verdict.
+func (w *watch) refresh(ctx context.Context) *verdict {
+	if ns := w.o.Table.Lookup(w.namespace); ns != nil {
+		w.role.refresh(ctx, ns.Meta.Partitions)
+	}
+	w.decide()
+	return w.verdict.Load()
+}
+
+// decide makes a verdict of the latest answers, and tells those whom a change concerns.
+func (w *watch) decide() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	view, was := w.o.Meta.View(), w.verdict.Load()
+	ns := view.Namespaces[w.namespace]
+	if ns == nil || len(ns.Partitions) == 0 {
+		return
+	}
+	peers := w.peerAnswers()
+	role, inContact := w.role.get()
+	v := &verdict{Primary: answerOf(w.o, view, &ns.Namespace, role, inContact), others: w.others(view, peers)}
+	w.mu.heard = max(w.mu.heard, soleGeneration(peers))
+	v.standby = resp.Standby{Closed: role.SyncerWriteOnly, Fenced: w.mu.heard > max(role.Generation, w.mu.yielded)}
+	if v.standby.Fenced {
+		wakeup.Send(w.fences)
+	}
+	asked := w.noteAsked(len(peers) > 0 || ns.SentinelPeers == "")
+	v.InContact = v.InContact && asked
+	v.Writable = v.Writable && asked && !v.standby.Fenced
+	here, complete := w.candidates(view, &v.Primary)
+	othersOpen := slices.ContainsFunc(here, func(c candidate) bool { return c.answer != nil && c.answer.Writable })
+	switch {
+	case !v.Writable && (v.InContact || v.standby.Fenced || !othersOpen):
+		v.Master = choosePeer(peers, was.Master)
+		v.standby.Primary = v.Master
+	case complete: // otherwise another node may have chosen already
+		leader := w.o.Table.LeaderOf(w.namespace, 0, &ns.Partitions[0])
+		v.Master = chooseHere(here, was.Master, leader, !ns.Forward)
+	case was.standby.Primary == "":
+		v.Master = was.Master
+	}
+	w.verdict.Store(v)
+	w.announceLocked(v, here)
+	if ns.SentinelPeers != "" {
+		w.maybeDismissLocked(v)
+	}
+}
+
+// peerAnswers returns the answers of other clusters, in the order of their addresses.
+func (w *watch) peerAnswers() (all []*nodeapi.Primary) {
+	answers := w.peers.all()
+	for _, address := range slices.Sorted(maps.Keys(answers)) {
+		if a := answers[address]; a != nil && a.Cluster != w.o.ClusterID {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// candidates returns the candidates with their answers. complete says that each was asked at least once.
+func (w *watch) candidates(view *meta.View, own *nodeapi.Primary) (all []candidate, complete bool) {
+	answers := w.nodes.all()
+	all, complete = candidates(view, w.namespace), true
+	for i := range all {
+		c, asked := &all[i], true
+		if c.answer = own; c.id != w.o.ID {
+			c.answer, asked = answers[c.http]
+		}
+		complete = complete && asked
+	}
+	return all, complete
+}
+
+func (w *watch) others(view *meta.View, peers []*nodeapi.Primary) (all []string) {
+	for id, node := range view.Nodes {
+		if id != w.o.ID && node.Live {
+			all = append(all, portOf(node, node.SentinelPorts[w.namespace]))
+		}
+	}
+	for _, a := range peers {
+		all = append(all, a.Sentinel)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(address string) bool { return address == "" })
+}
+
+// noteAsked closes asked if the peers have answered or had their time, and reports whether it is closed. A
+// watch that begins in a running node waits for nobody.
+func (w *watch) noteAsked(answered bool) bool {
+	if !isClosed(w.asked) && (answered || time.Since(w.mu.began) >= askFor || isClosed(w.o.started)) {
+		close(w.asked)
+	}
+	return isClosed(w.asked)
+}
+
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
+// announceLocked publishes the master if it is another one, or if a candidate of an open cluster has died.
+func (w *watch) announceLocked(v *verdict, here []candidate) {
+	var alive []string
+	for _, c := range here {
+		if c.alive() {
+			alive = append(alive, c.port)
+		}
+	}
+	died := slices.ContainsFunc(w.mu.alive, func(port string) bool { return !slices.Contains(alive, port) })
+	w.mu.alive = alive
+	if v.Master == "" || v.Master == w.mu.announced && !(died && v.standby.Primary == "") {
+		return
+	}
+	if v.Master != w.mu.announced {
+		w.o.Logger.Info("clients are sent to a master", "namespace", w.namespace, "address", v.Master)
+	}
+	if w.sentinel != nil {
+		w.sentinel.Announce(cmp.Or(w.mu.announced, v.Master), v.Master)
+	}
+	w.mu.announced = v.Master
+}
+
+// maybeDismissLocked disconnects the clients of a cluster that has closed, when it is time.
+func (w *watch) maybeDismissLocked(v *verdict) {
+	switch {
+	case !v.standby.Closed && !v.standby.Fenced:
+		w.mu.closing = time.Time{}
+		w.mu.served = w.mu.served || v.Writable
+	case w.mu.served:
+		w.mu.closing, w.mu.served = time.Now(), false
+	}
+	if !w.mu.closing.IsZero() && (v.Master != "" || time.Since(w.mu.closing) >= dismissAfter) {
+		w.mu.closing = time.Time{}
+		wakeup.Send(w.closes)
+	}
+}
+
+// yield closes the partitions. After a failure the next decision asks for that again.
+func (w *watch) yield(ctx context.Context) {
+	w.mu.Lock()
+	generation, done := w.mu.heard, w.mu.heard == w.mu.yielded
+	w.mu.Unlock()
+	if done {
+		return
+	}
+	role, _ := w.role.get()
+	if err := w.o.Roles.Yield(ctx, w.namespace, generation); err != nil {
+		return
+	}
+	if !role.SyncerWriteOnly {
+		w.o.Logger.Warn("another cluster is the primary, so the namespace is closed to clients here",
+			"namespace", w.namespace, "generation", generation)
+	}
+	if ns := w.o.Table.Lookup(w.namespace); ns != nil { // the fence must not end before the role shows the closing
+		w.role.refresh(ctx, ns.Meta.Partitions)
+	}
+	w.mu.Lock()
+	w.mu.yielded = generation
+	w.mu.Unlock()
+}
