@@ -37,6 +37,8 @@ type Options struct {
 	Compression *string
 	// MemoryBytes limits the memory of changes in transit (256 MiB).
 	MemoryBytes int64
+	// Settings also carries the namespaces' users, passwords, settings and scripts (see package profile).
+	Settings bool
 	// Redefine changes existing definitions that contradict these options.
 	Redefine bool
 	// AnyTarget accepts a definition that names at least one of the nodes in Target. It is for a

@@ -150,15 +150,19 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// takes reports whether this process should run a changefeed. The answer must never change. So the
-// name decides whether a namespace that came after the start is a database.
+// takes reports whether this process should run a changefeed. The answer must never change.
 func (s *Syncer) takes(spec *changefeed.Spec) bool {
-	home := homeByName(spec.Namespace)
-	if slices.Contains(s.atStart.GetNamespaces(), spec.Namespace) {
-		home = client.DatabaseOf(s.atStart, spec.Namespace).Home
-	}
 	own := spec.ID == s.id(spec.Namespace) && (s.end == nil || s.runsEnd(spec))
-	return own && (s.wants(spec.Namespace) || s.wants(home))
+	return own && (s.wants(spec.Namespace) || s.wants(s.homeOf(spec.Namespace)))
+}
+
+// homeOf returns the namespace that a name is a database of, or the name itself. The answer never changes, so
+// the name decides for a namespace that came after the start.
+func (s *Syncer) homeOf(name string) string {
+	if slices.Contains(s.atStart.GetNamespaces(), name) {
+		return client.DatabaseOf(s.atStart, name).Home
+	}
+	return homeByName(name)
 }
 
 // id returns the id of a namespace's changefeed.
@@ -199,6 +203,7 @@ func (s *Syncer) run(ctx context.Context) error {
 	group.Go(func() error { return s.manager.Run(ctx) })
 	group.Go(func() error { s.lookOut(ctx); return nil })
 	group.Go(func() error { s.sinks.measure(ctx); return nil })
+	group.Go(func() error { (&profiles{s: s}).run(ctx); return nil })
 	if s.end != nil {
 		group.Go(func() error { s.end.Run(ctx); return nil })
 	}

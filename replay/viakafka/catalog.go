@@ -68,6 +68,9 @@ func (c *catalog) take(h *header, tag byte, content []byte) error {
 		if err := parseJSON(content, &p); err != nil {
 			return err
 		}
+		if p.ProfileOf != "" {
+			p.Namespace = profileKey(p.ProfileOf)
+		}
 		c.addLibrary(cmp.Or(p.IndexOf, p.Namespace), library.Library{Name: p.Name, Time: p.Time, Code: p.Code})
 		return nil
 	}

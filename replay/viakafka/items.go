@@ -57,6 +57,8 @@ type published struct {
 	// IndexOf takes the place of Namespace in the definition of an index. So an earlier release, which
 	// would take it for functions, carries it nowhere.
 	IndexOf string `json:"index_of,omitempty"`
+	// ProfileOf does the same for a profile or a script.
+	ProfileOf string `json:"profile_of,omitempty"`
 
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`

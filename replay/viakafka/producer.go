@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -44,7 +45,7 @@ type Producer struct {
 	source   *client.Client
 	writers  sync.Map // partitionKey → *logWriter
 	// publishing guards catalog and poster. It is held during calls to the brokers.
-	publishing sync.Mutex
+	publishing *semaphore.Weighted
 	catalog    catalog
 	poster     poster
 	// troubles has the errors of the two loops of Run.
@@ -63,7 +64,7 @@ func NewProducer(o ProducerOptions) (*Producer, error) {
 		return nil, err
 	}
 	t.produces = true
-	return &Producer{
+	return &Producer{publishing: semaphore.NewWeighted(1),
 		o: o, log: o.Logger, topics: t, existing: t.inspecting(), source: dial(o.Nodes, o.Dial, o.Logger),
 		catalog: catalog{cluster: o.Cluster},
 	}, nil

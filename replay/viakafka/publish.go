@@ -103,8 +103,10 @@ func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Ent
 
 // publish brings the catalog up to date, and writes the items that lacking returns for it.
 func (p *Producer) publish(ctx context.Context, lacking func(*catalog) []byte) error {
-	p.publishing.Lock()
-	defer p.publishing.Unlock()
+	if err := p.publishing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer p.publishing.Release(1)
 	s, err := p.topics.shelf(ctx, address{kind: kindCatalog}, 0, 1)
 	if err == nil {
 		err = p.catalog.read(ctx, s)

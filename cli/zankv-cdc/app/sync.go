@@ -104,6 +104,9 @@ func syncCommand() *cli.Command {
 			&cli.StringFlag{Name: "http-tls", DefaultText: "require with --tls-cert",
 				Usage: "`MODE` of the port in --http: require TLS, or accept clear text, too"},
 			&cli.StringFlag{Name: "pprof", Usage: "serve Go's pprof profiles at `HOST:PORT`"},
+			&cli.BoolFlag{Name: "settings",
+				Usage: "also replicate users, the password, settings that clients notice, and scripts; give it to " +
+					"every process of the link"},
 			&cli.BoolFlag{Name: "redefine", Usage: "change existing changefeeds that differ from these options: target, bandwidth, compression"},
 			&cli.StringFlag{Name: "config", Usage: "read options from a JSON `FILE`"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't show progress on the terminal"},

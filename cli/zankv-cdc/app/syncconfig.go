@@ -37,6 +37,7 @@ type settings struct {
 	HTTP        string `json:"http"`
 	Pprof       string `json:"pprof"`
 	Redefine    bool   `json:"redefine"`
+	Settings    bool   `json:"settings"`
 	HTTPTLS     string `json:"http-tls"`
 
 	CA        string `json:"tls-ca"`
@@ -94,6 +95,9 @@ func syncSettings(c *cli.Context) (*settings, error) {
 			*to = c.String(flag)
 		}
 	}
+	if c.IsSet("settings") {
+		s.Settings = c.Bool("settings")
+	}
 	if c.IsSet("redefine") {
 		s.Redefine = c.Bool("redefine")
 	}
@@ -139,7 +143,7 @@ func (s *settings) read(path string) error {
 	d.DisallowUnknownFields()
 	if err := d.Decode(s); err != nil {
 		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, "+
-			"proxy, http, pprof, redefine, http-tls, tls-ca, tls-cert, tls-key, tls-except, "+
+			"proxy, http, pprof, redefine, settings, http-tls, tls-ca, tls-cert, tls-key, tls-except, "+
 			"operator-token-file", path, err)
 	}
 	if d.More() {
@@ -150,7 +154,7 @@ func (s *settings) read(path string) error {
 
 // options checks the settings and returns the syncer's options.
 func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
-	o := &syncer.Options{Source: s.Source, Target: s.Target, Name: s.Name, Redefine: s.Redefine}
+	o := &syncer.Options{Source: s.Source, Target: s.Target, Name: s.Name, Redefine: s.Redefine, Settings: s.Settings}
 	for _, side := range []struct {
 		flag  string
 		nodes names
