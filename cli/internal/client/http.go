@@ -25,7 +25,24 @@ func (c *Cluster) Roles(ctx context.Context, namespace string) (*nodeapi.Roles, 
 // SetRole lets only the syncer write to a namespace, or clients too. It may be repeated. A nil
 // error means that all partitions were switched.
 func (c *Cluster) SetRole(ctx context.Context, namespace string, syncerOnly bool) (*nodeapi.Roles, error) {
-	r, err := c.roles(ctx, http.MethodPost, url.Values{"namespace": {namespace}, "enable": {fmt.Sprint(syncerOnly)}})
+	return c.setRole(ctx, namespace, syncerOnly, url.Values{})
+}
+
+// Promote is SetRole for a cluster that becomes the namespace's only primary. generation must be above those
+// of the other clusters; 0 only opens it.
+func (c *Cluster) Promote(ctx context.Context, namespace string, generation int64) (*nodeapi.Roles, error) {
+	query := url.Values{}
+	if generation != 0 {
+		query.Set("generation", fmt.Sprint(generation))
+	}
+	return c.setRole(ctx, namespace, false, query)
+}
+
+func (c *Cluster) setRole(ctx context.Context, namespace string, syncerOnly bool, query url.Values,
+) (*nodeapi.Roles, error) {
+	query.Set("namespace", namespace)
+	query.Set("enable", fmt.Sprint(syncerOnly))
+	r, err := c.roles(ctx, http.MethodPost, query)
 	if err == nil && (!r.Complete || r.SyncerWriteOnly != syncerOnly) {
 		err = failure.New(failure.Unavailable, "repeat it", "POST /synceronly?enable=%v of namespace %s in cluster %s: not all partitions were switched. %s", syncerOnly, namespace, c, r.Message)
 	}

@@ -41,6 +41,8 @@ func definitionFlags() []cli.Flag {
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
 		&cli.BoolFlag{Name: "all-databases", Usage: "also deliver databases 1 to 15 of the namespace, including those " +
 			"first used later; the name of a topic, stream or subject must contain {namespace}"},
+		&cli.BoolFlag{Name: "handover", Usage: "the topic's readers follow a planned switch to another cluster " +
+			"without a snapshot: they know the field takes_over"},
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't keep digests of filtered changes; the sink can't be verified then. A new changefeed without heartbeats keeps none"},
 		&cli.BoolFlag{Name: "digests", Usage: "keep digests of filtered changes where the default is to drop them"})...)
 }
@@ -102,6 +104,8 @@ func createCommand() *cli.Command {
 			Usage: "add the key's previous value to each state record; the log then stores it for every write to " +
 				"the namespace"},
 		plainKeysFlag(),
+		&cli.StringFlag{Name: "take-over", Usage: "continue the Kafka stream that a changefeed with the same id " +
+			"began in this `CLUSTER`: fence its writer, and write a snapshot"},
 		&cli.StringFlag{Name: "large", DefaultText: "split for changes, skip-value for state",
 			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
 				"(a message that says so), reference (also names the command that reads the value), or fail"},
@@ -126,6 +130,9 @@ func create(c *cli.Context) error {
 	return call(c, func(ctx context.Context, client *admin.Client) error {
 		ctx, cancel := within(ctx)
 		defer cancel()
+		if err := checkTakeover(ctx, c, &spec); err != nil {
+			return err
+		}
 		s, err := client.Create(ctx, spec)
 		if err != nil {
 			return err
@@ -173,6 +180,10 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 		Archive: c.String("archive"), BandwidthBytes: bandwidth, Records: changefeed.Records(c.String("records")), Schemas: c.Bool("schemas"),
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
 		OldValue: c.Bool("old-value"), PlainKeys: c.Bool("plain-keys"), AllDatabases: c.Bool("all-databases"),
+		Handover: c.Bool("handover"),
+	}
+	if c.IsSet("take-over") {
+		s.Takeover = &changefeed.Takeover{Founder: c.String("take-over")}
 	}
 	if s.ID == "" && !c.IsSet("changefeed-id") {
 		s.ID = fmt.Sprintf("%s-%s", s.Namespace, strings.ToLower(rand.Text()[:8]))
@@ -304,7 +315,7 @@ func get(ctx context.Context, client *admin.Client, id string) (feeds.Status, er
 // definitions are the options that change a definition.
 var definitions = []string{
 	"sink-uri", "from", "to", "table", "key", "op", "origin", "no-filter", "format", "heartbeat", "bandwidth", "archive", "no-digests", "digests",
-	"all-databases",
+	"all-databases", "handover",
 }
 
 // changed returns the definition's options that are set on the command line.
@@ -344,6 +355,9 @@ func changes(c *cli.Context) (admin.Change, error) {
 	change.SinkURI, change.From, change.To, change.Archive = text(c, "sink-uri"), place(c, "from"), place(c, "to"), text(c, "archive")
 	if c.IsSet("all-databases") {
 		change.AllDatabases = new(c.Bool("all-databases"))
+	}
+	if c.IsSet("handover") {
+		change.Handover = new(c.Bool("handover"))
 	}
 	if c.IsSet("format") {
 		change.Format = new(changefeed.Format(c.String("format")))

@@ -28,7 +28,8 @@ func statusCommand() *cli.Command {
 		Usage:     "show which clusters replicate to which, and what would be lost if one died now",
 		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
-log, so it also grows if no syncer runs. Each database of a namespace has its own row.
+log, so it also grows if no syncer runs. Each database of a namespace has its own row. Below the table it
+names the users, settings, changefeeds and __cdc__ groups that a target lacks. They don't change the exit code.
 
 With more than two clusters, it also asks the targets of their changefeeds, shows the paths through relays, and
 names the writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or
@@ -168,6 +169,12 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	}
 	for _, g := range s.Gaps {
 		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeGap(&g)), term.Plain(g.Action))
+	}
+	for _, l := range s.Lacks {
+		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(l.String()), term.Plain(l.Action))
+	}
+	for _, why := range s.Uncompared {
+		fmt.Fprintf(w, "users, settings and changefeeds weren't compared for %s\n\n", term.Plain(why))
 	}
 	return err
 }

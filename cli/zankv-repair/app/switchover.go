@@ -25,6 +25,8 @@ func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 			Usage: "`FILE` that records the state of the switch"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "only check, and show what would be done"},
 		&cli.BoolFlag{Name: "force", Usage: "override a refusal that allows it; a warning then shows the reason"},
+		&cli.BoolFlag{Name: "changefeeds",
+			Usage: "let --to continue the Kafka topics of the other cluster's changefeeds"},
 		jsonFlag(), timeoutFlag(timeout),
 	}, more...)
 }
@@ -47,7 +49,12 @@ func switchoverCommand() *cli.Command {
                 If no process ran them, it printed the zankv-cdc sync command to start, and waited for it
    open         let clients write to --to
 
-From the second step to the last, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
+The step check also names the users, settings, changefeeds and __cdc__ groups that --to lacks. --changefeeds adds
+two steps:
+   drain        after verify: pause the Kafka changefeeds of --from when they have delivered its last change
+   take-over    after open: create them in --to, and remove them in --from
+
+From stop-writes to open, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
 command lets them write to --from again. If its machine dies in between, run the same command again: it reopens
 --from, and then switches. With --abort, it only reopens --from.
 
@@ -128,6 +135,9 @@ func failoverCommand() *cli.Command {
            with its own positions. Later changes of the dead cluster are missing
    open    let clients write to --to
 
+With --changefeeds, the step take-over then creates the dead cluster's Kafka changefeeds in --to. Each continues
+its topic with a snapshot.
+
 The report explains what to do when the dead cluster is back. A file records each step. If the command ends early,
 run it again to resume.
 
@@ -143,8 +153,9 @@ Exit codes:
    4  --to has no changes from such a cluster
    5  --to didn't answer, or not in time
    6  another run is in progress
-   7  --to is open, but known to lack a namespace, a database, a library, an index, the rest of a full sync, or \
-      changes that Kafka or a third cluster has`,
+   7  --to is open, but known to lack a namespace, a database, a library, an index, the rest of a full sync, \
+      changes that Kafka or a third cluster has, a user or setting that the link carries, or a Kafka changefeed that \
+      should have moved`,
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", DefaultText: "the only one from which --to has changes",
 				Usage: "`ID` of the dead cluster"},
@@ -180,6 +191,7 @@ func switchOptions(c *cli.Context) (o switchover.Options, err error) {
 		return o, err
 	}
 	o = switchover.Options{File: c.String("state"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}
+	o.Changefeeds = c.Bool("changefeeds")
 	if o.Namespaces, err = namespaces(c); err != nil {
 		return o, err
 	}

@@ -39,7 +39,8 @@ const (
 )
 
 // Links adds what no changefeed shows about the links to other clusters: changes that only a relay
-// has, targets that don't apply what a producer writes to Kafka, and links that hold expired keys back.
+// has, targets that don't apply what a producer writes to Kafka, links that hold expired keys back, and what
+// an application would miss after a switch.
 func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Status, now time.Time) {
 	c := client.Dial(addresses)
 	defer c.Close()
@@ -64,7 +65,9 @@ func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Stat
 		}
 		r.add(skipped(top, ns, places, now))
 		r.add(unconfirmed(all, ns, places, now))
-		r.add(namespaceLinks{top, strings.Join(addresses, ","), ns, places, all}.held(now))
+		links := namespaceLinks{top, strings.Join(addresses, ","), ns, places, all}
+		r.add(links.held(now))
+		r.add(links.lacks(ctx, c, now))
 	}
 }
 

@@ -48,6 +48,12 @@ func check(ctx context.Context, r *Run) (string, error) {
 	if err == nil {
 		err = r.checkTargetOnly(ctx)
 	}
+	if err == nil {
+		err = checkApplication(ctx, r)
+	}
+	if err == nil {
+		err = checkChangefeeds(ctx, r)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -215,12 +215,12 @@ func ownRoles(all *nodeapi.Roles, namespace string) *nodeapi.Roles {
 }
 
 // openAll lets clients write to the switched namespaces in a cluster, and to all their databases. It
-// returns the roles by namespace.
-func (r *Run) openAll(ctx context.Context, c *client.Cluster) (map[string]*nodeapi.Roles, error) {
+// returns the roles by namespace. generation is that of client.Cluster.Promote.
+func (r *Run) openAll(ctx context.Context, c *client.Cluster, generation int64) (map[string]*nodeapi.Roles, error) {
 	opened := map[string]*nodeapi.Roles{}
 	open := func(names []string) error {
 		for _, ns := range names {
-			roles, err := c.SetRole(ctx, ns, false)
+			roles, err := c.Promote(ctx, ns, generation)
 			if err != nil {
 				return err
 			}

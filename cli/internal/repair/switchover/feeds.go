@@ -194,11 +194,12 @@ func each(ctx context.Context, c *client.Cluster, ids []string, do func(*admin.C
 
 // syncCommand returns the command that replicates To to From.
 func (r *Run) syncCommand() string {
-	names := strings.Join(r.named, ",")
+	settings, _ := r.state.Application.options()
+	names := strings.Join(r.named, ",") + settings
 	if r.throughTopic != "" {
 		return fmt.Sprintf("zankv-cdc sync --source %s --target kafka://BROKER/TOPIC --namespace %s, and "+
 			"zankv-cdc sync --source kafka://BROKER/TOPIC --target %s, with another TOPIC than %s",
-			r.To, names, r.From, r.throughTopic)
+			r.To, names, r.From.String()+settings, r.throughTopic)
 	}
 	return fmt.Sprintf("zankv-cdc sync --source %s --target %s --namespace %s", r.To, r.From, names)
 }
@@ -321,7 +322,7 @@ func owned(s *admin.Status) bool {
 
 // openTo lets clients write to To.
 func openTo(ctx context.Context, r *Run) (string, error) {
-	all, err := r.openAll(ctx, r.To)
+	all, err := r.openAll(ctx, r.To, max(time.Now().UnixMilli(), r.state.Application.Generation+1))
 	if err != nil {
 		return "", err
 	}

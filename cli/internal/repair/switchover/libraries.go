@@ -76,8 +76,11 @@ func (r *Run) refuseLibraries(namespace string, names []string) error {
 	return r.refuseUnlessForced(problem)
 }
 
-// verifyAll is verify for keys, libraries of functions and definitions of indexes.
+// verifyAll is verify for keys, libraries of functions, definitions of indexes, users and settings.
 func verifyAll(ctx context.Context, r *Run) (string, error) {
+	if err := carryLastSettings(ctx, r); err != nil {
+		return "", err
+	}
 	same := true
 	for _, ns := range r.state.Namespaces {
 		names, err := r.carryLibraries(ctx, ns)

@@ -46,7 +46,9 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 			return err
 		}
 	}
-	report.Unchecked = []string{"writes after the positions in the report"}
+	a := &r.state.Application
+	report.Lacks, report.Missing = a.Lacks, append(report.Missing, a.missing()...)
+	report.Unchecked = append([]string{"writes after the positions in the report"}, a.Unknown...)
 	if err := r.reportTopics(ctx, report); err != nil {
 		return err
 	}
@@ -55,7 +57,8 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 	}
 	if r.answering == nil {
 		report.Unchecked = append(report.Unchecked, "namespaces and databases that only "+report.From+" has",
-			"changes of function libraries that never arrived, and of indexes")
+			"changes of function libraries that never arrived, and of indexes",
+			"changes of users, settings and changefeeds that no link reported")
 	}
 	return nil
 }
@@ -145,6 +148,13 @@ func (report *Report) verdict(b *bytes.Buffer) {
 		}
 	}
 	list("Known to be missing in "+report.To, report.Missing)
+	for _, l := range report.Lacks {
+		var all []string
+		for _, d := range l.Differences {
+			all = append(all, term.Plain(d.String()))
+		}
+		list(fmt.Sprintf("Namespace %s in %s differs from %s", l.Namespace, l.To, l.From), all)
+	}
 	list("Not checked", report.Unchecked)
 }
 

@@ -86,6 +86,17 @@ func Plan(ctx context.Context, o Options) (r *Run, done bool, err error) {
 
 // open opens the state file and continues from its content.
 func open(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, done bool, err error) {
+	if r, done, err = openState(ctx, o, fresh, steps); err != nil {
+		return nil, false, err
+	}
+	if err := addChangefeedSteps(r); err != nil {
+		r.Close()
+		return nil, false, err
+	}
+	return r, done, nil
+}
+
+func openState(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, done bool, err error) {
 	if o.File == "" {
 		o.File = fmt.Sprintf("zankv-%s-%s-%s.json", fresh.Kind, fresh.From.Cluster, fresh.To.Cluster)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/peer/profile"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -43,6 +44,8 @@ type Report struct {
 	// Missing describes the data that To is known to lack, and Unchecked what it may lack unnoticed.
 	Missing   []string `json:"missing,omitempty"`
 	Unchecked []string `json:"unchecked"`
+	// Lacks are the users, settings, changefeeds and groups that differed when a link last reported them.
+	Lacks []*profile.Lack `json:"lacks,omitempty"`
 	// Others are the third clusters that To knows of.
 	Others  []string  `json:"others,omitempty"`
 	Relayed []Relayed `json:"relayed,omitempty"`
@@ -59,6 +62,8 @@ type Report struct {
 	// changefeeds that lead to From.
 	fromNodes, toNodes string
 	namespaces, paused []string
+	linkOptions        string // of zankv-cdc sync
+	switchOptions      string
 	top                *replaypb.TopologyResponse // of To
 }
 
@@ -108,6 +113,7 @@ func (r *Run) report(ctx context.Context) (*Report, error) {
 	r.state.Namespaces = WithDatabases(to, r.state.Namespaces)
 	report.fromNodes, report.toNodes = strings.Join(r.state.From.Nodes, ","), r.To.String()
 	report.namespaces, report.top = homes(to, r.state.Namespaces), to
+	report.linkOptions, report.switchOptions = r.state.Application.options()
 	if report.paused, err = r.pausedBack(ctx); err != nil {
 		return nil, err
 	}
@@ -277,8 +283,8 @@ func (report *Report) advice(b *bytes.Buffer) {
 		say("     zankv-repair export unsent-%s.jsonl --cluster %s --survivor %s --namespace %[1]s", ns, from, to)
 	}
 	say("3. Have syncers carry the changes in both directions. Leave out those that run already:")
-	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all)
-	say("     zankv-cdc sync --source %s --target %s --namespace %s", to, from, all)
+	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all+report.linkOptions)
+	say("     zankv-cdc sync --source %s --target %s --namespace %s", to, from, all+report.linkOptions)
 	if len(report.Topics) > 0 {
 		say("   Without a route between the clusters, run a producer and a consumer for each direction instead.")
 	}
@@ -305,7 +311,7 @@ func (report *Report) advice(b *bytes.Buffer) {
 		say("     zankv-repair conflicts apply --all --prefer newest --cluster %s --other %s --namespace %s", from, to, ns)
 	}
 	say("5. Switch back, if you want to:")
-	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all)
+	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all+report.switchOptions)
 }
 
 // nodesOf returns the addresses of a cluster's nodes, or a placeholder if they aren't known.

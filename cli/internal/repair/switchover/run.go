@@ -17,6 +17,8 @@
 //     before To is opened, the switch is undone and begins again with it.
 //  6. A planned switch pauses no link, because a paused one holds back the removal of expired keys.
 //  7. An unplanned switch opens To only after it has applied what From has left in Kafka.
+//  8. A planned switch pauses the changefeeds that it moves before To is opened. So no change is in their streams
+//     twice.
 //
 // A Run may be used by one goroutine. A lock on the state file keeps other processes out.
 package switchover
@@ -90,7 +92,9 @@ type Options struct {
 	DryRun       bool
 	// NoReverse leaves out the replication from To back to From.
 	NoReverse bool
-	Verify    Verify // of a planned switch
+	// Changefeeds has To continue the Kafka streams of From's changefeeds.
+	Changefeeds bool
+	Verify      Verify // of a planned switch
 	// Timeout limits a planned switch, except for the comparison before clients are shut out; 0: no
 	// limit.
 	Timeout  time.Duration
@@ -305,6 +309,8 @@ func (r *Run) stopped(ctx context.Context, err error) error {
 // wayOut describes the state of the clusters, and how to continue or go back.
 func (r *Run) wayOut() string {
 	switch {
+	case r.state.done(stepOpen) != nil:
+		return fmt.Sprintf("Clients can write to %s: run the same command again to finish", r.state.To.Cluster)
 	case r.state.begun(stepOpen) != nil:
 		return fmt.Sprintf("Whether clients may write to %s isn't certain: run the same command again to go on", r.state.To.Cluster)
 	case r.state.begun(stepStop) != nil:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/peer/profile"
 )
 
 // Standing describes clusters that replicate with each other at one moment.
@@ -28,6 +29,10 @@ type Standing struct {
 	Blocked []Blocked `json:"blocked,omitempty"`
 	// Unchecked describes what else couldn't be looked at.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Lacks are the users, settings, changefeeds and groups that differ. Uncompared describes the namespaces
+	// whose profiles couldn't be read.
+	Lacks      []*profile.Lack `json:"lacks,omitempty"`
+	Uncompared []string        `json:"uncompared,omitempty"`
 }
 
 // Cluster describes one cluster.
@@ -119,6 +124,7 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 	s.blocked()
 	s.gaps()
 	s.unlinked()
+	s.lacks(ctx)
 	return s.Standing, nil
 }
 

@@ -42,6 +42,8 @@ type State struct {
 	// Missing and Others are those of the Report.
 	Missing []string `json:"missing,omitempty"`
 	Others  []string `json:"others,omitempty"`
+
+	Application Application `json:"application,omitzero"`
 }
 
 const (

@@ -126,7 +126,7 @@ func positionsOf(roles *nodeapi.Roles) ([]string, error) {
 
 // allowWrites opens From to clients again.
 func allowWrites(ctx context.Context, r *Run) (string, error) {
-	if _, err := r.openAll(ctx, r.From); err != nil {
+	if _, err := r.openAll(ctx, r.From, 0); err != nil {
 		return "", err
 	}
 	r.state.Closed, r.state.Targets = nil, nil

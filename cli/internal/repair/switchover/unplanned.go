@@ -141,6 +141,9 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 	if err := r.checkSilent(ctx); err != nil {
 		return "", err
 	}
+	if err := checkApplication(ctx, r); err != nil {
+		return "", err
+	}
 	if r.DryRun { // for Missing
 		if _, err := r.report(ctx); err != nil {
 			return "", err

@@ -1,0 +1,89 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cluster/peer/profile"
+)
+
+const (
+	// codeLacks means that a linked cluster lacks users, settings, changefeeds or groups.
+	codeLacks changefeed.Code = "application-incomplete"
+	// codeUncompared means that these couldn't be read.
+	codeUncompared changefeed.Code = "application-unread"
+
+	// carriedWithin is how long a link with --settings may take for a change.
+	carriedWithin = 30 * time.Second
+)
+
+// lacks returns findings about what this cluster lacks of its sources, and what its direct targets lack.
+func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, now time.Time) (found []Finding) {
+	if clusterclient.DatabaseOf(l.top, l.namespace).Number != 0 || len(l.places) == 0 || !l.places[0].Replicates {
+		return nil
+	}
+	own, noted, err := l.readProfile(ctx, c)
+	if err != nil {
+		return l.uncompared(l.top.Cluster, err)
+	}
+	for _, id := range slices.Sorted(maps.Keys(noted)) {
+		found = append(found, l.compare(noted[id], own, noted[id], now)...)
+	}
+	for _, peer := range l.places[0].Peers {
+		spec, nodes := l.feedTo(peer.Cluster)
+		if spec == nil {
+			continue
+		}
+		target := client.Dial(clusterclient.Split(nodes))
+		theirs, noted, err := l.readProfile(ctx, target)
+		target.Close()
+		if err != nil {
+			found = append(found, l.uncompared(peer.Cluster, err)...)
+		} else {
+			found = append(found, l.compare(own, theirs, noted[own.Cluster], now)...)
+		}
+	}
+	return found
+}
+
+func (l namespaceLinks) readProfile(ctx context.Context, c *client.Cluster,
+) (own *profile.Profile, noted map[string]*profile.Profile, err error) {
+	ctx, cancel := context.WithTimeout(ctx, linksWithin)
+	defer cancel()
+	return c.Profile(l.namespace).Whole(ctx)
+}
+
+func (l namespaceLinks) uncompared(cluster string, err error) []Finding {
+	action := "run zankv-repair status where both clusters can be reached"
+	if errors.Is(err, profile.ErrOlder) {
+		action = "upgrade " + cluster
+	}
+	return []Finding{{
+		Namespace: l.namespace, Stage: stageCluster, Code: codeUncompared, Note: true, Action: action,
+		Reason: fmt.Sprintf("the users, settings and changefeeds of %s weren't compared: %v", cluster, err),
+	}}
+}
+
+// compare returns a note for a difference. It is a problem if the link should have ended it by now.
+func (l namespaceLinks) compare(from, to, noted *profile.Profile, now time.Time) []Finding {
+	lack := profile.Compare(l.namespace, from, to, noted)
+	if lack == nil {
+		return nil
+	}
+	changed := max(from.Changed(), to.Changed())
+	if noted != nil {
+		changed = max(changed, noted.Noted)
+	}
+	return []Finding{{
+		Namespace: l.namespace, Stage: stageCluster, Code: codeLacks, State: changefeed.Warning,
+		Note:   lack.Undelivered() == nil || now.Sub(time.UnixMilli(changed)) < carriedWithin,
+		Reason: lack.String(), Action: lack.Action,
+	}}
+}

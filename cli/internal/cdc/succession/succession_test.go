@@ -1,0 +1,62 @@
+package succession
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/peer/profile"
+)
+
+func TestPlan(t *testing.T) {
+	feed := func(uri string) []changefeed.Spec {
+		return []changefeed.Spec{{ID: "orders", Namespace: "default", SinkURI: uri}}
+	}
+	const topic = "kafka://broker/orders"
+	earlierTurn := feed(topic)
+	earlierTurn[0].Takeover = &changefeed.Takeover{Founder: "dc-a", Turn: 1}
+	for _, c := range []struct {
+		from, to   []changefeed.Spec
+		partitions int
+		moves      int
+		stays      string
+	}{
+		{feed(topic), nil, 2, 1, ""},
+		{feed(topic), earlierTurn, 2, 1, ""},
+		{feed(topic), nil, 3, 0, "keys have other partitions in dc-b"},
+		{feed(topic), feed(topic), 2, 0, "dc-b has another changefeed with this id and topic"},
+		{feed("kafka://broker/{cluster}"), feed("kafka://broker/{cluster}"), 2, 0, ""},
+		{feed("nats://server/orders"), nil, 2, 0, "only Kafka can fence"},
+		{feed("file:///archive"), nil, 2, 0, "belongs to one cluster's log"},
+		{feed("file:///archive"), feed("file:///archive"), 2, 0, ""},
+	} {
+		moves, stays := Plan(&profile.Profile{Cluster: "dc-a", Partitions: 2, Changefeeds: c.from},
+			&profile.Profile{Cluster: "dc-b", Partitions: c.partitions, Changefeeds: c.to})
+		if len(moves) != c.moves || (len(stays) == 0) != (c.stays == "") || !strings.Contains(fmt.Sprint(stays), c.stays) {
+			t.Errorf("%s with %d partitions: %d moves and %v, want %d and %q",
+				c.from[0].SinkURI, c.partitions, len(moves), stays, c.moves, c.stays)
+		}
+	}
+}
+
+func TestOnlyDrainedHandoverDoesWithoutSnapshot(t *testing.T) {
+	opened := map[string][]string{"default": {"2-5", "2-7"}, "default_db1": {"2-1", "2-2"}, "other": {"1-1"}}
+	for want, all := range map[string][]Move{
+		"map[default:0=2-5,1=2-7]": {{Drained: true, Spec: changefeed.Spec{Handover: true}}},
+		"map[default:0=2-5,1=2-7 default_db1:0=2-1,1=2-2]": {
+			{Drained: true, Spec: changefeed.Spec{Handover: true, AllDatabases: true}},
+		},
+		"map[]": {
+			{Drained: true}, {Spec: changefeed.Spec{Handover: true}},
+			{Drained: true, Spec: changefeed.Spec{Handover: true, Masks: []changefeed.Mask{{}}}},
+		},
+	} {
+		for _, m := range all {
+			m.From, m.Spec.Namespace = "dc-a", "default"
+			if got := m.Successor(opened).Takeover; fmt.Sprint(got.After) != want || got.Founder != "dc-a" {
+				t.Errorf("%+v: got %+v, want %s", m, got, want)
+			}
+		}
+	}
+}
