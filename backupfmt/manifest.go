@@ -55,6 +55,17 @@ type Manifest struct {
 	// Databases are the backups of the namespace's databases besides 0, by number. It is empty if
 	// there were none, and nil if the program that made the backup didn't look for them.
 	Databases []Database `json:"databases,omitzero"`
+	// Settings is nil unless the backup was made with them. Readers that don't know them still restore all keys.
+	Settings *Settings `json:"settings,omitempty"`
+}
+
+// Settings is what a namespace had beside its keys when the backup began.
+type Settings struct {
+	// Profile has the users and the password as hashes, the settings that clients notice, and the changefeeds'
+	// definitions. Its JSON is that of package cluster/peer/profile.
+	Profile json.RawMessage `json:"profile"`
+	// Scripts are the codes that EVALSHA can name.
+	Scripts [][]byte `json:"scripts,omitempty"`
 }
 
 // Database names the backup of a further database. It is an ordinary backup of that database's

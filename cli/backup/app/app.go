@@ -58,6 +58,9 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "archive",
 				Usage: "also archive all changes to this `URL`, for point-in-time recovery with restore --to: " +
 					"file:///directory or s3://BUCKET/PREFIX. The nodes and this machine must have access to it"},
+			&cli.BoolFlag{Name: "settings", DisableDefaultText: true,
+				Usage: "also back up the users and the password as hashes, the settings that clients notice, the " +
+					"scripts, and the changefeeds' definitions"},
 			&cli.StringFlag{Name: "format", Value: "zankv",
 				Usage: "`FORMAT` of the backup: zankv, or rdb to also write a dump.rdb for redis-server"},
 			&cli.StringFlag{Name: "rdb-server", Value: "redis7.0",
@@ -130,11 +133,16 @@ func run(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	settings, leftOut, err := readSettings(c, nodes, top, all[0].Archive)
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	manifest, _, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
+		Settings: settings,
 	}, top, &state)
 	display.End()
 	if err != nil {
@@ -155,6 +163,9 @@ func run(c *cli.Context) error {
 	}
 	if err := report(c, manifest, made, time.Since(began)); err != nil {
 		return err
+	}
+	if leftOut != "" {
+		display.Say("note: " + term.Plain(leftOut))
 	}
 	hasKeys := slices.ContainsFunc(made, func(b backupdir.Database) bool { return b.Manifest.Keys() > 0 })
 	if table := c.String("table"); table != "" && !hasKeys {

@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/convert"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -65,6 +66,9 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "archive", DefaultText: "the one of backup --archive", Usage: "take the changes from this `URI` of a file:// or s3:// changefeed, or from its directory"},
 			&cli.StringFlag{Name: "only", Usage: "restore only this `TABLE`; or TABLE:PATTERN, or :PATTERN for keys without a table, in the syntax of KEYS"},
 			&cli.StringFlag{Name: "database", Usage: "restore only the databases with these `NUMBERS`, as 0,2"},
+			&cli.BoolFlag{Name: "settings", DisableDefaultText: true,
+				Usage: "also restore the users, settings, scripts and changefeeds of backup --settings; changefeeds " +
+					"come back paused"},
 			&cli.BoolFlag{Name: "if-absent", DisableDefaultText: true, Usage: "keep existing keys"},
 			&cli.BoolFlag{Name: "skip-too-large", DisableDefaultText: true,
 				Usage: "skip and list the keys that exceed a limit of the cluster; the exit code is then 1"},
@@ -124,6 +128,12 @@ func run(c *cli.Context) (err error) {
 	if err := j.inspectLatest(lineage); err != nil {
 		return err
 	}
+	cluster := client.Dial(j.nodes)
+	defer cluster.Close()
+	settings, err := j.openSettings(cluster)
+	if err != nil {
+		return err
+	}
 	if c.Bool("dry-run") {
 		display.End()
 		return cmp.Or(j.reportPlan(), j.incomplete())
@@ -132,7 +142,9 @@ func run(c *cli.Context) (err error) {
 		return err
 	}
 	began := time.Now()
-	err = j.restore()
+	if err = j.restore(); err == nil {
+		err = j.restoreSettings(settings)
+	}
 	display.End()
 	if err != nil {
 		return err

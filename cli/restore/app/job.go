@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/backup/settings"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -38,6 +39,7 @@ type job struct {
 	temporary []string          // folders
 	tooLarge  int               // keys above a limit of the target
 	lacks     []string          // what the archives couldn't give, or the target can't take
+	settings  *settings.Result  // nil without --settings
 }
 
 // part is a database to restore.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/backup/settings"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -47,7 +48,9 @@ func (j *job) reportCounts(took time.Duration) error {
 	var total struct {
 		restore.Counts
 		Databases []databaseCounts `json:"databases,omitempty"`
+		Settings  *settings.Result `json:"settings,omitempty"`
 	}
+	total.Settings = j.settings
 	for _, p := range j.parts {
 		total.Add(p.counts)
 		if j.several() {
@@ -62,7 +65,7 @@ func (j *job) reportCounts(took time.Duration) error {
 	for _, d := range total.Databases {
 		text += fmt.Sprintf("  database %d: %s%s\n", d.Number, term.Count(uint64(d.Restored), "key"), leftOut(d.Counts))
 	}
-	_, err := io.WriteString(j.c.App.Writer, text)
+	_, err := io.WriteString(j.c.App.Writer, text+describeSettings(j.settings))
 	return err
 }
 

@@ -68,8 +68,10 @@ type Options struct {
 	// Databases are the namespace's further databases, by number. The manifest tells an empty list
 	// from nil, which means that the caller didn't look for them.
 	Databases []Database
-	Version   string
-	Now       func() time.Time
+	// Settings go into the manifest; they may be nil.
+	Settings *backupfmt.Settings
+	Version  string
+	Now      func() time.Time
 	// Say gets lines for the operator.
 	Say func(line string)
 
@@ -132,6 +134,7 @@ func Run(ctx context.Context, o Options, top *replaypb.TopologyResponse, progres
 			return "", nil, full(err)
 		}
 	}
+	w.state.Settings = o.Settings
 	manifest, err = w.commit(o.Now())
 	return manifest, &w.state.Manifest, full(err)
 }

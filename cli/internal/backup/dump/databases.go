@@ -37,6 +37,7 @@ func (o *Options) today(now time.Time) string {
 func (o *Options) of(d *Database, dir string) Options {
 	own := *o
 	own.Namespace, own.AtLeast, own.Archive, own.Databases = d.Namespace, d.AtLeast, d.Archive, nil
+	own.Settings = nil
 	own.Dir = filepath.Join(dir, backupdir.DatabasesFolder)
 	return own
 }
