@@ -91,6 +91,7 @@ func allSections(o *Options) []Section {
 		fullSyncSection(o, broker),
 		backupSection(o),
 		switchSection(o),
+		sentinelSection(o),
 		stopSection(o),
 		prefixSection(o),
 		indexSection(o),

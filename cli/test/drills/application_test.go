@@ -53,7 +53,7 @@ func (d *drill) write(c *cluster) bool {
 		}
 		return nil
 	})
-	if apply.Closed(err) {
+	if apply.Closed(err) || d.dismissed(err) {
 		return false
 	}
 	d.tell("%s, database %d: %v", c, n.db, commands)

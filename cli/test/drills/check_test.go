@@ -26,13 +26,15 @@ func (d *drill) differences(c *cluster) (err error) {
 	return err
 }
 
-// verify checks rules 1 and 2 of the package comment. The primary must be right at once.
+// verify checks rules 1, 2 and 4 of the package comment. The primary must be right at once.
 func (d *drill) verify() {
 	d.Helper()
-	d.must(d.differences(d.primary))
+	d.must(errors.Join(d.differences(d.primary), d.otherUsers(d.primary), d.otherMaster(d.primary)))
 	if d.standby.alive() {
-		d.await(2*time.Minute, func() error { return d.differences(d.standby) })
-		d.must(d.differences(d.primary))
+		d.await(2*time.Minute, func() error {
+			return errors.Join(d.differences(d.standby), d.otherUsers(d.standby), d.otherMaster(d.standby))
+		})
+		d.must(errors.Join(d.differences(d.primary), d.otherUsers(d.primary)))
 	}
 }
 
@@ -60,6 +62,7 @@ func (d *drill) verifyTidy() {
 		return err
 	})
 	d.verify()
+	d.verifyTopic()
 }
 
 func (d *drill) litter(c *cluster, namespace string) (err error) {

@@ -28,6 +28,12 @@ func (d *drill) build(id string, partitions int) *cluster {
 		Partitions: partitions,
 		Logger:     slog.New(slog.NewTextHandler(d.story.of(id), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}}
+	if d.topic != "" { // only then it can move
+		c.Partitions = d.primary.Partitions
+	}
+	if d.sentinel {
+		c.Peers = swapClusters.Replace(c.HTTP)
+	}
 	d.tell("%s is built with %d partitions", c, c.Partitions)
 	d.start(c)
 	return c

@@ -10,6 +10,8 @@
 //     has shown the choice.
 //  2. Nothing that was deleted is back.
 //  3. In the end no expired key and no tombstone is stored, and no consumer retains the log.
+//  4. Both clusters have the users and the last script that the application has, and their Sentinels name the primary.
+//  5. A changefeed's topic passes verify, and its reader ends with the primary's counters.
 //
 //zankv:test system norace
 package drills

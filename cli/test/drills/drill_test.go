@@ -33,6 +33,11 @@ type drill struct {
 	kafka            *bridge               // nil for direct links
 	hasBackup        bool
 
+	sentinel bool // the clusters are each other's Sentinel peers
+	users    map[string]bool
+	script   string // the last one's name
+	topic    string // of the changefeed; "" if there is none
+
 	manual, report *runbook
 	manualOnly     bool // the operator takes no command from a report, and changes none
 }
@@ -40,13 +45,19 @@ type drill struct {
 // brokerEnv is set in the process of a drill. It has the broker's address, if the links go through Kafka.
 const brokerEnv = "ZANKV_DRILL_BROKER"
 
+// setup has what a drill adds to two clusters with direct links.
+type setup struct {
+	broker   func() string // the links go through it
+	sentinel bool
+}
+
 // play runs a drill in a process of its own, because the tools write into the working directory, and two
-// bubbles can't share their compressor. broker is nil for direct links.
-func play(t *testing.T, seed uint64, broker func() string, script func(*drill)) {
+// bubbles can't share their compressor.
+func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 	address, inside := os.LookupEnv(brokerEnv)
 	if !inside {
-		if t.Parallel(); broker != nil {
-			address = broker()
+		if t.Parallel(); with.broker != nil {
+			address = with.broker()
 		}
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=10m",
 			"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
@@ -76,8 +87,14 @@ func play(t *testing.T, seed uint64, broker func() string, script func(*drill)) 
 			d.kafka = d.bridgeTo(address)
 		}
 		d.databases = pick(d, 1, 1, 2)
-		d.primary, d.standby = d.build("dc-a", pick(d, 1, 1, 2)), d.build("dc-b", pick(d, 1, 1, 2))
+		d.sentinel, d.users = with.sentinel, map[string]bool{}
+		d.primary = d.build("dc-a", pick(d, 1, 1, 2))
+		if d.kafka != nil && d.oneIn(2) {
+			d.publish()
+		}
+		d.standby = d.build("dc-b", pick(d, 1, 1, 2))
 		d.run(d.command("close"))
+		d.reconnect(d.standby)
 		d.link(d.primary)
 		script(d)
 	})

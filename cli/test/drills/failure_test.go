@@ -35,6 +35,9 @@ func (d *drill) comeBack() {
 	d.standby.StartClosed = d.oneIn(2)
 	d.start(d.standby)
 	d.standby.StartClosed = false
+	if d.sentinel && d.standby.clients[0].Set(d.ctx, "probe", "", 0).Err() == nil {
+		d.Fatalf("%s takes a write after its return", d.standby)
+	}
 	d.run(d.command("close"))
 }
 
@@ -170,12 +173,13 @@ func (d *drill) forget() {
 func (d *drill) rebuild(partitions int, fromBackup bool) {
 	d.unlink(d.primary)
 	d.unlink(d.standby)
-	if d.kafka != nil && partitions != d.standby.Partitions {
+	if d.kafka != nil && d.topic == "" && partitions != d.standby.Partitions {
 		d.kafka.topics[d.standby.ID] += "2"
 	} else if d.kafka != nil {
 		d.kafka.deleteLogs(d.standby.ID, d.databases)
 	}
 	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)
+	d.reconnect(d.standby) // with Sentinel peers it closes itself, and then refuses a restore
 	if fromBackup {
 		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
 		d.run("restore -lookup "+d.standby.GRPC+" -data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)

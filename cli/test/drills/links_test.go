@@ -25,8 +25,8 @@ func (d *drill) link(from *cluster) {
 	if d.kafka != nil {
 		topic := d.kafka.uri(from.ID)
 		lines = []string{
-			"zankv-cdc sync --source " + from.GRPC + " --target " + topic,
-			"zankv-cdc sync --source " + topic + " --target " + d.other(from).GRPC,
+			"zankv-cdc sync --settings --source " + from.GRPC + " --target " + topic,
+			"zankv-cdc sync --settings --source " + topic + " --target " + d.other(from).GRPC,
 		}
 	}
 	for i, line := range lines {

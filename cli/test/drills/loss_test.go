@@ -22,7 +22,7 @@ func (d *drill) do(commands string) string {
 }
 
 func TestReplayAfterTheOldDeadline(t *testing.T) {
-	play(t, 1, nil, func(d *drill) {
+	play(t, 1, setup{}, func(d *drill) {
 		d.work(40)
 		d.do("hset h user ada cart book; set s seat; rpush l a b; zadd z 1 a; sadd set a b; srem set b; setbit b 9000 1")
 		keys := strings.Fields("h s l z set b")
@@ -50,7 +50,7 @@ func TestReplayAfterTheOldDeadline(t *testing.T) {
 }
 
 func TestOtherNamespacesAreNamed(t *testing.T) {
-	play(t, 1, nil, func(d *drill) {
+	play(t, 1, setup{}, func(d *drill) {
 		d.work(40)
 		d.link(d.standby)
 		d.catchUp()

@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-// TestDrills runs consecutive seeds. The links of every fifth go through Kafka.
+// TestDrills runs consecutive seeds. The links of every fifth go through Kafka, and every third has Sentinel.
 func TestDrills(t *testing.T) {
 	testkit.NeedsProcess(t)
 	start := sync.OnceValues(func() (*processes.Kafka, error) {
@@ -38,7 +38,7 @@ func TestDrills(t *testing.T) {
 			if (first+i)%5 != 0 {
 				broker = nil
 			}
-			play(t, first+i, broker, (*drill).atRandom)
+			play(t, first+i, setup{broker, (first+i)%3 == 0}, (*drill).atRandom)
 		})
 	}
 }
@@ -54,6 +54,7 @@ func (d *drill) atRandom() {
 		} else {
 			d.recoverAtRandom()
 		}
+		d.changeUsers()
 		d.verify()
 		pass(pick(d, time.Second, shortLife+time.Second))
 		if d.standby.alive() {
@@ -107,7 +108,7 @@ func (d *drill) salvage() {
 
 // TestRunbook goes each way from "the primary is gone" to "back on the primary".
 func TestRunbook(t *testing.T) {
-	play(t, testkit.Seed(t), nil, func(d *drill) {
+	play(t, testkit.Seed(t), setup{}, func(d *drill) {
 		d.manualOnly = true
 		d.work(80)
 		d.backUp()
@@ -118,6 +119,7 @@ func TestRunbook(t *testing.T) {
 		} {
 			d.work(60)
 			d.failOver()
+			d.changeUsers()
 			pass(shortLife)
 			way()
 			d.switchOver()

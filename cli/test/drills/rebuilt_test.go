@@ -8,7 +8,7 @@ import (
 
 // The link is refused for one cause after another, and its log has to show the second one too.
 func TestRestoredWithOtherPartitions(t *testing.T) {
-	play(t, 1, nil, func(d *drill) {
+	play(t, 1, setup{}, func(d *drill) {
 		d.work(40)
 		d.backUp()
 		d.failOver()

@@ -17,14 +17,14 @@ func (d *drill) switchOver() {
 		if !d.write(at) {
 			at = d.other(at)
 		}
-		asked := regexp.MustCompile(`zankv-cdc sync( --\w+ [\w.:]*\w)+`).FindString(p.String())
+		asked := regexp.MustCompile(`zankv-cdc sync( --\w+ [\w.:]*\w)+ --settings`).FindString(p.String())
 		if asked != "" && d.syncers[d.standby.ID] == nil {
 			d.syncers[d.standby.ID] = []*process{d.spawn(asked)}
 		}
 	}
 	d.finish(p)
 	d.primary, d.standby, d.report = d.standby, d.primary, nil
-	if d.standby.clients[0].Set(d.ctx, "probe", "", 0).Err() == nil {
+	if d.reconnect(d.standby); d.standby.clients[0].Set(d.ctx, "probe", "", 0).Err() == nil {
 		d.Fatalf("%s is still open", d.standby)
 	}
 }

@@ -7,6 +7,7 @@
 //	                   files run go-redis, redis-py, ioredis, Jedis and Redis's own tools on a
 //	                   suite of all types, and every library with its default settings
 //	applications_test.go  Celery, Sidekiq, BullMQ and others, which use Redis
+//	follow_test.go     applications and topics that follow a switch to another cluster
 //	routes_test.go     which port answers which command, on which node
 //	feed_test.go       zankv-cdc tail
 //	changefeed_test.go changefeeds into Kafka and into files: all types, odd content, large values.

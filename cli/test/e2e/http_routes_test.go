@@ -68,6 +68,7 @@ const nodeRoutes = `
 400 POST /cluster/leader/transfer/PARTITION the id of a node
 200 POST /rsynclimit?limit=100 100
 200 GET /rsynclimit 100
+200 GET /primary/NAMESPACE writable
 200 GET /synceronly complete
 200 POST /synceronly?enable=false complete
 200 GET /synceronly/PARTITION default-0

@@ -92,9 +92,10 @@ type site struct {
 }
 
 // startSite starts a cluster. With TLS, its client is one that an application makes of a rediss:// URL.
-func startSite(t *testing.T, id, dir string, tls bool) *site {
+func startSite(t *testing.T, id, dir string, tls bool, flags ...string) *site {
 	t.Helper()
-	s := &site{Local: newLocal(t, dir, 1, 1, "--cluster-id", id, fmt.Sprint("--tls=", tls), "--driver-port", freePort(t))}
+	flags = append(flags, "--cluster-id", id, fmt.Sprint("--tls=", tls), "--driver-port", freePort(t))
+	s := &site{Local: newLocal(t, dir, 1, 1, flags...)}
 	must(t, "start", s.Start(bounded(t)))
 	out, err := s.Output()
 	must(t, "output", err)

@@ -42,20 +42,21 @@ func TestManual(t *testing.T) {
 	checkArchive(t, sh)
 
 	move := readPage(t, "partitions.md")
-	switchOver, retire := move.find(t, "4."), move.find(t, "5.")
+	link, switchOver, retire := move.find(t, "3."), move.find(t, "4."), move.find(t, "5.")
 	sh.follow(move[:1])
 	sh.follow(three[install:try])
-	w := startWriter(t, client(t, sh, "dc-a", old[1]), client(t, sh, "dc-b", next[1]))
-	w.awaitWrites(t, 0)
-	sh.follow(move[1:switchOver])
-	w.awaitWrites(t, 0)
+	sh.follow(move[1:link])
+	w := startWriter(t, client(t, sh, old))
+	w.awaitWrites(t)
+	sh.follow(move[link:switchOver])
+	w.awaitWrites(t)
 	sh.follow(move[switchOver:retire])
-	w.awaitWrites(t, 1)
+	w.awaitWrites(t)
 	w.stop()
 	sh.run("unset backup_options") // this time as a reader without a shared /backup
 	sh.follow(three[backUp+1 : drill])
 	sh.follow(move[retire:])
-	w.check(t)
+	w.check(t, client(t, sh, next))
 	want(t, sh.run("redis $c cart get cart:1; placedriver ctl namespace list"), `(?s)\Abook\n.*\nshop +6 `)
 
 	// The examples are the files that these commands have written, so they load.
@@ -113,46 +114,45 @@ on $a 'set -a; . /etc/zankv/backup-shop.env
 		"2 keys restored into drill")
 }
 
-// client returns a client of the user cart that repeats no command.
-func client(t *testing.T, sh *shell, cluster string, m *machine) *redis.Client {
+// client returns a client of the user cart that knows the Sentinel ports of some machines.
+func client(t *testing.T, sh *shell, machines []*machine) *redis.Client {
 	t.Helper()
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(t, sh.dir, "tls", cluster, "ca.crt")))
-	c := redis.NewClient(&redis.Options{
-		Addr: m.address + ":16379", TLSConfig: &tls.Config{RootCAs: roots},
+	o := &redis.FailoverOptions{
+		MasterName: "shop", TLSConfig: &tls.Config{RootCAs: x509.NewCertPool()},
 		Username: "cart", Password: strings.TrimSpace(read(t, sh.dir, "cart.password")),
-		MaxRetries: -1, DialTimeout: testkit.Patience, ReadTimeout: testkit.Patience,
-	})
+		DialTimeout: testkit.Patience, ReadTimeout: testkit.Patience,
+	}
+	o.TLSConfig.RootCAs.AppendCertsFromPEM([]byte(read(t, sh.dir, "tls/dc-a/ca.crt")))
+	for _, m := range machines {
+		o.SentinelAddrs = append(o.SentinelAddrs, m.address+":26379")
+	}
+	c := redis.NewFailoverClient(o)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// writer writes a new key again and again. It turns to the other cluster when one is closed.
+// writer writes a new key again and again.
 type writer struct {
-	clusters [2]*redis.Client
-	counts   [2]atomic.Int64 // the writes that each cluster has acknowledged
-	failure  atomic.Value    // the text of the last error
-	stop     func()
-	keys     []string // acknowledged; read it after stop
+	count   atomic.Int64 // of the acknowledged writes
+	failure atomic.Value // the text of the last error
+	stop    func()
+	keys    []string // acknowledged; read it after stop
 }
 
-// closed begins the error that partitions.md tells clients to look for.
-const closed = "The cluster is only allowing syncer write"
-
-func startWriter(t *testing.T, from, to *redis.Client) *writer {
-	w := &writer{clusters: [2]*redis.Client{from, to}}
+func startWriter(t *testing.T, c *redis.Client) *writer {
+	w := &writer{}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
 		// The pause leaves the CPU to the six machines.
-		for n, at := 0, 0; wait.For(ctx, 10*time.Millisecond) == nil; n++ {
+		for n := 0; wait.For(ctx, 10*time.Millisecond) == nil; n++ {
 			key := fmt.Sprint("cart:w", n)
-			if err := w.clusters[at].Set(context.Background(), key, key, 0).Err(); err == nil {
-				w.keys = append(w.keys, key)
-				w.counts[at].Add(1)
-			} else if w.failure.Store(err.Error()); strings.HasPrefix(err.Error(), closed) {
-				at = 1 - at
+			if err := c.Set(context.Background(), key, key, 0).Err(); err != nil {
+				w.failure.Store(err.Error())
+				continue
 			}
+			w.keys = append(w.keys, key)
+			w.count.Add(1)
 		}
 	})
 	w.stop = func() { cancel(); running.Wait() }
@@ -160,27 +160,26 @@ func startWriter(t *testing.T, from, to *redis.Client) *writer {
 	return w
 }
 
-// awaitWrites waits until a cluster has acknowledged some more writes.
-func (w *writer) awaitWrites(t *testing.T, cluster int) {
+// awaitWrites waits until some more writes are acknowledged.
+func (w *writer) awaitWrites(t *testing.T) {
 	t.Helper()
-	goal := w.counts[cluster].Load() + 20
+	goal := w.count.Load() + 20
 	testkit.Await(t, "writes", func() error {
-		if w.counts[cluster].Load() < goal {
-			return fmt.Errorf("cluster %d takes too few; the last error was %v", cluster, w.failure.Load())
+		if w.count.Load() < goal {
+			return fmt.Errorf("there are too few; the last error was %v", w.failure.Load())
 		}
 		return nil
 	})
 }
 
-// check looks for each acknowledged write in the second cluster.
-func (w *writer) check(t *testing.T) {
+// check looks for each acknowledged write.
+func (w *writer) check(t *testing.T, c *redis.Client) {
 	t.Helper()
-	values, err := w.clusters[1].MGet(t.Context(), w.keys...).Result()
+	values, err := c.MGet(t.Context(), w.keys...).Result()
 	must(t, err)
 	for i, key := range w.keys {
 		if values[i] != key {
 			t.Fatalf("%s was acknowledged, and the new cluster has %v", key, values[i])
 		}
 	}
-	t.Logf("the clusters took %d and %d writes", w.counts[0].Load(), w.counts[1].Load())
 }

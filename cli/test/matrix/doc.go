@@ -8,5 +8,7 @@
 // Each kind has commands for two phases. A path gets the first as existing data, and the second as
 // changes while it runs. Paths that only read share one source cluster.
 //
+// application_test.go has a second matrix, for users, settings, scripts, changefeeds and groups.
+//
 //zankv:test system alone norace
 package matrix

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
@@ -137,4 +138,40 @@ func (n *Node) FirstIndex(ctx context.Context, partition string) (uint64, error)
 		}
 	}
 	return 0, fmt.Errorf("processes: %s has no partition %s", n.Name, partition)
+}
+
+// Sentinels returns the addresses of the Sentinel ports on all nodes.
+func (c *Cluster) Sentinels() (addrs []string) {
+	for _, n := range c.Nodes {
+		addrs = append(addrs, n.Sentinel(c.Namespace))
+	}
+	return addrs
+}
+
+// Master returns the node that a running node's Sentinel names. It waits until that is one of this cluster.
+func (c *Cluster) Master(ctx context.Context) (master *Node, err error) {
+	asked := c.Nodes[slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.PID() != 0 })]
+	client := redis.NewSentinelClient(&redis.Options{Addr: asked.Sentinel(c.Namespace), Dialer: Dialer(ctx)})
+	defer client.Close()
+	err = wait.Until(ctx, func(ctx context.Context) error {
+		named, err := client.GetMasterAddrByName(ctx, c.Namespace).Result()
+		for _, master = range c.Nodes {
+			if err == nil && master.Bound(c.Namespace) == net.JoinHostPort(named[0], named[1]) {
+				return nil
+			}
+		}
+		return errors.Join(err, fmt.Errorf("processes: %s names %v", asked.Name, named))
+	})
+	return master, err
+}
+
+// FollowPeer makes another cluster's nodes the Sentinel peers of Namespace. It needs a placement driver.
+func (c *Cluster) FollowPeer(ctx context.Context, other *Cluster) error {
+	var peers []string
+	for _, n := range other.Nodes {
+		peers = append(peers, n.HTTP())
+	}
+	return wait.Until(ctx, func(ctx context.Context) error { // until a driver leads
+		return c.Control(ctx, new(any), "namespace", "set", c.Namespace, "--sentinel-peers", strings.Join(peers, ","))
+	})
 }

@@ -48,6 +48,8 @@ type Options struct {
 	Site *Site
 	// Drivers is the number of placement drivers.
 	Drivers int
+	// Sentinel gives each node a Sentinel port for Namespace.
+	Sentinel bool
 }
 
 // Configure changes a node's configuration.
@@ -102,6 +104,9 @@ func (n *Node) Bound(namespace string) string { return n.at(n.Config.NamespacePo
 // Cluster returns the address of a namespace's cluster port.
 func (n *Node) Cluster(namespace string) string { return n.at(n.Config.ClusterPorts[namespace]) }
 
+// Sentinel returns the address of a namespace's Sentinel port.
+func (n *Node) Sentinel(namespace string) string { return n.at(n.Config.SentinelPorts[namespace]) }
+
 // HTTP returns the address of the HTTP API.
 func (n *Node) HTTP() string { return n.at(n.Config.HTTPPort) }
 
@@ -115,7 +120,13 @@ const portsPerNode = 4
 const portsPerNamespace = 2
 
 // ports returns the number of ports that a node needs.
-func (o *Options) ports() int { return portsPerNode + portsPerNamespace*(1+len(o.Further)) }
+func (o *Options) ports() int {
+	n := portsPerNode + portsPerNamespace*(1+len(o.Further))
+	if o.Sentinel {
+		n++
+	}
+	return n
+}
 
 // Start starts the processes, creates the namespace, and returns when all nodes answer. On an error
 // it leaves no process running.
@@ -191,6 +202,9 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	for j, ns := range append([]string{o.Namespace}, o.Further...) {
 		own := ports[portsPerNode+portsPerNamespace*j:]
 		conf.NamespacePorts[ns], conf.ClusterPorts[ns] = own[0], own[1]
+	}
+	if o.Sentinel {
+		conf.SentinelPorts = map[string]int{o.Namespace: ports[len(ports)-1]}
 	}
 	if o.Configure != nil {
 		o.Configure(i, &conf)

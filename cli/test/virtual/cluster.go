@@ -40,11 +40,14 @@ type Cluster struct {
 	Clock        time.Duration // how far it is ahead
 	StartClosed  bool
 	Logger       *slog.Logger
+	// Peers are the Sentinel peers of new namespaces. With them, Namespace has a Sentinel port.
+	Peers string
 
 	dir                 string
 	store               *memmeta.Store
 	node                *datanode.Node
 	shared, bound, raft string
+	sentinel            string
 	clients             []*redis.Client
 	stop                func()
 }
@@ -61,7 +64,7 @@ func (c *Cluster) Start(t *testing.T) {
 	}
 	node, err := datanode.Open(t.Context(), c.options(t))
 	must(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(direct.WithNetwork(context.Background(), c.Host.Dial))
 	ended := make(chan error)
 	go func() { ended <- node.Run(ctx) }()
 	c.node, c.stop = node, func() {
@@ -77,7 +80,7 @@ func (c *Cluster) Start(t *testing.T) {
 // CreateNamespace returns when the node serves a new namespace.
 func (c *Cluster) CreateNamespace(t *testing.T, name string) {
 	ns := meta.DefaultNamespace()
-	ns.Name, ns.Partitions, ns.Replicas = name, c.Partitions, 1
+	ns.Name, ns.Partitions, ns.Replicas, ns.SentinelPeers = name, c.Partitions, 1, c.Peers
 	ns.PartitionHash, ns.ConflictPolicy = cmp.Or(c.Hash, ns.PartitionHash), cmp.Or(c.Policy, ns.ConflictPolicy)
 	_, err := admin.CreateNamespace(t.Context(), c.store, admin.CreateOptions{Namespace: ns, MinNodes: 1})
 	must(t, err)
@@ -107,6 +110,12 @@ func (c *Cluster) Client(database int) *redis.Client {
 	return client
 }
 
+// Bound returns the address of Namespace's own port.
+func (c *Cluster) Bound() string { return c.bound }
+
+// Sentinel returns the address of its Sentinel port.
+func (c *Cluster) Sentinel() string { return c.sentinel }
+
 func (c *Cluster) options(t *testing.T) datanode.Options {
 	listen := func(address *string) net.Listener {
 		l, err := c.Host.Listen(cmp.Or(*address, "127.0.0.1:0"))
@@ -117,6 +126,9 @@ func (c *Cluster) options(t *testing.T) datanode.Options {
 	ports := datanode.Listeners{
 		Redis: listen(&c.shared), HTTP: listen(&c.HTTP), GRPC: listen(&c.GRPC), Raft: listen(&c.raft),
 		Namespace: map[string]net.Listener{Namespace: listen(&c.bound)},
+	}
+	if c.Peers != "" {
+		ports.Sentinel = map[string]net.Listener{Namespace: listen(&c.sentinel)}
 	}
 	dial := direct.Dial(c.Host.Dial)
 	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{c.GRPC}, Dial: []grpc.DialOption{dial.Option()}})

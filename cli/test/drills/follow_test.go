@@ -1,0 +1,130 @@
+package drills
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/kafka"
+)
+
+// changeUsers creates or deletes a user in the primary, and loads a script there.
+func (d *drill) changeUsers() {
+	client, user := d.primary.clients[0], pick(d, "shop", "mailer", "intern")
+	if d.users[user] {
+		delete(d.users, user)
+		d.must(client.Do(d.ctx, "acl", "deluser", user).Err())
+	} else {
+		d.users[user] = true
+		d.must(client.ACLSetUser(d.ctx, user, "on", ">secret", "~*", "+@all").Err())
+	}
+	d.tell("the users are %v", d.users)
+	d.script = sure(client.ScriptLoad(d.ctx, fmt.Sprint("return ", d.next())).Result())(d)
+}
+
+// otherUsers compares a cluster's users and scripts with the model.
+func (d *drill) otherUsers(c *cluster) error {
+	got := sure(c.clients[0].Do(d.ctx, "acl", "users").StringSlice())(d)
+	got = slices.DeleteFunc(got, func(user string) bool { return user == "default" })
+	if want := slices.Sorted(maps.Keys(d.users)); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+		return fmt.Errorf("%s has the users %v, want %v", c, got, want)
+	}
+	if d.script != "" && !sure(c.clients[0].ScriptExists(d.ctx, d.script).Result())(d)[0] {
+		return fmt.Errorf("%s lacks the last script", c)
+	}
+	return nil
+}
+
+// otherMaster checks that a cluster's Sentinel names the primary.
+func (d *drill) otherMaster(c *cluster) error {
+	if !d.sentinel {
+		return nil
+	}
+	client := redis.NewSentinelClient(&redis.Options{
+		Addr: c.Sentinel(), Dialer: func(ctx context.Context, _, addr string) (net.Conn, error) { return d.host.Dial(ctx, addr) },
+	})
+	defer client.Close()
+	named, err := client.GetMasterAddrByName(d.ctx, "default").Result()
+	if err != nil || strings.Join(named, ":") != d.primary.Bound() {
+		return fmt.Errorf("the Sentinel of %s names %v, %w; want %s", c, named, err, d.primary.Bound())
+	}
+	return nil
+}
+
+// dismissed reports whether a cluster that follows a primary has refused a write, or disconnected its client.
+func (d *drill) dismissed(err error) bool {
+	_, broken := errors.AsType[*net.OpError](err)
+	return d.sentinel && err != nil && (broken || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "READONLY"))
+}
+
+// reconnect replaces the clients of a cluster that has closed, after it has disconnected them.
+func (d *drill) reconnect(c *cluster) {
+	if !d.sentinel {
+		return
+	}
+	pass(3 * time.Second)
+	for db := range c.clients {
+		c.clients[db] = c.Client(db)
+	}
+}
+
+// publish gives the primary a changefeed, which has to follow each switch.
+func (d *drill) publish() {
+	d.topic = "kafka://" + d.kafka.broker + "/" + rand.Text()
+	d.run("zankv-cdc changefeed create -c orders --handover --nodes " + d.primary.GRPC + " --sink-uri " + d.topic)
+}
+
+// verifyTopic checks rule 5.
+func (d *drill) verifyTopic() {
+	if d.topic == "" {
+		return
+	}
+	d.await(2*time.Minute, func() (err error) {
+		folded := d.foldTopic()
+		for _, n := range d.names() {
+			if got, want := folded[n.key], d.keys[n]; n.db == 0 && n.table() == "counter" && got != want.fields[""].value {
+				err = errors.Join(err, fmt.Errorf("the topic has %s as %q, want %s", n, got, want))
+			}
+		}
+		return err
+	})
+	d.run("zankv-cdc verify " + d.topic)
+}
+
+// foldTopic returns the strings that a reader of the topic ends with.
+func (d *drill) foldTopic() map[string]string {
+	topic := sure(kafka.OpenTopic(d.ctx, sure(kafka.ParseURI(d.topic))(d), "", ""))(d)
+	defer topic.Close()
+	all := map[string]string{}
+	for partition, r := range sure(topic.Ends(d.ctx))(d) {
+		var fold event.Fold
+		var parser event.Parser
+		reader := topic.Reader(uint32(partition), r.First, r.End)
+		for m, err := reader.Next(d.ctx); !errors.Is(err, io.EOF); m, err = reader.Next(d.ctx) {
+			var line event.Line
+			if len(sure(m, err)(d).Value) > 0 {
+				d.must(parser.Parse(m.Value, &line))
+				fold.Line(&line)
+			}
+		}
+		d.must(fold.Err())
+		for _, key := range fold.Keys() {
+			var record struct{ Value any }
+			text, _ := fold.AppendState(nil, []byte(key), false)
+			d.must(json.Unmarshal(text, &record))
+			all[key] = fmt.Sprint(record.Value)
+		}
+	}
+	return all
+}

@@ -1,0 +1,189 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/test/processes"
+)
+
+// centres are two clusters with Sentinel ports, and with links that carry settings.
+type centres struct {
+	a, b    *processes.Cluster
+	syncers map[*processes.Cluster]*processes.Process // by source
+	dir     string
+}
+
+func newCentres(t *testing.T) *centres {
+	o := processes.Options{ClusterID: "dc-a", Nodes: 3, Partitions: 2, Replicas: 3, Drivers: 1, Sentinel: true}
+	w := &centres{a: ownCluster(t, o), dir: t.TempDir(), syncers: map[*processes.Cluster]*processes.Process{}}
+	o.ClusterID, o.Nodes, o.Replicas = "dc-b", 1, 1
+	w.b = ownCluster(t, o)
+	succeeds(t, built.Repair, "close", "--cluster", nodesOf(w.b))
+	for from, to := range map[*processes.Cluster]*processes.Cluster{w.a: w.b, w.b: w.a} {
+		must(t, "the peers", from.FollowPeer(bounded(t), to))
+		p := processes.NewSyncer(processes.SyncerOptions{
+			Name: from.ClusterID, Dir: w.dir, From: from, To: to, Flags: []string{"--settings"},
+		})
+		must(t, "the syncer", p.Start())
+		t.Cleanup(p.Kill)
+		showLogs(t, p.LogTail)
+		w.syncers[from] = p
+	}
+	return w
+}
+
+func nodesOf(c *processes.Cluster) string { return strings.Join(c.GRPCAddrs(), ",") }
+
+// sparingly is testkit.Await for an expensive check.
+func sparingly(t *testing.T, what string, check func(context.Context) error) {
+	t.Helper()
+	must(t, what, wait.Until(bounded(t), processes.Sparingly(check)))
+}
+
+// eventually repeats a command of zankv-repair until it exits with 0.
+func eventually(t *testing.T, args ...string) {
+	t.Helper()
+	sparingly(t, args[0], func(ctx context.Context) error {
+		_, err := processes.Output(ctx, built.Repair, args...)
+		return err
+	})
+}
+
+func (w *centres) switchOver(t *testing.T, from, to *processes.Cluster) {
+	args := []string{"switchover", "--from", nodesOf(from), "--to", nodesOf(to), "--changefeeds",
+		"--state", filepath.Join(w.dir, from.ClusterID+".json")}
+	eventually(t, append(args, "--dry-run")...)
+	t.Log(succeeds(t, built.Repair, args...))
+}
+
+// checkRoles checks what load balancers and clients see on each node.
+func checkRoles(t *testing.T, open, closed *processes.Cluster) {
+	t.Helper()
+	for c, want := range map[*processes.Cluster]int{open: http.StatusOK, closed: http.StatusServiceUnavailable} {
+		for _, n := range c.Nodes {
+			testkit.Await(t, "/primary of "+c.ClusterID, func() error {
+				_, err := processes.Get(t.Context(), n.HTTP(), "/primary/default")
+				if (err == nil) != (want == http.StatusOK) || err != nil && !strings.Contains(err.Error(), ": 503 ") {
+					return fmt.Errorf("got %w, want status %d", err, want)
+				}
+				return nil
+			})
+		}
+	}
+	for _, n := range closed.Nodes {
+		client := redis.NewClient(&redis.Options{Addr: n.Bound("default")})
+		defer client.Close()
+		if err := client.Set(t.Context(), "refused", 1, 0).Err(); !redis.HasErrorPrefix(err, "READONLY") {
+			t.Errorf("SET in %s: %v, want READONLY", closed.ClusterID, err)
+		}
+		if info := client.Info(t.Context(), "replication").Val(); !strings.Contains(info, "role:slave") {
+			t.Errorf("INFO in %s has no role:slave:\n%s", closed.ClusterID, info)
+		}
+	}
+}
+
+// checkCounted checks that a cluster has each key. With once, no client may have repeated its write.
+func checkCounted(t *testing.T, c *processes.Cluster, keys []string, once bool) {
+	t.Helper()
+	master, err := c.Master(bounded(t))
+	must(t, "the master", err)
+	values, err := plain(t, master.Bound("default")).MGet(t.Context(), keys...).Result()
+	must(t, "MGET", err)
+	for i, value := range values {
+		if value == nil || once && value != "1" {
+			t.Errorf("%s is %v in %s, want 1", keys[i], value, c.ClusterID)
+		}
+	}
+}
+
+// TestApplicationsFollow lets unchanged programs run through a node's death, a switchover, a failover and the
+// failback.
+func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps the machine busy
+	w := newCentres(t)
+	admin := plain(t, w.a.Nodes[0].Bound("default"))
+	must(t, "SETUSER", admin.ACLSetUser(t.Context(), "shop", "on", ">secret", "~*", "&*", "+@all").Err())
+	script, err := admin.ScriptLoad(t.Context(), "return 7").Result()
+	must(t, "SCRIPT LOAD", err)
+	topics := newMovingTopics(t, w.a)
+	apps := startFollowers(t, slices.Concat(w.a.Sentinels(), w.b.Sentinels()))
+	apps.across(t, "the start", func() {})
+
+	dead, err := w.a.Master(bounded(t))
+	must(t, "the master", err)
+	checkCounted(t, w.a, apps.across(t, "a node's death", dead.Kill), false)
+	must(t, "restart", dead.Start())
+	must(t, "restart", w.a.Ready(bounded(t), dead))
+
+	planned := func(what string, from, to *processes.Cluster) {
+		keys := apps.across(t, what, func() { w.switchOver(t, from, to) })
+		checkCounted(t, to, keys, true)
+		topics.checkDeliveredOnce(t, keys)
+		checkRoles(t, to, from)
+		if n, err := plain(t, to.Nodes[0].Bound("default")).EvalSha(t.Context(), script, nil).Int(); n != 7 {
+			t.Errorf("EVALSHA after %s: %v", what, err)
+		}
+	}
+	planned("the switchover", w.a, w.b)
+
+	topics.awaitKnown(t, w.a)
+	unsent := apps.across(t, "the syncer's death", w.syncers[w.b].Kill)
+	topics.checkDeliveredOnce(t, unsent)
+	apps.across(t, "the failover", func() {
+		w.b.Kill()
+		t.Log(succeeds(t, built.Repair, "failover", "--to", nodesOf(w.a), "--from-nodes", nodesOf(w.b), "--changefeeds",
+			"--state", filepath.Join(w.dir, "failover.json")))
+	})
+	w.comeBack(t, topics)
+	checkCounted(t, w.a, unsent, false)
+	planned("the failback", w.a, w.b)
+
+	for _, p := range apps {
+		p.Kill()
+	}
+	topics.checkContents(t, w.b)
+}
+
+// comeBack starts B, which was the primary when it died, and settles the keys that both clusters have written.
+func (w *centres) comeBack(t *testing.T, topics *movingTopics) {
+	node := w.b.Nodes[0]
+	must(t, "etcd", w.b.Etcd.Start())
+	must(t, "the node", node.Start())
+	client := plain(t, node.Bound("default"))
+	testkit.Await(t, "the old primary's refusal", func() error {
+		switch err := client.Set(t.Context(), "refused", 1, 0).Err(); {
+		case err == nil:
+			t.Fatal("the old primary took a write")
+		case !redis.HasErrorPrefix(err, "READONLY"):
+			return err
+		}
+		return nil
+	})
+	topics.awaitFenced(t, w.b)
+	must(t, "the syncer", w.syncers[w.b].Start())
+	eventually(t, "loss", "--cluster", nodesOf(w.b), "--survivor", nodesOf(w.a))
+	// Keys diverge until each cluster has the other's writes, so the runbook repeats this step.
+	a, b := nodesOf(w.a), nodesOf(w.b)
+	sparingly(t, "the settlement", func(ctx context.Context) error {
+		for _, line := range []string{
+			"conflicts apply --all --no-confirm --prefer here --cluster " + a + " --other " + b,
+			"conflicts apply --all --no-confirm --prefer newest --cluster " + b + " --other " + a,
+			"switchover --dry-run --from " + a + " --to " + b,
+		} {
+			if _, err := processes.Output(ctx, built.Repair, strings.Fields(line)...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	checkRoles(t, w.a, w.b)
+}
