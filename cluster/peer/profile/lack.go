@@ -16,7 +16,8 @@ type Lack struct {
 	Action  string `json:"action"`
 }
 
-// Compare returns what to lacks of from, or nil. noted is from's profile as to has noted it, and may be nil.
+// Compare returns the differences of a move between two clusters, or nil if there are none. noted is the
+// target's copy of from, and may be nil.
 // The users and settings of a standby don't count in its primary.
 func Compare(namespace string, from, to, noted *Profile) *Lack {
 	all := Differences(from, to)

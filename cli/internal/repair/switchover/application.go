@@ -73,7 +73,7 @@ func (a *Application) options() (link, back string) {
 	return link, back
 }
 
-// missing describes what the operator has asked to be in To, and what isn't.
+// missing describes the differences that --settings or --changefeeds should have ended.
 func (a *Application) missing() []string {
 	all := slices.Clone(a.Staying)
 	for _, l := range a.Lacks {

@@ -112,7 +112,7 @@ func (p *Profiles) merge(ctx context.Context, known *meta.Namespace, open bool, 
 	return p.Users.AwaitSettings(ctx, &stored)
 }
 
-// versions returns what a namespace has to take, if all nodes can apply it.
+// versions returns the settings that a namespace has to take. It fails unless all nodes can apply them.
 func (p *Profiles) versions(ns *meta.Namespace, open bool, theirs *profile.Profile,
 ) (map[string]meta.SharedVersion, error) {
 	versions, err := profile.Versions(ns, open, theirs)
