@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -106,6 +107,9 @@ func (p *partition) follows(l *event.Line) error {
 // takeOver notices the heartbeat with which another cluster continues the stream after a planned switch.
 // The state stays, and the positions begin again.
 func (p *partition) takeOver(heartbeat []byte) error {
+	if !bytes.Contains(heartbeat, []byte(`"takes_over"`)) {
+		return nil
+	}
 	var l event.Line
 	err := p.parser.Parse(heartbeat, &l)
 	if l.TakesOver != nil {
