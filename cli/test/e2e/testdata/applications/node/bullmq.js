@@ -16,12 +16,13 @@ async function main() {
     if (job.name === 'second time' && job.attemptsMade === 0) throw new Error('as it should')
     const children = Object.values(await job.getChildrenValues())
     return [...(job.data.numbers || []), ...children].reduce((a, b) => a + b, 0)
-  }, { connection, concurrency: 4 })
+  }, { connection, concurrency: 4, autorun: false })
   const flows = new FlowProducer({ connection })
 
   const began = Date.now()
   const delayed = await queue.add('sum', { numbers: [4, 5] }, { delay: 1000, priority: 2 })
   assert.equal(await delayed.getState(), 'delayed')
+  worker.run() // after that check, because on a slow machine the delay may be over
   const sum = await queue.add('sum', { numbers: [1, 2, 3] })
   const retried = await queue.add('second time', { numbers: [7] }, { attempts: 2, backoff: 10 })
   const { job: parent } = await flows.add({
