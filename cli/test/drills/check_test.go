@@ -54,6 +54,7 @@ func (d *drill) await(patience time.Duration, ask func() error) {
 func (d *drill) verifyTidy() {
 	d.Helper()
 	d.await(4*shortLife+time.Minute, func() (err error) {
+		d.removeFenced()
 		for _, c := range []*cluster{d.primary, d.standby} {
 			for db := range d.databases {
 				err = errors.Join(err, d.litter(c, database.Name("default", db)))

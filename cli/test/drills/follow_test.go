@@ -85,6 +85,17 @@ func (d *drill) publish() {
 	d.run("zankv-cdc changefeed create -c orders --handover --nodes " + d.primary.GRPC + " --sink-uri " + d.topic)
 }
 
+// removeFenced removes the changefeed of an old primary, as its error says. It would retain the log there.
+func (d *drill) removeFenced() {
+	if d.topic == "" {
+		return
+	}
+	where := " -c orders --nodes " + d.standby.GRPC
+	if strings.Contains(d.run("zankv-cdc changefeed query"+where, 0, 1, 4).String(), "has taken over") {
+		d.run("zankv-cdc changefeed remove" + where)
+	}
+}
+
 // verifyTopic checks rule 5.
 func (d *drill) verifyTopic() {
 	if d.topic == "" {
