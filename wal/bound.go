@@ -32,7 +32,7 @@ import (
 //	16  8  id of the oldest segment that is needed
 //	24  8  sequence number of the last frame known durable, 0 in a log without frames
 //	32  8  life of that frame
-//	40  4  checksum of bytes 0..40
+//	40  4  checksum of bytes 0..40; every later version must keep it, as in a segment's header
 const (
 	boundMagic   = "ZANKVBND"
 	boundVersion = 1
@@ -70,10 +70,10 @@ func decodeBound(b []byte, file string) (v boundValue, err error) {
 		return v, corrupt(file, 0, "%d bytes, want %d", len(b), boundSize)
 	case string(b[:8]) != boundMagic:
 		return v, corrupt(file, 0, "magic %q, want %q", b[:8], boundMagic)
-	case le.Uint32(b[8:]) != boundVersion || le.Uint32(b[12:]) != 0:
-		return v, fmt.Errorf("%w: file %s has %d and flags %#x, this program reads %d without flags", ErrVersion, file, le.Uint32(b[8:]), le.Uint32(b[12:]), boundVersion)
 	case le.Uint32(b[40:]) != crc32.Checksum(b[:40], castagnoli):
 		return v, corrupt(file, 40, "checksum %#x, want %#x", le.Uint32(b[40:]), crc32.Checksum(b[:40], castagnoli))
+	case le.Uint32(b[8:]) != boundVersion || le.Uint32(b[12:]) != 0:
+		return v, fmt.Errorf("%w: file %s has %d and flags %#x, this program reads %d without flags", ErrVersion, file, le.Uint32(b[8:]), le.Uint32(b[12:]), boundVersion)
 	}
 	return boundValue{oldest: le.Uint64(b[16:]), seq: le.Uint64(b[24:]), life: le.Uint64(b[32:])}, nil
 }

@@ -242,7 +242,7 @@ func TestDamagedBound(t *testing.T) {
 		if err := os.WriteFile(o.Bound, damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Open(o); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), o.Bound) {
+		if _, err := Open(o); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), o.Bound) {
 			t.Fatalf("byte %d changed: %v, want an error that names %s", at, err, o.Bound)
 		}
 	}

@@ -104,7 +104,7 @@ func TestFlipEveryByte(t *testing.T) {
 			mustClose(t, l)
 			continue
 		}
-		if !errors.Is(err, ErrCorrupt) && !(errors.Is(err, ErrVersion) && at < 16) {
+		if !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("flip at %d: %v, want ErrCorrupt", at, err)
 		}
 		var c *CorruptError

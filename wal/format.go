@@ -24,6 +24,9 @@ import (
 //	32  4  checksum of bytes 0..32
 //	36  …  zero
 //
+// Every later version must keep the magic and this checksum. Only they tell a newer file, which must be left
+// alone, from one whose version is damaged.
+//
 // Frames follow, each at a multiple of 8 bytes. An Append writes one frame, a large one several.
 // The bytes after the last frame are zero or left over from an earlier use of the file.
 //
@@ -115,12 +118,12 @@ func decodeSegmentHeader(b []byte, file string, id uint64) (after uint64, err er
 		return 0, corrupt(file, 0, "the header needs %d bytes, the file has %d", segmentHeaderSize, len(b))
 	case string(b[:8]) != segmentMagic:
 		return 0, corrupt(file, 0, "magic %q, want %q", b[:8], segmentMagic)
+	case le.Uint32(b[32:]) != crc32.Checksum(b[:32], castagnoli):
+		return 0, corrupt(file, 32, "header checksum %#x, want %#x", le.Uint32(b[32:]), crc32.Checksum(b[:32], castagnoli))
 	case le.Uint32(b[8:]) != segmentVersion:
 		return 0, fmt.Errorf("%w: file %s has %d, this program reads %d", ErrVersion, file, le.Uint32(b[8:]), segmentVersion)
 	case le.Uint32(b[12:]) != 0:
 		return 0, fmt.Errorf("%w: file %s has flags %#x, this program knows none", ErrVersion, file, le.Uint32(b[12:]))
-	case le.Uint32(b[32:]) != crc32.Checksum(b[:32], castagnoli):
-		return 0, corrupt(file, 32, "header checksum %#x, want %#x", le.Uint32(b[32:]), crc32.Checksum(b[:32], castagnoli))
 	case le.Uint64(b[16:]) != id:
 		return 0, corrupt(file, 16, "segment id %d, the name says %d", le.Uint64(b[16:]), id)
 	}
