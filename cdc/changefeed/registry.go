@@ -38,6 +38,11 @@ type Owner struct {
 type View struct {
 	Revision int64
 	Feeds    map[string]*Feed
+	// Changed has the time of each id's last creation, update or removal, in ns since 1970. It grows with
+	// every change, except with those of earlier releases. Only the cluster's nodes see it.
+	Changed map[string]int64
+	// Frozen means that the registry can't be reached, so the view may be out of date.
+	Frozen bool
 }
 
 // Registry keeps the changefeeds of a cluster. Its methods may be called from any goroutine. Any

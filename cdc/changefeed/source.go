@@ -85,6 +85,8 @@ type Place struct {
 // Head describes how far a partition's log reaches.
 type Head struct {
 	Applied event.Position
+	// Last is the position of the last event. The entries after it are none.
+	Last event.Position
 	// Oldest is the position of the event before the oldest retained one. BytesPerEntry is the
 	// average size of an entry, to estimate the bytes between a position and the head.
 	Oldest        event.Position

@@ -36,6 +36,8 @@ const IndexFormat = 7
 
 // IndexOptionsFormat is the format of entries that define an index with INDEXMISSING or INDEXEMPTY, and
 // the newest that Decode reads. Only replicas have to know it, too.
+//
+// The number 9 is taken by a format of the cluster's metadata, which is switched on together with these.
 const IndexOptionsFormat = 8
 
 // RestoredFormat is the format of entries with an OwnRestored change. Only replicas have to know it, too.

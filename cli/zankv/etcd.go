@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -55,10 +56,11 @@ func withMetadata(c *cli.Context, f func(context.Context, *etcdmeta.Store) error
 
 func etcdCommand() *cli.Command {
 	return &cli.Command{
-		Name:  "etcd",
-		Usage: "run a single etcd member, for machines without etcd; not for production",
+		Name:        "etcd",
+		Usage:       "run a single etcd member for a trial, or list and replace the members of another etcd",
+		Subcommands: []*cli.Command{membersCommand(), replaceMemberCommand()},
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "data-dir", Required: true, Usage: "`DIRECTORY` for etcd's data"},
+			&cli.StringFlag{Name: "data-dir", Usage: "`DIRECTORY` for etcd's data; required"},
 			&cli.StringFlag{Name: "host", Value: "127.0.0.1", Usage: "`ADDRESS` to listen on"},
 			&cli.IntFlag{Name: "client-port", Value: 2379, Usage: "`PORT` for clients"},
 			&cli.StringFlag{Name: "cert-file", Usage: "`FILE` (PEM) with etcd's certificate; clients must then use TLS"},
@@ -66,6 +68,9 @@ func etcdCommand() *cli.Command {
 			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need a certificate signed by one of them"},
 		},
 		Action: func(c *cli.Context) error {
+			if c.String("data-dir") == "" {
+				return failure.Misuse(errors.New("--data-dir is missing: name the directory for etcd's data"))
+			}
 			cert, key, ca := c.String("cert-file"), c.String("key-file"), c.String("trusted-ca-file")
 			if (cert == "") != (key == "") || cert == "" && ca != "" {
 				return errors.New("TLS needs both --cert-file and --key-file")

@@ -24,6 +24,7 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/local/process"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
@@ -149,7 +150,7 @@ func runNode(c *cli.Context) (err error) {
 		Memory: shared.Parts, Guard: shared.Guard, EngineMemory: shared.Rocks.Use,
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
-			Age: time.Duration(conf.WALRetainSeconds) * time.Second, Bytes: conf.WALRetainBytes,
+			Age: meta.RetainFor(conf.WALRetainSeconds), Bytes: conf.WALRetainBytes,
 			ConsumerAge: time.Duration(conf.WALConsumerSeconds) * time.Second, MaxBytes: conf.WALConsumerBytes,
 		},
 		Limits: conf.LimitsWithin(shared.Parts), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),

@@ -115,7 +115,8 @@ func (r restorer) list(ctx context.Context, nodes []*meta.NodeView) error {
 		return err
 	}
 	if found == 0 {
-		fmt.Fprintln(r.App.Writer, "no live node says that it holds data of a namespace that etcd lost; a node whose log says that etcd was wiped has to be restarted first")
+		fmt.Fprintln(r.App.Writer, "no live node holds data of a namespace that etcd lost. "+
+			"A node of release 1.0.0 notices an emptied etcd only after a restart")
 	}
 	return nil
 }

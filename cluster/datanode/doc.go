@@ -13,6 +13,7 @@
 //	datadir    the small files of the data directory
 //	replicas   the table of namespaces and replicas
 //	metacache  metadata, also while etcd is away
+//	feedcache  the changefeeds' definitions, also when etcd loses them
 //	disk       free space, and a disk that hangs
 //	auth       access rules and users
 //	lifecycle  opening, rebuilding and deleting replicas

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
@@ -50,26 +51,27 @@ type Node struct {
 	grpc      *grpc.Server
 
 	// The parts, in the order in which Open makes them.
-	table     *replicas.Table
-	known     *metacache.Cache
-	auth      *auth.Guard
-	rejoin    *lifecycle.Rejoin
-	space     *disk.Space
-	latency   *disk.Latency
-	clocks    *monitor.Clocks
-	feeds     *feeds.Service
-	roles     *georep.Roles
-	users     *auth.Users
-	databases *databases.Catalog
-	clusters  *georep.Clusters
-	primary   *primary.Finder
-	backend   *frontend.Backend
-	admin     *admin.API
-	keeper    *lifecycle.Keeper
-	reclaimer *disk.Reclaimer
-	handover  *handover.Mover
-	health    *monitor.Health
-	stats     monitor.Stats
+	table      *replicas.Table
+	known      *metacache.Cache
+	knownFeeds *feedcache.Cache // nil without a registry of changefeeds
+	auth       *auth.Guard
+	rejoin     *lifecycle.Rejoin
+	space      *disk.Space
+	latency    *disk.Latency
+	clocks     *monitor.Clocks
+	feeds      *feeds.Service
+	roles      *georep.Roles
+	users      *auth.Users
+	databases  *databases.Catalog
+	clusters   *georep.Clusters
+	primary    *primary.Finder
+	backend    *frontend.Backend
+	admin      *admin.API
+	keeper     *lifecycle.Keeper
+	reclaimer  *disk.Reclaimer
+	handover   *handover.Mover
+	health     *monitor.Health
+	stats      monitor.Stats
 
 	// The replicas share these.
 	cache  *store.Cache

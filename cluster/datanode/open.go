@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
@@ -68,6 +69,10 @@ func (n *Node) openMetadata() (err error) {
 	o := &n.opts
 	if n.known, err = metacache.Open(o.Meta, n.id, o.DataDir, o.ClusterID, o.Logger); err != nil {
 		return err
+	}
+	if o.Changefeeds.Registry != nil {
+		n.knownFeeds = feedcache.Open(o.Changefeeds.Registry, o.DataDir, o.Logger)
+		o.Changefeeds.Registry = n.knownFeeds
 	}
 	n.audit, err = audit.Open(cmp.Or(o.AuditFile, filepath.Join(o.DataDir, "audit.log")), o.Logger.Error)
 	n.known.Audit, n.known.FirstTLS = n.audit, o.TLSMode
@@ -227,7 +232,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.self = o.registration(n.id)
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
-		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks,
+		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,

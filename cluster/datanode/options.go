@@ -11,7 +11,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
@@ -147,7 +146,7 @@ func (o *Options) registration(id meta.NodeID) meta.Node {
 		Role: o.roleName(),
 	}
 	node.Hostname, _ = os.Hostname() // informational only
-	node.EventFormat, node.Lines, node.SharesLibraries = event.IndexOptionsFormat, true, true
+	node.EventFormat, node.Lines, node.SharesLibraries = meta.NewestFormat, true, true
 	node.Security = meta.SecurityLevel
 	return node
 }

@@ -54,7 +54,7 @@ func (h replicaHost) Settings(m *meta.Namespace) partition.Settings {
 		s.Replication.TombstoneTTL = time.Duration(m.TombstoneSeconds) * time.Second
 	}
 	if m.RetainSeconds > 0 {
-		s.Retention.Age = time.Duration(m.RetainSeconds) * time.Second
+		s.Retention.Age = meta.RetainFor(m.RetainSeconds)
 	}
 	if m.RetainBytes > 0 {
 		s.Retention.Bytes = m.RetainBytes

@@ -55,7 +55,11 @@ func (n *Node) Run(asked context.Context) error {
 
 // loops returns the parts' work for as long as the node serves. An error of one ends the node.
 func (n *Node) loops() []func(context.Context) error {
-	return append(n.keeper.Loops(),
+	loops := n.keeper.Loops()
+	if n.knownFeeds != nil {
+		loops = append(loops, n.knownFeeds.Run, n.knownFeeds.Correct)
+	}
+	return append(loops,
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.Rules.Watch,

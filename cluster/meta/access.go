@@ -41,6 +41,9 @@ func (a *Access) Validate(endpoints []string) error {
 	}
 	secure := 0
 	for _, e := range endpoints {
+		if err := validateEndpoint(e); err != nil {
+			return err
+		}
 		if strings.HasPrefix(e, "https://") {
 			secure++
 		}

@@ -1,10 +1,12 @@
 package meta
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 )
@@ -15,6 +17,24 @@ var ErrTooLarge = errors.New("meta: too large")
 // MaxChangefeedValue bounds the stored size of a definition, and of one partition's progress, in
 // bytes.
 const MaxChangefeedValue = 64 << 10
+
+// FeedRegistry is a registry of changefeeds that data nodes can correct, after it was emptied or restored from
+// a backup.
+type FeedRegistry interface {
+	changefeed.Registry
+	// PutBack replaces a changefeed, with its progress, by one that was last changed at a time, and ends its
+	// claims. If f is nil, it removes the changefeed. It does nothing if the registry has that change or a
+	// later one.
+	PutBack(ctx context.Context, id string, changed int64, f *changefeed.Feed) error
+	// Adopt gives the time FirstFeedChange to a changefeed that has none, because an earlier release made it.
+	Adopt(ctx context.Context, id string) error
+}
+
+// FirstFeedChange is a time before every change that is made with one.
+const FirstFeedChange = 1
+
+// NextFeedChange returns the time for a change of a changefeed whose last change had the time last.
+func NextFeedChange(last int64) int64 { return max(time.Now().UnixNano(), last+1) }
 
 // FeedPublisher delivers views of changefeeds to watchers.
 type FeedPublisher = Publication[changefeed.View]
@@ -32,6 +52,9 @@ type FeedBuilder struct {
 	feeds   map[string]*rawFeed
 	shown   map[string]*changefeed.Feed
 	touched map[string]touched
+	changed map[string]int64
+	// shared says that a view holds the map changed, which must then be copied before it is modified.
+	shared bool
 }
 
 type rawFeed struct {
@@ -45,7 +68,10 @@ type touched struct{ progress, owners bool }
 
 // NewFeedBuilder returns a FeedBuilder without content.
 func NewFeedBuilder() *FeedBuilder {
-	return &FeedBuilder{feeds: map[string]*rawFeed{}, shown: map[string]*changefeed.Feed{}, touched: map[string]touched{}}
+	return &FeedBuilder{
+		feeds: map[string]*rawFeed{}, shown: map[string]*changefeed.Feed{}, touched: map[string]touched{},
+		changed: map[string]int64{},
+	}
 }
 
 func (b *FeedBuilder) touch(id string, what touched) *rawFeed {
@@ -61,6 +87,14 @@ func (b *FeedBuilder) touch(id string, what touched) *rawFeed {
 
 // SetSpec sets a definition, or removes it if s is nil.
 func (b *FeedBuilder) SetSpec(id string, s *changefeed.Spec) { b.touch(id, touched{}).spec = s }
+
+// SetChanged sets the time of a changefeed's last change.
+func (b *FeedBuilder) SetChanged(id string, at int64) {
+	if b.shared {
+		b.changed, b.shared = maps.Clone(b.changed), false
+	}
+	b.changed[id] = at
+}
 
 // SetProgress sets a partition's progress, or removes it if p is nil.
 func (b *FeedBuilder) SetProgress(id string, partition uint32, p *changefeed.Progress) {
@@ -99,7 +133,8 @@ func (b *FeedBuilder) View(revision int64) *changefeed.View {
 		b.shown[id] = f.view(b.shown[id], what)
 	}
 	clear(b.touched)
-	return &changefeed.View{Revision: revision, Feeds: b.shown}
+	b.shared = true
+	return &changefeed.View{Revision: revision, Feeds: b.shown, Changed: b.changed}
 }
 
 // view copies only the changed parts and shares the others with the previous view.

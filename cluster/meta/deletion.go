@@ -67,11 +67,16 @@ type Purge struct {
 	Nodes []NodeID `json:"Nodes"`
 	// Version is one above the namespace's last Version. It is 0 in the orders of earlier releases.
 	Version uint64 `json:"SettingsVersion,omitempty"`
+	// Stamp is the deletion's time among the namespace's LocalStamps, or 0.
+	Stamp int64 `json:"Stamp,omitempty"`
 }
 
 // Predates reports whether the namespace was brought back after the deletion that led to this order.
 // Then the order was given by a store that was restored from a backup, and must not be followed.
 func (p *Purge) Predates(ns *Namespace) bool {
+	if at := ns.LocalStamps[deletionSetting]; p.Stamp != 0 && at != p.Stamp {
+		return at > p.Stamp && !ns.Deleted()
+	}
 	return p.Version != 0 && ns.Version >= p.Version && !ns.Deleted()
 }
 
@@ -93,7 +98,7 @@ func NewPurge(ns *Namespace, placements []Placement, now time.Time) (*Purge, err
 	}
 	return &Purge{
 		Name: ns.Name, MagicCode: ns.MagicCode, MinGID: ns.MinGID, Partitions: ns.Partitions, Time: now.UnixNano(), Nodes: slices.Sorted(maps.Keys(nodes)),
-		Version: ns.Version + 1,
+		Version: ns.Version + 1, Stamp: ns.LocalStamps[deletionSetting],
 	}, nil
 }
 

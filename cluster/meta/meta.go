@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command/keyevent"
@@ -137,6 +138,8 @@ type Namespace struct {
 	// that were deleted up to Forgotten have none. Replace Stamps, and don't change it in place.
 	Stamps    map[string]int64 `json:"Stamps,omitempty"`
 	Forgotten int64            `json:"Forgotten,omitempty"`
+	// LocalStamps is the same for the settings that aren't shared with other clusters (see merge.go).
+	LocalStamps map[string]int64 `json:"LocalStamps,omitempty"`
 	// SentinelPeers are the HTTP addresses of nodes in the namespace's other clusters, separated by commas.
 	// With them, the cluster follows the primary (see package primary).
 	SentinelPeers string `json:"SentinelPeers,omitempty"`
@@ -162,11 +165,12 @@ type Namespace struct {
 	// empty value only requires that the tag exists.
 	Tags map[string]string `json:"Tags,omitempty"`
 	// Deletion is set while the namespace is deleted and can still be brought back.
-	Deletion Deletion `json:"Deletion,omitzero"`
+	Deletion Deletion    `json:"Deletion,omitzero"`
+	Backups  BackupWatch `json:"Backups,omitzero"`
 	// Edits are the latest changes that commands wrote to the store directly (see edits.go).
 	Edits []Edit `json:"Edits,omitempty"`
-	// Version counts the changes of the settings, so that those from a backup of the store can be told
-	// from newer ones. Earlier releases keep it and don't count.
+	// Version counts the changes of the settings. A store that was restored from a backup uses its values
+	// again: see NewestSettings. Earlier releases keep it and don't count.
 	Version uint64 `json:"SettingsVersion,omitempty"`
 }
 
@@ -379,4 +383,10 @@ func ValidateClusterID(s string) error {
 		return fmt.Errorf("meta: cluster id %q: want 1 to 255 letters, digits, dots, _ and -", s)
 	}
 	return nil
+}
+
+// RetainFor converts a retention in seconds. It is at most a century, so that no sum with it overflows.
+func RetainFor(seconds int64) time.Duration {
+	const century = 100 * 365 * 24 * 3600
+	return time.Duration(min(seconds, century)) * time.Second
 }

@@ -160,13 +160,3 @@ func (p *Placement) Equal(q *Placement) bool {
 		slices.Equal(p.Nodes, q.Nodes) && maps.Equal(p.RaftIDs, q.RaftIDs) && maps.Equal(p.Removings, q.Removings) &&
 		maps.EqualFunc(p.Learners, q.Learners, slices.Equal)
 }
-
-// NewestSettings returns the newer settings of a namespace, and whether those are known's.
-func NewestSettings(stored, known *Namespace) (Namespace, bool) {
-	if known.MagicCode != stored.MagicCode || known.Version <= stored.Version {
-		return *stored, false
-	}
-	ns := *known
-	ns.EventFormat = max(known.EventFormat, stored.EventFormat)
-	return ns, true
-}

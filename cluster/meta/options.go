@@ -207,6 +207,7 @@ func validateFixed(stored, ns Namespace) error {
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
 	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
 	stored.Users, stored.Lock, stored.Stamps, stored.Forgotten = ns.Users, ns.Lock, ns.Stamps, ns.Forgotten
+	stored.LocalStamps, stored.Backups = ns.LocalStamps, ns.Backups
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

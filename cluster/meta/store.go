@@ -129,7 +129,9 @@ func Changed(stored Namespace, change func(*Namespace) error) (Namespace, error)
 	}
 	if ns.Version == stored.Version && !reflect.DeepEqual(ns, stored) {
 		ns.Version++
-		ns.stamp(&stored, time.Now().UnixMilli())
+		now := time.Now().UnixMilli()
+		ns.stamp(&stored, now)
+		ns.stampLocal(&stored, now)
 	}
 	return ns, ns.Validate()
 }

@@ -12,6 +12,18 @@ type Usage struct {
 	QuotaBytes int64
 	// Alarms holds the names of etcd's active alarms: NOSPACE (it refuses writes), CORRUPT.
 	Alarms []string
+	// Members are the store's servers, by name.
+	Members []Member
+}
+
+// Member is one of the servers of the metadata store.
+type Member struct {
+	// Name is the member's id, in hex, until it has started for the first time.
+	Name string
+	// Peers are the URLs at which the other members reach it, separated by commas.
+	Peers string
+	// Down says why the member doesn't work, or is empty.
+	Down string
 }
 
 // Gauge reports the store's usage. Each call asks the store's servers.

@@ -20,6 +20,8 @@ type View struct {
 	Purges map[int64]*Purge
 	// TLS holds the modes of TLS; it is zero if they were never set.
 	TLS secure.Modes
+	// Replaced counts how often this process has found the store emptied, or replaced by another one.
+	Replaced int
 	// Saved says that the view comes from the node's disk, because the store hasn't answered since
 	// the node started.
 	Saved bool
@@ -136,6 +138,8 @@ type Builder struct {
 // raw holds the known parts of a namespace, which may be incomplete.
 type raw struct {
 	meta       *Namespace
+	users      map[string]UserChanges // by a key that gives their order
+	whole      *Namespace             // meta with users; nil if either has changed since
 	placements map[int]Placement
 	leaders    map[int]announcement
 }
@@ -159,7 +163,7 @@ func NewBuilder() *Builder {
 func (b *Builder) touch(ns string) *raw {
 	r := b.namespaces[ns]
 	if r == nil {
-		r = &raw{placements: map[int]Placement{}, leaders: map[int]announcement{}}
+		r = &raw{users: map[string]UserChanges{}, placements: map[int]Placement{}, leaders: map[int]announcement{}}
 		b.namespaces[ns] = r
 	}
 	b.touched[ns] = true
@@ -167,7 +171,19 @@ func (b *Builder) touch(ns string) *raw {
 }
 
 // SetNamespace sets a namespace, or removes it if ns is nil.
-func (b *Builder) SetNamespace(name string, ns *Namespace) { b.touch(name).meta = ns }
+func (b *Builder) SetNamespace(name string, ns *Namespace) {
+	r := b.touch(name)
+	r.meta, r.whole = ns, nil
+}
+
+// SetUserChanges sets an entry of a namespace's log of users, or removes it if changes is nil. The entries
+// apply in the order of their keys, to the users that the namespace itself has.
+func (b *Builder) SetUserChanges(name, key string, changes UserChanges) {
+	r := b.touch(name)
+	if r.users[key], r.whole = changes, nil; changes == nil {
+		delete(r.users, key)
+	}
+}
 
 // SetPlacement sets a partition's placement, or removes it if p is nil.
 func (b *Builder) SetPlacement(id PartitionID, p *Placement) {
@@ -253,7 +269,7 @@ func (b *Builder) View(revision int64) (*View, []error) {
 
 // forget deletes the entry of a namespace that has no parts left.
 func (b *Builder) forget(name string) {
-	if r := b.namespaces[name]; r.meta == nil && len(r.placements) == 0 && len(r.leaders) == 0 {
+	if r := b.namespaces[name]; r.meta == nil && len(r.users)+len(r.placements)+len(r.leaders) == 0 {
 		delete(b.namespaces, name)
 	}
 }
@@ -271,7 +287,15 @@ func (r *raw) view(name string) (*NamespaceView, error) {
 	if r.meta == nil {
 		return nil, nil
 	}
-	nv := &NamespaceView{Namespace: *r.meta, Partitions: make([]PartitionView, r.meta.Partitions)}
+	if r.whole == nil {
+		var changes UserChanges
+		for _, key := range slices.Sorted(maps.Keys(r.users)) {
+			changes = append(changes, r.users[key]...)
+		}
+		r.whole = new(*r.meta)
+		r.whole.ApplyUsers(changes)
+	}
+	nv := &NamespaceView{Namespace: *r.whole, Partitions: make([]PartitionView, r.meta.Partitions)}
 	for i := range nv.Partitions {
 		p, ok := r.placements[i]
 		if !ok {

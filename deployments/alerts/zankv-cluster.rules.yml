@@ -382,6 +382,23 @@ groups:
           summary: "etcd has used up most of its quota"
           action: "Compact etcd and defragment it (etcdctl defrag), see that it compacts by itself (--auto-compaction-retention), or raise --quota-backend-bytes."
 
+      - alert: ZanKVEtcdMemberDown
+        expr: max by (code) (zankv_health_finding{code="etcd-member-down"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A member of etcd is down"
+          action: "zankv etcd members names it. Start it. If it has lost its disk, run zankv etcd replace first."
+
+      - alert: ZanKVBackupOverdue
+        expr: max by (partition) (zankv_health_finding{code="backup-overdue"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The regular backup of namespace {{ $labels.partition }} hasn't succeeded for too long"
+          action: "Read the backup's log, and run it again."
+
       - alert: ZanKVEtcdAway
         expr: max by (instance) (zankv_health_finding{code="etcd-away"}) > 0
         for: 1m

@@ -210,15 +210,17 @@ func (s *Server) find(ctx context.Context, id string) (*changefeed.Feed, error) 
 }
 
 // List implements the service.
-func (s *Server) List(_ context.Context, r *adminpb.ListRequest) (*adminpb.ListResponse, error) {
+func (s *Server) List(ctx context.Context, r *adminpb.ListRequest) (*adminpb.ListResponse, error) {
 	v := s.opts.Registry.View()
 	if v.Revision == 0 {
 		return nil, failure(Unavailable, "changefeeds: this node hasn't reached etcd yet")
 	}
+	ctx, cancel := context.WithTimeout(ctx, measureWithin)
+	defer cancel()
 	resp := &adminpb.ListResponse{}
 	for _, id := range slices.SortedFunc(maps.Keys(v.Feeds), strings.Compare) {
 		if f := v.Feeds[id]; r.GetNamespace() == "" || f.Spec.Namespace == r.GetNamespace() {
-			resp.Changefeeds = append(resp.Changefeeds, s.show(f))
+			resp.Changefeeds = append(resp.Changefeeds, s.show(s.measured(ctx, f)))
 		}
 	}
 	return resp, nil
@@ -230,7 +232,9 @@ func (s *Server) Get(ctx context.Context, r *adminpb.GetRequest) (*adminpb.Chang
 	if err != nil {
 		return nil, err
 	}
-	return s.show(f), nil
+	ctx, cancel := context.WithTimeout(ctx, measureWithin)
+	defer cancel()
+	return s.show(s.measured(ctx, f)), nil
 }
 
 // Update implements the service.

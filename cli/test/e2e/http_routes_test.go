@@ -41,8 +41,10 @@ const nodeRoutes = `
 200 POST /loglevel/set?loglevel=3 "debug"
 200 GET /cluster/checksum/PARTITION checksum
 200 POST /cluster/scrub/PARTITION default-0
+400 POST /cluster/backups/NAMESPACE overdue_seconds
 200 GET /cluster/scrub "background": true
 400 POST /cluster/scrub/PARTITION/replica body
+400 POST /cluster/scrub/PARTITION/removal body
 200 GET /cluster/leader/PARTITION "broadcast_address": "127.0.0.1"
 200 GET /cluster/members/PARTITION "group_name": "default-0"
 200 GET /node/allready ready

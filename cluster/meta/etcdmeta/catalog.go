@@ -137,7 +137,7 @@ func (s catalog) putNamespace(ctx context.Context, ns meta.Namespace, placements
 		}
 	}
 	r, err := s.txn(ctx, "create namespace "+ns.Name, []clientv3.Cmp{claim},
-		[]clientv3.Op{clientv3.OpPut(s.keys.meta(ns.Name), encode(ns)), clientv3.OpDelete(s.keys.claim(ns.Name))})
+		append(s.keys.write(new(record), &ns), clientv3.OpDelete(s.keys.claim(ns.Name))))
 	if err != nil {
 		return err
 	}
@@ -148,23 +148,16 @@ func (s catalog) putNamespace(ctx context.Context, ns meta.Namespace, placements
 func (s catalog) Update(ctx context.Context, name string, change func(*meta.Namespace) error) (meta.Namespace, error) {
 	key := s.keys.meta(name)
 	for {
-		r, err := s.get(ctx, key)
+		stored, err := s.readRecord(ctx, name)
 		if err != nil {
-			return meta.Namespace{}, err
+			return stored.ns, err
 		}
-		if len(r.Kvs) == 0 {
-			return meta.Namespace{}, fmt.Errorf("etcdmeta: change namespace %s: %w", name, meta.ErrNotFound)
-		}
-		stored, err := decodeNamespace(name, r.Kvs[0].Value)
-		if err != nil {
-			return stored, err
-		}
-		ns, err := meta.Changed(stored, change)
-		if err != nil || reflect.DeepEqual(ns, stored) {
+		ns, err := meta.Changed(stored.ns, change)
+		if err != nil || reflect.DeepEqual(ns, stored.ns) {
 			return ns, err
 		}
-		put, err := s.txn(ctx, "put "+key, []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", r.Kvs[0].ModRevision)},
-			[]clientv3.Op{clientv3.OpPut(key, rewrite(r.Kvs[0].Value, stored, ns))})
+		unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", stored.revision)
+		put, err := s.txn(ctx, "put "+key, []clientv3.Cmp{unchanged}, s.keys.write(&stored, &ns))
 		if err != nil || put.Succeeded {
 			return ns, err
 		}
@@ -173,8 +166,8 @@ func (s catalog) Update(ctx context.Context, name string, change func(*meta.Name
 
 // rewrite returns a stored record with its new settings. It keeps the keys that
 // this release doesn't know, because the release that wrote them may need them.
-func rewrite[T meta.Namespace | meta.Placement](record []byte, stored, changed T) string {
-	all := settings(record)
+func rewrite[T meta.Namespace | meta.Placement](value []byte, stored, changed T) string {
+	all := settings(value)
 	for key := range settings([]byte(encode(stored))) {
 		delete(all, key)
 	}
@@ -183,8 +176,8 @@ func rewrite[T meta.Namespace | meta.Placement](record []byte, stored, changed T
 }
 
 // settings returns the fields of a record that was decoded before.
-func settings(record []byte) (all map[string]json.RawMessage) {
-	_ = json.Unmarshal(record, &all) // can't fail: it was decoded before
+func settings(value []byte) (all map[string]json.RawMessage) {
+	_ = json.Unmarshal(value, &all) // can't fail: it was decoded before
 	return all
 }
 

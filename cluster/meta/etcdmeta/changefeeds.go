@@ -22,12 +22,12 @@ type Changefeeds struct {
 	tenure *claimKeeper
 }
 
-var _ changefeed.Registry = (*Changefeeds)(nil)
+var _ meta.FeedRegistry = (*Changefeeds)(nil)
 
 // Changefeeds returns the cluster's registry of changefeeds. All calls return the same one, and the
 // first starts to follow the changefeeds. Closing the store closes the registry. Claims that
 // weren't released end with their lease then.
-func (s *Store) Changefeeds() changefeed.Registry {
+func (s *Store) Changefeeds() meta.FeedRegistry {
 	s.feedsOnce.Do(func() {
 		s.feeds = &Changefeeds{FeedPublisher: meta.NewFeedPublisher(), store: s, tenure: newTenure(s)}
 		f := &follower{
@@ -51,81 +51,6 @@ func (r *Changefeeds) close() {
 		r.tenure.end(l, "closed")
 	}
 	r.FeedPublisher.Close()
-}
-
-// Create implements changefeed.Registry. The first generation is 1.
-func (r *Changefeeds) Create(ctx context.Context, s changefeed.Spec) error {
-	s.Generation = 1
-	value, err := encodeSpec(&s)
-	if err != nil {
-		return err
-	}
-	key := r.store.keys.spec(s.ID)
-	put, err := r.store.txn(ctx, "create changefeed "+s.ID,
-		[]clientv3.Cmp{clientv3.Compare(clientv3.Version(key), "=", 0)}, []clientv3.Op{clientv3.OpPut(key, value)}, nil)
-	if err == nil && !put.Succeeded {
-		err = fmt.Errorf("create changefeed %s: %w", s.ID, changefeed.ErrExists)
-	}
-	return err
-}
-
-func encodeSpec(s *changefeed.Spec) (string, error) {
-	if err := s.Validate(); err != nil {
-		return "", err
-	}
-	b, err := meta.EncodeFeedValue(s)
-	return string(b), err
-}
-
-// Update implements changefeed.Registry. The creation time stays.
-func (r *Changefeeds) Update(ctx context.Context, s changefeed.Spec) (changefeed.Spec, error) {
-	if err := changefeed.ValidateID(s.ID); err != nil {
-		return s, err
-	}
-	key := r.store.keys.spec(s.ID)
-	for {
-		got, err := r.store.get(ctx, key)
-		if err != nil {
-			return s, err
-		}
-		if len(got.Kvs) == 0 {
-			return s, fmt.Errorf("update changefeed %s: %w", s.ID, changefeed.ErrNotFound)
-		}
-		old, err := decodeSpec(s.ID, got.Kvs[0].Value)
-		if err != nil {
-			return s, fmt.Errorf("%w: key %s: %w", meta.ErrCorrupt, key, err)
-		}
-		if old.Generation != s.Generation {
-			return s, fmt.Errorf("update changefeed %s: %w: it is of generation %d, not %d", s.ID, changefeed.ErrStale, old.Generation, s.Generation)
-		}
-		next := s
-		next.Generation, next.Created = s.Generation+1, old.Created
-		value, err := encodeSpec(&next)
-		if err != nil {
-			return s, err
-		}
-		put, err := r.store.txn(ctx, "update changefeed "+s.ID,
-			[]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", got.Kvs[0].ModRevision)}, []clientv3.Op{clientv3.OpPut(key, value)}, nil)
-		if err != nil || put.Succeeded {
-			return next, err
-		}
-	}
-}
-
-// Remove implements changefeed.Registry. It keeps the epochs: if a changefeed with the same id is
-// created later, sinks must not see lower epochs than before.
-func (r *Changefeeds) Remove(ctx context.Context, id string) error {
-	if err := changefeed.ValidateID(id); err != nil {
-		return err
-	}
-	keys := r.store.keys
-	done, err := r.store.txn(ctx, "remove changefeed "+id,
-		[]clientv3.Cmp{clientv3.Compare(clientv3.Version(keys.spec(id)), ">", 0)},
-		[]clientv3.Op{clientv3.OpDelete(keys.feed(id), clientv3.WithPrefix())}, nil)
-	if err == nil && !done.Succeeded {
-		err = fmt.Errorf("remove changefeed %s: %w", id, changefeed.ErrNotFound)
-	}
-	return err
 }
 
 // SetProgress implements changefeed.Registry.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -16,8 +15,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-
-	"github.com/zankv/zankv/cluster/meta"
 )
 
 // reconnectSoon bounds the pause between two attempts to connect. gRPC's own grows to two minutes, and
@@ -174,38 +171,4 @@ func handshake(ctx context.Context, address string, config *tls.Config) error {
 		return err
 	}
 	return nil
-}
-
-// Usage implements meta.Gauge.
-func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	u := meta.Usage{QuotaBytes: s.opts.QuotaBytes}
-	client, err := s.etcd(ctx)
-	if err != nil {
-		return u, err
-	}
-	alarms, err := client.AlarmList(ctx)
-	if err != nil {
-		return u, s.unavailable("list alarms", err)
-	}
-	for _, a := range alarms.Alarms {
-		u.Alarms = append(u.Alarms, a.Alarm.String())
-	}
-	// Ask all servers concurrently, because one that is down uses up the whole timeout.
-	answers, errs := make([]*clientv3.StatusResponse, len(s.opts.Endpoints)), make([]error, len(s.opts.Endpoints))
-	var asking sync.WaitGroup
-	for i, endpoint := range s.opts.Endpoints {
-		asking.Go(func() { answers[i], errs[i] = client.Status(ctx, endpoint) })
-	}
-	asking.Wait()
-	for i, a := range answers {
-		if errs[i] == nil && a.DbSize > u.Bytes {
-			u.Bytes, u.UsedBytes = a.DbSize, a.DbSizeInUse
-		}
-	}
-	if u.Bytes == 0 {
-		return u, s.unavailable("status", errors.Join(errs...))
-	}
-	return u, nil
 }

@@ -76,9 +76,12 @@ func (p *driversPicture) reset() {
 
 func (p *driversPicture) pressing() bool { return true }
 
-func (p *driversPicture) show(revision, shown int64) {
-	p.shift.Store(shown - revision)
-	p.publish(meta.NewDriversView(shown, slices.Collect(maps.Values(p.present)), p.leader, p.records))
+func (p *driversPicture) show(at moment) {
+	if at.frozen {
+		return
+	}
+	p.shift.Store(at.shown - at.revision)
+	p.publish(meta.NewDriversView(at.shown, slices.Collect(maps.Values(p.present)), p.leader, p.records))
 }
 
 func (p *driversPicture) apply(c change) error {

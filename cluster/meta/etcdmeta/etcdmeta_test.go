@@ -243,7 +243,7 @@ func TestCompaction(t *testing.T) {
 }
 
 // TestEtcdWiped replaces etcd by an empty one, whose revision is below or above the known one. The
-// view must stay.
+// view follows it, and says that it was replaced.
 func TestEtcdWiped(t *testing.T) {
 	for name, above := range map[string]bool{"revision below": false, "revision above": true} {
 		t.Run(name, func(t *testing.T) {
@@ -262,20 +262,9 @@ func TestEtcdWiped(t *testing.T) {
 				}
 				metatest.Until(t, other, "an id", func(v *meta.View) bool { return v.Revision > before })
 			}
-			f := s.clusterFollower()
-			f.revision = old.Revision
-			if above { // then only the UID shows it
-				f.uid = "before"
-			}
-			if err := f.list(); err == nil {
-				t.Fatal("the other content was listed")
-			}
-			if err := f.checkSame(); err == nil {
-				t.Fatal("the other content wasn't noticed")
-			}
 			create(t, other, "second", 1)
-			metatest.Until(t, other, "the second", has("second"))
-			if v := s.View(); !has("default")(v) || has("second")(v) {
+			v := metatest.Until(t, s, "the second", has("second"))
+			if has("default")(v) || v.Replaced <= old.Replaced || v.Revision <= old.Revision {
 				t.Fatalf("the view became %+v", v)
 			}
 		})

@@ -21,6 +21,9 @@ type feedPartition struct {
 func (s feedPartition) String() string { return "changefeed " + s.id + ", partition " + s.number() }
 func (s feedPartition) number() string { return strconv.FormatUint(uint64(s.partition), 10) }
 
+// changedMark begins the names of the keys with the times of changes. No changefeed's id begins with a dot.
+const changedMark = ".Changed."
+
 func (l layout) feeds() string                   { return l.prefix + "Changefeeds/" }
 func (l layout) feed(id string) string           { return l.feeds() + id + "/" }
 func (l layout) spec(id string) string           { return l.feed(id) + "Spec" }
@@ -29,7 +32,8 @@ func (l layout) owner(s feedPartition) string    { return l.feed(s.id) + s.numbe
 func (l layout) epoch(s feedPartition) string {
 	return l.prefix + "ChangefeedEpochs/" + s.id + "/" + s.number()
 }
-func (l layout) afterFeeds() string { return clientv3.GetPrefixRangeEnd(l.feeds()) }
+func (l layout) changed(id string) string { return l.feeds() + changedMark + id }
+func (l layout) afterFeeds() string       { return clientv3.GetPrefixRangeEnd(l.feeds()) }
 
 // feedPicture keeps a changefeed.View in step with etcd, and tells this process's claims when they
 // are lost.
@@ -48,10 +52,12 @@ func (p *feedPicture) reset() {
 
 func (p *feedPicture) pressing() bool { return p.urgent }
 
-func (p *feedPicture) show(revision, shown int64) {
+func (p *feedPicture) show(at moment) {
 	p.urgent = false
-	p.tenure.seen(revision)
-	p.publish(p.builder.View(shown))
+	p.tenure.seen(at.revision)
+	v := p.builder.View(at.shown)
+	v.Frozen = at.frozen
+	p.publish(v)
 }
 
 func (p *feedPicture) apply(c change) error {
@@ -61,7 +67,9 @@ func (p *feedPicture) apply(c change) error {
 	}
 	id, item, _ := strings.Cut(rest, "/")
 	var err error
-	if item == "Spec" {
+	if of, ok := strings.CutPrefix(rest, changedMark); ok {
+		err = p.applyChanged(of, c)
+	} else if item == "Spec" {
 		err = p.applySpec(id, c)
 	} else if number, item, _ := strings.Cut(item, "/"); item == "Progress" || item == "Owner" {
 		err = p.applyPartition(id, number, item, c)
@@ -69,6 +77,18 @@ func (p *feedPicture) apply(c change) error {
 	if err != nil {
 		return fmt.Errorf("%w: key %s at revision %d: %w", meta.ErrCorrupt, c.key, c.revision, err)
 	}
+	return nil
+}
+
+func (p *feedPicture) applyChanged(id string, c change) (err error) {
+	var at int64
+	if c.value != nil {
+		if at, err = strconv.ParseInt(string(c.value), 10, 64); err != nil {
+			return err
+		}
+	}
+	p.urgent = true
+	p.builder.SetChanged(id, at)
 	return nil
 }
 

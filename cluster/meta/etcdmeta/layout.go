@@ -156,6 +156,9 @@ func applyNamespace(b *meta.Builder, rest string, c change) error {
 		return nil
 	}
 	number, item, _ := strings.Cut(item, "/")
+	if number == usersFolder {
+		return applyUserChanges(b, name, item, c)
+	}
 	if item != "ReplicaInfo" && item != "RealLeader" {
 		return nil
 	}

@@ -4,6 +4,7 @@
 //
 //	ClusterMeta                          {UID, MaxGID, MaxRegID}: the highest ids allocated
 //	Namespaces/<ns>/NamespaceMeta        meta.Namespace
+//	Namespaces/<ns>/Users/<number>       meta.UserChanges: see record.go
 //	Namespaces/<ns>/<number>/ReplicaInfo meta.Placement
 //	Namespaces/<ns>/<number>/RealLeader  meta.Leader
 //	DataNodes/Node-<id>                  meta.Node and the registering process's Instance; under a lease
@@ -14,6 +15,7 @@
 //	Changefeeds/<id>/Spec                changefeed.Spec
 //	Changefeeds/<id>/<number>/Progress   changefeed.Progress of a partition
 //	Changefeeds/<id>/<number>/Owner      changefeed.Owner: a claim; under the lease of its process
+//	Changefeeds/.Changed.<id>            changefeed.View.Changed, a decimal; stays when the changefeed is removed
 //	ChangefeedEpochs/<id>/<number>       the last claim's epoch, a decimal; stays when the changefeed is removed
 //	PDInfo/PDNodes/Node-<id>             meta.Driver and the registering process's Instance; under a lease
 //	PDInfo/PDLeaderSession               the same of the elected driver; under its lease
@@ -31,9 +33,9 @@
 //     Hence the claim.)
 //  3. Every view comes from one listing plus all events after its revision. After a compaction or a
 //     broken connection the keys are listed again.
-//  4. If the UID in ClusterMeta changes, etcd was wiped. The last view stays, and an error is logged,
-//     until etcd has its old content again or the process restarts. If only the revision goes back,
-//     etcd was restored from a backup. Views then show its content, and their revisions keep growing.
+//  4. If the UID in ClusterMeta changes, etcd was emptied or replaced (meta.View.Replaced). If only the
+//     revision goes back, it was restored from a backup. In both cases views show its content, and their
+//     revisions keep growing.
 //  5. A value that can't be decoded changes nothing and is logged.
 //  6. Changefeeds are followed separately, and only after the first call of Changefeeds. So their
 //     progress, which is saved all the time, wakes no watcher of the cluster. (Their keys sort
@@ -83,7 +85,7 @@ type Options struct {
 	ClaimTTL time.Duration
 	// RequestTimeout bounds each request to etcd: 5 s.
 	RequestTimeout time.Duration
-	// CheckInterval is the interval of the checks that etcd wasn't replaced: 30 s.
+	// CheckInterval is the interval of the checks that etcd wasn't replaced: 10 s.
 	CheckInterval time.Duration
 	// CompactAfter is the minimum age of etcd's history before it is compacted. 0 turns compaction
 	// off. See compactor.
@@ -109,7 +111,7 @@ func (o *Options) complete() error {
 	setDefault(&o.LeaseTTL, 15*time.Second)
 	setDefault(&o.ClaimTTL, 5*time.Second)
 	setDefault(&o.RequestTimeout, 5*time.Second)
-	setDefault(&o.CheckInterval, 30*time.Second)
+	setDefault(&o.CheckInterval, 10*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}

@@ -21,7 +21,7 @@ const retryEvery = 500 * time.Millisecond
 
 var (
 	// errReplaced: etcd's content isn't the one that was followed so far, nor a backup of it.
-	errReplaced = errors.New("etcd was wiped: keeping the last view until it is itself again; restart the node to take over what it holds now")
+	errReplaced = errors.New("etcd was emptied or replaced")
 	// errRestored: etcd holds an earlier state of the content that was followed so far.
 	errRestored = errors.New("etcd was restored from a backup")
 )
@@ -35,8 +35,18 @@ type picture interface {
 	// pressing reports whether the changes since the last show must be shown at once. Others may
 	// wait for showWithin.
 	pressing() bool
-	// show publishes the picture of etcd's revision, as the view with the revision shown.
-	show(revision, shown int64)
+	// show publishes the picture.
+	show(at moment)
+}
+
+// moment says which state of etcd a picture has.
+type moment struct {
+	// revision is etcd's, and shown that of the view.
+	revision, shown int64
+	// replaced counts how often etcd was emptied or replaced.
+	replaced int
+	// frozen means that etcd doesn't answer, so the picture may be out of date.
+	frozen bool
 }
 
 // showWithin is how long a change that isn't pressing may wait, so that later ones are shown
@@ -52,9 +62,23 @@ type follower struct {
 
 	revision int64 // the picture contains every change up to here
 	// shift is added to the revisions of views, so that they grow when etcd's has gone back.
-	shift   int64
-	uid     string
-	trouble string // last error logged
+	shift    int64
+	replaced int
+	frozen   bool
+	uid      string
+	trouble  string // last error logged
+}
+
+func (f *follower) publish() { f.show(moment{f.revision, f.revision + f.shift, f.replaced, f.frozen}) }
+
+// setFrozen makes the next view a new one if the state changes. It reports whether it does.
+func (f *follower) setFrozen(frozen bool) bool {
+	if f.frozen == frozen || f.revision == 0 {
+		return false
+	}
+	f.frozen = frozen
+	f.shift++
+	return true
 }
 
 // follow runs until the store is closed.
@@ -79,6 +103,9 @@ func (f *follower) follow() {
 // run lists the keys once and then watches them, until an error occurs.
 func (f *follower) run(log *slog.Logger) error {
 	if err := f.list(); err != nil {
+		if f.ctx.Err() == nil && f.setFrozen(true) {
+			f.publish()
+		}
 		return err
 	}
 	if f.trouble != "" {
@@ -125,7 +152,7 @@ func (f *follower) run(log *slog.Logger) error {
 			continue
 		}
 		soon = nil
-		f.show(f.revision, f.revision+f.shift)
+		f.publish()
 	}
 }
 
@@ -140,15 +167,24 @@ func (f *follower) checkSame() error {
 	return f.same(r.Header.Revision, r.Kvs)
 }
 
-func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
+// uidOf returns the UID in ClusterMeta, or "" if that key doesn't exist.
+func uidOf(clusterMetas []*mvccpb.KeyValue) (string, error) {
 	var cm clusterMeta
 	for _, kv := range clusterMetas {
 		if err := json.Unmarshal(kv.Value, &cm); err != nil {
-			return fmt.Errorf("%w: key %s: %w", meta.ErrCorrupt, kv.Key, err)
+			return "", fmt.Errorf("%w: key %s: %w", meta.ErrCorrupt, kv.Key, err)
 		}
 	}
-	if f.uid != "" && cm.UID != f.uid {
-		return fmt.Errorf("cluster %s had UID %s in etcd and now has %q: %w", f.opts.ClusterID, f.uid, cm.UID, errReplaced)
+	return cm.UID, nil
+}
+
+func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
+	uid, err := uidOf(clusterMetas)
+	if err != nil {
+		return err
+	}
+	if f.uid != "" && uid != f.uid {
+		return fmt.Errorf("cluster %s had UID %s in etcd and now has %q: %w", f.opts.ClusterID, f.uid, uid, errReplaced)
 	}
 	if revision < f.revision {
 		why := errRestored
@@ -157,7 +193,7 @@ func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
 		}
 		return fmt.Errorf("etcd's revision went back from %d to %d: %w", f.revision, revision, why)
 	}
-	f.uid = cm.UID
+	f.uid = uid
 	return nil
 }
 
@@ -170,19 +206,25 @@ func (f *follower) list() error {
 	if err != nil {
 		return err
 	}
-	switch err := f.same(r.Header.Revision, r.Responses[0].GetResponseRange().Kvs); {
-	case errors.Is(err, errRestored):
+	clusterMetas := r.Responses[0].GetResponseRange().Kvs
+	switch err := f.same(r.Header.Revision, clusterMetas); {
+	case errors.Is(err, errRestored), errors.Is(err, errReplaced):
 		f.log.Warn("taking over what etcd holds", "of", f.what, "reason", err)
-		f.shift += f.revision + 1 - r.Header.Revision
+		if errors.Is(err, errReplaced) {
+			f.replaced++
+		}
+		f.shift += max(f.revision+1-r.Header.Revision, 0)
+		f.uid, _ = uidOf(clusterMetas) // same has decoded it
 	case err != nil:
 		return err
 	}
+	f.setFrozen(false)
 	f.reset()
 	for _, kv := range r.Responses[1].GetResponseRange().Kvs {
 		f.applyLogged(changeOf(kv))
 	}
 	f.revision = r.Header.Revision
-	f.show(f.revision, f.revision+f.shift)
+	f.publish()
 	return nil
 }
 
@@ -227,8 +269,12 @@ func (p *clusterPicture) reset()               { p.builder = meta.NewBuilder() }
 func (p *clusterPicture) pressing() bool       { return true }
 func (p *clusterPicture) apply(c change) error { return p.store.keys.apply(p.builder, c) }
 
-func (p *clusterPicture) show(_, shown int64) {
-	v, errs := p.builder.View(shown)
+func (p *clusterPicture) show(at moment) {
+	if at.frozen { // a node's health has its own check of etcd
+		return
+	}
+	v, errs := p.builder.View(at.shown)
+	v.Replaced = at.replaced
 	for _, err := range errs {
 		p.store.log.Error("namespace is not shown", "err", err)
 	}

@@ -3,12 +3,14 @@ package memmeta
 import (
 	"maps"
 
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-// Backup is the content of a store at one moment, without changefeeds and candidacies.
+// Backup is the content of a store at one moment, without claims and candidacies.
 type Backup struct {
 	view    *meta.View
+	feeds   *changefeed.View
 	maxNode meta.NodeID
 	maxGID  uint64
 	records map[string][]byte
@@ -18,7 +20,10 @@ type Backup struct {
 func (s *Store) Backup() *Backup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Backup{view: s.View(), maxNode: s.mu.maxNode, maxGID: s.mu.maxGID, records: maps.Clone(s.mu.drivers.records)}
+	return &Backup{
+		view: s.View(), feeds: s.feeds.View(), maxNode: s.mu.maxNode, maxGID: s.mu.maxGID,
+		records: maps.Clone(s.mu.drivers.records),
+	}
 }
 
 // Restore returns a new store with the backup's content. As with etcd's --bump-revision, bump is added
@@ -26,6 +31,11 @@ func (s *Store) Backup() *Backup {
 // Expire is called.
 func (b *Backup) Restore(bump int64) *Store {
 	s := New()
+	s.feeds.mu.Lock()
+	for id, changed := range b.feeds.Changed {
+		s.feeds.putBackLocked(id, changed, b.feeds.Feeds[id])
+	}
+	s.feeds.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.maxNode, s.mu.maxGID, s.mu.drivers.records = b.maxNode, b.maxGID, maps.Clone(b.records)

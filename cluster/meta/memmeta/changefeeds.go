@@ -26,7 +26,7 @@ type Changefeeds struct {
 	}
 }
 
-var _ changefeed.Registry = (*Changefeeds)(nil)
+var _ meta.FeedRegistry = (*Changefeeds)(nil)
 
 // feedPartition is a partition of a changefeed. One process at a time can own it.
 type feedPartition struct {
@@ -49,7 +49,7 @@ func newChangefeeds() *Changefeeds {
 
 // Changefeeds returns the cluster's registry of changefeeds. ExpireClaims ends the claims of a
 // process.
-func (s *Store) Changefeeds() changefeed.Registry { return s.feeds }
+func (s *Store) Changefeeds() meta.FeedRegistry { return s.feeds }
 
 func (r *Changefeeds) changedLocked() {
 	r.mu.revision++
@@ -100,6 +100,12 @@ func (r *Changefeeds) Create(ctx context.Context, s changefeed.Spec) error {
 func (r *Changefeeds) putLocked(s changefeed.Spec) {
 	r.mu.specs[s.ID] = s
 	r.mu.builder.SetSpec(s.ID, &s)
+	r.stampLocked(s.ID)
+}
+
+// stampLocked publishes a change of a definition, with its time.
+func (r *Changefeeds) stampLocked(id string) {
+	r.mu.builder.SetChanged(id, meta.NextFeedChange(r.View().Changed[id]))
 	r.changedLocked()
 }
 
@@ -137,6 +143,12 @@ func (r *Changefeeds) Remove(ctx context.Context, id string) error {
 	if _, there := r.mu.specs[id]; !there {
 		return fmt.Errorf("remove changefeed %s: %w", id, changefeed.ErrNotFound)
 	}
+	r.removeLocked(id)
+	r.stampLocked(id)
+	return nil
+}
+
+func (r *Changefeeds) removeLocked(id string) {
 	delete(r.mu.specs, id)
 	r.mu.builder.SetSpec(id, nil)
 	for at := range r.mu.progress {
@@ -150,9 +162,35 @@ func (r *Changefeeds) Remove(ctx context.Context, id string) error {
 			r.endLocked(c)
 		}
 	}
-	r.changedLocked()
+}
+
+// PutBack implements meta.FeedRegistry.
+func (r *Changefeeds) PutBack(ctx context.Context, id string, changed int64, f *changefeed.Feed) error {
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.mu.Unlock()
+	if r.View().Changed[id] < changed {
+		r.putBackLocked(id, changed, f)
+	}
 	return nil
 }
+
+func (r *Changefeeds) putBackLocked(id string, changed int64, f *changefeed.Feed) {
+	if r.removeLocked(id); f != nil {
+		r.mu.specs[id] = f.Spec
+		r.mu.builder.SetSpec(id, new(f.Spec))
+		for n, p := range f.Progress {
+			r.mu.progress[feedPartition{id, n}], _ = meta.EncodeFeedValue(&p) // it was stored before
+			r.mu.builder.SetProgress(id, n, &p)
+		}
+	}
+	r.mu.builder.SetChanged(id, changed)
+	r.changedLocked()
+}
+
+// Adopt implements meta.FeedRegistry. Every changefeed in memory has a time.
+func (r *Changefeeds) Adopt(context.Context, string) error { return nil }
 
 // endLocked ends a claim and tells its owner.
 func (r *Changefeeds) endLocked(c *claim) {

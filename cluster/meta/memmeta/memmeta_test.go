@@ -55,3 +55,5 @@ func TestDrivers(t *testing.T) {
 		}
 	})
 }
+
+func TestPutBack(t *testing.T) { metatest.RunPutBack(t, New().Changefeeds()) }

@@ -35,6 +35,7 @@ func testUndelete(t *testing.T, connect func(*testing.T) meta.Store) {
 	wantIs(t, err, meta.ErrExists)
 	wantIs(t, s.PurgeNamespace(t.Context(), "default", deletedAt.Add(time.Hour-1)), meta.ErrStale)
 	again := must[meta.Namespace](t)(other.Update(t.Context(), "default", (*meta.Namespace).Undelete))
+	created.LocalStamps = again.LocalStamps
 	if created.Version += 2; !reflect.DeepEqual(again, created) {
 		t.Errorf("brought back is %+v, want %+v", again, created)
 	}
@@ -51,14 +52,14 @@ func testPurge(t *testing.T, connect func(*testing.T) meta.Store) {
 	if err := s.SetLeader(t.Context(), meta.Leader{Partition: id, Node: 1, Term: 4}); err != nil {
 		t.Fatal(err)
 	}
-	must[meta.Namespace](t)(s.Update(t.Context(), "default", deleted(time.Hour)))
+	gone := must[meta.Namespace](t)(s.Update(t.Context(), "default", deleted(time.Hour)))
 	now := deletedAt.Add(time.Hour)
 	if err := s.PurgeNamespace(t.Context(), "default", now); err != nil {
 		t.Fatal(err)
 	}
 	want := &meta.Purge{
 		Name: "default", MagicCode: created.MagicCode, MinGID: created.MinGID, Partitions: 130, Time: now.UnixNano(), Nodes: []meta.NodeID{1, 2, 3, 9},
-		Version: 2,
+		Version: 2, Stamp: gone.LocalStamps["deletion"],
 	}
 	v := Until(t, other, "no namespace", func(v *meta.View) bool {
 		if len(v.Namespaces) > 0 && v.Purges[created.MagicCode] != nil {

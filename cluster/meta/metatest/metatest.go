@@ -279,7 +279,12 @@ func testUpdate(t *testing.T, connect func(*testing.T) meta.Store) {
 	if !slices.Equal(stamped, want) {
 		t.Errorf("the times of %v are noted, want %v", stamped, want)
 	}
-	created.Stamps = changed.Stamps
+	for _, name := range []string{"replicator", "read_mode"} {
+		if changed.LocalStamps[name] == 0 || changed.LocalStamps["password"] != 0 {
+			t.Errorf("the local times are %v, want one for %s and none for a shared setting", changed.LocalStamps, name)
+		}
+	}
+	created.Stamps, created.LocalStamps = changed.Stamps, changed.LocalStamps
 	if created.Version++; !reflect.DeepEqual(changed, created) {
 		t.Errorf("changed to %+v, want %+v", changed, created)
 	}

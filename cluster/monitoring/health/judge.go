@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -21,12 +20,6 @@ const (
 	silentAfter = 3
 	behindBytes = 16 << 20
 	behindAfter = 5
-)
-
-// Percentages of its quota at which etcd's database counts as low on space and as full.
-const (
-	etcdLowPercent  = 75
-	etcdFullPercent = 95
 )
 
 // conditions returns all problems in a picture, however short they have lasted.
@@ -50,6 +43,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, damagedReplicas(p)...)
 	all = append(all, p.Clock.conditions(p)...)
 	all = append(all, staleMetadata(p)...)
+	all = append(all, lateBackups(p)...)
 	all = append(all, p.Disk.conditions(p)...)
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, retentionCut(p)...)
@@ -170,29 +164,6 @@ func (d *Disk) conditions(p *Picture) []Finding {
 		f.Reason += ": clients can read and delete, but not write"
 	case d.Free < d.reserve():
 		f.Code, f.Severity = DiskLow, Warning
-	default:
-		return nil
-	}
-	return []Finding{f}
-}
-
-func (e *Etcd) conditions() []Finding {
-	if e.Away != "" {
-		return []Finding{{Code: EtcdAway, Severity: Warning, Fails: true, patience: patienceElection, Reason: "etcd can't be asked: " + e.Away,
-			Action: "start etcd, or mend the way to it. Data is served meanwhile, but changefeeds don't save their progress, and nothing can be created"}}
-	}
-	f := Finding{Reason: fmt.Sprintf("etcd's database takes %s of its quota of %s, and %s of that hold content", size(e.Size), size(e.Quota), size(e.Used)),
-		Action: "if little of it holds content, etcdctl defrag frees the rest; else compact it first, or raise etcd's --quota-backend-bytes. After an alarm: etcdctl alarm disarm"}
-	if len(e.Alarms) > 0 {
-		f.Reason = "etcd has raised an alarm and takes no writes: " + strings.Join(e.Alarms, ", ") + "; " + f.Reason
-	}
-	switch {
-	case slices.Contains(e.Alarms, "CORRUPT"):
-		f.Code, f.Severity, f.Action = EtcdFull, Critical, "a member of etcd differs from the others: follow etcd's manual on data corruption"
-	case len(e.Alarms) > 0 || e.Quota > 0 && e.Size >= e.Quota/100*etcdFullPercent:
-		f.Code, f.Severity = EtcdFull, Critical
-	case e.Quota > 0 && e.Size >= e.Quota/100*etcdLowPercent:
-		f.Code, f.Severity = EtcdLow, Warning
 	default:
 		return nil
 	}

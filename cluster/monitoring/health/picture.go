@@ -33,6 +33,7 @@ type Picture struct {
 	Damaged        []Damaged
 	// StaleNamespaces lists namespaces of which etcd has older metadata than this node.
 	StaleNamespaces []string
+	LateBackups     []LateBackup
 	Disk            Disk
 	Etcd            Etcd
 	Clock           Clock
@@ -136,15 +137,4 @@ func (d *Disk) Full() uint64 {
 		return d.Reserve / fullShare
 	}
 	return max(d.reserve()/fullShare, min(d.Size/4, leastFull))
-}
-
-// Etcd is the state of the etcd cluster with the metadata.
-type Etcd struct {
-	// Away is the reason why etcd couldn't be reached, or empty.
-	Away string
-	// Size is the size of etcd's database, Used the part of it with content. At Quota etcd takes no
-	// more writes. 0 means not known.
-	Size, Used, Quota uint64
-	// Alarms lists the alarms that etcd has raised: NOSPACE, CORRUPT.
-	Alarms []string
 }

@@ -77,7 +77,7 @@ func (us *Users) Change(ctx context.Context, name string, change func(*acl.Direc
 // changeStoredUsers changes the users of ns, which comes from the store. known is this node's copy.
 func changeStoredUsers(ns, known *meta.Namespace, change func(*acl.Directory) error, unknown func() string) error {
 	// A change of older settings would bring deleted users back, or be undone by the nodes' correction.
-	if ns.MagicCode != known.MagicCode || ns.Version < known.Version {
+	if _, behind := meta.NewestSettings(ns, known); behind || ns.MagicCode != known.MagicCode {
 		return fmt.Errorf("etcd and this node disagree about namespace %s: try again", ns.Name)
 	}
 	d := acl.Directory{Users: map[string]acl.Record{}, DefaultOff: ns.DefaultOff(), HasPassword: ns.OwnPassword() != ""}

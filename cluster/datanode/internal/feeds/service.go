@@ -22,7 +22,7 @@ import (
 
 // Changefeeds configures the node's part in changefeeds. Without a Registry it has none.
 type Changefeeds struct {
-	Registry changefeed.Registry
+	Registry meta.FeedRegistry
 	// Sinks are indexed by the scheme of their URIs. Checks validate a definition's sink before it
 	// is stored.
 	Sinks       map[string]worker.OpenSink

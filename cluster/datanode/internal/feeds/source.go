@@ -103,6 +103,7 @@ func (s *Source) Head(ctx context.Context, namespace string, number uint32) (cha
 	}
 	head := changefeed.Head{Applied: state.Applied, Oldest: h.Oldest, HeadroomBytes: -1, Headroom: make(map[string]int64, len(h.Consumers)),
 		Held: make(map[string]uint64, len(h.Consumers))}
+	head.Last = state.LastEvent
 	if state.Applied.Index >= h.First && h.First > 0 {
 		head.BytesPerEntry = float64(h.Bytes) / float64(state.Applied.Index-h.First+1)
 	}

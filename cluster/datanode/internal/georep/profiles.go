@@ -94,7 +94,7 @@ func (p *Profiles) merge(ctx context.Context, known *meta.Namespace, open bool, 
 		}
 	}
 	stored, err := p.Meta.Update(ctx, known.Name, func(ns *meta.Namespace) (err error) {
-		if ns.MagicCode != known.MagicCode || ns.Version < known.Version {
+		if _, behind := meta.NewestSettings(ns, known); behind || ns.MagicCode != known.MagicCode {
 			return fmt.Errorf("etcd and this node disagree about namespace %s", ns.Name)
 		}
 		if versions, err = p.versions(ns, open, theirs); err != nil {

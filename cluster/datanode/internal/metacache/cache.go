@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -172,7 +173,7 @@ func (k *Cache) startAlone() {
 // publish publishes a view of the store. If placements have changed, the view is saved first, because
 // this node may then create data for them.
 func (k *Cache) publish(stored *meta.View) {
-	known := k.memory.known
+	known, orphans := k.memory.known, k.memory.orphans
 	before, v := k.shown, k.memory.combine(stored, k.saved.Lost)
 	v.TLS = k.newestTLS(stored)
 	k.tls.Store(new(v.TLS))
@@ -180,9 +181,9 @@ func (k *Cache) publish(stored *meta.View) {
 		k.OnFirst(v)
 	}
 	k.shown, k.dirty = v, true
-	if before == nil || !samePlacement(before, v) {
+	if before == nil || !samePlacement(before, v) || !maps.Equal(orphans, k.memory.orphans) {
 		recordEdits(k.Audit, known, v)
-		k.noteLost(v)
+		k.noteLost(k.memory.withoutOrphans())
 		k.save()
 	}
 	k.noteBehind(k.memory.behind)

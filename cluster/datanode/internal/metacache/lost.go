@@ -17,8 +17,8 @@ import (
 )
 
 // lostNamespace is a namespace that has data on this node but is unknown to metadata, or whose name
-// now belongs to a namespace created later. Its folders and its log are kept unchanged and never
-// served.
+// now belongs to a namespace created later. Its folders and its log are kept, and not
+// opened when the node starts.
 type lostNamespace struct {
 	admin.Remembered
 	magic int64

@@ -29,6 +29,8 @@ type recollection struct {
 	stored *meta.View // the store's latest view; nil before the first
 	known  *meta.View // the latest result, or the saved view
 	behind map[string]correction
+	// orphans names the namespaces that known has and stored lacks, because the store was emptied or replaced.
+	orphans map[string]bool
 }
 
 // combine returns the newest of a view of the store and the node's memory. lost holds the namespaces
@@ -75,6 +77,7 @@ func (m *recollection) combine(stored *meta.View, lost map[string]savedNamespace
 			}
 		}
 	}
+	m.keepOrphans(&v, stored)
 	m.keepNodes(&v)
 	m.stored, m.known, m.behind = stored, &v, behind
 	return &v
@@ -109,6 +112,26 @@ func (m *recollection) combineNamespace(stored, known *meta.NamespaceView, revis
 func (m *recollection) holdsDatabase(ns, home *meta.NamespaceView) bool {
 	return ns.Database != 0 && !ns.Deleted() && !home.Deleted() && ns.MagicCode >= home.MagicCode &&
 		slices.ContainsFunc(ns.Partitions, func(p meta.PartitionView) bool { return p.Placement.HasReplica(m.self) })
+}
+
+// keepOrphans adds the namespaces that an emptied store has lost while this node ran. So the node serves them
+// until an operator restores them (lost.go), as it does while the store is away.
+func (m *recollection) keepOrphans(v, stored *meta.View) {
+	replaced, orphans := m.stored != nil && m.stored.Replaced != stored.Replaced, map[string]bool{}
+	for name, ns := range m.known.Namespaces {
+		if (replaced || m.orphans[name]) && v.Namespaces[name] == nil && v.Purges[ns.MagicCode] == nil {
+			v.Namespaces[name], orphans[name] = ns, true
+		}
+	}
+	m.orphans = orphans
+}
+
+// withoutOrphans returns known as the store has it.
+func (m *recollection) withoutOrphans() *meta.View {
+	v := *m.known
+	v.Namespaces = maps.Clone(v.Namespaces)
+	maps.DeleteFunc(v.Namespaces, func(name string, _ *meta.NamespaceView) bool { return m.orphans[name] })
+	return &v
 }
 
 // keepNodes adds the addresses of the nodes that have replicas and registered after the store's

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -55,6 +56,7 @@ type HealthOptions struct {
 	Keeper  *lifecycle.Keeper
 	Scrubs  *admin.Scrubs
 	Clocks  *Clocks
+	Feeds   *feedcache.Cache // may be nil
 }
 
 // Health checks the node and judges the result. One goroutine does the checks. Requests read its
@@ -107,6 +109,7 @@ func (m *Health) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /ping", m.ping)
 	mux.HandleFunc("GET /health", m.healthy)
 	mux.HandleFunc("POST /health/driver", m.hearDriver)
+	mux.HandleFunc("POST /cluster/backups/{namespace}", m.noteBackup)
 	mux.HandleFunc("GET /node/allready", m.allReady)
 	mux.HandleFunc("GET /cluster/israftsynced/{partition}", m.isSynced)
 	mux.HandleFunc("GET /tls", func(w http.ResponseWriter, _ *http.Request) { nodeapi.Reply(w, m.o.Gate.Report()) })
@@ -139,6 +142,9 @@ func (m *Health) WatchEtcd(ctx context.Context) error {
 	for {
 		u, err := m.o.Meta.Usage(ctx)
 		now := health.Etcd{Size: uint64(u.Bytes), Used: uint64(u.UsedBytes), Quota: uint64(u.QuotaBytes), Alarms: u.Alarms}
+		for _, member := range u.Members {
+			now.Members = append(now.Members, health.EtcdMember(member))
+		}
 		if err != nil {
 			now.Away = err.Error()
 		}
@@ -222,9 +228,13 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	m.o.Scrubs.AddTo(p)
 	if view := m.o.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
+		p.LateBackups = lateBackups(view, p.Now)
 		m.lookAtPlacement(p, view)
 	}
 	p.StaleNamespaces = m.o.Meta.StaleMetadata(groups)
+	if m.o.Feeds != nil {
+		p.StaleNamespaces = append(p.StaleNamespaces, m.o.Feeds.Stale()...)
+	}
 	p.LostNamespaces = m.o.Meta.Lost()
 	return p
 }

@@ -1,0 +1,179 @@
+package etcdmeta
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/meta"
+)
+
+// Usage implements meta.Gauge.
+func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
+	ctx, cancel := s.request(ctx)
+	defer cancel()
+	u := meta.Usage{QuotaBytes: s.opts.QuotaBytes}
+	client, err := s.etcd(ctx)
+	if err != nil {
+		return u, err
+	}
+	alarms, err := client.AlarmList(ctx)
+	if err != nil {
+		return u, s.unavailable("list alarms", err)
+	}
+	for _, a := range alarms.Alarms {
+		u.Alarms = append(u.Alarms, a.Alarm.String())
+	}
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return u, s.unavailable("list members", err)
+	}
+	answers := s.askMembers(ctx, list.Members)
+	for _, m := range list.Members {
+		one, a := describe(m), answers[m.ID]
+		switch {
+		case m.Name == "":
+			one.Down = "it was added, and hasn't started"
+		case a == nil:
+			one.Down = "it doesn't answer at " + strings.Join(m.ClientURLs, ", ")
+		case a.Leader == 0:
+			one.Down = "it knows no leader"
+		}
+		if u.Members = append(u.Members, one); a != nil && a.DbSize > u.Bytes {
+			u.Bytes, u.UsedBytes = a.DbSize, a.DbSizeInUse
+		}
+	}
+	slices.SortFunc(u.Members, func(a, b meta.Member) int { return strings.Compare(a.Name, b.Name) })
+	if u.Bytes == 0 {
+		return u, s.unavailable("status", errors.New("no member answers"))
+	}
+	return u, nil
+}
+
+func describe(m *etcdserverpb.Member) meta.Member {
+	return meta.Member{Name: cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)), Peers: strings.Join(m.PeerURLs, ",")}
+}
+
+// askMembers returns the status of the members that answer, by id. It asks at the configured addresses and at
+// those that the members advertise, because either may miss some. It asks at all of them at once, because a
+// member that is down uses up the whole timeout.
+func (s *Store) askMembers(ctx context.Context, members []*etcdserverpb.Member) map[uint64]*clientv3.StatusResponse {
+	addresses, wanted := slices.Clone(s.opts.Endpoints), map[uint64]bool{}
+	for _, m := range members {
+		if addresses = append(addresses, m.ClientURLs...); m.Name != "" {
+			wanted[m.ID] = true
+		}
+	}
+	slices.Sort(addresses)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := map[uint64]*clientv3.StatusResponse{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, address := range slices.Compact(addresses) {
+		asking.Go(func() {
+			a, err := s.client.Status(ctx, address)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil && wanted[a.Header.MemberId] {
+				if answers[a.Header.MemberId] = a; len(answers) == len(wanted) {
+					cancel()
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+// ReplaceMember replaces a member that is down by a new one with the same peer URLs, which is to start with an
+// empty data directory. It returns the value of --initial-cluster for that start. It may be repeated.
+//
+// A member that has lost its disk can't return under its old id: it has forgotten its votes. peers is needed
+// only if an earlier call has removed the member and broken off.
+func (s *Store) ReplaceMember(ctx context.Context, name string, peers []string) (string, error) {
+	u, err := s.Usage(ctx)
+	if err != nil {
+		return "", err
+	}
+	old, err := toReplace(u.Members, name, peers)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, replaceWithin)
+	defer cancel()
+	members, err := s.renewMember(ctx, old)
+	if err != nil {
+		return "", fmt.Errorf("replace etcd member %s with the peer URLs %s: %w", name, old.Peers, err)
+	}
+	var all []string
+	for _, m := range members {
+		for _, url := range m.PeerURLs {
+			all = append(all, cmp.Or(m.Name, name)+"="+url)
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(all, ","), nil
+}
+
+// toReplace returns the member that has a name or peer URLs. Only that one may be down.
+func toReplace(members []meta.Member, name string, peers []string) (old meta.Member, err error) {
+	old = meta.Member{Name: name, Peers: strings.Join(peers, ",")}
+	var names []string
+	for _, m := range members {
+		switch wanted := m.Name == name || m.Peers == old.Peers; {
+		case wanted && m.Down == "":
+			return old, fmt.Errorf("etcd member %s works: stop it first", m.Name)
+		case wanted && old.Peers != "" && m.Peers != old.Peers:
+			return old, fmt.Errorf("etcd member %s has the peer URLs %s, not %s", name, m.Peers, old.Peers)
+		case wanted:
+			old = m
+		case m.Down != "":
+			err = fmt.Errorf("etcd member %s is down too: start it first, or etcd may lose its quorum", m.Name)
+		}
+		names = append(names, m.Name)
+	}
+	if old.Peers == "" {
+		return old, fmt.Errorf("etcd has no member %.80q, only %s. If it was removed or replaced already, give its "+
+			"peer URLs", name, strings.Join(names, ", "))
+	}
+	return old, err
+}
+
+// renewMember removes a member and adds one with its peer URLs, as far as that hasn't been done. It returns
+// the members.
+func (s *Store) renewMember(ctx context.Context, old meta.Member) ([]*etcdserverpb.Member, error) {
+	for {
+		list, err := s.client.MemberList(ctx)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return describe(m).Peers == old.Peers })
+		switch {
+		case i < 0:
+			_, err = s.client.MemberAdd(ctx, strings.Split(old.Peers, ","))
+		case list.Members[i].Name != "":
+			_, err = s.client.MemberRemove(ctx, list.Members[i].ID)
+		default:
+			return list.Members, nil
+		}
+		// etcd changes its members only after the others have been connected for some seconds.
+		if err != nil && (!errors.Is(err, rpctypes.ErrUnhealthy) || wait.For(ctx, retryEvery) != nil) {
+			return nil, err
+		}
+	}
+}
+
+// replaceWithin bounds the time in which ReplaceMember waits for etcd to accept the change.
+const replaceWithin = 30 * time.Second

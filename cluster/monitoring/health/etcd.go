@@ -1,0 +1,81 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// EtcdMemberDown means that etcd works, and one of its members doesn't.
+const EtcdMemberDown Code = "etcd-member-down"
+
+// Percentages of its quota at which etcd's database counts as low on space and as full.
+const (
+	etcdLowPercent  = 75
+	etcdFullPercent = 95
+)
+
+// Etcd is the state of the etcd cluster with the metadata.
+type Etcd struct {
+	// Away is the reason why etcd couldn't be reached, or empty.
+	Away string
+	// Size is the size of etcd's database, Used the part of it with content. At Quota etcd takes no
+	// more writes. 0 means not known.
+	Size, Used, Quota uint64
+	// Alarms lists the alarms that etcd has raised: NOSPACE, CORRUPT.
+	Alarms  []string
+	Members []EtcdMember
+}
+
+// EtcdMember is a member of etcd. Down says why it doesn't work, or is empty.
+type EtcdMember struct{ Name, Peers, Down string }
+
+func (e *Etcd) conditions() []Finding {
+	if e.Away != "" {
+		return []Finding{{Code: EtcdAway, Severity: Warning, Fails: true, patience: patienceElection,
+			Reason: "etcd can't be asked: " + e.Away,
+			Action: "start etcd, or repair the connection to it. Data is served meanwhile, but changefeeds stop, " +
+				"and nothing can be created"}}
+	}
+	return append(e.space(), e.membersDown()...)
+}
+
+func (e *Etcd) membersDown() []Finding {
+	var down []string
+	for _, m := range e.Members {
+		if m.Down != "" {
+			down = append(down, fmt.Sprintf("%s (%s)", m.Name, m.Down))
+		}
+	}
+	if len(down) == 0 {
+		return nil
+	}
+	return []Finding{{Code: EtcdMemberDown, Severity: Warning, Fails: true, patience: patienceElection,
+		Reason: fmt.Sprintf("etcd runs with %d of its %d members, without %s",
+			len(e.Members)-len(down), len(e.Members), strings.Join(down, " and ")),
+		Action: "start the member. If it has lost its disk, it needs a new identity first: zankv etcd replace NAME"}}
+}
+
+func (e *Etcd) space() []Finding {
+	f := Finding{
+		Reason: fmt.Sprintf("etcd's database takes %s of its quota of %s, and %s of that hold content",
+			size(e.Size), size(e.Quota), size(e.Used)),
+		Action: "if little of it holds content, etcdctl defrag frees the rest; else compact it first, or raise " +
+			"etcd's --quota-backend-bytes. After an alarm: etcdctl alarm disarm",
+	}
+	if len(e.Alarms) > 0 {
+		f.Reason = "etcd has raised an alarm and takes no writes: " + strings.Join(e.Alarms, ", ") + "; " + f.Reason
+	}
+	switch {
+	case slices.Contains(e.Alarms, "CORRUPT"):
+		f.Code, f.Severity = EtcdFull, Critical
+		f.Action = "a member of etcd differs from the others: follow etcd's manual on data corruption"
+	case len(e.Alarms) > 0 || e.Quota > 0 && e.Size >= e.Quota/100*etcdFullPercent:
+		f.Code, f.Severity = EtcdFull, Critical
+	case e.Quota > 0 && e.Size >= e.Quota/100*etcdLowPercent:
+		f.Code, f.Severity = EtcdLow, Warning
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
