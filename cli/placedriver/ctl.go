@@ -102,7 +102,7 @@ func steps(ctx context.Context, d *drivers) ([]placedriver.ShownStep, error) {
 
 // await shows progress until done returns true. It lets the drivers fail for a while, because one of
 // them may be replaced. done returns what is left, for people.
-func await(c *cli.Context, d *drivers, done func(*placedriver.Health) (bool, string)) error {
+func await(c *cli.Context, d *drivers, blocked *obstacles, done func(*placedriver.Health) (bool, string)) error {
 	if !c.Bool("wait") {
 		return nil
 	}
@@ -112,7 +112,10 @@ func await(c *cli.Context, d *drivers, done func(*placedriver.Health) (bool, str
 	defer shown.End()
 	trouble := time.Time{}
 	for {
-		finished, left, err := awaited(c.Context, d, done)
+		finished, left, err := awaited(c.Context, d, func(h *placedriver.Health) (bool, string) {
+			blocked.tell(shown.Say, h)
+			return done(h)
+		})
 		switch {
 		case finished:
 			return nil

@@ -2,12 +2,16 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/local"
 )
@@ -40,6 +44,44 @@ func run(t *testing.T, line string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = program.Run(t.Context(), newApp(nil, &out, &errs), strings.Fields(line))
 	return code, out.String(), errs.String()
+}
+
+func TestDrainSaysWhyItIsBlocked(t *testing.T) {
+	c := startLocal(t, 3)
+	at, node := " --driver "+c.DriverAddress(), ""
+	testkit.Await(t, "the nodes", func() error {
+		_, stdout, stderr := run(t, "placedriver ctl node list"+at)
+		if lines := strings.Split(stdout, "\n"); strings.Count(stdout, " ok\n") == 3 {
+			node = strings.Fields(lines[1])[0]
+			return nil
+		}
+		return errors.New(stdout + stderr)
+	})
+	line := "placedriver ctl node remove " + node + at
+	want := ": node " + node + " is being emptied: there is no other node\n"
+	ctx, interrupt := context.WithTimeout(t.Context(), testkit.Patience)
+	defer interrupt()
+	said := &interrupter{at: want, interrupt: interrupt}
+	program.Run(ctx, newApp(nil, io.Discard, said), strings.Fields(line+" --wait"))
+	if !strings.HasPrefix(said.text, "blocked: default-") || !strings.Contains(said.text, want) {
+		t.Errorf("with --wait it says %q", said.text)
+	}
+	if code, _, stderr := run(t, line); code != 0 || !strings.Contains(stderr, want) {
+		t.Errorf("exit %d: %s", code, stderr)
+	}
+}
+
+// interrupter ends a command when it has written a text.
+type interrupter struct {
+	text, at  string
+	interrupt func()
+}
+
+func (w *interrupter) Write(b []byte) (int, error) {
+	if w.text += string(b); strings.Contains(w.text, w.at) {
+		w.interrupt()
+	}
+	return len(b), nil
 }
 
 // TestCtl runs every command on a real cluster, and compares what it prints.

@@ -94,7 +94,7 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 		return err
 	}
 	name := c.Args().First()
-	err := await(c, d, func(h *placedriver.Health) (bool, string) {
+	err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) {
 		for _, ns := range h.Namespaces {
 			if ns.Name == name {
 				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of %s well", ns.Well, term.Count(ns.Partitions, "partition"))
@@ -121,7 +121,7 @@ func deleteNamespace(c *cli.Context, d *drivers) error {
 	if !c.Bool("wait") {
 		return say(c, answer, "namespace %s: deleted; its data is kept until %s, and until then the command undelete brings it back", name, answer["kept_until"])
 	}
-	if err := await(c, d, func(h *placedriver.Health) (bool, string) { return purged(h, name) }); err != nil {
+	if err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) { return purged(h, name) }); err != nil {
 		return err
 	}
 	return say(c, answer, "namespace %s: deleted, and its data is gone", name)

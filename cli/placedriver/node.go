@@ -66,9 +66,12 @@ func emptyNode(c *cli.Context, d *drivers, pairs ...string) error {
 	}
 	id := c.Args().First()
 	if !c.Bool("wait") {
+		if h := new(placedriver.Health); d.askLeader(c.Context, "/cluster/health", h) == nil {
+			obstaclesOn(id).tell(func(line string) { fmt.Fprintln(c.App.ErrWriter, line) }, h)
+		}
 		return say(c, answer, "node %s is being emptied; the command steps list shows how far it is", id)
 	}
-	err := await(c, d, func(h *placedriver.Health) (bool, string) {
+	err := await(c, d, obstaclesOn(id), func(h *placedriver.Health) (bool, string) {
 		for _, n := range h.Nodes {
 			if fmt.Sprint(n.ID) == id && n.Replicas > 0 {
 				return false, term.Count(n.Replicas, "replica") + " left on node " + id

@@ -22,7 +22,7 @@
 //     there is a newer one. So a driver that was deposed without noticing changes nothing.
 //  2. What a step does next depends only on the metadata and on the raft group, not on what this
 //     process did before (see next). So a step can be repeated, cut off anywhere and continued by
-//     another driver.
+//     another driver, which repeats only the comparison of invariant 8.
 //  3. At most one step changes a partition at a time.
 //  4. A voter leaves a group only if the others are as many as the namespace wants (situation.keep has
 //     two exceptions), and a quorum of them is good: caught up, on a node that answers, and without a
@@ -34,6 +34,7 @@
 //  6. A partition isn't changed while its leader knows newer metadata than the store has (stale.go).
 //  7. A report about a raft group counts only for the namespace with that group's id, not for a later
 //     one of the same name (survey.go).
+//  8. A good voter is compared with the others before it leaves, and stays while they differ (clearance.go).
 //
 // # Concurrency
 //

@@ -85,6 +85,8 @@ type PartitionHealth struct {
 	Bytes    int64           `json:"bytes"`
 	Replicas []ReplicaHealth `json:"replicas"`
 	Well     bool            `json:"well"`
+	// Blocked says why a change that the partition needs makes no progress, or is empty.
+	Blocked string `json:"blocked,omitempty"`
 	*Finding
 }
 
@@ -219,7 +221,7 @@ func (v *verdict) partitionHealth(p *meta.Placement, found []health.Finding) Par
 	if g != nil {
 		one.Leader = g.leader
 	}
-	one.Well = one.Finding == nil
+	one.Well, one.Blocked = one.Finding == nil, v.blocked(p.Partition, found)
 	return one
 }
 

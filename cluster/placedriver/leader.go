@@ -1,6 +1,7 @@
 package placedriver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -300,7 +301,7 @@ func (l *leader) giveUp(p *placement.Picture) error {
 		if s := r.state.Load(); why == "" && p.Now.Sub(s.moved) > impatience {
 			why, hold = "it has stood still for too long: "+s.doing+" "+s.err, heldAfterFailure
 		} else if why == "" && s.guarded && p.Now.Sub(s.moved) > guardFor*l.opts.Interval {
-			why = s.doing
+			why = cmp.Or(s.obstacle, s.doing)
 		}
 		if why == "" {
 			continue

@@ -19,18 +19,20 @@ type action struct {
 type actionKind int
 
 const (
-	finish   actionKind = iota // nothing is left to do
-	copying                    // wait until the new replica has caught up
-	guarding                   // wait until the other replicas can do without this one
-	outdated                   // wait: metadata is older than the group
-	join                       // metadata: the node gets a replica without a vote
-	admit                      // group: the replica joins without a vote
-	promote                    // group: the replica gets a vote
-	enrol                      // metadata: the replica has a vote
-	hand                       // group: the node becomes the leader
-	expel                      // group: the replica leaves
-	leave                      // metadata: the node deletes its replica
-	prefer                     // metadata: the node becomes the preferred leader
+	finish    actionKind = iota // nothing is left to do
+	copying                     // wait until the new replica has caught up
+	guarding                    // wait until the other replicas can do without this one
+	outdated                    // wait: metadata is older than the group
+	comparing                   // wait until the replica has been compared with the others
+	cleared                     // the comparison has ended
+	join                        // metadata: the node gets a replica without a vote
+	admit                       // group: the replica joins without a vote
+	promote                     // group: the replica gets a vote
+	enrol                       // metadata: the replica has a vote
+	hand                        // group: the node becomes the leader
+	expel                       // group: the replica leaves
+	leave                       // metadata: the node deletes its replica
+	prefer                      // metadata: the node becomes the preferred leader
 )
 
 // String says what the action does, for people.
@@ -44,6 +46,10 @@ func (a action) String() string {
 		return fmt.Sprintf("the replica on node %d stays until the others have caught up", a.node)
 	case outdated:
 		return "the metadata is older than the raft group: etcd was restored from an older backup"
+	case comparing:
+		return fmt.Sprintf("the replica on node %d is compared with the others", a.node)
+	case cleared:
+		return fmt.Sprintf("the replica on node %d may be removed", a.node)
 	case join, admit:
 		return fmt.Sprintf("node %d gets a replica", a.node)
 	case promote, enrol:

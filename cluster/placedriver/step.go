@@ -53,15 +53,20 @@ type running struct {
 	// The goroutine owns the fields below.
 	led      meta.NodeID // the partition's last known leader
 	measured time.Time
+	// clearance is the leader's last answer about the replica that leaves, compared the most bytes in any.
+	clearance nodeapi.Clearance
+	compared  int64
 }
 
 // stepState tells people how far a step is.
 type stepState struct {
 	doing string // what the step does
 	err   string // why its last attempt failed
-	// guarded says that the step waits until the other replicas can do without one.
+	// guarded says that the step waits until the other replicas can do without one, or agree.
 	guarded bool
-	copied  int64 // bytes that have arrived
+	// obstacle says why the comparison before a removal may not end by itself.
+	obstacle string
+	copied   int64 // bytes that have arrived
 	// first is the value of copied when the copy was measured first, since the time of that. They
 	// give the rate.
 	first int64
@@ -101,7 +106,9 @@ func (l *leader) carry(ctx context.Context, r *running) bool {
 	return false
 }
 
-func (a action) waits() bool { return a.kind == copying || a.kind == guarding || a.kind == outdated }
+func (a action) waits() bool {
+	return a.kind == copying || a.kind == guarding || a.kind == outdated || a.kind == comparing
+}
 
 // advance does the next thing that a step needs. It returns what that was.
 func (l *leader) advance(ctx context.Context, r *running) (action, error) {
@@ -110,15 +117,19 @@ func (l *leader) advance(ctx context.Context, r *running) (action, error) {
 		return action{}, nil // the namespace is gone
 	}
 	a, g, err := l.decide(ctx, r, part, nil)
-	if err == nil && a.dismisses(&r.Step) {
+	if err == nil && (a.dismisses(&r.Step) || r.awaitsClearance(a)) {
 		// Asking the voters' nodes may take seconds, so the group is read again afterwards.
 		a, g, err = l.decide(ctx, r, part, l.survey.examine(ctx, &part.Placement))
 	}
 	if err != nil {
 		return action{kind: guarding}, err
 	}
-	if a.kind == copying {
+	switch a.kind {
+	case copying:
 		l.measure(ctx, r)
+	case comparing:
+		return l.clear(ctx, r, g)
+	default:
 	}
 	return a, l.perform(ctx, r.Partition, a, g)
 }
@@ -153,7 +164,11 @@ func (l *leader) decide(
 	}
 	step := r.Step
 	step.Keep = l.situation(&survey{view: l.opts.Meta.View()}).keep(&step, &p)
-	return next(&step, &p, g), g, nil
+	a := next(&step, &p, g)
+	if sound != nil && r.awaitsClearance(a) && g.comparable(&p, r.From) {
+		a = action{kind: comparing, node: r.From}
+	}
+	return a, g, nil
 }
 
 // keep returns how many voters must be left when a step removes its replica: as many as the namespace
@@ -233,7 +248,10 @@ func (l *leader) report(ctx context.Context, r *running, a action, err error) {
 	}
 	before := r.state.Load()
 	s := *before
-	s.err, s.guarded = "", err == nil && a.kind == guarding
+	if a.kind != comparing {
+		s.obstacle = ""
+	}
+	s.err, s.guarded = s.obstacle, err == nil && (a.kind == guarding || s.obstacle != "")
 	if err != nil {
 		s.err = err.Error()
 	} else if s.doing = a.String(); s.doing != before.doing {

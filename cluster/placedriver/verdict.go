@@ -44,6 +44,8 @@ type verdict struct {
 	parts   map[meta.PartitionID]placement.Partition
 	// explained has the planner's sentence about each partition that isn't as wanted, or has a step.
 	explained map[meta.PartitionID]placement.Finding
+	// heldUp says why steps make no progress. Only the elected driver knows.
+	heldUp map[meta.PartitionID]string
 }
 
 // verdict returns the verdict on the present situation.
@@ -85,6 +87,7 @@ func (d *Driver) judge(s *situation, etcdAway string) *verdict {
 	v.membership(c)
 	if l := d.leading.Load(); l != nil {
 		c.Flaws = append(c.Flaws, l.stuckSteps(s.at)...)
+		v.heldUp = l.heldUp(s.at)
 		if deaf := l.deaf.Load(); deaf != nil {
 			c.Deaf = *deaf
 		}

@@ -29,6 +29,8 @@
 //     would outvote C, the last good copy. So repairs wait for the end of the pass, and B hands
 //     over to C.
 //  5. A partition's odd replicas are rebuilt one after the other.
+//  6. A replica is cleared for removal only if it was right in every part of a pass that began after the
+//     first request, and no difference is known (removal.go).
 //
 // Concurrency: the goroutine of Run makes all comparisons. Every other method may be called from
 // any.

@@ -30,6 +30,8 @@ type record struct {
 	Running bool   `json:"running,omitempty"`
 	// Asked says that an operator has asked for it, or for the pass whose repairs it checks.
 	Asked bool `json:"asked,omitempty"`
+	// Unpaced says that a move waits for it, so that Settings.BytesPerSecond doesn't apply.
+	Unpaced bool `json:"unpaced,omitempty"`
 	// Keep is the node whose replica the operator has declared right, or 0.
 	Keep   meta.NodeID `json:"keep,omitempty"`
 	Next   []byte      `json:"next,omitempty"` // the beginning of the next part
@@ -84,6 +86,7 @@ func (r *record) begin(voters []meta.NodeID, asked bool, now time.Time) {
 		r.Since = now
 	}
 	r.Pass++
+	r.Unpaced = false
 	r.Running, r.Asked, r.Keep, r.Next, r.Bytes, r.Missing = true, asked, 0, nil, 0, ""
 	r.Voters, r.Answered, r.Good = len(voters), slices.Clone(voters), slices.Clone(voters)
 }

@@ -187,7 +187,9 @@ func (s *Scrubber) serve(ctx context.Context, r Replica) time.Time {
 		if changed || due {
 			t.publish(ctx)
 		}
-		read = max(read, t.read)
+		if read = max(read, t.read); t.rec.Unpaced && t.rec.Running {
+			read = 0
+		}
 	}
 	paced := time.Duration(float64(read) / float64(s.opts.BytesPerSecond) * float64(time.Second))
 	return began.Add(max(paced, 2*time.Since(began)))
@@ -219,14 +221,19 @@ var ErrNoVoter = errors.New("it has no voting replica of the partition")
 
 type ask struct {
 	Replica
-	keep meta.NodeID
-	done chan error
+	keep    meta.NodeID
+	unpaced bool
+	done    chan error
 }
 
 // Ask begins a pass over a partition that this node leads, in place of a running one. It returns
 // when the pass has begun. If keep isn't 0, that node's replica is right wherever replicas differ.
 func (s *Scrubber) Ask(ctx context.Context, r Replica, keep meta.NodeID) error {
-	a := ask{r, keep, make(chan error, 1)}
+	return s.request(ctx, ask{Replica: r, keep: keep})
+}
+
+func (s *Scrubber) request(ctx context.Context, a ask) error {
+	a.done = make(chan error, 1)
 	select {
 	case s.asks <- a:
 		return <-a.done
@@ -244,7 +251,7 @@ func (s *Scrubber) begin(ctx context.Context, a ask) error {
 		return fmt.Errorf("node %d: %w", a.keep, ErrNoVoter)
 	}
 	t.rec.begin(t.voters, true, time.Now())
-	t.rec.Keep, t.pauses, t.notBefore = a.keep, 0, time.Time{}
+	t.rec.Keep, t.rec.Unpaced, t.pauses, t.notBefore = a.keep, a.unpaced, 0, time.Time{}
 	t.publish(ctx)
 	s.opts.Logger.Info("a comparison of replicas was requested", "partition", a.Name(), "keep", uint64(a.keep))
 	return nil

@@ -80,6 +80,7 @@ func (a *Scrubs) routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /cluster/scrub", a.tellScrubs)
 	mux.HandleFunc("POST /cluster/scrub/{partition}", a.withScrubbed(a.askScrub))
 	mux.HandleFunc("POST /cluster/scrub/{partition}/replica", a.withScrubbed(a.answerScrub))
+	mux.HandleFunc("POST /cluster/scrub/{partition}/removal", a.clearRemoval)
 }
 
 // withScrubbed makes the handler of a route whose answers can hold keys of the partition in its
@@ -122,6 +123,29 @@ func (a *Scrubs) askScrub(req *http.Request, r scrub.Replica) (any, int, error) 
 		return nil, http.StatusMisdirectedRequest, err
 	}
 	return a.Scrubber.Status(r), 0, nil
+}
+
+// clearRemoval answers the placement driver on the partition's leader. The answer names no keys.
+func (a *Scrubs) clearRemoval(w http.ResponseWriter, req *http.Request) {
+	r, status, err := a.o.Table.ReplicaOf(req.PathValue("partition"))
+	if err != nil {
+		nodeapi.Refuse(w, status, err)
+		return
+	}
+	var asked nodeapi.ClearanceRequest
+	if err := nodeapi.ReadBody(w, req, 1<<10, &asked); err != nil {
+		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
+		return
+	}
+	c, err := nodeapi.Clearance{}, scrub.ErrNotLeader
+	if ns := a.o.Table.Lookup(replicas.PartitionID(r.Name()).Namespace); ns != nil {
+		c, err = a.Scrubber.Clear(req.Context(), scrubbed(ns, r), asked)
+	}
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
+		return
+	}
+	nodeapi.Reply(w, c)
 }
 
 // tellScrubs answers GET /cluster/scrub with the partitions that this node leads.
