@@ -15,7 +15,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -70,6 +69,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
 		},
 	})
+	app.Flags = append(app.Flags, regularFlags()...)
 	app.Action = func(c *cli.Context) error { return failure.Interrupted(run(c)) }
 	app.Flags, app.Action = append(app.Flags, program.PasswordFlags()...), program.WithPassword(app.Action)
 	app.Flags, app.Action = append(app.Flags, program.CredentialFlags()...), program.WithCredentials(app.Action)
@@ -121,14 +121,14 @@ func run(c *cli.Context) error {
 	if c.Bool("stale") && c.IsSet("archive") {
 		return failure.Misuse(errors.New("--archive needs the leaders, and --stale does without them: choose one"))
 	}
-	nodes, top, err := client.LookupNamespace(c.Context, c.String("lookup"), c.String("ns"))
-	if err != nil {
-		return err
+	if err := checkRegularFlags(c); err != nil {
+		return failure.Misuse(err)
 	}
 	var state dump.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
-	all, err := prepare(c, nodes, top, display.Say)
+	cluster, err := reach(c, display.Say)
+	nodes, top, all := cluster.nodes, cluster.top, cluster.all
 	defer all.close()
 	if err != nil {
 		return err
@@ -176,6 +176,10 @@ func run(c *cli.Context) error {
 		f := failure.Of(err)
 		f.Message = "the backup is complete, but not every later moment can be restored: " + f.Message
 		return f
+	}
+	if err := cluster.note(c, true); err != nil {
+		display.Say("warning: the cluster wasn't told of this backup, so it can't tell when one is overdue: " +
+			term.Plain(err.Error()))
 	}
 	return nil
 }
