@@ -35,7 +35,8 @@ Examples:
 			&cli.StringFlag{Name: "dir", Value: "tls", Usage: "`DIRECTORY` for the CA and the certificates"},
 			&cli.StringFlag{Name: "cluster-id", Usage: "`ID` of the cluster; the first run needs it"},
 			&cli.StringSliceFlag{Name: "hosts",
-				Usage: "`HOSTS` of data nodes and placement drivers, as in broadcast_addr; + joins the names of one host"},
+				Usage: "`HOSTS` of data nodes and placement drivers, as in broadcast_addr; + joins the names of one " +
+					"host, and *.DOMAIN covers the names one level below a domain"},
 			&cli.StringSliceFlag{Name: "operators", Usage: "`NAMES` of people who get an operator's certificate of their own"},
 			&cli.StringSliceFlag{Name: "syncers", Usage: "`HOSTS` of syncers whose HTTP port is read from other machines"},
 			&cli.BoolFlag{Name: "renew", DisableDefaultText: true,
@@ -97,7 +98,7 @@ func holders(c *cli.Context) (all []certdir.Holder, err error) {
 			h := certdir.Holder{Role: kind.role, Name: name}
 			if kind.role != secure.Operator {
 				h.Hosts = strings.Split(name, "+")
-				h.Name = h.Hosts[0]
+				h.Name = strings.Replace(h.Hosts[0], "*", "any", 1)
 			}
 			if err := h.Validate(); err != nil {
 				return nil, fmt.Errorf("--%s: %w", kind.flag, err)

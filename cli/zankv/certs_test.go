@@ -57,6 +57,9 @@ func TestCertsAddsAndRenews(t *testing.T) {
 	ca, key, other := d.read("ca.crt"), d.read("node-db1.key"), d.read("node-db2.key")
 	d.run("is for cluster a, not b", "--cluster-id b")
 	d.run("kept DIR/node-db1.crt", "--hosts db1,db3 --operators alice --syncers db3")
+	d.run("made DIR/node-any.db.example.crt", "--hosts *.db.example")
+	d.run("kept DIR/node-any.db.example.crt", "--hosts *.db.example+pod-7.db.example")
+	d.run("want a host name", "--hosts db.*.example")
 	d.run("isn't valid for 10.0.0.2", "--hosts db1+10.0.0.2")
 	if d.read("node-db1.key") != key {
 		t.Error("a key was replaced without --renew")

@@ -95,6 +95,9 @@ func runLocal(c *cli.Context) error {
 	if c.Args().Present() {
 		return fmt.Errorf("local takes no arguments; got %q", c.Args().Slice())
 	}
+	if err := checkLocalFlags(c); err != nil {
+		return err
+	}
 	if err := program.CheckPprof(c.String("pprof"), c.Bool("tls")); err != nil {
 		return err
 	}

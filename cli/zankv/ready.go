@@ -22,6 +22,7 @@ import (
 func printReady(c *cli.Context, cluster *local.Cluster) {
 	w := new(bytes.Buffer)
 	printAddresses(w, cluster, c.Bool("tls"))
+	printIgnoredFlags(w, c, cluster)
 	if n := cluster.Partitions(); n > 1 {
 		fmt.Fprintf(w, "note: keys are spread over %d partitions, so tail --partition 0 misses most of them, and most\n"+
 			"  job queues fail with CROSSSLOT. To get a cluster that is like a single Redis, start with\n"+

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -132,6 +133,29 @@ func TestEtcdFlags(t *testing.T) {
 	} {
 		if _, err := run(t, append(set, c.flags...)...); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "sesame") {
 			t.Errorf("%v: got %v, want %q", c.flags, err, c.want)
+		}
+	}
+}
+
+func TestEtcdMembers(t *testing.T) {
+	_, endpoint := metadata(t)
+	file := filepath.Join(t.TempDir(), "node.json")
+	if err := os.WriteFile(file, fmt.Appendf(nil, `{"cluster_id":"a","etcd_cluster_addresses":%q}`, endpoint), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := run(t, "etcd", "members", "--config", file); err != nil || !strings.Contains(out, "healthy") {
+		t.Errorf("%v: %s", err, out)
+	}
+	if _, err := run(t, "etcd", "replace", "--config", file, "local"); err == nil || !strings.Contains(err.Error(), "works") {
+		t.Errorf("replace a member that works: %v", err)
+	}
+}
+
+func TestLocalRefusesWrongFlags(t *testing.T) {
+	for _, flag := range []string{"--tombstone-ttl=-1s", "--max-clock-offset=-1s", "--redis-port=70000", "--replicas=0"} {
+		name, _, _ := strings.Cut(flag, "=")
+		if _, err := run(t, "local", "--data-dir", t.TempDir(), flag); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %v", flag, err)
 		}
 	}
 }

@@ -219,6 +219,16 @@ func (c *Cluster) startDriver(running context.Context) error {
 	return nil
 }
 
+// Setting returns a setting of the namespace as text, by its name in the placement driver's HTTP API. It
+// returns "" for an unknown name and for the password.
+func (c *Cluster) Setting(name string) string {
+	o, ns := meta.FindOption(name), c.metas[0].View().Namespaces[Namespace]
+	if o == nil || ns == nil || name == meta.SharedPassword {
+		return ""
+	}
+	return o.Text(&ns.Namespace)
+}
+
 // DriverAddress returns the address of the placement driver's HTTP API, or "" if there is none.
 func (c *Cluster) DriverAddress() string { return c.driver }
 

@@ -131,6 +131,19 @@ func TestLocalComesBack(t *testing.T) {
 	}
 }
 
+func TestLocalWarnsOfFlagsThatItIgnores(t *testing.T) {
+	t.Parallel()
+	dir := dataDir(t)
+	for _, partitions := range []int{1, 4} {
+		l := startLocal(t, dir, 1, partitions)
+		out, err := l.Output()
+		must(t, "its output", errors.Join(err, l.Stop(bounded(t))))
+		if strings.Count(out, "is ignored") != partitions/4 || partitions == 4 && !strings.Contains(out, "--partitions=4 is") {
+			t.Errorf("--partitions %d:\n%s", partitions, out)
+		}
+	}
+}
+
 // TestLocalDataIsOneProcesses checks that a second process on the same folder, which would destroy
 // the data, fails with an error and changes nothing.
 func TestLocalDataIsOneProcesses(t *testing.T) {

@@ -33,6 +33,7 @@ func TestSyncMisuse(t *testing.T) {
 		{" --config FILE", `{"source": 5}`, "want a text, or a list of texts"},
 		{" --config FILE", `{"source": "a:1"} {}`, "something stands behind"},
 		{" --config FILE", `{"source": "a:1"}`, "--target is missing"},
+		{" --config FILE", `{"source": "a:1", "source": "b:1"}`, "key source stands there twice"},
 		{" --config FILE", `{`, "unexpected EOF"},
 		{" --config none.json", "", "no such file"},
 	} {

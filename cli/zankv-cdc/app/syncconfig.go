@@ -149,6 +149,9 @@ func (s *settings) read(path string) error {
 	if d.More() {
 		return fmt.Errorf("%s: something stands behind the object", path)
 	}
+	if err := textfile.CheckJSON(b, s); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
 	return nil
 }
 

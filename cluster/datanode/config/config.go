@@ -301,6 +301,9 @@ func hostPort(key, addr string) (host string, port int, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("%s %q: want host:port or http://host:port: %w", key, addr, err)
 	}
+	if err := meta.ValidateHost(host); err != nil && host != "" {
+		return "", 0, fmt.Errorf("%s %q: host %w", key, addr, err)
+	}
 	port, err = strconv.Atoi(p)
 	if err != nil || port < 1 || port > 65535 {
 		return "", 0, fmt.Errorf("%s %q: port %q: want 1 to 65535", key, addr, p)

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
 // Decode decodes a configuration into c, which holds the defaults. It skips the keys in ignore, and
@@ -46,7 +48,10 @@ func DecodeValues(values map[string]any, c any, ignore []string) (ignored []stri
 func decodeStrictly(b []byte, c any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
-	return d.Decode(c)
+	if err := d.Decode(c); err != nil {
+		return err
+	}
+	return textfile.CheckJSON(b, c)
 }
 
 // without returns valid JSON without the members in ignore, and their keys. The other members stay

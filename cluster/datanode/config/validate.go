@@ -29,12 +29,13 @@ func (c *Config) Validate() error {
 	if len(c.EtcdAddresses) == 0 {
 		bad("etcd_cluster_addresses is missing: give etcd's client addresses, as in http://127.0.0.1:2379")
 	}
+	before := len(errs)
 	for _, a := range c.EtcdAddresses {
 		if _, _, err := hostPort("etcd_cluster_addresses", strings.TrimPrefix(a, "https://")); err != nil {
 			errs = append(errs, err)
 		}
 	}
-	if err := c.Access.Validate(c.EtcdAddresses); err != nil {
+	if err := c.Access.Validate(c.EtcdAddresses); err != nil && len(errs) == before {
 		errs = append(errs, err)
 	}
 	if err := c.Settings.Validate(); err != nil {
@@ -45,6 +46,9 @@ func (c *Config) Validate() error {
 	}
 	if c.BroadcastAddr == "" && c.BroadcastInterface == "" {
 		bad("broadcast_addr is missing: give the address by which the other nodes and clients reach this one (or broadcast_interface)")
+	}
+	if err := meta.ValidateHost(c.BroadcastAddr); err != nil && c.BroadcastAddr != "" {
+		bad("broadcast_addr %w", err)
 	}
 	between := func(key string, v, lo, hi int64) {
 		if v < lo || v > hi {

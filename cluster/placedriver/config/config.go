@@ -149,7 +149,9 @@ func (c *Config) Driver() (meta.Driver, error) {
 	ip := net.ParseIP(host)
 	switch {
 	case c.BroadcastAddress != "":
-		host = c.BroadcastAddress
+		if host = c.BroadcastAddress; meta.ValidateHost(host) != nil {
+			return meta.Driver{}, fmt.Errorf("broadcast_address %w", meta.ValidateHost(host))
+		}
 	case c.BroadcastInterface != "":
 		if host, err = config.AddressOf(c.BroadcastInterface); err != nil {
 			return meta.Driver{}, err

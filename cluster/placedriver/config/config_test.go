@@ -61,3 +61,13 @@ func TestBad(t *testing.T) {
 		}
 	}
 }
+
+func TestWrongAddresses(t *testing.T) {
+	c := Default()
+	c.ClusterID, c.BroadcastAddress, c.EtcdAddresses = "a", "db1:18001", []string{"db1"}
+	for _, want := range []string{`broadcast_address "db1:18001": want a host name`, `etcd's address "db1": want host:port`} {
+		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

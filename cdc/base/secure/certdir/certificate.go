@@ -24,14 +24,14 @@ type Holder struct {
 
 var (
 	validName = regexp.MustCompile(`^[\w:][\w.:@-]{0,199}$`)
-	validHost = regexp.MustCompile(`^\w[\w.-]{0,199}$`)
+	validHost = regexp.MustCompile(`^(\*\.)?\w[\w.-]{0,199}$`)
 )
 
 // Validate returns an error unless the name fits a file and the hosts fit a certificate.
 func (h Holder) Validate() error {
 	for _, host := range h.Hosts {
 		if net.ParseIP(host) == nil && !validHost.MatchString(host) {
-			return fmt.Errorf("%.80q: want a host name or an IP address, without a port", host)
+			return fmt.Errorf("%.80q: want a host name, *.DOMAIN or an IP address, without a port", host)
 		}
 	}
 	if h.Name != "" && !validName.MatchString(h.Name) {
@@ -99,7 +99,7 @@ func (d *Dir) Ensure(h Holder, validFor time.Duration) (Certificate, error) {
 		return c, err
 	}
 	for _, host := range h.Hosts {
-		if c.leaf.VerifyHostname(host) != nil {
+		if !slices.Contains(c.leaf.DNSNames, host) && c.leaf.VerifyHostname(host) != nil {
 			return c, fmt.Errorf("%s exists, and isn't valid for %s: --renew replaces it and its key", c.Cert, host)
 		}
 	}
