@@ -18,7 +18,10 @@ func TestChartValues(t *testing.T) {
 		"":                              "set tls.secret, or",
 		"tls.secret=a":                  "set etcd.tlsSecret too",
 		"tls.secret=a etcd.tlsSecret=b": "no client could use namespace default",
-		"allow=all node.replicas=2":     "more replicas than there are nodes",
+		"allow=all backup.claim=a backup.bucket=b": "not both",
+		"allow=all syncers[0].name=b":              "set config.target",
+		"allow=all etcd.clusterState=old":          "want new or existing",
+		"allow=all node.replicas=2":                "more replicas than there are nodes",
 	} {
 		want(t, fmt.Sprint(try(helm(t, "template zankv", strings.Fields(values)...)...)), refusal)
 	}
@@ -34,8 +37,22 @@ func TestChartWithoutTLS(t *testing.T) {
 	if !apart(t) {
 		return
 	}
-	r := &release{engine: newEngine(t), objects: render(t, "allow={10.0.0.0/8}"), zones: []string{"", "", ""}}
-	r.check(`(12380 +- .*ok\n.*){3}`, "redis-cli")
+	r := &release{engine: newEngine(t), zones: []string{"", "", ""}}
+	r.objects = render(t, "allow={10.0.0.0/8}", "backup.claim=backups",
+		"namespaces[0].name=default,namespaces[0].port=16379,namespaces[0].sentinelPort=26379",
+		"syncers[0].name=b,syncers[0].config.target=dc-b:12382")
+	nodes := r.check(`(12380 +- .*ok\n.*){3}`, "redis-cli")
+	await(t, `^zankv-node-\d.zankv-node.db.svc.cluster.local\n16379\n`,
+		"redis-cli", "-h", nodes[0].address, "-p", "26379", "sentinel", "get-master-addr-by-name", "default")
+
+	other := &container{hostname: "dc-b", names: []string{"dc-b"}, networks: []string{"pods"},
+		volumes: []string{r.volume(nil) + ":/var/lib/zankv"},
+		command: strings.Fields("zankv local --cluster-id dc-b --nodes 1 --replicas 1 --partitions 1 " +
+			"--host 0.0.0.0 --advertise dc-b --data-dir /var/lib/zankv/local")}
+	syncer := r.pod(r.object("Deployment", "zankv-sync-b"), "zankv-sync-b", "")
+	r.create(other, syncer.container)
+	r.start(other, syncer.container)
+	await(t, "^hello\n", "redis-cli", "-h", other.address, "-p", "16379", "get", "greeting")
 }
 
 // TestChartWithTLS takes its certificates, secrets and values from containers.md.
@@ -69,20 +86,15 @@ func TestChartWithTLS(t *testing.T) {
 }
 
 // check takes a release through its first start, the loss of a majority, and the return of all pods
-// under new addresses.
-func (r *release) check(nodeList string, client ...string) {
+// under new addresses. Then it replaces a member of etcd and makes a backup. It returns the data nodes.
+func (r *release) check(nodeList string, client ...string) []pod {
 	t := r.t
 	etcd, nodes, drivers := r.pods("zankv-etcd"), r.pods("zankv-node"), r.pods("zankv-driver")
 	redis := func(p pod, reply string, command ...string) {
 		t.Helper()
 		await(t, "^"+reply+"\n", slices.Concat(client, []string{"-h", p.address, "-p", "16379"}, command)...)
 	}
-	setUp := func() {
-		job := r.pod(r.object("Job", "zankv-setup"), "zankv-setup", "")
-		r.create(job.container)
-		r.run(job)
-		r.finish(job.container)
-	}
+	setUp := func() { r.runJob("Job", "zankv-setup") }
 
 	r.run(etcd[0], nodes[0], drivers[0])
 	r.waiting(etcd[0])
@@ -113,5 +125,45 @@ func (r *release) check(nodeList string, client ...string) {
 	r.ready(all...)
 	setUp() // as after an upgrade
 	redis(nodes[1], "hello", "get", "greeting")
-	await(t, "3 of 3 data nodes", r.inside(drivers[0].container, "placedriver", "ctl", "health")...)
+	health := r.inside(drivers[0].container, "placedriver", "ctl", "health")
+	await(t, "3 of 3 data nodes", health...)
+	await(t, `"rack": "under-zankv-node-2"`, append(health, "--json")...)
+
+	// etcd and the drivers keep running, and have resolved the nodes' old addresses.
+	for _, p := range nodes {
+		p.off()
+		r.create(p.container)
+	}
+	r.run(nodes...)
+	r.ready(nodes...)
+	redis(nodes[2], "hello", "get", "greeting")
+	await(t, "3 of 3 data nodes", health...)
+
+	r.replaceMember(etcd[2], drivers[0])
+	r.runJob("CronJob", "zankv-backup-default")
+	return nodes
+}
+
+func (r *release) runJob(kind, name string) {
+	job := r.pod(r.object(kind, name), name, "")
+	r.create(job.container)
+	r.run(job)
+	r.finish(job.container)
+}
+
+// replaceMember gives a member of etcd an empty volume, and follows containers.md.
+func (r *release) replaceMember(lost, driver pod) {
+	t := r.t
+	health := r.inside(driver.container, "sh", "-c", "placedriver ctl health; echo exit $?")
+	lost.off()
+	await(t, `(?s)etcd-member-down.*exit 1`, health...)
+	await(t, "--initial-cluster-state existing", r.inside(driver.container, "zankv", "etcd", "replace",
+		"--config", "/etc/zankv/config/placedriver.json", lost.hostname)...)
+	r.object("ConfigMap", "zankv-etcd").Data["state"] = "existing"
+	fresh := r.pod(r.object("StatefulSet", "zankv-etcd"), lost.hostname, "")
+	fresh.names, lost.names, fresh.restart = lost.names, nil, true // it exits until its peers find its name
+	r.create(fresh.container)
+	r.run(fresh)
+	r.ready(fresh)
+	await(t, `exit 0`, health...)
 }

@@ -6,7 +6,7 @@
 // than root has only one user id in there, so only a run as root checks who may open a file.
 //
 // With the build tag "containers" the package also checks the Dockerfile, the Compose files and the
-// Helm chart. `make containers` installs the tools for that.
+// Helm chart, the last also in a real control plane of Kubernetes. `make containers` installs the tools.
 //
 //zankv:test system first norace
 package install

@@ -24,7 +24,10 @@ type object struct {
 		NotReady       bool   `yaml:"publishNotReadyAddresses"`
 		MaxUnavailable int    `yaml:"maxUnavailable"`
 		Template       struct{ Spec podSpec }
-		Claims         []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
+		Job            struct {
+			Spec struct{ Template struct{ Spec podSpec } }
+		} `yaml:"jobTemplate"`
+		Claims []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
 	}
 }
 
@@ -61,6 +64,7 @@ type variable struct {
 			Path string `yaml:"fieldPath"`
 		} `yaml:"fieldRef"`
 		Secret struct{ Name, Key string } `yaml:"secretKeyRef"`
+		Config struct{ Name, Key string } `yaml:"configMapKeyRef"`
 	} `yaml:"valueFrom"`
 }
 
@@ -135,14 +139,22 @@ func (r *release) pods(name string) (pods []pod) {
 	return pods
 }
 
-// pod describes a pod of a StatefulSet or a Job.
+// pod describes a pod of a StatefulSet, a Deployment or a job.
 func (r *release) pod(owner *object, name, zone string) pod {
 	spec := owner.Spec.Template.Spec
+	if owner.Kind == "CronJob" {
+		spec = owner.Spec.Job.Spec.Template.Spec
+	}
 	p := pod{&container{hostname: name, networks: []string{"pods"}}, spec.Containers[0]}
-	fields := map[string]string{"metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": zone}
+	about := map[string]string{
+		"metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": zone, "spec.nodeName": "under-" + name,
+	}
 	var references []string
 	for _, v := range p.spec.Env {
-		value := v.Value + fields[v.From.Field.Path] + r.secrets[v.From.Secret.Name][v.From.Secret.Key]
+		value := v.Value + about[v.From.Field.Path] + r.secrets[v.From.Secret.Name][v.From.Secret.Key]
+		if from := v.From.Config; from.Name != "" {
+			value = r.object("ConfigMap", from.Name).Data[from.Key]
+		}
 		p.env, references = append(p.env, v.Name+"="+value), append(references, "$("+v.Name+")", value)
 	}
 	for _, word := range p.spec.Command {

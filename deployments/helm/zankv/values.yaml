@@ -24,8 +24,17 @@ namespaces:
     partitions: 1
     replicas: 3
     passwordSecret: "" # a secret with the key "password"
+    sentinelPort: 0 # 0: none
 
-# What Kubernetes does with a pod that it can't spread evenly: DoNotSchedule or ScheduleAnyway.
+# For all pods.
+nodeSelector: {}
+tolerations: []
+serviceAccount:
+  name: "" # an existing account; without one the chart creates its own
+  annotations: {}
+
+# What Kubernetes does with a pod that it can't spread evenly: DoNotSchedule or ScheduleAnyway. With DoNotSchedule
+# for machines, the data nodes and etcd each need three machines.
 spread:
   machines: DoNotSchedule
   zones: ScheduleAnyway # DoNotSchedule needs machines with the label topology.kubernetes.io/zone
@@ -38,6 +47,7 @@ node:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi} # the node sizes its caches by this
   config: {} # further keys of node.json
+  stopDelaySeconds: 5 # a pod that stops serves for this long, while the service stops sending it clients
 
 driver:
   replicas: 2
@@ -49,7 +59,26 @@ etcd:
   endpoints: []
   # A secret with ca.crt, tls.crt and tls.key, of an authority that signs for nothing but etcd.
   tlsSecret: ""
+  # "existing" lets a member with an empty volume join, after zankv etcd replace. It restarts no pod.
+  clusterState: new
   storage: 8Gi
   storageClass: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+
+# A nightly backup of each namespace, to the volume claim or the bucket. Without either there is none.
+backup:
+  claim: "" # an existing PersistentVolumeClaim
+  bucket: "" # s3://BUCKET/PREFIX
+  envSecret: "" # a secret with variables, such as AWS_ACCESS_KEY_ID
+  schedule: "30 4 * * *" # in UTC
+  keep: 7d
+  overdueAfter: 48h
+  qps: 20000
+  options: [] # further options of backup
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+
+# Each syncer has a name and a config with the keys of zankv-cdc sync --config. Give its source or its target:
+# the other one is this cluster. Optional: replicas (2), tlsSecret (tls.secret), envSecret, resources.
+syncers: []

@@ -1,4 +1,4 @@
-{{/* Templates that take a list get the chart's context, and then a component: node, driver, etcd or setup. */}}
+{{/* Templates that take a list get the chart's context, and then a component, such as node. */}}
 
 {{- define "zankv.name" -}}
 {{ (first .).Release.Name }}-{{ last . }}
@@ -49,13 +49,24 @@ selector:
   matchLabels: {{- include "zankv.labels" . | nindent 4 }}
 {{- end }}
 
+{{/* For pods that form a quorum. Kubernetes's own rolling update ignores the budget: see files/rollout.sh. */}}
+{{- define "zankv.quorumUpdates" -}}
+updateStrategy: {type: OnDelete, rollingUpdate: null}
+{{- end }}
+
 {{- define "zankv.spread" -}}
 {{- $spread := (first .).Values.spread -}}
+{{- $quorum := has (last .) (list "node" "etcd") -}}
 topologySpreadConstraints:
   {{- range $key, $rule := dict "topology.kubernetes.io/zone" $spread.zones "kubernetes.io/hostname" $spread.machines }}
   - topologyKey: {{ $key }}
     maxSkew: 1
     whenUnsatisfiable: {{ $rule }}
+    nodeTaintsPolicy: Honor
+    {{- if and $quorum (eq $key "kubernetes.io/hostname") (eq $rule "DoNotSchedule") }}
+    # While there are fewer machines, none gets a second pod.
+    minDomains: 3
+    {{- end }}
     labelSelector:
       matchLabels: {{- include "zankv.labels" $ | nindent 8 }}
   {{- end }}
@@ -75,8 +86,15 @@ volumeClaimTemplates:
 {{- end }}
 
 {{- define "zankv.pod" -}}
+serviceAccountName: {{ .Values.serviceAccount.name | default .Release.Name | quote }}
 automountServiceAccountToken: false
+{{ include "zankv.anyPod" . }}
+{{- end }}
+
+{{- define "zankv.anyPod" -}}
 enableServiceLinks: false
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
 imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
 securityContext:
   runAsNonRoot: true
@@ -130,6 +148,14 @@ securityContext:
 - {name: ZANKV_TLS_CA, value: /etc/zankv/tls/ca.crt}
 - {name: ZANKV_TLS_CERT, value: /etc/zankv/tls/tls.crt}
 - {name: ZANKV_TLS_KEY, value: /etc/zankv/tls/tls.key}
+{{- end }}
+{{- end }}
+
+{{/* The gRPC addresses of the data nodes, separated by commas. */}}
+{{- define "zankv.nodes" -}}
+{{- $node := list . "node" }}
+{{- range until (int .Values.node.replicas) }}
+{{- if . }},{{ end }}{{ include "zankv.name" $node }}-{{ . }}.{{ include "zankv.domain" $node }}:12382
 {{- end }}
 {{- end }}
 

@@ -7,6 +7,7 @@
 {{- end }}
 
 {{- $ports := dict }}
+{{- $sentinels := dict }}
 {{- range $v.namespaces }}
 {{- if not (or .passwordSecret $v.allow) }}
 {{- fail (printf "no client could use namespace %s: set its passwordSecret, or allow" .name) }}
@@ -15,6 +16,7 @@
 {{- fail (printf "namespace %s has more replicas than there are nodes" .name) }}
 {{- end }}
 {{- $_ := set $ports .name (int .port) }}
+{{- if .sentinelPort }}{{ $_ := set $sentinels .name (int .sentinelPort) }}{{ end }}
 {{- end }}
 
 {{- $etcd := $v.etcd.endpoints }}
@@ -37,10 +39,11 @@
 {{- end }}
 
 {{- $node := dict "etcd_cluster_addresses" (join "," $etcd) "data_dir" "/var/lib/zankv/node" "namespace_ports" $ports
-  "broadcast_addr" (printf "@POD@.%s" (include "zankv.domain" (list . "node"))) "tags" (dict "dc_info" "@ZONE@") }}
+  "broadcast_addr" (printf "@POD@.%s" (include "zankv.domain" (list . "node"))) "tags" (dict "dc_info" "@ZONE@" "rack" "@MACHINE@") }}
+{{- if $sentinels }}{{ $_ := set $node "sentinel_ports" $sentinels }}{{ end }}
 {{- $driver := dict "cluster_leadership_addresses" (join "," $etcd)
   "broadcast_address" (printf "@POD@.%s" (include "zankv.domain" (list . "driver"))) }}
-# Each pod puts in its own @POD@ and @ZONE@ when it starts.
+# Each pod puts in its own @POD@, @ZONE@ and @MACHINE@ when it starts.
 apiVersion: v1
 kind: ConfigMap
 {{ include "zankv.metadata" (list . "config") }}

@@ -9,12 +9,23 @@
 {{- end }}
 {{- include "zankv.peers" $etcd }}
 ---
+{{- if not (has .Values.etcd.clusterState (list "new" "existing")) }}
+{{- fail "etcd.clusterState: want new or existing" }}
+{{- end }}
+# Only a member with an empty volume looks at this. It is no part of the pods, so a change restarts none.
+apiVersion: v1
+kind: ConfigMap
+{{ include "zankv.metadata" $etcd }}
+data:
+  state: {{ .Values.etcd.clusterState }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "zankv.metadata" $etcd }}
 spec:
   replicas: 3
   {{- include "zankv.statefulSet" $etcd | nindent 2 }}
+  {{- include "zankv.quorumUpdates" . | nindent 2 }}
   template:
     metadata:
       labels: {{- include "zankv.labels" $etcd | nindent 8 }}
@@ -47,6 +58,8 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ETCD_INITIAL_CLUSTER_STATE
+              valueFrom: {configMapKeyRef: {name: {{ include "zankv.name" $etcd }}, key: state}}
           readinessProbe:
             httpGet: {path: /readyz, port: 2381}
             periodSeconds: 3

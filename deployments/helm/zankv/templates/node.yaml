@@ -15,6 +15,9 @@ spec:
     - {name: grpc, port: 12382}
     {{- range .Values.namespaces }}
     - {name: redis-{{ .port }}, port: {{ .port }}}
+    {{- with .sentinelPort }}
+    - {name: sentinel-{{ . }}, port: {{ . }}}
+    {{- end }}
     {{- end }}
 ---
 apiVersion: apps/v1
@@ -23,6 +26,7 @@ kind: StatefulSet
 spec:
   replicas: {{ .Values.node.replicas }}
   {{- include "zankv.statefulSet" $node | nindent 2 }}
+  {{- include "zankv.quorumUpdates" . | nindent 2 }}
   template:
     metadata:
       labels: {{- include "zankv.labels" $node | nindent 8 }}
@@ -31,7 +35,7 @@ spec:
     spec:
       {{- include "zankv.pod" . | nindent 6 }}
       {{- include "zankv.spread" $node | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add (.Values.node.config.stop_seconds | default 30) 15 }}
+      terminationGracePeriodSeconds: {{ add (.Values.node.config.stop_seconds | default 30) .Values.node.stopDelaySeconds 15 }}
       containers:
         - name: node
           {{- include "zankv.container" . | nindent 10 }}
@@ -39,17 +43,21 @@ spec:
             - sh
             - -ec
             - |
-              sed "s/@POD@/$POD/; s/@ZONE@/$ZONE/" /etc/zankv/config/node.json > /tmp/node.json
+              sed "s/@POD@/$POD/; s/@ZONE@/$ZONE/; s/@MACHINE@/$MACHINE/" /etc/zankv/config/node.json > /tmp/node.json
               exec zankv --config /tmp/node.json
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             {{- include "zankv.toolEnv" . | nindent 12 }}
+          lifecycle:
+            preStop: {exec: {command: [sleep, {{ int .Values.node.stopDelaySeconds | quote }}]}}
           ports:
             - {name: http, containerPort: 12380}
-          # A rolling update and the disruption budget go on to the next pod when this one is ready. So it isn't ready
+          # The disruption budget lets an upgrade go on to the next pod when this one is ready. So it isn't ready
           # until its replicas have caught up. That can take hours, and a restart wouldn't help: the limit is a year.
           startupProbe:
             httpGet: {path: /node/allready, port: 12380, scheme: {{ $scheme }}}
