@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -53,6 +55,7 @@ type Cluster struct {
 	T      *testing.T
 	Etcd   *Etcd
 	Driver *Driver
+	Sinks  *Sinks
 	// Nodes holds all nodes in the order in which they were added, whether they run or not.
 	Nodes   []*Node
 	Network *memnet.Network
@@ -86,7 +89,7 @@ func start(t *testing.T, o Options) *Cluster {
 		c.UseTLS(o.ClientKeys())
 	}
 	c.Etcd = newEtcd(c)
-	c.Driver = &Driver{c: c}
+	c.Driver, c.Sinks = &Driver{c: c}, newSinks(c)
 	t.Cleanup(c.end)
 	for i := range o.Nodes {
 		var tags map[string]string
@@ -116,6 +119,8 @@ func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	return conn, err
 }
+
+func (c *Cluster) dialOption() grpc.DialOption { return direct.Dial(c.dial).Option() }
 
 // scratch returns a directory for the test. It prefers one in memory, where an fsync costs nothing.
 func scratch(t *testing.T) string {

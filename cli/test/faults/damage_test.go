@@ -131,17 +131,12 @@ func TestWriteThatMeetsDamageGoesToAnotherReplica(t *testing.T) {
 func TestMoveDoesNotCopyDamage(t *testing.T) {
 	Run(t, damageOptions(Options{Rocks: true}), func(c *Cluster) {
 		damageFill(c)
-		bad, leaving := c.Leader(0), c.Followers(0)[0]
+		bad := c.Leader(0)
 		damageTable(c, bad)
 		c.Add(nil)
-		c.Driver.Drain(leaving)
+		c.Driver.SetReplicas(4) // a drain would find the damage before it copies
 		c.Red(health.ReplicaDamaged)
-		c.Await("the move", func() error {
-			if len(c.Etcd.Store().View().PlacedOn(leaving.ID())) > 0 {
-				return errors.New("the node has replicas")
-			}
-			return nil
-		})
+		c.Await("the fourth replica", c.Settled)
 		if !strings.Contains(c.Logs(), "the copy is damaged") {
 			c.T.Error("no copy was refused")
 		}

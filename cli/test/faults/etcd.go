@@ -2,6 +2,8 @@ package faults
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -19,9 +21,7 @@ const (
 // Etcd is a model of etcd as package etcdmeta shows it to a process. The content is a memmeta.Store,
 // which a restore replaces. The model adds a client for each process, leases, and outages.
 //
-// A running process follows a restored etcd, and the revisions of its views keep growing. It never
-// follows an etcd that was emptied. Its writes take effect in both cases. Changefeeds
-// aren't part of the model.
+// A running process follows an etcd that was restored or emptied, and the revisions of its views keep growing.
 type Etcd struct {
 	c    *Cluster
 	stop context.CancelFunc
@@ -177,11 +177,13 @@ func (e *Etcd) installLocked(store *memmeta.Store, uid int, elected *office) {
 		_ = old.Close() // returns no error
 	}
 	views, drivers := store.Watch(context.Background()), store.Drivers().Watch(context.Background())
+	feeds := store.Changefeeds().Watch(context.Background())
 	e.wg.Go(func() {
 		for open := true; open; e.change(func() {}) {
 			select {
 			case _, open = <-views:
 			case _, open = <-drivers:
+			case _, open = <-feeds:
 			}
 		}
 	})
@@ -221,4 +223,19 @@ func (e *Etcd) renewLocked() {
 func (e *Etcd) expireLocked(id meta.NodeID) {
 	delete(e.mu.leases, id)
 	e.mu.store.Expire(id)
+}
+
+// RestoreNamespace does the operator's part after etcd has lost the namespace: it asks the running nodes to
+// restore it. It returns nil if etcd has it.
+func (e *Etcd) RestoreNamespace() error {
+	err := errors.New("no node runs")
+	for _, n := range e.c.reachable() {
+		if e.Store().View().Namespaces[Namespace] == nil {
+			err = n.Call(http.MethodPost, "/namespaces/lost/"+Namespace, nil)
+		}
+	}
+	if e.Store().View().Namespaces[Namespace] != nil {
+		return nil
+	}
+	return err
 }

@@ -17,10 +17,12 @@ type EtcdClient struct {
 	catalog
 	etcd    *Etcd
 	drivers *meta.DriversPublisher
+	feeds   *feedRegistry
 
 	// Etcd.mu guards the fields below.
 	isolated    bool
 	uid         int               // of the etcd that the view is from
+	replaced    int               // how often uid has changed
 	followed    *meta.View        // the store's view that Publisher shows
 	shown       *meta.DriversView // the store's view that drivers shows
 	sessions    map[meta.NodeID]*session
@@ -35,6 +37,7 @@ func (e *Etcd) Connect() *EtcdClient {
 		Publisher: meta.NewPublisher(), etcd: e, drivers: meta.NewDriversPublisher(),
 		sessions: map[meta.NodeID]*session{},
 	}
+	c.feeds = &feedRegistry{FeedPublisher: meta.NewFeedPublisher(), client: c}
 	c.catalog = func() (meta.Catalog, error) {
 		store, err := c.reach()
 		return store, cmp.Or(err, e.refusal())
@@ -52,6 +55,8 @@ func (c *EtcdClient) Close() error {
 			c.isolated = true
 			c.Publisher.Close()
 			c.drivers.Close()
+			c.feeds.Close()
+			c.feeds.expireLocked()
 		}
 	})
 	return nil
@@ -72,16 +77,19 @@ func (c *EtcdClient) reach() (*memmeta.Store, error) {
 	return c.etcd.mu.store, nil
 }
 
-// followLocked brings the client's views up to date, unless etcd isn't the one that it has followed.
+// followLocked brings the client's views up to date.
 func (c *EtcdClient) followLocked() {
 	store, seen := c.etcd.mu.store, c.View().Revision
-	if !c.reachesLocked() || seen > 0 && c.uid != c.etcd.mu.uid {
+	if c.feeds.followLocked(); !c.reachesLocked() {
 		return
+	}
+	if seen > 0 && c.uid != c.etcd.mu.uid {
+		c.replaced++
 	}
 	c.uid = c.etcd.mu.uid
 	if v := store.View(); v != c.followed {
 		shown := *v
-		c.followed, shown.Revision = v, max(v.Revision, seen+1)
+		c.followed, shown.Revision, shown.Replaced = v, max(v.Revision, seen+1), c.replaced
 		c.Publish(&shown)
 	}
 	if v := store.Drivers().View(); v != c.shown {
@@ -98,6 +106,7 @@ func (c *EtcdClient) renewLocked() {
 		one.renewLocked()
 	}
 	if !c.reachesLocked() {
+		c.feeds.expireLocked()
 		return
 	}
 	for _, s := range c.sessions {

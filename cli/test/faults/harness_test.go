@@ -62,7 +62,7 @@ func TestWriterNoticesLossAndOldValues(t *testing.T) {
 	})
 }
 
-func TestProcessesFollowARestoredEtcdAndNoEmptiedOne(t *testing.T) {
+func TestProcessesFollowARestoredOrEmptiedEtcd(t *testing.T) {
 	Run(t, Options{Nodes: 1}, func(c *Cluster) {
 		backup, running := c.Etcd.Backup(), c.Etcd.Connect()
 		c.Add(nil)
@@ -82,7 +82,7 @@ func TestProcessesFollowARestoredEtcdAndNoEmptiedOne(t *testing.T) {
 		want("restored with a higher revision", running, 1)
 		c.Driver.SetReplicas(1)
 		c.Etcd.Lose()
-		want("emptied", running, 1)
+		want("emptied", running, 0)
 		want("emptied and restarted", c.Etcd.Connect(), 0)
 	})
 }

@@ -132,7 +132,8 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: n.noting(disk.openEngine), EngineName: "test", LogFS: logFS{wal.OS, disk},
 		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
 		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
-		ProbeDisk: true, Memory: memory.Parts{RowCache: 1 << 20},
+		ProbeDisk: true, Memory: memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
+		Changefeeds:  n.c.Sinks.options(p),
 		LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
 		DiskSpace: testkit.EmptyDisk,
 	}

@@ -114,9 +114,10 @@ func TestOddLeaderAndOddFollowerAreRebuiltFromTheThird(t *testing.T) {
 	})
 }
 
-// scrubMove drains a follower onto a new node, whose replica is a copy of the leader's.
+// scrubMove replaces a follower that is down, and so can't be compared, by a copy of the leader's replica.
 func scrubMove(c *Cluster) {
 	leaving := c.Followers(0)[0]
+	leaving.Stop()
 	c.Add(nil)
 	c.Driver.Drain(leaving)
 	c.Await("the move", func() error {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
@@ -23,9 +24,6 @@ func stormCaughtUp(r, leader *Replica) bool {
 
 // garble inverts 16 bytes in the first half of a random file that matches a pattern. It returns the file's
 // name and new content, or "" if there is no such file.
-//
-// It spares the first 16 bytes. They hold a log's format version, and a node refuses to start rather than
-// replace a log that a later release may have written.
 func (s *storm) garble(r *rand.Rand, pattern string) (string, []byte) {
 	paths, err := filepath.Glob(pattern)
 	if s.Must(err); len(paths) == 0 {
@@ -38,7 +36,8 @@ func (s *storm) garble(r *rand.Rand, pattern string) (string, []byte) {
 	if used < 64 {
 		return "", nil
 	}
-	for i, at := 0, 16+r.IntN(used/2); i < 16; i++ {
+	within := stormPick(r, []int{16, used / 2}) // a header is a small target
+	for i, at := 0, r.IntN(within); i < 16; i++ {
 		content[at+i] ^= 0xff
 	}
 	s.Must(os.WriteFile(path, content, 0o600))
@@ -112,7 +111,7 @@ func (s *storm) alter(r *rand.Rand) string {
 		return ""
 	}
 	s.harmed = append(s.harmed, &stormHarm{partition: p, raftID: stormAnyReplica})
-	s.altered = append(s.altered, stormAlteration{n, n.ID(), p, len(s.Logs())})
+	s.altered = append(s.altered, stormAlteration{n, n.ID(), p, len(s.Logs()), time.Now()})
 	return fmt.Sprintf("alter a value of %s on %s", Partition(p), n)
 }
 
@@ -122,6 +121,7 @@ type stormAlteration struct {
 	id        meta.NodeID
 	partition int
 	logged    int // the length of the logs at that time
+	at        time.Time
 }
 
 // copied reports whether the odd replica has sent a snapshot before it was rebuilt.
@@ -140,12 +140,15 @@ func (s *storm) undecided(partition int, group uint64) bool {
 	}) && regexp.MustCompile(fmt.Sprintf(`"snapshot received".* group=%d `, group)).MatchString(s.Logs())
 }
 
-// forgiveCopies does the operator's part: it writes an altered key again if the odd replica was copied,
-// or if a recent copy has left the comparison without a majority. disks.md has both limits.
+// forgiveCopies does the operator's part: it writes an altered key again if a recent copy has left the
+// comparison without a majority, or if the odd replica was copied while another one was out of reach. disks.md
+// has both limits.
 func (s *storm) forgiveCopies() {
 	ns := s.Etcd.Store().View().Namespaces[Namespace]
 	s.altered = slices.DeleteFunc(s.altered, func(a stormAlteration) bool {
-		if group := ns.GroupID(a.partition); !a.copied(s.Logs(), group) && !s.undecided(a.partition, group) {
+		group := ns.GroupID(a.partition)
+		unseen := s.outage.After(a.at) && a.copied(s.Logs(), group)
+		if !unseen && !s.undecided(a.partition, group) {
 			return false
 		}
 		s.note("write the key again that was altered and copied in " + Partition(a.partition).String())

@@ -21,6 +21,7 @@ var stormKinds = []stormKind{
 	{begin: (*storm).etcdOutage},
 	{begin: (*storm).restoreEtcd},
 	{begin: (*storm).restoreEtcd},
+	{begin: (*storm).loseEtcd},
 	{begin: (*storm).hang},
 	{begin: (*storm).slow},
 	{begin: (*storm).jumpClock},
@@ -147,6 +148,18 @@ func (s *storm) restoreEtcd(r *rand.Rand) string {
 	b, bump := stormPick(r, s.backups), r.IntN(2) == 0
 	s.Etcd.Restore(b, bump)
 	return fmt.Sprintf("restore etcd to %.3f, bump: %t", b.taken.Sub(s.journal.began).Seconds(), bump)
+}
+
+// loseEtcd empties etcd, and restores the namespace a while later. Other faults end meanwhile.
+func (s *storm) loseEtcd(r *rand.Rand) string {
+	s.note("etcd comes back empty")
+	s.Etcd.Lose()
+	s.pass(stormTime(r, 200*time.Millisecond, 60*time.Second))
+	s.Within(stormRecovery, "the restoration", func() error {
+		s.pass(time.Second)
+		return s.Etcd.RestoreNamespace()
+	})
+	return "the namespace is restored"
 }
 
 // ask sends an operator's command once, and describes it with its outcome.

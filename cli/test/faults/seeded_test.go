@@ -20,6 +20,8 @@ const (
 	stormFaults = 25
 	// stormSlack is by how much a key may expire early or late: the commands of a batch share a time.
 	stormSlack = 100 * time.Millisecond
+	// stormCatchUp is how long a replica may still be out of reach after its node is back.
+	stormCatchUp = 20 * time.Second
 	// stormRecovery is how long the cluster may take to repair itself.
 	stormRecovery = 5 * time.Minute
 )
@@ -56,6 +58,8 @@ type storm struct {
 	drains  []string     // paths of all drains that the driver was asked for
 	harmed  []*stormHarm // replicas that don't count as intact
 	altered []stormAlteration
+	outage  time.Time // the end of the last fault that took a node out of reach
+	wanted  stormWanted
 	busy    map[string]bool // the things that a lasting fault occupies
 }
 
@@ -74,7 +78,7 @@ type stormEnd struct {
 }
 
 func newStorm(seed uint64) *storm {
-	s := &storm{random: rand.New(rand.NewPCG(seed, 0)), busy: map[string]bool{}}
+	s := &storm{random: rand.New(rand.NewPCG(seed, 0)), busy: map[string]bool{}, wanted: stormWanted{}}
 	for _, i := range s.random.Perm(len(stormKinds))[:4+s.random.IntN(len(stormKinds)-3)] {
 		s.kinds = append(s.kinds, stormKinds[i])
 	}
@@ -106,6 +110,7 @@ func (s *storm) run(c *Cluster) {
 		// Each fault has its own numbers, so that one that isn't possible doesn't change the later ones.
 		own := rand.New(rand.NewPCG(s.random.Uint64(), 0))
 		s.note(stormPick(s.random, s.kinds).begin(s, own))
+		s.note(s.administer(own))
 		c.Must(w.Violations())
 	}
 	if s.random.IntN(2) == 0 {
@@ -123,6 +128,7 @@ func (s *storm) run(c *Cluster) {
 	c.Green()
 	w.Resume()
 	w.Progress()
+	s.checkWanted()
 	w.Check()
 	s.checkCanaries()
 }
@@ -171,6 +177,9 @@ func (s *storm) occupy(r *rand.Rand, thing, ending string, end func()) bool {
 	}
 	s.busy[thing] = true
 	at := time.Now().Add(stormTime(r, 200*time.Millisecond, 60*time.Second))
+	if kind, _, _ := strings.Cut(thing, " of "); kind == "process" || kind == "network" || kind == "disk" {
+		s.outage = slices.MaxFunc([]time.Time{s.outage, at.Add(stormCatchUp)}, time.Time.Compare)
+	}
 	s.ends = append(s.ends, stormEnd{at, ending, func() { delete(s.busy, thing); end() }})
 	slices.SortStableFunc(s.ends, func(a, b stormEnd) int { return a.at.Compare(b.at) })
 	return true
