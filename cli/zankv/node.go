@@ -147,7 +147,7 @@ func runNode(c *cli.Context) (err error) {
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: program.Version(),
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
 		SyncRole: syncRole(conf, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
-		Memory: shared.Parts, Guard: shared.Guard, EngineMemory: shared.Rocks.Use,
+		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: meta.RetainFor(conf.WALRetainSeconds), Bytes: conf.WALRetainBytes,
@@ -199,7 +199,8 @@ func limitStop(ctx context.Context, log *slog.Logger, limit time.Duration) (lift
 
 func opener(shared *rocks.Shared, conf *config.Config) func(string) (engine.Engine, error) {
 	return func(dir string) (engine.Engine, error) {
-		e, err := rocks.Open(dir, shared, rocks.Options{MemtableBytes: uint64(conf.RocksDB.WriteBufferSize)})
+		options := rocks.Options{MemtableBytes: uint64(conf.RocksDB.WriteBufferSize), Zstd: conf.RocksDB.Zstd}
+		e, err := rocks.Open(dir, shared, options)
 		if err != nil {
 			return nil, err
 		}

@@ -58,7 +58,7 @@ func benchReplicates(b *testing.B, lines []string, replicates bool) {
 		check(b, shared.Close())
 	}()
 	l := &loaded{replicates: replicates, part: &part{t: b, site: &site{name: "dc-a"}, self: 1, pos: event.Position{Term: 1}, clock: 1_800_000_000_000_000_000}, value: bytes.Repeat([]byte("0"), 128)}
-	l.store, err = store.Open(e, store.Identity{Cluster: "dc-a", Namespace: "n"}, store.NewCache(64<<20))
+	l.store, err = store.Open(e, store.Identity{Cluster: "dc-a", Namespace: "n"}, store.NewCache(64<<20, 0))
 	check(b, err)
 	l.store.SetCaching(true)
 	l.apply = l.store.NewApply()

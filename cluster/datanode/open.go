@@ -213,7 +213,8 @@ func (n *Node) openReplicas() (err error) {
 	if err != nil {
 		return err
 	}
-	n.cache, n.large = store.NewCache(int(o.Memory.RowCache)), partition.NewLargeWrites(o.Guard)
+	n.cache = store.NewCache(int(o.Memory.RowCache), int(o.Memory.Loans.RowCache))
+	n.large = partition.NewLargeWrites(o.Guard)
 	n.cache.LimitRankings(o.Memory.Rankings)
 	n.builds.Work = n.admin.Work
 	n.reclaimer = &disk.Reclaimer{

@@ -53,9 +53,11 @@ type Options struct {
 	Tick          time.Duration
 	ElectionTicks int
 	// Memory bounds the parts of the node's memory; a part of 0 has its usual size. Guard says when memory
-	// is short, and EngineMemory returns the use of the engine's parts. Both may be nil.
+	// is short, Gauge whether the row cache may borrow, and EngineMemory returns the use of the engine's
+	// parts. They may be nil.
 	Memory       memory.Parts
 	Guard        *memory.Guard
+	Gauge        memory.Gauge
 	EngineMemory func() memory.Parts
 	// LogDiskBytes caps the log's disk space (default: a quarter of the disk, at most 16 GiB). It
 	// overrides every reason to keep entries. A lack of free space lowers it.

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cluster/memory"
 )
 
 // Run serves until ctx ends, and then returns nil, or until the node can't continue. When ctx ends, the
@@ -68,6 +70,10 @@ func (n *Node) loops() []func(context.Context) error {
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
 		n.health.Run, n.health.WatchEtcd, n.clocks.Run,
 		func(ctx context.Context) error { return n.backend.WatchLeaders(ctx, n.front) },
+		func(ctx context.Context) error {
+			memory.Lend(ctx, n.cache.Rows(), n.opts.Memory.Loans.RowCache, n.opts.Gauge)
+			return nil
+		},
 	)
 }
 

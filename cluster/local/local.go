@@ -265,7 +265,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: c.advertised,
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
-		Memory: c.shared.Parts, Guard: c.shared.Guard, EngineMemory: c.shared.Rocks.Use,
+		Memory: c.shared.Parts, Guard: c.shared.Guard, Gauge: c.shared.Gauge, EngineMemory: c.shared.Rocks.Use,
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,

@@ -9,8 +9,9 @@
 // Invariants:
 //
 //  1. From a bound of 4 GiB for each node, every part has at least its usual size.
-//  2. Caches exceed their usual size only under a bound that the operator has set, because other
-//     processes may share a machine or a control group.
+//  2. A part exceeds its usual size only under a bound that the operator has set, because other
+//     processes may share a machine or a control group. Beyond their parts, caches have only memory
+//     that Lend takes back when the system needs it.
 //  3. A part that the operator has set keeps its size. Without a set bound, Plan never fails.
 //
 // Concurrency: Plan is pure. One Guard runs in a process; any goroutine may ask it.

@@ -32,6 +32,9 @@ type Parts struct {
 	Changefeeds int64
 	Replay      int64 // changes from other clusters
 
+	// Loans is what the caches may take beyond their parts, while the system has memory to spare.
+	Loans Loans
+
 	// Writes bounds the writes of one partition that aren't applied yet.
 	Writes int64
 	// Queue bounds the messages that wait for one other node.

@@ -77,7 +77,9 @@ func Plan(s Settings, system Limit) (p Parts, warnings []string, err error) {
 			"so the largest commands may be refused or exceed it: give a node %d bytes, or lower max_event_bytes",
 			s.Event, each, p.Limit.Source, eventsInBound*s.Event))
 	}
-	p.derive(max(bound-excess, bound/4), nodes)
+	free := max(bound-excess, bound/4)
+	p.derive(free, nodes)
+	p.planLoans(s.Fixed, free, nodes)
 	return p, warnings, nil
 }
 

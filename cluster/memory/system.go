@@ -15,30 +15,31 @@ import (
 func Detect() Limit { return detect(os.DirFS("/")) }
 
 func detect(root fs.FS) Limit {
-	limit := Limit{Source: Machine}
-	if _, err := fmt.Sscanf(read(root, "proc/meminfo"), "MemTotal: %d kB", &limit.Bytes); err == nil {
-		limit.Bytes <<= 10
-	}
-	lower := func(text string) { // "max" is no limit
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 && (n < limit.Bytes || limit.Bytes == 0) {
+	limit := Limit{machineBytes(root), Machine}
+	lower := func(n int64) {
+		if n > 0 && (n < limit.Bytes || limit.Bytes == 0) {
 			limit = Limit{n, Container}
 		}
 	}
 	for _, g := range groups(root) {
 		// Version 1 also tells the limits of parents that a container can't see.
-		for line := range strings.Lines(read(root, path.Join(g.Dir, "memory.stat"))) {
-			if text, ok := strings.CutPrefix(line, "hierarchical_memory_limit "); ok {
-				lower(strings.TrimSpace(text))
-			}
+		lower(figure(read(root, path.Join(g.Dir, "memory.stat")), "hierarchical_memory_limit"))
+		for dir := range g.withParents {
+			lower(limitOf(root, dir))
 		}
-		for dir := g.Dir; ; dir = path.Dir(dir) {
-			// Above memory.high the kernel throttles a process until it is of no use.
-			for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
-				lower(read(root, path.Join(dir, file)))
-			}
-			if len(dir) <= len(g.mount) {
-				break
-			}
+	}
+	return limit
+}
+
+func machineBytes(root fs.FS) int64 { return figure(read(root, "proc/meminfo"), "MemTotal:") << 10 }
+
+// limitOf returns the limit that is set in a control group's directory, or 0.
+func limitOf(root fs.FS, dir string) (limit int64) {
+	// Above memory.high the kernel throttles a process until it is of no use.
+	for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
+		n, err := strconv.ParseInt(read(root, path.Join(dir, file)), 10, 64) // "max" is no limit
+		if err == nil && n > 0 && (n < limit || limit == 0) {
+			limit = n
 		}
 	}
 	return limit
@@ -49,6 +50,13 @@ type Group struct {
 	Dir     string // its directory
 	Version int    // of cgroup: 1 or 2
 	mount   string // the directory of the highest group that is visible
+}
+
+// withParents yields the directories of the group and of its visible parents.
+func (g Group) withParents(yield func(dir string) bool) {
+	for dir := g.Dir; yield(dir) && len(dir) > len(g.mount); {
+		dir = path.Dir(dir)
+	}
 }
 
 // Groups returns the control groups of this process that can limit its memory.

@@ -59,6 +59,7 @@ type applier struct {
 	needed         chan struct{}
 	readers        stateReaders
 	demand         demand
+	warmer         warmer
 	calls          storeCalls
 	done           chan struct{} // closed when nothing more will be applied
 }

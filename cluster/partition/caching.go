@@ -25,6 +25,26 @@ func (a *applier) Prefetch(p *store.Prefetcher, key []byte) {
 	}
 }
 
+// prefetchKeys is the number of rows that fit into the processor's cache beside the work on them.
+const prefetchKeys = 1024
+
+// prefetchLanes loads the cached rows of the first keys of some lanes into the processor's cache.
+func (a *applier) prefetchLanes(lanes []*lane) {
+	var p store.Prefetcher
+	left := prefetchKeys
+	add := func(key []byte) bool {
+		a.store.Prefetch(&p, key)
+		left--
+		return left > 0
+	}
+	for _, l := range lanes {
+		for i := 0; i < len(l.reqs) && left > 0 && l.task == nil; i++ {
+			eachKey(l.reqs[i], add)
+		}
+	}
+	p.Fetch()
+}
+
 // demand tells whether clients read from this replica, or may soon.
 type demand struct {
 	read atomic.Bool // since the last tick
@@ -44,6 +64,7 @@ func (a *applier) tendCache(now time.Time) {
 		a.demand.last = now
 	}
 	a.setCaching(a.servingNow() || now.Sub(a.demand.last) < cacheFor)
+	a.warmer.tend(a.store)
 }
 
 // setCaching keeps the cached rows if the store caches already. So a follower that becomes leader

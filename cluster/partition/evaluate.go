@@ -42,6 +42,7 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 		ld.spareLanes = waiting[:0]
 	}
 	ld.resumeLanes()
+	ld.applier.prefetchLanes(fresh)
 	for _, l := range fresh {
 		ld.replies.expect(l)
 		ld.runLane(l)

@@ -44,17 +44,25 @@ func (r *Replica) Submit(reqs []*command.Request, done func()) {
 // submit is Submit without the bound for large writes.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
 	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
+	if s, keys := r.warmer.missing(reqs); len(keys) > 0 {
+		r.warmer.warm(s, keys, func() { r.enqueue(l) })
+		return
+	}
+	r.enqueue(l)
+}
+
+// enqueue gives a lane to the replica's goroutine, or ends it.
+func (r *Replica) enqueue(l *lane) {
 	added, problem := r.box.addLane(l)
 	if added {
 		return
 	}
 	if problem == "" {
 		l.fail(0)
-		done()
-		return
+	} else {
+		refuseLane(l.reqs, problem)
 	}
-	refuseLane(reqs, problem)
-	done()
+	l.done()
 }
 
 // refuseLane answers all requests of a lane with an error text.

@@ -215,7 +215,7 @@ func (a *Apply) refresh() {
 			}
 		}
 	}
-	s.epoch.Store(s.caching)
+	s.publishEpoch()
 }
 
 // prefetch fetches the cache's entries for rows of the batch.

@@ -79,7 +79,9 @@ func BenchmarkProjection(b *testing.B) {
 	for _, c := range commits {
 		b.Run(fmt.Sprintf("sets=%d,events=%d", c.per, c.events), func(b *testing.B) { benchCommit(b, null{memEngine(b)}, nil, c.per, c.events) })
 	}
-	b.Run("sets=16,events=4,cache", func(b *testing.B) { benchCommit(b, null{memEngine(b)}, NewCache(64<<20), 16, 4) })
+	b.Run("sets=16,events=4,cache", func(b *testing.B) {
+		benchCommit(b, null{memEngine(b)}, NewCache(64<<20, 0), 16, 4)
+	})
 }
 
 func BenchmarkChain(b *testing.B) {
@@ -111,7 +113,7 @@ func BenchmarkMeta(b *testing.B) { benchMeta(b, memEngine(b)) }
 
 // benchMeta reads random keys out of 100,000, through the cache and without it.
 func benchMeta(b *testing.B, e engine.Engine) {
-	s := openStore(b, e, NewCache(64<<20))
+	s := openStore(b, e, NewCache(64<<20, 0))
 	s.SetCaching(true)
 	a := s.NewApply()
 	for i := range benchKeys / 1000 {

@@ -34,8 +34,13 @@ type Cache struct {
 
 const epochSize = 8
 
-// NewCache returns a cache that takes at most this many bytes, or 32 MiB if that is more.
-func NewCache(bytes int) *Cache { return &Cache{rows: rowcache.New(bytes), mostRanked: maxRanked} }
+// NewCache returns a cache with the sizes of rowcache.New.
+func NewCache(bytes, mostLoan int) *Cache {
+	return &Cache{rows: rowcache.New(bytes, mostLoan), mostRanked: maxRanked}
+}
+
+// Rows returns the cache's memory, for the one who lends it more.
+func (c *Cache) Rows() *rowcache.Cache { return c.rows }
 
 // LimitRankings bounds the rankings of all stores, in bytes. Call it before a store uses the cache.
 func (c *Cache) LimitRankings(bytes int64) { c.mostRanked = bytes / 2 }
@@ -57,13 +62,13 @@ func appendCacheKey(dst []byte, epoch uint64, metaKey []byte) []byte {
 // that read. Otherwise a reader could get row 1 from the engine and be preempted. Commit would write
 // row 2 to the engine and the cache. The reader would overwrite it with row 1, and everybody would read
 // row 1 from then on. The lock keeps a commit from beginning between the check and the put.
-func (s *Store) load(moment uint64, key, row []byte) {
+func (s *Store) load(moment uint64, key, row []byte, put func(c *rowcache.Cache, key, row []byte)) {
 	if !s.loading.TryRLock() {
 		return
 	}
 	defer s.loading.RUnlock()
 	if s.Unchanged(moment) {
-		s.cache.rows.Set(key, row)
+		put(s.cache.rows, key, row)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // TestCacheEqualsEngine: reads equal the model while the cache is on, off, on again and shared with
 // another store.
 func TestCacheEqualsEngine(t *testing.T) {
-	cache := NewCache(1)
+	cache := NewCache(1, 0)
 	for seed := range uint64(testkit.Rounds(t, 5)) {
 		r := rand.New(rand.NewPCG(seed, 8))
 		w := newWorld()
@@ -64,7 +64,7 @@ func sameAsModel(t *testing.T, s *Store, w *world, buf []byte, key string) []byt
 // TestLargeRowsAreNotCached: a row that is too large for the cache removes the older row from it.
 func TestLargeRowsAreNotCached(t *testing.T) {
 	w := newWorld()
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	s.SetCaching(true)
 	a := s.NewApply()
 	for _, size := range []int{10, 59 << 10, 61 << 10, 64 << 10, 1 << 20, 20} {
@@ -82,7 +82,7 @@ func TestLargeRowsAreNotCached(t *testing.T) {
 // small row that came before it.
 func TestSmallThenLargeInOneCommit(t *testing.T) {
 	w := newWorld()
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	s.SetCaching(true)
 	a := s.NewApply()
 	w.begin()
@@ -96,7 +96,7 @@ func TestSmallThenLargeInOneCommit(t *testing.T) {
 // TestDeletedKeyInLiveView reads a key after its deletion, when the cache knows that there is none.
 func TestDeletedKeyInLiveView(t *testing.T) {
 	w := newWorld()
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	s.SetCaching(true)
 	a := s.NewApply()
 	w.begin()
@@ -117,7 +117,7 @@ func TestDeletedKeyInLiveView(t *testing.T) {
 // not have that row.
 func TestCachingFromBetween(t *testing.T) {
 	w := newWorld()
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	a := s.NewApply()
 	for range 2 {
 		w.begin()
@@ -138,7 +138,7 @@ func TestCachingFromBetween(t *testing.T) {
 //
 //zankv:test race
 func TestReadsNeverGoBackward(t *testing.T) {
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	s.SetCaching(true)
 	w := newWorld()
 	a := s.NewApply()
@@ -215,7 +215,7 @@ func watch(s *Store, way int, done *atomic.Bool) error {
 // another reads the cache.
 func TestCacheIsNotAskedDuringWrite(t *testing.T) {
 	e := &writes{Engine: memEngine(t)}
-	s := openStore(t, e, NewCache(1))
+	s := openStore(t, e, NewCache(1, 0))
 	s.SetCaching(true)
 	w := newWorld()
 	a := s.NewApply()
@@ -258,7 +258,7 @@ func (e *afterGet) Get(dst, key []byte) ([]byte, bool, error) {
 // TestReadsLoadTheCache: a read adds its row to the cache, but not over that of a later commit.
 func TestReadsLoadTheCache(t *testing.T) {
 	e := &afterGet{Engine: memEngine(t)}
-	s := openStore(t, e, NewCache(1))
+	s := openStore(t, e, NewCache(1, 0))
 	w, a := newWorld(), s.NewApply()
 	set := func(value string) {
 		w.begin()
@@ -282,7 +282,7 @@ func TestReadsLoadTheCache(t *testing.T) {
 
 // TestMetaDoesNotAllocate checks that neither Meta nor the projection allocates.
 func TestMetaDoesNotAllocate(t *testing.T) {
-	s := openStore(t, memEngine(t), NewCache(1))
+	s := openStore(t, memEngine(t), NewCache(1, 0))
 	s.SetCaching(true)
 	w := newWorld()
 	a := s.NewApply()

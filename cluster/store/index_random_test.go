@@ -166,7 +166,7 @@ func (st *indexStory) tend() {
 	case n < 18:
 		st.s.SetCaching(st.r.IntN(3) > 0)
 	case n == 18:
-		st.s = openStore(st.t, st.s.engine, NewCache(1<<20))
+		st.s = openStore(st.t, st.s.engine, NewCache(1<<20, 0))
 		st.a = st.s.NewApply()
 	}
 }

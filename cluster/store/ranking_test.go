@@ -142,7 +142,7 @@ func (c *rankCheck) overlaid(s *Store, sets map[string]event.Meta, en entry) {
 
 // Stores with one Cache share the memory for rankings. A set that doesn't fit isn't read again and again.
 func TestRankingsAreBounded(t *testing.T) {
-	w, cache := newWorld(), NewCache(1)
+	w, cache := newWorld(), NewCache(1, 0)
 	s := openStore(t, memEngine(t), cache)
 	a, now := s.NewApply(), time.Unix(1, 0)
 	w.begin()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/store/rowcache"
 )
 
 // Store is one partition replica's state over an engine. The package comment says which methods may
@@ -22,7 +23,11 @@ type Store struct {
 	// being written.
 	caching uint64
 	epoch   atomic.Uint64
-	state   atomic.Pointer[State]
+	// lastEpoch is epoch without its pauses. It serves guesses, never reads.
+	lastEpoch atomic.Uint64
+	// missed is set when a key's row had to be read from the engine, although the cache could hold it.
+	missed atomic.Bool
+	state  atomic.Pointer[State]
 	// moment is a commit counter: odd during a commit, even between two. It never repeats a value.
 	moment atomic.Uint64
 	// loading is held shared while a reader adds a row to the cache, and exclusively to begin a commit.
@@ -101,7 +106,12 @@ func (s *Store) SetCaching(on bool) {
 	if on && s.cache != nil {
 		s.caching = s.cache.newEpoch()
 	}
+	s.publishEpoch()
+}
+
+func (s *Store) publishEpoch() {
 	s.epoch.Store(s.caching)
+	s.lastEpoch.Store(s.caching)
 }
 
 // Caching reports whether the store uses the cache. Only the goroutine that applies may call it.
@@ -136,8 +146,11 @@ func (s *Store) meta(buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok 
 		if err != nil {
 			return m, buf, false, fmt.Errorf("store: read meta of %q: %w", clip(key), err)
 		}
-		if load && ok && still && epoch != 0 {
-			s.load(moment, buf[:n], buf[n:])
+		if ok && epoch != 0 {
+			s.noteMiss(len(buf))
+			if load && still {
+				s.load(moment, buf[:n], buf[n:], (*rowcache.Cache).Offer)
+			}
 		}
 	}
 	if !ok {

@@ -208,6 +208,7 @@ func (l *CommandLimits) Limits() command.Limits {
 type RocksConfig struct {
 	BlockCache      int64 `json:"block_cache,omitempty"`       // bytes, shared by all partitions
 	WriteBufferSize int64 `json:"write_buffer_size,omitempty"` // bytes, per partition
+	Zstd            bool  `json:"zstd,omitempty"`              // for the last level, instead of lz4
 	// limits flushes and compactions, shared by all partitions
 	RateBytesPerSec int64 `json:"rate_bytes_per_sec,omitempty"`
 }

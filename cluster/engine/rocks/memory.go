@@ -5,9 +5,7 @@ import "C"
 
 import (
 	"context"
-	"maps"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -71,10 +69,12 @@ func (e *Engine) keepMemtables(written int) error {
 	return e.flushEntered()
 }
 
-// Run keeps the indexes and filters of the open files within TableBytes, until ctx ends.
+// Run keeps the indexes and filters of the open files within TableBytes, and adapts the options of large
+// databases, until ctx ends.
 func (s *Shared) Run(ctx context.Context) {
 	for wait.For(ctx, 2*time.Second) == nil {
 		s.tendTables()
+		s.tendLarge(largeFrom)
 	}
 }
 
@@ -85,27 +85,42 @@ const cachedTables = "{cache_index_and_filter_blocks=true;index_type=kTwoLevelIn
 // tendTables measures the indexes and filters. Reads are fastest with them outside the block cache. When
 // they take half of TableBytes there, further ones go into the cache, which grows by the other half.
 func (s *Shared) tendTables() {
-	s.mu.Lock()
-	engines := slices.Collect(maps.Keys(s.mu.engines))
-	s.mu.Unlock()
-	each := func(do func(*Engine)) {
-		for _, e := range engines {
-			if e.enter() == nil {
-				do(e)
-				e.leave()
-			}
-		}
-	}
 	total, half := uint64(0), s.options.TableBytes/2
-	each(func(e *Engine) { total += e.property("estimate-table-readers-mem") })
+	s.each(func(e *Engine) { total += e.property("estimate-table-readers-mem") })
 	s.tables.Store(int64(total))
-	if half > 0 && total > half && !s.tablesCached {
-		s.tablesCached = true
-		s.cache.SetCapacity(s.options.BlockCacheBytes + half)
+	s.beyond.Lock()
+	if total > half && s.beyond.tables != half {
+		s.beyond.tables = half
+		s.resizeCacheLocked()
 	}
-	each(func(e *Engine) {
-		if s.tablesCached && !e.tablesCached { // a full disk refuses the options' file; try again next time
+	cached := s.beyond.tables != 0
+	s.beyond.Unlock()
+	s.each(func(e *Engine) {
+		if cached && !e.tablesCached { // a full disk refuses the options' file; try again next time
 			e.tablesCached = e.db.SetOptions([]string{"block_based_table_factory"}, []string{cachedTables}) == nil
 		}
 	})
+}
+
+func (s *Shared) resizeCacheLocked() {
+	s.cache.SetCapacity(s.options.BlockCacheBytes + s.beyond.tables + s.beyond.loan)
+}
+
+// Borrowed implements memory.Borrower for the block cache.
+func (s *Shared) Borrowed() int64 {
+	s.beyond.Lock()
+	defer s.beyond.Unlock()
+	return max(int64(s.BlockCacheBytes())-int64(s.options.BlockCacheBytes+s.beyond.tables), 0)
+}
+
+// Lend implements memory.Borrower for the block cache.
+func (s *Shared) Lend(bytes int64) {
+	repays := bytes < s.Borrowed()
+	s.beyond.Lock()
+	s.beyond.loan = uint64(bytes)
+	s.resizeCacheLocked()
+	s.beyond.Unlock()
+	if repays {
+		TrimMalloc()
+	}
 }

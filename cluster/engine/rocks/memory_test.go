@@ -98,3 +98,24 @@ func TestGatheredBytes(t *testing.T) {
 		t.Errorf("%d bytes of piles, want 4 MiB", got)
 	}
 }
+
+func TestBlockCacheBorrows(t *testing.T) {
+	const own, rows = 1 << 20, 8000
+	s := sharedWithin(t, SharedOptions{BlockCacheBytes: own})
+	e := openWithin(t, s, t.TempDir())
+	flushRows(t, e, rows)
+	for _, loan := range []int64{0, 4 << 20, 0} {
+		s.Lend(loan)
+		if got := s.Borrowed(); got > loan {
+			t.Errorf("%d bytes of a loan of %d are kept", got, loan)
+		}
+		for row := range rows {
+			if _, ok, err := e.Get(nil, fmt.Append(nil, row)); !ok || err != nil {
+				t.Fatal(ok, err)
+			}
+		}
+		if got := s.Borrowed(); got > loan || got < loan/2 {
+			t.Errorf("%d bytes of a loan of %d are taken", got, loan)
+		}
+	}
+}

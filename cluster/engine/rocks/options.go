@@ -12,14 +12,19 @@ import (
 // has the figures.
 type Options struct {
 	// MemtableBytes is the size at which a memtable is flushed, unless the shared budget requires a
-	// flush earlier; 16 MiB if zero.
+	// flush earlier. If it is zero, the size follows the database's (large.go).
 	MemtableBytes uint64
 	// OpenFiles bounds the table files that are kept open; 256 if zero.
 	OpenFiles int
+	// Zstd compresses the last level, which has most of the data, with zstd instead of lz4.
+	Zstd bool
 }
 
+// usualMemtable and usualLevel are the sizes of a memtable and of the first level below level 0.
+const usualMemtable, usualLevel = 16 << 20, 64 << 20
+
 func (o *Options) complete() {
-	o.MemtableBytes = cmp.Or(o.MemtableBytes, 16<<20)
+	o.MemtableBytes = cmp.Or(o.MemtableBytes, usualMemtable)
 	o.OpenFiles = cmp.Or(o.OpenFiles, 256)
 }
 
@@ -37,7 +42,7 @@ func nativeOptions(o Options, s *Shared) (*grocksdb.Options, error) {
 	opts.SetCreateIfMissing(true)
 	opts.SetParanoidChecks(true)
 	memtables(opts, o)
-	levels(opts)
+	levels(opts, o)
 	deletions(opts)
 	files(opts, o)
 	if s.limiter != nil {
@@ -63,16 +68,18 @@ func memtables(opts *grocksdb.Options, o Options) {
 	opts.SetMemtableWholeKeyFiltering(true)
 }
 
-func levels(opts *grocksdb.Options) {
+func levels(opts *grocksdb.Options, o Options) {
 	opts.SetMaxBackgroundJobs(2)
 	opts.SetLevelCompactionDynamicLevelBytes(true)
 	opts.SetLevel0FileNumCompactionTrigger(4)
 	opts.SetLevel0SlowdownWritesTrigger(20)
 	opts.SetLevel0StopWritesTrigger(36)
-	opts.SetMaxBytesForLevelBase(64 << 20)
+	opts.SetMaxBytesForLevelBase(usualLevel)
 	opts.SetTargetFileSizeBase(16 << 20)
 	opts.SetCompression(grocksdb.LZ4Compression)
-	opts.SetBottommostCompression(grocksdb.ZSTDCompression)
+	if o.Zstd {
+		opts.SetBottommostCompression(grocksdb.ZSTDCompression)
+	}
 }
 
 // deletions bounds the deleted rows that iterators walk over. An iterator that meets many of them in

@@ -57,9 +57,10 @@ type Engine struct {
 	read   *C.rocksdb_readoptions_t
 	write  *C.rocksdb_writeoptions_t
 
-	gathered     gathered
-	unchecked    atomic.Int64 // bytes written since keepMemtables looked
-	tablesCached bool         // Shared.Run owns it
+	gathered            gathered
+	unchecked           atomic.Int64 // bytes written since keepMemtables looked
+	sizesItself         bool         // the options name no size for the memtables
+	tablesCached, large bool         // Shared.Run owns them
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
@@ -90,7 +91,7 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 	if err := shared.acquire(); err != nil {
 		return nil, err
 	}
-	e := &Engine{dir: dir, shared: shared}
+	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0}
 	if err := e.open(options); err != nil {
 		shared.release(e)
 		return nil, failure("open", dir, err)

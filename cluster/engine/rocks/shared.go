@@ -3,6 +3,8 @@ package rocks
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -63,8 +65,14 @@ type Shared struct {
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
 	reads   gate
 
-	tables       atomic.Int64 // bytes of indexes and filters outside the cache, at the last look
-	tablesCached bool         // further ones go into the cache; Run owns it
+	tables atomic.Int64 // bytes of indexes and filters outside the cache, at the last look
+
+	// beyond is what the cache may take beyond BlockCacheBytes.
+	beyond struct {
+		sync.Mutex
+		tables uint64 // not 0 once further indexes and filters go into the cache
+		loan   uint64
+	}
 
 	mu struct {
 		sync.Mutex
@@ -137,6 +145,19 @@ func (s *Shared) ready(e *Engine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.engines[e] = true
+}
+
+// each calls do for each database that is ready. The database stays open meanwhile.
+func (s *Shared) each(do func(*Engine)) {
+	s.mu.Lock()
+	engines := slices.Collect(maps.Keys(s.mu.engines))
+	s.mu.Unlock()
+	for _, e := range engines {
+		if e.enter() == nil {
+			do(e)
+			e.leave()
+		}
+	}
 }
 
 func (s *Shared) release(e *Engine) {

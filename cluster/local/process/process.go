@@ -27,6 +27,7 @@ type Options struct {
 type Memory struct {
 	Parts memory.Parts
 	Rocks *rocks.Shared
+	Gauge memory.Gauge
 	Guard *memory.Guard // nil for a guest
 
 	stop    context.CancelFunc
@@ -49,8 +50,9 @@ func Start(o Options) (*Memory, error) {
 		parts.Memtables = int64(engine.MostMemtableBytes)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	m := &Memory{Parts: parts, Rocks: rocks.NewShared(engine), stop: stop}
+	m := &Memory{Parts: parts, Rocks: rocks.NewShared(engine), Gauge: memory.NewGauge(parts.Limit.Bytes), stop: stop}
 	m.running.Go(func() { m.Rocks.Run(ctx) })
+	m.running.Go(func() { memory.Lend(ctx, m.Rocks, parts.Loans.BlockCache, m.Gauge) })
 	if !o.Guest {
 		if parts.Limit.Bytes != 0 && parts.Limit.Bytes < memory.Ample {
 			rocks.KeepMallocSmall()

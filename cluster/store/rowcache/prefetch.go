@@ -32,7 +32,7 @@ type Prefetcher struct {
 func (p *Prefetcher) Add(c *Cache, key []byte) {
 	k := &p.keys[p.n]
 	k.hash = maphash.Bytes(c.seed, key)
-	k.shard = &c.shards[k.hash%shards]
+	k.shard = c.shardOf(k.hash)
 	if p.n++; p.n == PrefetchKeys {
 		p.Fetch()
 	}

@@ -8,7 +8,7 @@ import (
 
 // Prefetching takes no lock. It must stay within the cache's memory while the rings wrap around.
 func TestPrefetchBesideWrites(t *testing.T) {
-	c := New(0)
+	c := New(0, 0)
 	key := func(i int) []byte { return strconv.AppendInt(nil, int64(i), 10) }
 	const keys = 50_000
 	var writing sync.WaitGroup

@@ -19,7 +19,7 @@ func TestNeverStale(t *testing.T) {
 	noise := make([]byte, 2*MaxEntry)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for _, load := range []struct{ keys, longest, steps int }{{400_000, 8, 700_000}, {40_000, 2000, 150_000}, {1000, MaxEntry + 2000, 10_000}} {
-		c := New(0)
+		c := New(0, 0)
 		var both sync.WaitGroup
 		for g := range 2 {
 			both.Go(func() {
@@ -76,7 +76,7 @@ func present(c *Cache, n int) (found int) {
 
 func TestRewritingDisplacesNothing(t *testing.T) {
 	const keys = 20_000
-	c, value := New(0), make([]byte, 1000)
+	c, value := New(0, 0), make([]byte, 1000)
 	for n := range keys {
 		c.Set(number(n), value)
 	}
@@ -90,7 +90,7 @@ func TestRewritingDisplacesNothing(t *testing.T) {
 
 func TestReadKeysOutlastAFlood(t *testing.T) {
 	const keys = 2000
-	c, value := New(0), make([]byte, 1000)
+	c, value := New(0, 0), make([]byte, 1000)
 	for n := range 100 * keys {
 		c.Set(number(n), value)
 		if n >= keys && n%(5*keys) == keys {
@@ -102,7 +102,7 @@ func TestReadKeysOutlastAFlood(t *testing.T) {
 }
 
 func TestLongestEntry(t *testing.T) {
-	c, key := New(0), []byte("k")
+	c, key := New(0, 0), []byte("k")
 	for _, length := range []int{MaxEntry - 1, 1 << 16} {
 		c.Set(key, make([]byte, length))
 		if got, ok := c.Get(nil, key); ok != (length < MaxEntry) || ok && len(got) != length {

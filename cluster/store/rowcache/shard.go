@@ -5,22 +5,29 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 )
 
 // shard is a part of the cache with a lock of its own. Its entries lie in a ring:
 //
-//	0 ── newest entries ── head ── free ── tail ── oldest entries ── end ── free ── len(ring)
+//	0 ── newest entries ── head ── free ── tail ── oldest entries ── end ── free ── length
 //
 // Each entry that isn't dead has one slot of the index, and each slot in use names such an entry.
 type shard struct {
 	sync.Mutex
-	seed            maphash.Seed
-	index           []bucket
-	ring            []byte
-	head, tail, end int
+	seed maphash.Seed
+	// index and ring have room for the largest size. The last buckets and the first bytes are in use, so that
+	// a small shard touches few huge pages.
+	index                   []bucket
+	ring                    []byte
+	buckets                 atomic.Uint64
+	head, tail, end, length int
 
 	gets, misses, entries uint64
-	_                     [16]byte // neighbours share no cache line
+	live                  int // bytes of the entries that aren't dead
+	// The shard takes size bytes, at least own. It may grow up to allowed (size.go).
+	size, own, allowed int
+	_                  [32]byte // neighbours share no cache line
 }
 
 // bucket fills one cache line. A key can be in only one bucket.
@@ -69,7 +76,7 @@ func (e entry) replace(value []byte) bool {
 
 // place returns a hash's bucket and tag. Its lowest bits have chosen the shard.
 func (s *shard) place(hash uint64) (*bucket, uint16) {
-	return &s.index[hash>>32*uint64(len(s.index))>>32], uint16(hash >> 16)
+	return &s.index[len(s.index)-1-int(hash>>32*s.buckets.Load()>>32)], uint16(hash >> 16)
 }
 
 // find returns the key's slot and entry, or nil.
@@ -86,9 +93,11 @@ func (s *shard) find(hash uint64, key []byte) (*uint32, entry) {
 }
 
 func (s *shard) remove(slot *uint32) {
-	entry(s.ring[*slot-1:]).setState(dead)
+	e := entry(s.ring[*slot-1:])
+	e.setState(dead)
 	*slot = 0
 	s.entries--
+	s.live -= e.size()
 }
 
 // add adds a key that isn't there.
@@ -102,11 +111,17 @@ func (s *shard) add(hash uint64, key, value []byte) {
 	e.setState(idle)
 	copy(e.key(), key)
 	copy(e.value(), value)
+	s.link(hash, s.head, size)
+	s.head += size
+}
+
+// link gives the entry at an offset its slot.
+func (s *shard) link(hash uint64, offset, size int) {
 	b, tag := s.place(hash)
 	i := s.freeSlot(b, int(tag))
-	b.tags[i], b.slots[i] = tag, uint32(s.head+1)
-	s.head += size
+	b.tags[i], b.slots[i] = tag, uint32(offset+1)
 	s.entries++
+	s.live += size
 }
 
 // freeSlot returns an empty slot of the bucket. If all are in use, it removes an entry, an idle one
@@ -131,14 +146,16 @@ func (s *shard) freeSlot(b *bucket, from int) int {
 }
 
 // makeRoom frees size bytes at the head. It removes the oldest entries, and moves those that were used
-// to the head instead.
+// to the head instead. At the ring's end it grows the shard, if it may.
 func (s *shard) makeRoom(size int) {
 	for spared := 0; s.tail-s.head < size; {
 		switch {
-		case s.tail == len(s.ring):
-			s.head, s.tail, s.end = 0, 0, s.head
+		case s.tail == s.length:
+			if !s.maybeGrow() {
+				s.head, s.tail, s.end = 0, 0, s.head
+			}
 		case s.tail == s.end:
-			s.tail = len(s.ring)
+			s.tail = s.length
 		case s.passOldest(spared < mostSpared):
 			spared++
 		}

@@ -37,8 +37,8 @@ func (st *Stats) memoryParts() []memoryPart {
 	connections, connectionsLimit := st.Front.ConnectionBytes()
 	heap, heapLimit := memory.Heap()
 	return []memoryPart{
-		{"row_cache", p.RowCache, int64(st.Cache.Stats().Bytes)},
-		{"block_cache", p.BlockCache, engine.BlockCache},
+		{"row_cache", p.RowCache + p.Loans.RowCache, int64(st.Cache.Stats().Bytes)},
+		{"block_cache", p.BlockCache + p.Loans.BlockCache, engine.BlockCache},
 		{"memtables", p.Memtables, engine.Memtables},
 		{"table_readers", p.Tables, engine.Tables},
 		{"scripts", p.Scripts, script.MemoryUsed()},

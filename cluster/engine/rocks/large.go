@@ -1,0 +1,43 @@
+package rocks
+
+import "strconv"
+
+// A write to a large database costs most in compactions, which rewrite its row several times on each level.
+// Larger memtables and a larger first level save one such level. Level 0 then isn't compressed either: its
+// files are few, and soon rewritten.
+//
+// Small databases gain nothing by that, and their puts get dearer. Nor do databases whose memtables the
+// shared budget flushes early: each small flush would rewrite the large level.
+
+const (
+	// largeFrom is the size of the table files from which a database is large.
+	largeFrom = 2 * usualLevel
+	// largeFactor is how much larger its memtables and its first level are.
+	largeFactor = 4
+)
+
+// tendLarge gives the large databases their options, if the budget has a memtable for each of them.
+func (s *Shared) tendLarge(from uint64) {
+	large := map[*Engine]bool{}
+	s.each(func(e *Engine) {
+		if e.sizesItself && e.property("live-sst-files-size") >= from {
+			large[e] = true
+		}
+	})
+	fit := uint64(len(large))*largeFactor*usualMemtable <= s.options.MemtableBytes
+	s.each(func(e *Engine) {
+		// A full disk refuses the options' file; try again next time.
+		if want := fit && large[e]; want != e.large && e.setLarge(want) == nil {
+			e.large = want
+		}
+	})
+}
+
+func (e *Engine) setLarge(large bool) error {
+	factor, level0 := 1, "kLZ4Compression"
+	if large {
+		factor, level0 = largeFactor, "kNoCompression"
+	}
+	return e.db.SetOptions([]string{"write_buffer_size", "max_bytes_for_level_base", "compression_per_level"},
+		[]string{strconv.Itoa(factor * usualMemtable), strconv.Itoa(factor * usualLevel), level0 + ":kLZ4Compression"})
+}
