@@ -78,7 +78,7 @@ containers: deps ## check the Dockerfile, the Compose files and the Helm chart w
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)
 	@.ci/fuzz $(FUZZTIME)
 
-bench: deps-test ## measure against redis-server, Valkey and etcd (BENCHFLAGS=--quick)
+bench: deps-test ## measure against redis-server, Valkey, Kvrocks and etcd (BENCHFLAGS=--quick)
 	@.ci/bench $(BENCHFLAGS)
 
 # How long `make soak` runs.

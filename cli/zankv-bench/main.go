@@ -1,5 +1,5 @@
-// Command zankv-bench measures ZanKV against redis-server, Valkey and etcd on this machine, in one run. It
-// prints a table of ratios, with the targets beside them.
+// Command zankv-bench measures ZanKV against redis-server, Valkey, Kvrocks and etcd on this machine, in one
+// run. It prints a table of ratios, with the targets beside them.
 package main
 
 import (
@@ -31,7 +31,7 @@ func main() {
 func app() *cli.App {
 	return program.Frame(&cli.App{
 		Name:  "zankv-bench",
-		Usage: "benchmark ZanKV against redis-server, Valkey and etcd on this machine",
+		Usage: "benchmark ZanKV against redis-server, Valkey, Kvrocks and etcd on this machine",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "`PATH` of the zankv binary"},
 			&cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "`PATH` of the zankv-cdc binary"},
@@ -39,6 +39,7 @@ func app() *cli.App {
 			&cli.StringFlag{Name: "redis-benchmark", Value: "redis-benchmark", Usage: "`PATH` of the redis-benchmark binary"},
 			&cli.StringFlag{Name: "valkey",
 				Usage: "`DIRECTORY` with valkey-server and valkey-benchmark, version 9 or later"},
+			&cli.StringFlag{Name: "kvrocks", Usage: "`PATH` of the kvrocks binary"},
 			&cli.StringFlag{Name: "dir", Value: ".",
 				Usage: "`DIRECTORY` for data during the run, on the disk to measure"},
 			&cli.StringFlag{Name: "only",
@@ -71,7 +72,7 @@ func run(c *cli.Context) error {
 	o := bench.Options{
 		Zankv: c.String("zankv"), ZankvCDC: c.String("zankv-cdc"), RedisServer: c.String("redis-server"), RedisBenchmark: c.String("redis-benchmark"),
 		Self: self, Dir: c.String("dir"), Rounds: c.Int("rounds"), Each: c.Duration("each"), Keys: c.Int("keys"),
-		Valkey: c.String("valkey"), Progress: os.Stderr,
+		Valkey: c.String("valkey"), Kvrocks: c.String("kvrocks"), Progress: os.Stderr,
 	}
 	if only := c.String("only"); only != "" {
 		o.Only = strings.Split(only, ",")

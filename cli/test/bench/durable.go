@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zankv/zankv/cli/test/bench/keyload"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -37,6 +38,7 @@ func durableSections(o *Options) []Section {
 	basic.compare("through a node that doesn't lead", set, follower, primary, aims{0.9, 0.9}, aims{})
 	basic.compare("1 replica", set, alone, single, aims{0.8, 0.6}, aims{})
 	basic.compare("at the leader", get, leader, primary, aims{1.25, 1}, aims{})
+	basic.compareClients(leader, primary)
 	basic.compare("through a node that doesn't lead", get, follower, primary, aims{0.9, 0.8}, aims{})
 
 	types := Section{
@@ -73,11 +75,7 @@ var durablePipelines = [2]int{1, 16}
 func (s *Section) compare(where string, op operation, ours, theirs *entrance, rate, cpu aims) {
 	for i, pipeline := range durablePipelines {
 		of, over := ours.measurement(op, pipeline), theirs.measurement(op, pipeline)
-		for _, m := range []Measurement{over, of} {
-			if !slices.ContainsFunc(s.Measurements, func(have Measurement) bool { return have.Name == m.Name }) {
-				s.Measurements = append(s.Measurements, m)
-			}
-		}
+		s.addOnce(over, of)
 		what := fmt.Sprintf("%s, %s, pipeline %d, /s", op.name, where, pipeline)
 		s.Rows = append(s.Rows,
 			Row{What: what, Of: of.Name + ".rps", Over: over.Name + ".rps", AtLeast: rate[i]},
@@ -85,6 +83,38 @@ func (s *Section) compare(where string, op operation, ours, theirs *entrance, ra
 			// Valkey has none: valkey-benchmark stops its clock at a pipeline's first reply, before WAITAOF's.
 			Row{What: "  99th percentile, ms", Of: of.Name + ".p99ms"})
 	}
+}
+
+// compareClients repeats GET with other load generators. valkey-benchmark and redis-benchmark have one thread,
+// and the Go client has one for each core.
+func (s *Section) compareClients(ours, theirs *entrance) {
+	ourRoute, theirRoute := ours.route(), theirs.route()
+	for _, pipeline := range durablePipelines {
+		row := func(client string, of, over Measurement) Row {
+			s.addOnce(over, of)
+			what := fmt.Sprintf("GET, at the leader, by %s, pipeline %d, /s", client, pipeline)
+			return Row{What: what, Of: of.Name + ".rps", Over: over.Name + ".rps"}
+		}
+		l := load{"GET", durableClients, pipeline}
+		of, over := ours.goClient(pipeline), theirs.goClient(pipeline)
+		s.Rows = append(s.Rows, row("redis-benchmark", ourRoute.measurement(l), theirRoute.measurement(l)),
+			row("a Go client", of, over),
+			Row{What: "  CPU time of all servers, µs", Of: of.Name + ".us", Over: over.Name + ".us"})
+	}
+}
+
+// goClient measures GET with package keyload.
+func (e *entrance) goClient(pipeline int) Measurement {
+	name := fmt.Sprintf("%s.go-get.p%d", e.name, pipeline)
+	data := keyload.Data{Keys: e.o.Keys, ValueBytes: len(value)}
+	load := keyload.Load{Data: data, Clients: durableClients, Pipeline: pipeline, Duration: e.o.Each}
+	return Measurement{Name: name, Turn: turnDurable, Run: func(ctx context.Context) (Samples, error) {
+		port, err := e.port(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return loadSamples(ctx, name, load, "127.0.0.1:"+strconv.Itoa(port), e.pids()...)
+	}}
 }
 
 // entrance is the port at which valkey-benchmark loads a group of servers.
@@ -103,7 +133,8 @@ func (e *entrance) route() *redisRoute {
 		port, err := e.port(ctx)
 		return []target{{port: port, key: "key:" + randomInt}}, err
 	}
-	return &redisRoute{o: e.o, name: e.name, targets: targets, alive: func() error { return nil }}
+	return &redisRoute{o: e.o, name: e.name, targets: targets, alive: func() error { return nil },
+		rate: map[load]float64{}}
 }
 
 const durableClients = 50
@@ -156,9 +187,10 @@ func (e *entrance) measurement(op operation, pipeline int) Measurement {
 
 // raftGroup is one partition with a replica on each node. Each node is a process.
 type raftGroup struct {
-	o       *Options
-	nodes   int
-	cluster *processes.Cluster
+	o         *Options
+	nodes     int
+	configure processes.Configure // may be nil
+	cluster   *processes.Cluster
 }
 
 func (g *raftGroup) Name() string {
@@ -171,9 +203,16 @@ func (g *raftGroup) Version(ctx context.Context) (string, error) { return versio
 
 func (g *raftGroup) Start(ctx context.Context) error {
 	return within(ctx, startLimit, func(ctx context.Context) (err error) {
-		g.cluster, err = g.o.startCluster(ctx, "group", processes.Options{Nodes: g.nodes, Partitions: 1, Replicas: g.nodes})
+		g.cluster, err = g.o.startCluster(ctx, "group",
+			processes.Options{Nodes: g.nodes, Partitions: 1, Replicas: g.nodes, Configure: g.configure})
 		return err
 	})
+}
+
+// serving describes the first node.
+func (g *raftGroup) serving() serving {
+	n := g.cluster.Nodes[0]
+	return serving{n.Process, n.Bound(localNamespace), g.cluster.Dir}
 }
 
 // entrance returns the namespace's port of the node that comes so many places after the leader.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -19,6 +20,8 @@ type Options struct {
 	// Valkey is the directory with valkey-server and valkey-benchmark. If it is empty, the sections that
 	// need them run only on request, and fail.
 	Valkey string
+	// Kvrocks is the path of kvrocks. If it is empty, the same holds as for Valkey.
+	Kvrocks string
 	// Dir is the parent of the run's directory. It must be on the disk to measure.
 	Dir string
 	// Only names the sections to run. The disk section and the sections that they need are added.
@@ -62,10 +65,14 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	if err != nil {
 		return Report{}, err
 	}
-	if len(o.Only) == 0 && o.Valkey == "" {
-		o.say("without Valkey, the sections %s and %s are left out", durableName, durableTypesName)
-		sections = slices.DeleteFunc(sections, func(s Section) bool { return s.Name == durableName || s.Name == durableTypesName })
+	leaveOut := func(peer, path string, names ...string) {
+		if len(o.Only) == 0 && path == "" {
+			o.say("without %s, the sections %s are left out", peer, strings.Join(names, " and "))
+			sections = slices.DeleteFunc(sections, func(s Section) bool { return slices.Contains(names, s.Name) })
+		}
 	}
+	leaveOut("Valkey", o.Valkey, durableName, durableTypesName)
+	leaveOut("Kvrocks", o.Kvrocks, largeName, largeMemoryName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {
@@ -95,7 +102,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 
 // These limits end calls that hang. Even on a busy machine everything takes far less time.
 const (
-	prepareLimit = 10 * time.Minute
+	prepareLimit = 30 * time.Minute
 	measureLimit = 10 * time.Minute
 )
 

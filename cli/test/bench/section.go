@@ -48,6 +48,15 @@ type Section struct {
 	Rows         []Row
 }
 
+// addOnce adds the measurements that the section lacks.
+func (s *Section) addOnce(measurements ...Measurement) {
+	for _, m := range measurements {
+		if !slices.ContainsFunc(s.Measurements, func(have Measurement) bool { return have.Name == m.Name }) {
+			s.Measurements = append(s.Measurements, m)
+		}
+	}
+}
+
 // choose returns the named sections and those that they need, in the order of all. Without names it
 // returns all.
 func choose(all []Section, names []string) ([]Section, error) {

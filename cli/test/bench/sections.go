@@ -5,6 +5,7 @@ import "strconv"
 // The turns of a round before and after those of the loads; see turnOf.
 const (
 	turnDisk     = -1
+	turnLarge    = 92 // and the next two
 	turnDurable  = 95
 	turnIndex    = 96
 	turnPrefix   = 97
@@ -109,7 +110,7 @@ func allSections(o *Options) []Section {
 		statsSection(o, one),
 		followerSection(o),
 		securitySection(o),
-	}, durableSections(o)...)
+	}, append(durableSections(o), largeSections(o)...)...)
 }
 
 func diskSection(o *Options) Section {

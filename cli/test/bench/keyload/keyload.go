@@ -1,0 +1,164 @@
+// Package keyload sends GET and SET with values like JSON to a server that speaks the Redis protocol.
+//
+// redis-benchmark sends one value again and again, which a store that compresses reduces to nothing. It
+// also ignores whether a GET finds its key. Here each value differs, and each reply is checked.
+//
+// Each client is a goroutine with a connection. It sends a pipeline, and then reads all its replies.
+package keyload
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Data describes the keys of a server. They have the names that redis-benchmark makes of key:__rand_int__.
+type Data struct {
+	Keys       int
+	ValueBytes int
+}
+
+// Load is a command that clients repeat with random keys of the data.
+type Load struct {
+	Data
+	// Write chooses SET instead of GET.
+	Write             bool
+	Clients, Pipeline int
+	Duration          time.Duration
+}
+
+// Result is what the clients of a load have seen.
+type Result struct {
+	Commands  int
+	PerSecond float64
+	// P99 is the 99th percentile of the time from sending a pipeline until its last reply.
+	P99 time.Duration
+}
+
+// Fill writes each key once, in scattered order. It uses MSET, because Kvrocks may sync after each command.
+func (d Data) Fill(ctx context.Context, addr string) error {
+	const clients, commandBytes = 8, 128 << 10
+	const stride = 2_147_483_647 // a prime, so its multiples reach each key
+	keys := max(1, commandBytes/d.ValueBytes)
+	var taken atomic.Int64
+	return connected(ctx, addr, clients, func(_ int, c *client) error {
+		for {
+			first := int(taken.Add(int64(keys))) - keys
+			end := min(first+keys, d.Keys)
+			if first >= end {
+				return nil
+			}
+			c.begin(fmt.Sprintf("*%d\r\n$4\r\nMSET\r\n", 1+2*(end-first)))
+			for i := first; i < end; i++ {
+				c.addKey(i * stride % d.Keys)
+				c.addValue(d.ValueBytes)
+			}
+			if err := c.exchange("+OK\r\n", 0); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// Run sends the load. Any reply but OK, or a value of the data's size, is an error.
+func (l Load) Run(ctx context.Context, addr string) (Result, error) {
+	command, want, body := "*3\r\n$3\r\nSET\r\n", "+OK\r\n", 0
+	if !l.Write {
+		command, want, body = "*2\r\n$3\r\nGET\r\n", fmt.Sprintf("$%d\r\n", l.ValueBytes), l.ValueBytes+len("\r\n")
+	}
+	corpus() // not while the clock runs
+	latencies, began := make([][]time.Duration, l.Clients), time.Now()
+	err := connected(ctx, addr, l.Clients, func(i int, c *client) error {
+		for sent := time.Now(); sent.Sub(began) < l.Duration || len(latencies[i]) == 0; sent = time.Now() {
+			for range l.Pipeline {
+				c.begin(command)
+				if c.addKey(rand.IntN(l.Keys)); l.Write {
+					c.addValue(l.ValueBytes)
+				}
+			}
+			if err := c.exchange(want, body); err != nil {
+				return err
+			}
+			latencies[i] = append(latencies[i], time.Since(sent))
+		}
+		return nil
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	took, all := time.Since(began), slices.Concat(latencies...)
+	slices.Sort(all)
+	commands := len(all) * l.Pipeline
+	return Result{Commands: commands, PerSecond: float64(commands) / took.Seconds(), P99: all[len(all)*99/100]}, nil
+}
+
+// connected calls work for each of n connections at once. The first error, or the end of ctx, closes them all.
+func connected(ctx context.Context, addr string, n int, work func(i int, c *client) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for i := range n {
+		group.Go(func() error {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = conn.Close() }()
+			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+			return work(i, &client{conn: conn, replies: bufio.NewReaderSize(conn, 128<<10)})
+		})
+	}
+	return group.Wait()
+}
+
+// client gathers the commands of a pipeline.
+type client struct {
+	conn     net.Conn
+	replies  *bufio.Reader
+	out      []byte
+	commands int
+}
+
+// begin adds the start of a command, up to its first key.
+func (c *client) begin(head string) {
+	c.out = append(c.out, head...)
+	c.commands++
+}
+
+func (c *client) addKey(key int) {
+	c.out = append(c.out, "$16\r\nkey:000000000000\r\n"...)
+	for digit := len(c.out) - len("0\r\n"); key > 0; digit, key = digit-1, key/10 {
+		c.out[digit] += byte(key % 10)
+	}
+}
+
+func (c *client) addValue(size int) {
+	c.out = strconv.AppendInt(append(c.out, '$'), int64(size), 10)
+	c.out = append(append(append(c.out, "\r\n"...), value(size)...), "\r\n"...)
+}
+
+// exchange sends the pipeline. Each reply must be the line want, followed by so many bytes.
+func (c *client) exchange(want string, body int) error {
+	if _, err := c.conn.Write(c.out); err != nil {
+		return err
+	}
+	for c.out = c.out[:0]; c.commands > 0; c.commands-- {
+		line, err := c.replies.ReadSlice('\n')
+		if err != nil {
+			return err
+		}
+		if string(line) != want {
+			return fmt.Errorf("%s answers %q: want %q", c.conn.RemoteAddr(), line, want)
+		}
+		if _, err := c.replies.Discard(body); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cli/test/processes"
+)
+
+// kvrocksServer is an Apache Kvrocks with its built-in defaults, but for the settings.
+type kvrocksServer struct {
+	o        *Options
+	settings []string // --key value
+	process  *processes.Process
+	dir      string
+	port     int
+}
+
+func (k *kvrocksServer) Name() string {
+	return strings.Join(append([]string{"kvrocks"}, k.settings...), " ")
+}
+
+func (k *kvrocksServer) Check() error {
+	const advice = "`make bench` installs Kvrocks if micromamba is there; or name its binary with --kvrocks"
+	if k.o.Kvrocks == "" {
+		return fmt.Errorf("no Kvrocks: %s", advice)
+	}
+	return binary(k.o.Kvrocks, advice)
+}
+
+func (k *kvrocksServer) Version(ctx context.Context) (string, error) {
+	return version(ctx, k.o.Kvrocks)
+}
+
+func (k *kvrocksServer) Start(ctx context.Context) (err error) {
+	if k.dir, err = os.MkdirTemp(k.o.Dir, "kvrocks-"); err != nil {
+		return err
+	}
+	if k.port, err = freeport.Range(1); err != nil {
+		return err
+	}
+	args := append([]string{
+		"--bind", "127.0.0.1", "--port", strconv.Itoa(k.port), "--dir", k.dir, "--log-dir", "stdout",
+		// It would keep up to 16 GiB of old log files for replicas. That costs it nothing but space.
+		"--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0",
+	}, k.settings...)
+	k.process = processes.New("kvrocks", filepath.Join(k.dir, "kvrocks.log"), k.o.Kvrocks, args...)
+	return within(ctx, startLimit, func(ctx context.Context) error {
+		return k.process.StartUntil(ctx, "Ready to accept connections")
+	})
+}
+
+func (k *kvrocksServer) Stop() {
+	if k.process != nil {
+		k.process.Kill()
+	}
+}
+
+func (k *kvrocksServer) serving() serving {
+	return serving{k.process, "127.0.0.1:" + strconv.Itoa(k.port), k.dir}
+}
