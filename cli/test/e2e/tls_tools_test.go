@@ -45,7 +45,7 @@ func (c certificates) options(holder string) []string {
 func TestAllCommandsTakeTLS(t *testing.T) {
 	t.Parallel()
 	// These connect to no cluster, and servers take no variables.
-	others := []string{"zankv local", "zankv certs", "zankv etcd"}
+	others := []string{"zankv local", "zankv certs", "zankv etcd members", "zankv etcd replace"}
 	servers := []string{"zankv", "placedriver"}
 	listed := regexp.MustCompile(`(?m)^   ([a-z][a-z-]*)(, [a-z-]+)*  `)
 	walked := 0
