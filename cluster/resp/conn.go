@@ -105,6 +105,7 @@ func (c *conn) answer() bool {
 			return false
 		}
 	}
+	c.dismissMisled()
 	c.out.shrink()
 	if err := c.in.makeRoom(); err != nil {
 		c.protocolError(err)

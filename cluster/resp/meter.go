@@ -30,6 +30,8 @@ type meter struct {
 
 	last     atomic.Pointer[command.Spec] // the latest command of the rounds before
 	commands atomic.Uint64                // number of commands in the rounds before
+	// readOnly says that a write was refused as by a replica. conn.dismissMisled clears it.
+	readOnly bool
 }
 
 type connCounts struct{ commands, in, out uint64 }
@@ -86,6 +88,7 @@ func (m *meter) timed(spec *command.Spec, args [][]byte, k *call, failed bool) {
 
 // noteCall records the time of an answered call in the queue.
 func (m *meter) noteCall(k *call, now int64) {
+	m.readOnly = m.readOnly || string(k.Reply.Buf) == "-"+readOnly+"\r\n"
 	if k.begun <= 0 {
 		return
 	}

@@ -99,6 +99,15 @@ func (s *Server) Dismiss(namespace string) {
 	}
 }
 
+// dismissMisled ends the connection of a client whose write was refused, if another cluster takes it. A Sentinel
+// that is behind may have sent the client here after Dismiss, and some clients move only on a disconnection.
+func (c *conn) dismissMisled() {
+	if c.meter.readOnly && c.session.follows() && c.srv.opt.Standby(c.session.home.Name).Primary != "" {
+		c.dismissed.Store(true)
+	}
+	c.meter.readOnly = false
+}
+
 // Admits reports whether a client of another port may log in to a namespace. user is "" for the namespace's
 // own. Wrong passwords are slowed and logged as in AUTH.
 func (s *Server) Admits(nc net.Conn, namespace, user string, password []byte) bool {

@@ -2,12 +2,17 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -89,6 +94,29 @@ func checkRoles(t *testing.T, open, closed *processes.Cluster) {
 		if info := client.Info(t.Context(), "replication").Val(); !strings.Contains(info, "role:slave") {
 			t.Errorf("INFO in %s has no role:slave:\n%s", closed.ClusterID, info)
 		}
+		checkMisledWriter(t, n.Bound("default"))
+	}
+}
+
+// checkMisledWriter plays a client that a Sentinel has sent to the closed cluster after that disconnected its
+// clients. Lettuce would stay there until it is disconnected, too.
+func checkMisledWriter(t *testing.T, address string) {
+	t.Helper()
+	testkit.Await(t, "the node's knowledge of the primary", func() error {
+		info, err := plain(t, address).Info(t.Context(), "replication").Result()
+		if strings.Contains(info, "master_host:?") {
+			return errors.New(info)
+		}
+		return err
+	})
+	conn, err := net.Dial("tcp", address)
+	must(t, "connect", err)
+	defer conn.Close()
+	must(t, "deadline", conn.SetDeadline(time.Now().Add(testkit.Patience)))
+	_, err = io.WriteString(conn, "SET refused 1\r\nPING\r\n")
+	must(t, "SET", err)
+	if got, err := io.ReadAll(conn); err != nil || !regexp.MustCompile(`^-READONLY.*\n\+PONG\r\n$`).Match(got) {
+		t.Errorf("got %q and %v, want READONLY, PONG and a disconnection", got, err)
 	}
 }
 

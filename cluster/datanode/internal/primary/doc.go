@@ -15,7 +15,8 @@
 //  3. A node that hears of a sole primary with a higher generation refuses writes at once, and until all
 //     partitions are closed. A partition that was opened later stays open, so old news do no harm.
 //  4. A node that starts takes no write before a peer has answered, or askFor has passed.
-//  5. Clients of a cluster that closes are disconnected once: when the new master is known, or after dismissAfter.
+//  5. Clients of a cluster that closes are disconnected when the new master is known, or after dismissAfter.
+//     The front end disconnects those that come later when it refuses their write.
 //
 // # Cost
 //
