@@ -384,6 +384,9 @@ const (
 	// OwnProfile is what another cluster has beside its keys. ID is that cluster's id, and Value the JSON of
 	// package profile.
 	OwnProfile OwnKind = 22
+	// OwnImport is the mark or a checkpoint of an import from Redis. cluster/store (imports.go) draws both. An
+	// entry that changes the mark needs ImportFormat.
+	OwnImport OwnKind = 23
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -34,14 +34,16 @@ const SetBackFormat = 6
 // IndexFormat is the format of entries with an OwnIndex change. Only replicas have to know it, too.
 const IndexFormat = 7
 
-// IndexOptionsFormat is the format of entries that define an index with INDEXMISSING or INDEXEMPTY, and
-// the newest that Decode reads. Only replicas have to know it, too.
-//
-// The number 9 is taken by a format of the cluster's metadata, which is switched on together with these.
+// IndexOptionsFormat is the format of entries that define an index with INDEXMISSING or INDEXEMPTY. Only
+// replicas have to know it, too.
 const IndexOptionsFormat = 8
 
 // RestoredFormat is the format of entries with an OwnRestored change. Only replicas have to know it, too.
 const RestoredFormat = IndexOptionsFormat
+
+// ImportFormat is the format of entries that change the mark of an import, and the newest that Decode
+// reads. Only replicas have to know it, too.
+const ImportFormat = 9
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -224,5 +226,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, IndexOptionsFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, ImportFormat)
 }

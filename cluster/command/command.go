@@ -153,8 +153,11 @@ type Context struct {
 	// keys. The slices are borrowed until Run returns.
 	Args [][]byte
 	// Now is the time in ms since 1970 from which expiry and relative times are computed.
-	Now  int64
-	View View
+	Now int64
+	// NoExpiry makes a write treat expired keys and fields as live, as a Redis replica does for the
+	// commands of its master.
+	NoExpiry bool
+	View     View
 	// Tx is nil for a read.
 	Tx Tx
 	// Random is a random number that the caller draws for this evaluation. Commands derive all

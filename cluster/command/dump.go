@@ -174,7 +174,7 @@ func runRestore(c *Context) error {
 		ttl += c.Now
 	}
 	c.Reply.OK()
-	if ttl == 0 || ttl > c.Now {
+	if ttl == 0 || ttl > c.expiredUntil() {
 		c.emitWhole(key, r, &w, ttl)
 	} else if r.live { // the key in the payload has already expired
 		c.emitDel(key, r)

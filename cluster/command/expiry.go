@@ -59,7 +59,7 @@ func (c *Context) expire(unit, base int64) error {
 		return nil
 	}
 	c.Reply.Int(1)
-	if when <= c.Now {
+	if when <= c.expiredUntil() {
 		c.emitDel(key, r)
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 // gone reports whether e is a field that has expired.
 func (c *Context) gone(m *event.Meta, e *Element) bool {
-	return m.Type == event.TypeHash && e.Score != 0 && int64(e.Score) <= c.Now
+	return m.Type == event.TypeHash && e.Score != 0 && int64(e.Score) <= c.expiredUntil()
 }
 
 // readElement reads an element of a key whose row is m. Of a field that has expired, only Version and Score are
@@ -94,7 +94,7 @@ type fieldChange struct {
 // changeFields begins a change of the hash r at Args[1]. A time that has passed removes the fields.
 func (c *Context) changeFields(r *row, when int64) *fieldChange {
 	op := event.OpHSet
-	if when != 0 && when <= c.Now {
+	if when != 0 && when <= c.expiredUntil() {
 		op = event.OpHDel
 	}
 	return &fieldChange{c: c, r: r, when: when, put: c.change(op, c.Args[1], r), at: map[string]int{}}

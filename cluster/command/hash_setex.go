@@ -126,7 +126,7 @@ func runHSetEx(c *Context) error {
 		}
 	}
 	op := event.OpHSet
-	if o.timed && o.when <= c.Now { // the fields are removed at once
+	if o.timed && o.when <= c.expiredUntil() { // the fields are removed at once
 		op = event.OpHDel
 	}
 	m := c.change(op, key, r)

@@ -107,3 +107,13 @@ func tau(x float64) float64 {
 		}
 	}
 }
+
+// SameSketch reports whether two strings are HyperLogLogs with equal registers. Their forms and cached
+// counts may differ.
+func SameSketch(a, b []byte) bool {
+	if !sketch(a).valid() || !sketch(b).valid() {
+		return false
+	}
+	var ofA, ofB registers
+	return ofA.merge(a) && ofB.merge(b) && ofA == ofB
+}

@@ -13,6 +13,14 @@ type row struct {
 	live   bool // the key exists: its row is stored and hasn't expired
 }
 
+// expiredUntil returns the time in ms up to which keys and fields count as expired.
+func (c *Context) expiredUntil() int64 {
+	if c.NoExpiry {
+		return 0
+	}
+	return c.Now
+}
+
 // look reads a key. The returned row is valid until the next look, and its value until the next
 // call on the view or Tx.
 func (c *Context) look(key []byte) (*row, error) {
@@ -23,7 +31,7 @@ func (c *Context) look(key []byte) (*row, error) {
 	r := &c.row
 	r.Meta = m
 	r.stored = ok && m.Type != event.TypeNone
-	r.live = r.stored && !m.Expired(c.Now)
+	r.live = r.stored && !m.Expired(c.expiredUntil())
 	if r.live {
 		c.Hits++
 	} else {
@@ -110,7 +118,7 @@ func (c *Context) clearedExpiry(r *row) event.Version {
 
 // mustReplace reports whether the row or tombstone r has expired. Readers of the changes and other
 // clusters may still have its content. A write must then replace all of the content.
-func (c *Context) mustReplace(r *row) bool { return !r.live && r.Expired(c.Now) }
+func (c *Context) mustReplace(r *row) bool { return !r.live && r.Expired(c.expiredUntil()) }
 
 // emitDel removes a key as a write, with a new version.
 func (c *Context) emitDel(key []byte, r *row) {

@@ -205,7 +205,7 @@ func runGetEX(c *Context) error {
 		return err
 	}
 	switch {
-	case o.when != nil && expireAt <= c.Now:
+	case o.when != nil && expireAt <= c.expiredUntil():
 		c.emitDel(c.Args[1], r)
 	case o.when != nil:
 		c.emitExpiry(c.Args[1], r, expireAt)

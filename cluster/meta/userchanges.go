@@ -7,8 +7,8 @@ import (
 )
 
 // UserLogFormat is the value of Namespace.EventFormat from which on a store may keep the users apart from
-// the namespace's record, as a log of UserChanges. No event has this format. An earlier release finds no
-// users in such a namespace, and so refuses their logins.
+// the namespace's record, as a log of UserChanges. An earlier release finds no users in such a namespace,
+// and so refuses their logins.
 const UserLogFormat = 9
 
 // NewestFormat is Node.EventFormat of this release.

@@ -59,12 +59,16 @@ func (e *expirer) expire(now time.Time) error {
 	if e.more = e.servingNow(); !e.more {
 		return nil
 	}
-	if e.lead.hasRoom() && e.group.Space() != multiraft.SpaceNone {
+	// During an import the source removes its expired keys. A command that prolongs one may be on its way.
+	mark, err := e.applier.store.ImportMark()
+	if err != nil {
+		return fmt.Errorf("partition %s: expiry: %w", e.name, err)
+	}
+	if e.more = !mark.Active(); e.more && e.lead.hasRoom() && e.group.Space() != multiraft.SpaceNone {
 		written := e.applier.store.Expiries()
 		limit := min(expireKeys+written-e.seen, expireMost)
 		e.seen = written
 		until := e.expiredUntil(now)
-		var err error
 		if e.inPages() {
 			err = e.expirePage(e.proposer.clock.Wall(now.UnixMilli()))
 		} else {

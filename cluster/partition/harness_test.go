@@ -215,7 +215,7 @@ func (m *member) start() {
 		Cluster: "test", Namespace: "default", Group: testGroup, Replica: m.raft, Members: members, Voters: voters,
 		Preferred: m.id == 1, Dir: filepath.Join(m.dir, "default-0"), OpenEngine: m.openEngine,
 		Cache: store.NewCache(1<<20, 0), Log: m.log, Node: m.node, Logger: logger,
-		Fatal: func(err error) { m.t.Errorf("node %d: %v", m.id, err) }, Settings: Settings{EventFormat: event.IndexOptionsFormat}, StoreTurns: always,
+		Fatal: func(err error) { m.t.Errorf("node %d: %v", m.id, err) }, Settings: Settings{EventFormat: event.ImportFormat}, StoreTurns: always,
 	}
 	if m.c.tune != nil {
 		m.c.tune(&opts)

@@ -90,6 +90,10 @@ func (ld *leader) switchTask(to RoleSwitch, found *store.Role) *task {
 			ld.answerRead(l, req)
 			return
 		}
+		if err := ld.mayOpen(); err != nil && !to.SyncerOnly {
+			ld.refuseTask(l, req, err)
+			return
+		}
 		b := ld.evaluator.openBatch()
 		if switches {
 			b.Put(store.RoleChange(to.SyncerOnly))
@@ -103,6 +107,15 @@ func (ld *leader) switchTask(to RoleSwitch, found *store.Role) *task {
 		b.role = found
 		ld.proposer.answerWithBatch(l, req, b)
 	}}
+}
+
+// mayOpen returns an error if the partition must stay closed for clients.
+func (ld *leader) mayOpen() error {
+	mark, err := ld.applier.store.ImportMark()
+	if mark.Active() {
+		return ImportRefusal("an import from Redis is under way: end it with zankv-cdc import --cutover or --abort")
+	}
+	return err
 }
 
 // settleRole updates the leader's copy of the role when a switch is applied.

@@ -172,7 +172,12 @@ func (ld *leader) runAlone(l *lane, req *command.Request, b *batch, before int) 
 
 // runPages evaluates a command with all its pages, as a part of the open batch.
 func (eval *evaluator) runPages(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) error {
-	c, begin := eval.prepare(spec, args, reply, b), len(reply.Buf)
+	return eval.evaluatePages(eval.prepare(spec, args, reply, b), b)
+}
+
+// evaluatePages is runPages for a prepared context.
+func (eval *evaluator) evaluatePages(c *command.Context, b *batch) error {
+	reply, begin := c.Reply, len(c.Reply.Buf)
 	for {
 		if err := c.Evaluate(); err != nil {
 			return err

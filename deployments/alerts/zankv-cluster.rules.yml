@@ -399,6 +399,24 @@ groups:
           summary: "The regular backup of namespace {{ $labels.partition }} hasn't succeeded for too long"
           action: "Read the backup's log, and run it again."
 
+      - alert: ZanKVImportStuck
+        expr: max by (partition) (zankv_health_finding{code="import-stuck"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The import of namespace {{ $labels.partition }} from Redis makes no progress"
+          action: "zankv-cdc doctor gives the reason, and the importer's machine."
+
+      - alert: ZanKVImportOpen
+        expr: max by (partition) (zankv_health_finding{code="importing"}) > 0
+        for: 7d
+        labels:
+          severity: warning
+        annotations:
+          summary: "Namespace {{ $labels.partition }} has followed Redis for a week, and refuses clients' writes"
+          action: "End the import with zankv-cdc import --cutover or --abort."
+
       - alert: ZanKVEtcdAway
         expr: max by (instance) (zankv_health_finding{code="etcd-away"}) > 0
         for: 1m

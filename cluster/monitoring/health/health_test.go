@@ -87,7 +87,12 @@ func TestJudge(t *testing.T) {
 		"etcd is away":             {func(p *Picture) { p.Etcd = Etcd{Away: "refused"} }, 5, "etcd-away w", true},
 		"a member of etcd is down": {
 			func(p *Picture) { p.Etcd.Members = []EtcdMember{{}, {}, {Down: "gone"}} }, 5, "etcd-member-down w", true},
-		"a late backup":             {func(p *Picture) { p.LateBackups = []LateBackup{{Namespace: "a"}} }, 0, "backup-overdue w a", true},
+		"a late backup":   {func(p *Picture) { p.LateBackups = []LateBackup{{Namespace: "a"}} }, 0, "backup-overdue w a", true},
+		"an import":       {func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour)}} }, 0, "importing w a", true},
+		"a silent import": {func(p *Picture) { p.Imports = []Import{{Namespace: "a"}} }, 0, "import-stuck w a", true},
+		"a stopped import": {
+			func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour), Problem: "x"}} },
+			0, "import-stuck w a", true},
 		"etcd fills":                {func(p *Picture) { p.Etcd.Size = 1600 << 20 }, 0, "etcd-low w", true},
 		"etcd is full":              {func(p *Picture) { p.Etcd.Size = 2000 << 20 }, 0, "etcd-full c", true},
 		"etcd says that it is full": {func(p *Picture) { p.Etcd.Alarms = []string{"NOSPACE"} }, 0, "etcd-full c", true},

@@ -34,6 +34,7 @@ type Picture struct {
 	// StaleNamespaces lists namespaces of which etcd has older metadata than this node.
 	StaleNamespaces []string
 	LateBackups     []LateBackup
+	Imports         []Import // of the namespaces whose first partition is led here
 	Disk            Disk
 	Etcd            Etcd
 	Clock           Clock

@@ -82,6 +82,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterLibrariesServer(g, libraryServer{server: s})
 	replaypb.RegisterRestoredServer(g, restoredServer{server: s})
 	replaypb.RegisterProfilesServer(g, profileServer{server: s})
+	replaypb.RegisterImportServer(g, importServer{server: s})
 }
 
 // Wait waits for the server's goroutines. Call it after the gRPC server has stopped.

@@ -79,6 +79,8 @@ var remedies = map[health.Code]remedy{
 	"replicas-disagree": compare, "comparison-overdue": compare,
 	"etcd-member-down": {command: "zankv etcd members --config /etc/zankv/node.json"},
 	"backup-overdue":   {command: "journalctl -u zankv-backup@PARTITION -n 100"},
+	"importing":        {command: "zankv-cdc import --help"},
+	"import-stuck":     {command: "zankv-cdc import --help"},
 	"tls-expiring":     showTLS, "tls-expired": showTLS, "tls-files": showTLS,
 	"etcd-away": etcdStatus, "etcd-low": etcdStatus, "etcd-full": etcdStatus,
 	"clock-outlier":  clock,

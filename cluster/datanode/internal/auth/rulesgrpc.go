@@ -20,6 +20,9 @@ var (
 	notes   = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Write, Replication: true}
 	merges  = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Write, Replication: true, Changes: true}
 	runsCDC = access.Rule{Needs: access.Operate | access.Replicate, Use: access.Read, Replication: true}
+	// An import closes a namespace, and runs commands without the rules of a user.
+	beginsImport = access.Rule{Needs: access.Operate, Use: access.Write, Changes: true}
+	imports      = access.Rule{Needs: access.Operate, Use: access.Write}
 )
 
 // grpcRules says who may call each gRPC method. A method without a rule is refused.
@@ -56,6 +59,12 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Profiles/Export":      exports,
 	"/zankv.replay.v1.Profiles/Note":        notes,
 	"/zankv.replay.v1.Profiles/Merge":       merges,
+
+	"/zankv.replay.v1.Import/Read":  reads,
+	"/zankv.replay.v1.Import/Begin": beginsImport,
+	"/zankv.replay.v1.Import/End":   beginsImport,
+	"/zankv.replay.v1.Import/Note":  imports,
+	"/zankv.replay.v1.Import/Apply": imports,
 
 	"/zankv.compare.v1.Compare/Digests":   reads,
 	"/zankv.compare.v1.Compare/Keys":      reads,

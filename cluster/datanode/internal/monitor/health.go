@@ -226,6 +226,9 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 		p.Driver = *d
 	}
 	m.o.Scrubs.AddTo(p)
+	if p.Pace.Hung == "" { // a store may not answer
+		p.Imports = lookAtImports(m.o.Table)
+	}
 	if view := m.o.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
 		p.LateBackups = lateBackups(view, p.Now)

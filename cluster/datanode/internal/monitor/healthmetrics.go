@@ -51,6 +51,7 @@ func (m *Health) collectHealth(out metric.Scrape) {
 	}
 	out.Gauge(clusterUnserved, float64(len(p.Unserved)))
 	m.collectDisk(out)
+	importHealth(p, out)
 	clockHealth(&p.Clock, out)
 	certificateHealth(p.Certificate, out)
 	out.Gauge(etcdUp, metric.Bool(p.Etcd.Away == ""))
