@@ -60,9 +60,7 @@ func Password(c *cli.Context, twice bool) (string, error) {
 func readPassword(c *cli.Context, option string, twice bool) (string, error) {
 	switch option {
 	case "password-file":
-		text, err := textfile.Read(c.String(option))
-		line, _, _ := strings.Cut(string(text), "\n")
-		return strings.TrimSuffix(line, "\r"), err
+		return FirstLine(c.String(option))
 	case "password-env":
 		return os.Getenv(c.String(option)), nil
 	}
@@ -75,6 +73,13 @@ func readPassword(c *cli.Context, option string, twice bool) (string, error) {
 		err = errors.New("the two passwords differ")
 	}
 	return password, err
+}
+
+// FirstLine returns the first line of a text file, without its end.
+func FirstLine(path string) (string, error) {
+	text, err := textfile.Read(path)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return strings.TrimSuffix(line, "\r"), err
 }
 
 // TakePassword gives PasswordFlags to commands that read or write a namespace, or to their subcommands if

@@ -32,7 +32,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		ErrWriter:   stderr,
 		Commands: program.TakePassword(
 			tailCommand(), historyCommand(), changefeedCommand(), checkpointCommand(), consumersCommand(),
-			verifyCommand(), doctorCommand(), syncCommand(),
+			verifyCommand(), doctorCommand(), syncCommand(), importCommand(),
 		),
 	})
 }

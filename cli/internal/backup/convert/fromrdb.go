@@ -35,12 +35,12 @@ type FromOptions struct {
 // FromRDB turns an RDB file into a backup with its databases, in a folder that it creates anew. The
 // same file always gives the same backup. Memory is needed for the largest key.
 func FromRDB(path, dir string, o FromOptions) error {
-	data, unmap, err := mapFile(path)
+	data, unmap, err := MapFile(path)
 	if err != nil {
 		return err
 	}
 	defer unmap()
-	r := &reading{FromOptions: o, dir: dir, left: leftOut{skip: o.Skip, say: o.Say}}
+	r := &reading{FromOptions: o, dir: dir, left: LeftOut{skip: o.Skip, say: o.Say}}
 	home := r.maker(0).Manifest()
 	err = rdb.Each(data, limits.MaxEvent, r.key, func(code []byte) {
 		home.Libraries = append(home.Libraries, bytes.Clone(code))
@@ -63,8 +63,8 @@ func FromRDB(path, dir string, o FromOptions) error {
 	return err
 }
 
-// mapFile makes a file's content readable as memory, which the system can take back at any time.
-func mapFile(path string) (data []byte, unmap func(), err error) {
+// MapFile makes a file's content readable as memory, which the system can take back at any time.
+func MapFile(path string) (data []byte, unmap func(), err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, err
@@ -84,7 +84,7 @@ type reading struct {
 	FromOptions
 	dir      string
 	makers   [database.Count]*backupdir.Maker
-	left     leftOut
+	left     LeftOut
 	elements []backupfmt.Element
 }
 
@@ -125,18 +125,18 @@ func (r *reading) finish() error {
 func (r *reading) key(k *rdb.Key) error {
 	switch {
 	case k.Keyless:
-		r.left.add("no key", k.Foreign)
+		r.left.Add("no key", k.Foreign)
 		return nil
 	case r.Databases != nil && !slices.Contains(r.Databases, int(k.Database)):
 		return nil
 	case k.Database >= database.Count:
-		r.left.add(keyName(k.Database, k.Name), fmt.Sprintf("a database above %d", database.Count-1))
+		r.left.Add(KeyName(k.Database, k.Name), fmt.Sprintf("a database above %d", database.Count-1))
 		return nil
 	case k.Foreign != "":
-		r.left.add(keyName(k.Database, k.Name), k.Foreign)
+		r.left.Add(KeyName(k.Database, k.Name), k.Foreign)
 		return nil
 	case k.Stream != nil && k.Stream.Producers > 0:
-		r.Say(keyName(k.Database, k.Name) + ": the stream's entries are kept, but not the message ids of XADD IDMP")
+		r.Say(KeyName(k.Database, k.Name) + ": the stream's entries are kept, but not the message ids of XADD IDMP")
 	}
 	t, ok := backupfmt.TypeOf(k.Type)
 	if !ok {

@@ -7,9 +7,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// leftOut collects the data that a conversion can't carry. With skip, each item is listed at once.
+// LeftOut collects the data that a conversion can't carry. With skip, each item is listed at once.
 // Otherwise it is counted for an error that names every kind.
-type leftOut struct {
+type LeftOut struct {
 	skip  bool
 	say   func(string)
 	kinds []kind
@@ -23,12 +23,13 @@ type kind struct {
 
 const mostKinds = 32
 
-func keyName(database uint64, key []byte) string {
+// KeyName names a key for people.
+func KeyName(database uint64, key []byte) string {
 	return fmt.Sprintf("key %q in database %d", key, database)
 }
 
-// add notes an item, such as a key. what describes its kind.
-func (l *leftOut) add(item, what string) {
+// Add notes an item, such as a key. what describes its kind.
+func (l *LeftOut) Add(item, what string) {
 	if l.skip {
 		l.say("skipped " + item + ": " + what)
 		return
@@ -47,7 +48,7 @@ func (l *leftOut) add(item, what string) {
 }
 
 // String names the kinds that weren't skipped, or is empty.
-func (l *leftOut) String() string {
+func (l *LeftOut) String() string {
 	var all []string
 	for _, k := range l.kinds {
 		if k.count > 1 {

@@ -48,7 +48,7 @@ func ToRDB(b *backupdir.Backup, path string, o ToOptions) error {
 func writeRDB(f *os.File, all []backupdir.Database, o ToOptions) error {
 	buffered := bufio.NewWriterSize(f, flushBytes)
 	out := rdb.NewFile(buffered).For(o.Server)
-	w := &writing{out: out, server: o.Server, left: leftOut{skip: o.Skip, say: o.Say}}
+	w := &writing{out: out, server: o.Server, left: LeftOut{skip: o.Skip, say: o.Say}}
 	for _, d := range all {
 		if err := w.database(d); err != nil {
 			return err
@@ -68,7 +68,7 @@ func writeRDB(f *os.File, all []backupdir.Database, o ToOptions) error {
 type writing struct {
 	out       *rdb.File
 	server    rdb.Server
-	left      leftOut
+	left      LeftOut
 	libraries [][]byte // of database 0
 }
 
@@ -82,14 +82,14 @@ func (w *writing) database(d backupdir.Database) error {
 		}
 		for _, name := range library.SetOf(d.Manifest.Indexes).Names() {
 			index, _ := library.IndexOf(name)
-			w.left.add(fmt.Sprintf("index %q", index), "the definition of an index")
+			w.left.Add(fmt.Sprintf("index %q", index), "the definition of an index")
 		}
 	}
 	if d.Number > 0 {
 		for _, code := range d.Manifest.Libraries {
 			if !slices.ContainsFunc(w.libraries, func(shared []byte) bool { return bytes.Equal(shared, code) }) {
 				head, _, _ := bytes.Cut(code, []byte{'\n'})
-				w.left.add(fmt.Sprintf("%q in database %d", head, d.Number), "a library of a single database")
+				w.left.Add(fmt.Sprintf("%q in database %d", head, d.Number), "a library of a single database")
 			}
 		}
 	}
@@ -114,10 +114,10 @@ func (w *writing) begin(
 	}
 	switch {
 	case expire && !w.server.Fields:
-		w.left.add(keyName(uint64(d.Number), key), rdb.WhatFields)
+		w.left.Add(KeyName(uint64(d.Number), key), rdb.WhatFields)
 		return false, nil
 	case t == event.TypeJSON && !w.server.JSON:
-		w.left.add(keyName(uint64(d.Number), key), rdb.WhatJSON)
+		w.left.Add(KeyName(uint64(d.Number), key), rdb.WhatJSON)
 		return false, nil
 	case expire:
 		w.out.KeyFields(key, rec.Facts.ExpireAt, items)

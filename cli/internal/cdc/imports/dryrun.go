@@ -1,0 +1,246 @@
+package imports
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cdc/base/private"
+	"github.com/zankv/zankv/cli/internal/backup/restore"
+	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// Weight says what a finding of a dry run means.
+type Weight string
+
+// The weights.
+const (
+	Stops Weight = "stops" // the import or the application
+	Check Weight = "check" // it may, or it couldn't be checked
+	Note  Weight = "note"
+)
+
+// Finding is a result of a dry run.
+type Finding struct {
+	Weight Weight `json:"weight"`
+	Text   string `json:"text"`
+}
+
+// smallBacklog is a repl-backlog-size that a busy master fills during a restart of the importer.
+const smallBacklog = 64 << 20
+
+type dryRun struct {
+	*Options
+	target   *target
+	limits   restore.Limits
+	findings []Finding
+}
+
+// DryRun returns what would stop an import or the application. It fetches a dump of each master, and changes
+// nothing on either side.
+func DryRun(ctx context.Context, o Options) ([]Finding, error) {
+	t, err := findTarget(ctx, o.Cluster, o.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	d := &dryRun{Options: &o, target: t}
+	if d.limits, err = o.askLimits(ctx, t); err != nil {
+		return nil, err
+	}
+	if err := d.unlessRefused(t.checkEmpty(ctx)); err != nil {
+		return nil, err
+	}
+	shards, _, err := source.Discover(ctx, &o.Source)
+	err = d.unlessRefused(err)
+	for i := 0; err == nil && i < len(shards); i++ {
+		err = d.shard(ctx, shards[i])
+	}
+	slices.SortStableFunc(d.findings, func(a, b Finding) int {
+		order := []Weight{Stops, Check, Note}
+		return slices.Index(order, a.Weight) - slices.Index(order, b.Weight)
+	})
+	return d.findings, err
+}
+
+func (d *dryRun) add(w Weight, format string, args ...any) {
+	if f := (Finding{w, fmt.Sprintf(format, args...)}); !slices.Contains(d.findings, f) {
+		d.findings = append(d.findings, f)
+	}
+}
+
+// unlessRefused turns a refusal into a finding, and returns other errors.
+func (d *dryRun) unlessRefused(err error) error {
+	if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.Refused {
+		d.add(Stops, "%v", err)
+		return nil
+	}
+	return err
+}
+
+func (d *dryRun) shard(ctx context.Context, s source.Shard) error {
+	master := source.NewMaster(&d.Source, s)
+	defer master.Close()
+	info, err := master.Locate(ctx, "")
+	if err != nil {
+		return d.unlessRefused(err)
+	}
+	c := d.Source.Client(master.Address(), 0)
+	defer c.Close()
+	d.settings(info)
+	// In a Redis Cluster the keys of a command share a slot, and so a partition.
+	crosses := d.target.cut.Partitions > 1 && (s.Slots == "" || d.target.cut.Hash != store.HashCRC16)
+	if err := d.commands(ctx, c, crosses); err != nil {
+		d.add(Check, "the application's commands weren't checked: %v", err)
+	}
+	if err := d.modules(ctx, c); err != nil {
+		d.add(Check, "the modules weren't checked: %v", err)
+	}
+	d.users(ctx, master.Address())
+	return d.unlessRefused(d.dump(ctx, master, info))
+}
+
+func (d *dryRun) settings(info source.Info) {
+	if size := info.Number("repl_backlog_size"); size < smallBacklog {
+		d.add(Note, "repl-backlog-size is %s: if clients write more while the importer is away, the import starts over",
+			term.Bytes(size))
+	}
+	if policy := info["maxmemory_policy"]; info.Number("maxmemory") > 0 && policy != "noeviction" {
+		d.add(Check, "the source evicts keys (%s), and ZanKV never does", policy)
+	}
+}
+
+// commands checks the commands that the server has run since its start or CONFIG RESETSTAT.
+func (d *dryRun) commands(ctx context.Context, c *redis.Client, crosses bool) error {
+	stats, err := source.AskInfo(ctx, c, "commandstats")
+	if err != nil {
+		return err
+	}
+	var several []string
+	for _, field := range slices.Sorted(maps.Keys(stats)) {
+		name, calls := strings.TrimPrefix(field, "cmdstat_"), stats.Part(field, "calls")
+		main, sub, _ := strings.Cut(name, "|")
+		spec := command.Lookup([]byte(main))
+		if spec != nil && sub != "" {
+			spec = spec.Subcommand([]byte(sub))
+		}
+		switch {
+		case calls == "0":
+		case spec == nil || spec.Refusal != "":
+			if err := d.lacking(ctx, c, name, calls); err != nil {
+				return err
+			}
+		case crosses && needsOnePartition(spec):
+			several = append(several, strings.ToUpper(name))
+		}
+	}
+	if len(several) > 0 {
+		d.add(Check, "the keys of each call of %s must be in one of the %d partitions: give them one {hash tag}, or use "+
+			"a namespace with one partition", strings.Join(several, ", "), d.target.cut.Partitions)
+	}
+	return nil
+}
+
+// lacking adds the finding for a command that ZanKV lacks or refuses.
+func (d *dryRun) lacking(ctx context.Context, c *redis.Client, name, calls string) error {
+	described, err := c.Do(ctx, "command", "info", name).Slice()
+	if err != nil {
+		return fmt.Errorf("COMMAND INFO: %w", err)
+	}
+	var flags []any
+	for _, one := range described {
+		if fields, _ := one.([]any); len(fields) > 2 {
+			flags, _ = fields[2].([]any)
+		}
+	}
+	name = fmt.Sprintf("%s (calls: %s)", strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls)
+	switch {
+	case slices.Contains(flags, "write"):
+		d.add(Stops, "ZanKV lacks the write command %s", name)
+	case slices.Contains(flags, "admin"), strings.HasPrefix(name, "CLUSTER "):
+		d.add(Note, "ZanKV lacks the administrative command %s", name)
+	default:
+		d.add(Stops, "ZanKV lacks %s: the application would get an error", name)
+	}
+	return nil
+}
+
+// needsOnePartition reports whether a command may have several keys, and refuses those of several partitions.
+func needsOnePartition(s *command.Spec) bool {
+	several := s.LastKey != s.FirstKey || s.NumKeys != 0 || s.MoreKeys != nil
+	spreads := s.Gather != command.GatherNone && s.Indivisible == nil || s.Flags&command.RepliesKey != 0
+	return several && !spreads || s.Flags&command.Scripted != 0 && s.Scope == command.ScopeKeys
+}
+
+func (d *dryRun) modules(ctx context.Context, c *redis.Client) error {
+	info, err := c.Info(ctx, "modules").Result()
+	for line := range strings.Lines(info) {
+		name := source.Info{"": strings.TrimPrefix(line, "module:")}.Part("", "name")
+		// Valkey lists its Lua engine.
+		if name != "" && !slices.Contains([]string{"ReJSON", "json", "lua"}, name) {
+			d.add(Note, "the module %s is loaded: its keys and commands stop the import if the application uses them", name)
+		}
+	}
+	return err
+}
+
+func (d *dryRun) users(ctx context.Context, address string) {
+	users, err := askUsers(ctx, &d.Source, address)
+	if err != nil {
+		d.add(Check, "the users weren't checked: %v", err)
+	}
+	for _, u := range users {
+		switch {
+		case u.problem == "":
+			d.add(Note, "user %q can be taken over with --users", u.name)
+		case u.name == "default":
+			d.add(Note, "user %q can't be taken over: %s", u.name, u.problem)
+		default:
+			d.add(Check, "user %q can't be taken over: %s", u.name, u.problem)
+		}
+	}
+}
+
+func (d *dryRun) dump(ctx context.Context, master *source.Master, info source.Info) error {
+	link, err := master.Sync(ctx, "", source.Anew)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	defer context.AfterFunc(ctx, link.Close)()
+	if err := private.MkdirAll(d.Dir); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(d.Dir, "dry-run-*.rdb")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	if err := errors.Join(link.ReceiveDump(f), f.Close()); err != nil {
+		return err
+	}
+	link.Close()
+	s, err := surveyDump(ctx, f.Name(), d.limits)
+	if source.Final(err) {
+		d.add(Stops, "%v", err)
+		return nil
+	}
+	if refused := s.refused.String(); refused != "" {
+		d.add(Stops, "ZanKV can't store %s", refused)
+	}
+	if dropped := s.dropped.String(); dropped != "" {
+		d.add(Check, "not imported: %s", dropped)
+	}
+	d.add(Note, "%s (%s) has %s; function libraries: %d", link.Address, info.Product(), term.Count(s.keys, "key"),
+		len(s.libraries))
+	return err
+}

@@ -1,0 +1,163 @@
+package imports
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
+)
+
+const (
+	// windowBytes bounds the memory of all commands that wait for their partitions.
+	windowBytes = 16 << 20
+	// waveBytes is the size at which commands are handed to the lanes, if the source has more at hand.
+	waveBytes = 256 << 10
+	// unitOverhead is the memory of a unit beyond its arguments.
+	unitOverhead = 256
+)
+
+// wave is the commands that were handed to the lanes together.
+type wave struct {
+	after   progress // when it and all earlier waves are applied
+	arrived time.Time
+	bytes   int64
+	parts   sync.WaitGroup // ended by a lane also if the pipeline fails
+}
+
+// pipeline takes one copy of a shard, and its stream, to the partitions. One goroutine adds to it.
+type pipeline struct {
+	ctx    context.Context // ends with the first error
+	fail   context.CancelCauseFunc
+	group  sync.WaitGroup
+	target *target
+	window *semaphore.Weighted
+	name   string // the shard's
+	copy   int64
+	id     func() string // returns the current replication id
+	waves  chan *wave
+
+	lanes   map[partitionID]*lane
+	opened  [database.Count]bool
+	touched []*lane // have a part of the next wave
+	next    *wave
+	// transaction counts the calls of begin. A lane adds to its last unit if that has the same number.
+	transaction int
+}
+
+// watcher learns of a pipeline's progress.
+type watcher interface {
+	// waiting says when the oldest command that isn't applied has arrived.
+	waiting(arrived time.Time)
+	applied(progress)
+}
+
+// run lets feed add commands, until it or a lane fails, or ctx ends. If feed returns nil, run returns when all
+// that it has flushed is applied.
+func (p *pipeline) run(ctx context.Context, w watcher, feed func() error) error {
+	p.ctx, p.fail = context.WithCancelCause(ctx)
+	defer p.fail(nil)
+	p.waves, p.lanes, p.next = make(chan *wave, 1024), map[partitionID]*lane{}, &wave{}
+	p.group.Go(func() {
+		for next := range p.waves {
+			w.waiting(next.arrived)
+			next.parts.Wait()
+			p.window.Release(next.bytes)
+			if p.ctx.Err() == nil {
+				w.applied(next.after)
+			}
+		}
+	})
+	if err := feed(); err != nil {
+		p.fail(err)
+	}
+	close(p.waves)
+	p.group.Wait()
+	return context.Cause(p.ctx)
+}
+
+// begin begins a transaction: the commands until the next call take effect together in each partition.
+func (p *pipeline) begin() { p.transaction++ }
+
+// place is a command's position, and its time of arrival in ms since 1970.
+type place struct{ offset, step, time int64 }
+
+// add adds a command for one partition. Its place must be above those of the partition's earlier commands.
+func (p *pipeline) add(to partitionID, at place, args [][]byte) (*replaypb.ImportUnit, error) {
+	if !p.opened[to.database] {
+		if err := p.target.open(p.ctx, to.database); err != nil {
+			return nil, err
+		}
+		p.opened[to.database] = true
+	}
+	l := p.lanes[to]
+	if l == nil {
+		l = &lane{pipeline: p, to: to}
+		p.lanes[to] = l
+	}
+	if len(l.collected) == 0 {
+		p.touched = append(p.touched, l)
+	}
+	if len(l.collected) == 0 || l.transaction != p.transaction {
+		l.collected, l.transaction = append(l.collected, newUnit(args)), p.transaction
+	} else {
+		last := l.collected[len(l.collected)-1]
+		last.Commands = append(last.Commands, &replaypb.ImportCommand{Args: args})
+	}
+	u := l.collected[len(l.collected)-1]
+	u.Offset, u.Step, u.Time = at.offset, at.step, at.time
+	if p.next.bytes == 0 {
+		p.next.arrived = time.UnixMilli(at.time)
+	}
+	p.next.bytes += int64(source.Size(args) + unitOverhead)
+	return u, nil
+}
+
+// newUnit makes a unit with one command, in one allocation.
+func newUnit(args [][]byte) *replaypb.ImportUnit {
+	all := new(struct {
+		unit     replaypb.ImportUnit
+		commands [1]*replaypb.ImportCommand
+		first    replaypb.ImportCommand
+	})
+	all.first.Args, all.commands[0], all.unit.Commands = args, &all.first, all.commands[:]
+	return &all.unit
+}
+
+// addToAll adds a command as a unit of its own for each partition of some databases. slots limits a FLUSHDB.
+func (p *pipeline) addToAll(databases []int, at place, slots source.Slots, args ...[]byte) error {
+	p.begin()
+	defer p.begin()
+	for _, to := range p.target.partitions(databases...) {
+		u, err := p.add(to, at, args)
+		if err != nil {
+			return err
+		}
+		u.Slots = slots
+	}
+	return nil
+}
+
+// full reports whether flush is due.
+func (p *pipeline) full() bool { return p.next.bytes >= waveBytes }
+
+// flush hands the added commands to the lanes. Call it between two transactions. It waits while too much is
+// under way.
+func (p *pipeline) flush(after progress) error {
+	w := p.next
+	w.after, w.bytes = after, min(w.bytes, windowBytes)
+	if err := p.window.Acquire(p.ctx, w.bytes); err != nil {
+		return err
+	}
+	w.parts.Add(len(p.touched))
+	for _, l := range p.touched {
+		l.enqueue(w)
+	}
+	p.touched, p.next = p.touched[:0], &wave{}
+	p.waves <- w
+	return nil
+}
