@@ -190,7 +190,7 @@ func takeRound(ctx context.Context, o *Options, sections []Section, taken Result
 	}
 	for _, m := range order {
 		var samples Samples
-		err := within(ctx, measureLimit+20*o.Each, func(ctx context.Context) (err error) {
+		err := within(ctx, measureLimit+20*o.Each+m.Longer, func(ctx context.Context) (err error) {
 			samples, err = m.Run(ctx)
 			return err
 		})

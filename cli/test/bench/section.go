@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Samples are the numbers of one measurement in one round, by name. Names have the form
@@ -18,6 +19,8 @@ type Measurement struct {
 	// that they follow each other.
 	Turn int
 	Run  func(ctx context.Context) (Samples, error)
+	// Longer is added to the time limit of a measurement that takes minutes.
+	Longer time.Duration
 }
 
 // System is a measured system. It is started once, before the first round, and stopped after the

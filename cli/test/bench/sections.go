@@ -91,6 +91,8 @@ func allSections(o *Options) []Section {
 		syncSection(o, broker),
 		fullSyncSection(o, broker),
 		backupSection(o),
+		importSection(o),
+		largeImportSection(o),
 		switchSection(o),
 		sentinelSection(o),
 		stopSection(o),
