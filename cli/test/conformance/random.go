@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -92,4 +93,9 @@ func (g *generator) draw(t template, kind byte) (args [][]byte) {
 		args = append(args, []byte(word))
 	}
 	return args
+}
+
+// RandomLines returns a function that draws command lines of all families that can be mixed. Many are errors.
+func RandomLines(seed uint64) func() [][]byte {
+	return newGenerator(seed, slices.DeleteFunc(slices.Clone(families), func(f *family) bool { return f.alone })).next
 }

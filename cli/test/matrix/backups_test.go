@@ -124,3 +124,14 @@ func intoRedisReplica(tr *trip) end {
 	tr.change()
 	return tr.at(replica.Addr())
 }
+
+func byImport(tr *trip) end {
+	from, to := tr.redis(tr.TempDir(), "--repl-diskless-sync-delay", "0"), tr.target("dc-b")
+	tr.story = tr.newStory(tr.T, &cluster{redis: from.Addr()}, tr.kinds)
+	line := []string{"import", "--source", "redis://" + from.Addr(), "--nodes", to.grpc, "--dir", tr.TempDir()}
+	tr.background(tr.CDC, line...)
+	tr.reaches(tr.at(to.redis), tr.story.before)
+	tr.change()
+	tr.do(tr.CDC, append(line, "--cutover", "--max-pause", "1m")...)
+	return tr.at(to.redis)
+}

@@ -68,13 +68,14 @@ func manyKeys(prefix string) []command {
 	return []command{c}
 }
 
-// The names of kinds that a path refuses.
+// The names of kinds that a path refuses or lacks.
 const (
-	streams        = "streams with groups"
-	documents      = "JSON"
-	expiringFields = "fields that expire"
-	libraries      = "function libraries"
-	indexes        = "indexes"
+	streams         = "streams with groups"
+	documents       = "JSON"
+	expiringFields  = "fields that expire"
+	libraries       = "function libraries"
+	indexes         = "indexes"
+	removedByPrefix = "removal by prefix"
 )
 
 // flushed is the database that FLUSHDB empties.
@@ -112,7 +113,7 @@ var kinds = []kind{
 	{"removal by DEL", 0, lines(0, "SET r:1 a|HSET r:2 a 1"), lines(0, "DEL r:1|UNLINK r:2")},
 	{"removal by expiry", 0, lines(0, "SET p:1 a|RPUSH p:2 a"), lines(0, "PEXPIRE p:1 1|PEXPIRE p:2 1")},
 	// The first phase has a range in the log. The second names its keys, as in a namespace that replicates.
-	{"removal by prefix", 0,
+	{removedByPrefix, 0,
 		append(manyKeys("q:{a}1:"), lines(0, "SET q:{a}1 a|SET q:{a}1; a|DELPREFIX q:{a}1:|"+
 			"SET q:{a}1:7 b|HSET q:21 a 1|SET q:22 a EX 90000")...),
 		lines(0, "DELPREFIX q:2|SADD q:22 b")},

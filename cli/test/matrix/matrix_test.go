@@ -31,15 +31,19 @@ type path struct {
 	schemes []string
 	// refuses has, for each kind that isn't carried, a part of the message that says so.
 	refuses map[string]string
+	// lacks are the kinds that the path's source can't hold.
+	lacks []string
 }
 
 // end reads the far end of a path. It is repeated until it gives the source's content, since many
 // paths are asynchronous.
 type end func() (content, error)
 
-// carried returns the kinds that the path doesn't refuse.
+// carried returns the kinds that the path neither refuses nor lacks.
 func (p *path) carried(kinds []kind) []kind {
-	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return p.refuses[k.name] != "" })
+	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool {
+		return p.refuses[k.name] != "" || slices.Contains(p.lacks, k.name)
+	})
 }
 
 // pathsAtOnce bounds the paths with clusters of their own that run at the same time.

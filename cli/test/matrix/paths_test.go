@@ -12,6 +12,9 @@ var paths = []path{
 		refuses: map[string]string{documents: `"j:`, expiringFields: `"f:`, indexes: `index "changed"`}},
 	{name: "a replica of Redis 7.0", run: intoRedisReplica, noIndexes: true,
 		refuses: map[string]string{documents: `key "j:1"`, expiringFields: `key "f:1"`, removedLocally: "local_deletion"}},
+	// cli/test/importtest has JSON and fields that expire.
+	{name: "an import from Redis", run: byImport,
+		lacks: []string{documents, expiringFields, indexes, removedByPrefix, removedLocally}},
 
 	{name: "the syncer, live", run: bySyncer, shares: true},
 	{name: "the syncer, by full sync", run: byFullSync, shares: true},

@@ -22,7 +22,7 @@ import (
 type Certificates struct {
 	CAFile            string
 	CertFile, KeyFile string // the client's
-	server            string // the server's key and certificate in one file, as Java needs them
+	ServerFile        string // the server's key and certificate in one file, as Java needs them
 	Pool              *x509.CertPool
 	clientPair        tls.Certificate
 	authority         *x509.Certificate
@@ -32,11 +32,11 @@ type Certificates struct {
 // MakeCertificates creates a new authority and new certificates in dir.
 func MakeCertificates(dir string) (*Certificates, error) {
 	c := &Certificates{
-		CAFile:   filepath.Join(dir, "ca.pem"),
-		CertFile: filepath.Join(dir, "client.pem"),
-		KeyFile:  filepath.Join(dir, "client-key.pem"),
-		server:   filepath.Join(dir, "server.pem"),
-		Pool:     x509.NewCertPool(),
+		CAFile:     filepath.Join(dir, "ca.pem"),
+		CertFile:   filepath.Join(dir, "client.pem"),
+		KeyFile:    filepath.Join(dir, "client-key.pem"),
+		ServerFile: filepath.Join(dir, "server.pem"),
+		Pool:       x509.NewCertPool(),
 	}
 	if err := c.make(dir); err != nil {
 		return nil, fmt.Errorf("processes: certificates: %w", err)
@@ -48,7 +48,7 @@ func (c *Certificates) make(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	ca, _, err := c.sign("ZanKV tests", 1, x509.ExtKeyUsageAny)
+	ca, _, err := c.sign("ZanKV tests", 1, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (c *Certificates) make(dir string) error {
 	if c.clientPair, err = tls.X509KeyPair(client, clientKey); err != nil {
 		return err
 	}
-	for file, content := range map[string][]byte{c.CAFile: ca, c.CertFile: client, c.KeyFile: clientKey, c.server: append(serverKey, server...)} {
+	for file, content := range map[string][]byte{c.CAFile: ca, c.CertFile: client, c.KeyFile: clientKey, c.ServerFile: append(serverKey, server...)} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (c *Certificates) make(dir string) error {
 
 // sign creates a key and a signed certificate for it, both in PEM. The first call creates the
 // authority, which signs its own certificate.
-func (c *Certificates) sign(name string, serial int64, use x509.ExtKeyUsage) (cert, key []byte, err error) {
+func (c *Certificates) sign(name string, serial int64, uses ...x509.ExtKeyUsage) (cert, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -83,7 +83,7 @@ func (c *Certificates) sign(name string, serial int64, use x509.ExtKeyUsage) (ce
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{use},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: uses,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
 	}
 	if c.authority == nil {
@@ -116,7 +116,7 @@ func (c *Certificates) Client() *tls.Config {
 func (c *Certificates) kafka() map[string]string {
 	return map[string]string{
 		"ssl.keystore.type":       "PEM",
-		"ssl.keystore.location":   c.server,
+		"ssl.keystore.location":   c.ServerFile,
 		"ssl.truststore.type":     "PEM",
 		"ssl.truststore.location": c.CAFile,
 	}
