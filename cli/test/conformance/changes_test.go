@@ -46,6 +46,7 @@ var changes = []change{
 	{both, beginning(`command docs `), anyReply, "arguments have other names, and there are more options"},
 	{both, beginning(`command (info|getkeysandflags) sinterstore`), anyReply, "its destination has the flag OW"},
 	{"redis", beginning(`command info (wait|[ps]?subscribe|cluster\|.*)$`), anyReply, "they have more flags"},
+	{"redis", beginning(`command info acl\|(deluser|save|setuser)$`), anyReply, "they have tips for a cluster"},
 	{"valkey", beginning(`command info `), anyReply, "commands have other flags and categories"},
 }
 
