@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -68,6 +69,11 @@ func TestCutoverFindsDifferences(t *testing.T) {
 	w.cutOver()
 	if err := master.Set(t.Context(), "k", 1, 0).Err(); !redis.HasErrorPrefix(err, "NOREPLICAS") {
 		t.Errorf("a write at the source gives %v", err)
+	}
+	impatient := redis.NewClient(&redis.Options{Addr: master.address(), ReadTimeout: time.Second, MaxRetries: -1})
+	defer impatient.Close()
+	if impatient.Eval(t.Context(), "return redis.call('del', 'text')", nil).Err() == nil {
+		t.Error("a script has written at the source")
 	}
 	do(t, w.target, "SET short 1 PX 1")
 	testkit.Eventually(t, "keys expire again", func() bool { return w.target.DBSize(t.Context()).Val() == 11 })

@@ -87,7 +87,7 @@ func TestKills(t *testing.T) {
 
 	w.cutOver()
 	w.checkSaid(startsOver, false)
-	<-load.done
+	load.awaitEnd(replica)
 	if got, err := w.target.Get(t.Context(), "count").Int64(); got != load.counted {
 		t.Errorf("count is %d (%v), and %d was acknowledged last", got, err, load.counted)
 	}
@@ -112,6 +112,7 @@ func TestRandomCommands(t *testing.T) {
 		checkEqual(t, w.address(), master)
 	}()
 	w.cutOver()
+	load.awaitEnd(master)
 }
 
 func checkLibraries(t *testing.T, w *world, s *source) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,10 +22,11 @@ import (
 
 // workload writes random commands to a master, until that refuses writes.
 type workload struct {
-	t    *testing.T
-	rand *rand.Rand
-	line func() [][]byte
-	done chan struct{}
+	t      *testing.T
+	rand   *rand.Rand
+	line   func() [][]byte
+	done   chan struct{}
+	ending atomic.Bool // connections may break
 
 	sync.Mutex // held during a step, so that a test can hold the writes up
 	clients    []*redis.Client
@@ -72,6 +74,20 @@ func (w *workload) runs(steps int) {
 	})
 }
 
+// awaitEnd returns when the workload has been refused. Redis 6.2 keeps a script waiting until it is disconnected.
+func (w *workload) awaitEnd(master *source) {
+	w.ending.Store(true)
+	testkit.Eventually(w.t, "the workload has ended", func() bool {
+		do(w.t, master.Client, "CLIENT KILL TYPE normal")
+		select {
+		case <-w.done:
+			return true
+		default:
+			return false
+		}
+	})
+}
+
 // step returns false if the master refuses writes.
 func (w *workload) step(ctx context.Context) bool {
 	w.Lock()
@@ -94,7 +110,7 @@ func (w *workload) step(ctx context.Context) bool {
 	n, err := w.clients[0].Incr(ctx, "count").Result()
 	if err == nil {
 		w.counted = n
-	} else if ctx.Err() == nil && !redis.HasErrorPrefix(err, "NOREPLICAS") {
+	} else if ctx.Err() == nil && !redis.HasErrorPrefix(err, "NOREPLICAS") && !w.ending.Load() {
 		w.t.Errorf("INCR: %v", err)
 	}
 	return err == nil

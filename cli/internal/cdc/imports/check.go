@@ -3,11 +3,9 @@ package imports
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -71,8 +69,8 @@ func (k *check) begin(ctx context.Context) (err error) {
 			return err
 		}
 		k.address = k.master.Address()
-		info, err := k.master.Look(ctx)
-		if head, _ := k.spool.State(); err == nil && info.IsMaster() && info.ID() == head.ID {
+		k.info, err = k.master.Look(ctx)
+		if head, _ := k.spool.State(); err == nil && k.info.IsMaster() && k.info.ID() == head.ID {
 			break
 		}
 		if err := wait.For(ctx, retryPause); err != nil { // the link is being restored
@@ -91,6 +89,7 @@ func (k *check) begin(ctx context.Context) (err error) {
 		return failure.New(failure.Invalid, "the source's user needs +config|get +config|set +client|pause +client|unpause",
 			"%w", err)
 	}
+	current.Paused = !k.info.AtLeast(7, 0)
 	if k.fence = k.state.get().fence; k.fence == nil || k.fence.Address != k.address {
 		k.fence = current
 	}
@@ -246,29 +245,4 @@ func verdict(keys map[keyID]string) error {
 	id := slices.MinFunc(slices.Collect(maps.Keys(keys)), func(a, b keyID) int { return cmp.Compare(a.key, b.key) })
 	return differs("the sides differ in %s, such as %.200q in database %d: %s",
 		term.Count(len(keys), "key"), id.key, id.database, keys[id])
-}
-
-func (k *check) pause(ctx context.Context, d time.Duration) error {
-	if err := k.client(0).Do(ctx, "client", "pause", d.Milliseconds(), "write").Err(); err != nil {
-		return fmt.Errorf("CLIENT PAUSE at %s: %w", k.address, err)
-	}
-	return nil
-}
-
-func (k *check) unpause(ctx context.Context) error { return k.client(0).ClientUnpause(ctx).Err() }
-
-// undo lets the master take writes again, also after an earlier cutover that broke off.
-func (k *check) undo(ctx context.Context, paused bool) error {
-	if f := k.state.get().fence; f != nil {
-		c := k.config.Client(f.Address, 0)
-		defer c.Close()
-		if err := f.set(ctx, c); err != nil {
-			return fmt.Errorf("%s (%w)", f.warning(), err)
-		}
-		k.state.update(func(now *shardStatus) { now.fence = nil })
-	}
-	if paused {
-		_ = k.unpause(ctx) // the pause ends by itself, too
-	}
-	return nil
 }

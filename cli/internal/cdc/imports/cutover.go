@@ -150,8 +150,8 @@ func (c *cutover) compareStopped(ctx context.Context) error {
 	}
 	c.paused = time.Now()
 	pause := func(k *check, ctx context.Context) error { return k.pause(ctx, c.maxPause+time.Second) }
-	refuse := func(k *check, ctx context.Context) error { return refusing.set(ctx, k.client(0)) }
-	for _, step := range []func(*check, context.Context) error{pause, (*check).changed, refuse, (*check).last} {
+	steps := []func(*check, context.Context) error{pause, (*check).changed, (*check).refuse, (*check).last}
+	for _, step := range steps {
 		if err := c.each(ctx, step); err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (c *cutover) commit(ctx context.Context) error {
 	if err == nil {
 		err = c.im.target.release(ctx)
 	}
-	_ = c.each(ctx, (*check).unpause) // the pause ends by itself, too
+	_ = c.each(ctx, (*check).dismiss) // otherwise they wait for the end of the pause
 	if err != nil {
 		return failure.New(failure.Unavailable, "repeat the command: it continues",
 			"the source refuses writes, but namespace %s isn't open yet: %v", c.im.Namespace, err)
