@@ -70,7 +70,7 @@ func TestEtcdComesBackEmpty(t *testing.T) {
 				if c.Red(health.LostNamespace); restarts == 0 && time.Since(lost) > 30*time.Second {
 					c.T.Errorf("the finding took %v", time.Since(lost))
 				}
-				if c.Sleep(time.Minute); restarts == 0 {
+				if c.Sleep(90 * time.Second); restarts == 0 { // longer than a changefeed waits for an unknown namespace
 					w.Progress()
 					awaitDelivery(c, "f")
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -24,7 +25,7 @@ type directory struct{ feeds *Service }
 func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
 	ns := d.feeds.o.Table.Lookup(namespace)
 	if ns == nil || int64(number) >= int64(len(ns.Replicas)) {
-		return nil, feed.ErrUnknown
+		return nil, d.feeds.unknown(namespace)
 	}
 	if ns.Meta.Deleted() {
 		return nil, deletedFeed(&ns.Meta)
@@ -41,7 +42,7 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	view := d.feeds.o.Meta.View()
 	ns := view.Namespaces[namespace]
 	if ns == nil {
-		return nil, feed.ErrUnknown
+		return nil, d.feeds.unknown(namespace)
 	}
 	if ns.Deleted() {
 		return nil, deletedFeed(&ns.Namespace)
@@ -59,6 +60,17 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 		}
 	}
 	return parts, nil
+}
+
+// unknown returns the error for a namespace or partition that this node doesn't know. A changefeed gives up
+// on feed.ErrUnknown, but must wait for a namespace that etcd has lost.
+func (sv *Service) unknown(namespace string) error {
+	for _, node := range sv.o.Meta.View().Nodes {
+		if slices.Contains(node.Lost, namespace) {
+			return fmt.Errorf("etcd has lost namespace %s: zankv namespace restore brings it back", namespace)
+		}
+	}
+	return feed.ErrUnknown
 }
 
 // deletedFeed returns the error for readers of a deleted namespace. Every replica gives it, so it
