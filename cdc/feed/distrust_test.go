@@ -181,7 +181,7 @@ func TestReaderRefusesWhatIsNotRight(t *testing.T) {
 		{"short chain", tr.batch(func(b *feedpb.Batch, _ []*feedpb.Record) { b.Chain = b.Chain[1:] }, 0, 1), "content was altered"},
 		{"wrong count", tr.batch(func(b *feedpb.Batch, _ []*feedpb.Record) { b.Count = 3 }, 0, 1), "content was altered"},
 		{"an entry that was rejected", tr.batch(func(_ *feedpb.Batch, r []*feedpb.Record) { r[1].Term = 3 }, 0, 1), "is no event"},
-		{"unknown format", tr.batch(func(_ *feedpb.Batch, r []*feedpb.Record) { r[0].Event[0] = 9 }, 0), "unknown event format 9"},
+		{"unknown format", tr.batch(func(_ *feedpb.Batch, r []*feedpb.Record) { r[0].Event[0] = 99 }, 0), "unknown event format 99"},
 		{"not records", tr.batch(func(b *feedpb.Batch, _ []*feedpb.Record) { b.Records = []byte{0xFF} }, 0), "a record"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

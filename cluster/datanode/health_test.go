@@ -186,7 +186,8 @@ func TestMonitoringManual(t *testing.T) {
 			metrics, missing := exported(t, leader), []string{}
 			for _, name := range regexp.MustCompile(`zankv_[a-z_]*[a-z]`).FindAllString(text, -1) {
 				ofDrivers := strings.HasPrefix(name, "zankv_placedriver_") // their package checks those
-				if !has(metrics, strings.TrimSuffix(name, "_bucket")) && name != "zankv_health_finding" && !ofDrivers {
+				ofImports := strings.HasPrefix(name, "zankv_import_")      // cli/test/importtest checks those
+				if !has(metrics, strings.TrimSuffix(name, "_bucket")) && name != "zankv_health_finding" && !ofDrivers && !ofImports {
 					missing = append(missing, name)
 				}
 			}
