@@ -138,8 +138,8 @@ func (m Import) put(row event.OwnChange) {
 	b.ev.Format = event.ImportFormat
 }
 
-// run evaluates a task, and proposes what a barrier has added to the open batch. After an error it must have
-// added nothing.
+// run calls evaluate on the replica's goroutine, and proposes its changes in the open batch. If evaluate
+// returns an error, it must leave that batch empty.
 func (m Import) run(ctx context.Context, spec *command.Spec,
 	evaluate func(store.ImportMark, *command.Request) error) error {
 	r := m.r
