@@ -22,8 +22,8 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 FAST := -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
-.PHONY: help run build dist test test-system test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
-.PHONY: deps deps-main deps-check deps-test clean
+.PHONY: help run demo build dist test test-system test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
+.PHONY: deps deps-run deps-main deps-check deps-test clean
 
 # The suites have real timeouts, and the installers share apt's lock.
 .NOTPARALLEL:
@@ -31,10 +31,12 @@ export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildv
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 13
 
-# The cluster doesn't wait for the other commands: they are built beside it. With one partition it is to applications like a single Redis.
-run: deps ## install what is missing, build, start a cluster on this machine
-	@$(MAKE) --no-print-directory build COMMANDS=./cli/zankv
-	@nice $(MAKE) --no-print-directory build PROGRESS=end & exec bin/zankv local --partitions 1
+# With one partition, applications see a single Redis.
+run: deps-run build ## install what is missing, build, start a cluster on this machine
+	@exec bin/zankv local --partitions 1
+
+demo: deps-run build ## show two data centres with a conflict, its repair, a switchover and a backup (KAFKA=HOST:PORT)
+	@exec bin/zankv demo $(if $(KAFKA),--kafka '$(KAFKA)')
 
 build: ## build every command into bin/
 	@deployments/toolchain/rocksdb/install.sh
@@ -87,7 +89,7 @@ LASTING := 30m
 soak: deps-test ## run a cluster under load; fails if time, memory or disk space grow (LASTING=30m)
 	@.ci/bench soak --lasting $(LASTING)
 
-proto: deps-check ## generate code from the .proto files anew
+proto: deps-check ## generate code from the .proto files
 	go generate ./...
 
 rocksdb: deps ## install RocksDB, and print the variables with which any go command finds it
@@ -106,6 +108,9 @@ deps: ## install what building needs, if it is missing
 	@deployments/toolchain/deps.sh build
 	@deployments/toolchain/go/install.sh
 	@deployments/toolchain/rocksdb/install.sh
+
+deps-run: deps ## the same, and redis-cli
+	@deployments/toolchain/deps.sh client
 
 deps-main: deps ## the same for `make test`
 	@deployments/toolchain/deps.sh test kafka

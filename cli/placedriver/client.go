@@ -18,6 +18,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -27,6 +28,7 @@ const (
 	answerWithin   = 30 * time.Second
 	electionWithin = 30 * time.Second
 	maxAnswer      = 256 << 20
+	driversEnv     = "ZANKV_DRIVERS"
 )
 
 // drivers are the placement drivers that a command knows.
@@ -36,7 +38,15 @@ type drivers struct {
 	password  string // of a namespace, for the commands that show its data
 }
 
+// driversOf returns the drivers in --driver, or those that the nodes in --nodes know.
 func driversOf(c *cli.Context) (*drivers, error) {
+	if c.IsSet("nodes") && c.Command.Name != "tls" { // its --nodes selects ports
+		if c.IsSet("driver") && c.String("driver") != os.Getenv(driversEnv) {
+			return nil, failure.Misuse(errors.New("give either --nodes or --driver"))
+		}
+		addresses, err := client.Drivers(c.Context, c.String("nodes"))
+		return &drivers{addresses: addresses, http: direct.HTTP(1, nil)}, err
+	}
 	var addresses []string
 	for address := range strings.SplitSeq(c.String("driver"), ",") {
 		address, _ = direct.HostPort(strings.TrimSuffix(strings.TrimSpace(address), "/"))
@@ -165,7 +175,7 @@ func explain(ctx context.Context, err error) error {
 	}
 	why, answered := errors.AsType[*refused](err)
 	if !answered {
-		return failure.New(failure.Unavailable, "name running placement drivers with --driver HOST:PORT", "no placement driver answers: %w", err)
+		return failure.New(failure.Unavailable, "name a data node with --nodes, or a placement driver with --driver", "no placement driver answers: %w", err)
 	}
 	codes := map[int]failure.Code{
 		http.StatusNotFound: failure.NotFound, http.StatusConflict: failure.Conflict, http.StatusBadRequest: failure.Invalid, http.StatusServiceUnavailable: failure.Unavailable,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,19 +31,29 @@ func ctlCommand() *cli.Command {
 	}
 }
 
-// command returns a command with the options that all have. takes names its arguments, "" for none.
+// command returns a command with the options that all have. takes names its argument, "" for none. The
+// argument NAME is a namespace, which --namespace can give, too.
 func command(name, takes, usage string, run func(*cli.Context, *drivers) error, flags ...cli.Flag) *cli.Command {
-	want := 0
-	if takes != "" {
-		want = 1
+	common := []cli.Flag{
+		&cli.StringFlag{Name: "driver", Value: program.LocalDriver, EnvVars: []string{driversEnv},
+			Usage: "HTTP `ADDRESS[,…]` of placement drivers"},
+		&cli.BoolFlag{Name: "json", Usage: "print JSON"},
+	}
+	if name != "tls" {
+		common = slices.Insert(common, 0, cli.Flag(&cli.StringFlag{Name: "nodes",
+			Usage: "`HOST:GRPC[,…]` of data nodes, which name the placement drivers; instead of --driver"}))
+	}
+	if takes == "NAME" {
+		common = append(common, &cli.StringFlag{Name: "namespace", Usage: "`NAME` of the namespace, as an option"})
 	}
 	return &cli.Command{
 		Name: name, Usage: usage, ArgsUsage: takes,
-		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "driver", Value: program.LocalDriver, EnvVars: []string{"ZANKV_DRIVERS"}, Usage: "HTTP `ADDRESS[,…]` of placement drivers"},
-			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
-		}, flags),
+		Flags: slices.Concat(common, flags),
 		Action: func(c *cli.Context) error {
+			want := 1
+			if takes == "" || takes == "NAME" && c.IsSet("namespace") {
+				want = 0
+			}
 			if c.NArg() != want {
 				return failure.Misuse(fmt.Errorf("%s: got %d arguments, want %d; see --help", c.Command.HelpName, c.NArg(), want))
 			}
@@ -54,6 +65,9 @@ func command(name, takes, usage string, run func(*cli.Context, *drivers) error, 
 		},
 	}
 }
+
+// namespaceOf returns the namespace of a command that takes NAME.
+func namespaceOf(c *cli.Context) string { return cmp.Or(c.Args().First(), c.String("namespace")) }
 
 func waitFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: "wait", Usage: usage} }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net/url"
 	"strconv"
 
@@ -59,14 +60,39 @@ func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
 	if err := nsflags.SetPassword(c, ns); err != nil {
 		return err
 	}
-	p := params("namespace", c.Args().First(), "partition_num", strconv.Itoa(ns.Partitions), "replicator", strconv.Itoa(ns.Replicas))
+	p := params("namespace", namespaceOf(c), "partition_num", strconv.Itoa(ns.Partitions), "replicator", strconv.Itoa(ns.Replicas))
 	defaults := meta.DefaultNamespace()
 	for i := range meta.Options {
 		if o := &meta.Options[i]; o.Text(ns) != o.Text(&defaults) || o.Fixed != "" && c.IsSet(o.Flag) {
 			p.Set(o.Name, o.Text(ns))
 		}
 	}
-	return changeNamespace(c, d, "/cluster/namespace/create", p, ns.Replicas, fmt.Sprintf("created: %s × %s", term.Count(ns.Partitions, "partition"), term.Count(ns.Replicas, "replica")))
+	done := fmt.Sprintf("created: %s × %s", term.Count(ns.Partitions, "partition"), term.Count(ns.Replicas, "replica"))
+	if err := changeNamespace(c, d, "/cluster/namespace/create", p, ns.Replicas, done); err != nil || c.Bool("json") {
+		return err
+	}
+	ns.Name = namespaceOf(c)
+	_, err := io.WriteString(c.App.ErrWriter, nsflags.HowToConnect(ns, liveNodes(c, d), c.IsSet("tls-ca")))
+	return err
+}
+
+// liveNodes returns the Redis ports of the live data nodes, or nil if no driver answers.
+func liveNodes(c *cli.Context, d *drivers) (all []*meta.NodeView) {
+	var answer struct {
+		Nodes []struct {
+			Host  string         `json:"broadcast_address"`
+			Redis int            `json:"redis_port,string"`
+			Own   map[string]int `json:"namespace_ports"`
+		} `json:"nodes"`
+	}
+	if d.ask(c.Context, "/datanodes", &answer) != nil {
+		return nil
+	}
+	for _, n := range answer.Nodes {
+		node := meta.Node{BroadcastAddr: n.Host, RedisPort: n.Redis, NamespacePorts: n.Own}
+		all = append(all, &meta.NodeView{Node: node})
+	}
+	return all
 }
 
 func setNamespace(c *cli.Context, d *drivers) error {
@@ -74,7 +100,7 @@ func setNamespace(c *cli.Context, d *drivers) error {
 	if err != nil {
 		return err
 	}
-	p := params("namespace", c.Args().First())
+	p := params("namespace", namespaceOf(c))
 	for _, change := range changes {
 		p.Set(change.Name, change.Text)
 	}
@@ -83,7 +109,7 @@ func setNamespace(c *cli.Context, d *drivers) error {
 }
 
 func undeleteNamespace(c *cli.Context, d *drivers) error {
-	return changeNamespace(c, d, "/cluster/namespace/undelete", params("namespace", c.Args().First()), 0, "back")
+	return changeNamespace(c, d, "/cluster/namespace/undelete", params("namespace", namespaceOf(c)), 0, "back")
 }
 
 // changeNamespace creates or changes a namespace. With --wait, it waits until the drivers see the
@@ -93,7 +119,7 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 	if err := d.change(c.Context, "POST", path, p, &answer); err != nil {
 		return err
 	}
-	name := c.Args().First()
+	name := namespaceOf(c)
 	err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) {
 		for _, ns := range h.Namespaces {
 			if ns.Name == name {
@@ -109,7 +135,7 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 }
 
 func deleteNamespace(c *cli.Context, d *drivers) error {
-	name, grace := c.Args().First(), c.String("grace")
+	name, grace := namespaceOf(c), c.String("grace")
 	warning := fmt.Sprintf("All clients of namespace %s will be refused, and its data deleted after %s.", name, cmp.Or(grace, "24h"))
 	if err := program.ConfirmName(c, name, warning); err != nil {
 		return err

@@ -42,10 +42,10 @@ func (r *repairedTimes) add(next repairedTimes) {
 }
 
 func repairTime(c *cli.Context, d *drivers) error {
-	if c.Args().First() == "" {
+	if namespaceOf(c) == "" {
 		return failure.Misuse(errors.New("NAME can't be empty"))
 	}
-	query := params("namespace", c.Args().First(), "keep_deadlines", fmt.Sprint(c.Bool("keep-deadlines")))
+	query := params("namespace", namespaceOf(c), "keep_deadlines", fmt.Sprint(c.Bool("keep-deadlines")))
 	if c.IsSet("partition") {
 		query.Set("partition", fmt.Sprint(c.Uint("partition")))
 	}

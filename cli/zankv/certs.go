@@ -35,7 +35,7 @@ Examples:
 			&cli.StringFlag{Name: "dir", Value: "tls", Usage: "`DIRECTORY` for the CA and the certificates"},
 			&cli.StringFlag{Name: "cluster-id", Usage: "`ID` of the cluster; the first run needs it"},
 			&cli.StringSliceFlag{Name: "hosts",
-				Usage: "`HOSTS` of data nodes and placement drivers, as in broadcast_addr; + joins the names of one " +
+				Usage: "`HOSTS` of data nodes and placement drivers, as in broadcast_address; + joins the names of one " +
 					"host, and *.DOMAIN covers the names one level below a domain"},
 			&cli.StringSliceFlag{Name: "operators", Usage: "`NAMES` of people who get an operator's certificate of their own"},
 			&cli.StringSliceFlag{Name: "syncers", Usage: "`HOSTS` of syncers whose HTTP port is read from other machines"},

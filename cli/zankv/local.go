@@ -34,12 +34,11 @@ Examples:
    With TLS:
       zankv local --tls --data-dir data/secure
    With one node:
-      zankv local --nodes 1 --replicas 1 --data-dir /tmp/zankv
+      zankv local --nodes 1 --data-dir /tmp/zankv
    In a container that other containers know as zankv:
       zankv local --partitions 1 --host 0.0.0.0 --advertise zankv
    A second cluster, beside the first:
-      zankv local --cluster-id dc-b --data-dir data/dc-b --etcd-port 3379 --redis-port 13381 --http-port 13380 ` +
-	`--grpc-port 13382 --raft-port 13379 --namespace-port 26379 --cluster-port 27379 --driver-port 19001`
+      zankv local --cluster-id dc-b --data-dir data/dc-b --port-offset 100`
 
 func localCommand() *cli.Command {
 	return &cli.Command{
@@ -52,7 +51,8 @@ func localCommand() *cli.Command {
 			&cli.IntFlag{Name: "nodes", Value: 3, Usage: "`NUMBER` of data nodes"},
 			&cli.IntFlag{Name: "partitions", Value: 4,
 				Usage: "`NUMBER` of partitions, fixed at the first start; most job queues need 1"},
-			&cli.IntFlag{Name: "replicas", Value: 3, Usage: "`NUMBER` of replicas of each partition, fixed at the first start"},
+			&cli.IntFlag{Name: "replicas", Value: 3, DefaultText: "3, or --nodes if that is less",
+				Usage: "`NUMBER` of replicas of each partition, fixed at the first start"},
 			&cli.StringFlag{Name: "partition-hash", DefaultText: "crc16, or murmur3 with --sdk-routing",
 				Usage: "hash `FUNCTION` for keys, fixed at the first start: crc16 or murmur3"},
 			&cli.BoolFlag{Name: "sdk-routing", Usage: "create the namespace with sdk_routing, for the original SDK"},
@@ -75,6 +75,8 @@ func localCommand() *cli.Command {
 				Usage: "`HOST` to which Redis Cluster clients and the tools are sent: an address or name of this machine"},
 			&cli.StringFlag{Name: "allow", Value: privateNetworks,
 				Usage: "with --host, the addresses and `NETWORKS` that need no password, separated by commas; or all, or none"},
+			&cli.IntFlag{Name: "port-offset",
+				Usage: "add this `NUMBER` to each port that no option sets: 100 for a second cluster, 200 for a third"},
 			&cli.IntFlag{Name: "etcd-port", Value: 2379, Usage: "etcd's client `PORT`"},
 			&cli.IntFlag{Name: "redis-port", Value: 12381, Usage: "Redis `PORT` for all namespaces: keys are namespace:table:key"},
 			&cli.IntFlag{Name: "http-port", Value: 12380, Usage: "HTTP `PORT`"},
@@ -94,6 +96,9 @@ func localCommand() *cli.Command {
 func runLocal(c *cli.Context) error {
 	if c.Args().Present() {
 		return fmt.Errorf("local takes no arguments; got %q", c.Args().Slice())
+	}
+	if err := applyPortOffset(c); err != nil {
+		return err
 	}
 	if err := checkLocalFlags(c); err != nil {
 		return err
@@ -117,7 +122,7 @@ func runLocal(c *cli.Context) error {
 	}
 	cluster, err := local.Start(c.Context, local.Options{
 		ClusterID: c.String("cluster-id"), DataDir: c.String("data-dir"),
-		Nodes: c.Int("nodes"), Partitions: c.Int("partitions"), Replicas: c.Int("replicas"),
+		Nodes: c.Int("nodes"), Partitions: c.Int("partitions"), Replicas: replicas(c),
 		EtcdPort: c.Int("etcd-port"), RedisPort: c.Int("redis-port"), HTTPPort: c.Int("http-port"), GRPCPort: c.Int("grpc-port"),
 		RaftPort: c.Int("raft-port"), NamespacePort: c.Int("namespace-port"), ClusterPort: c.Int("cluster-port"), DriverPort: c.Int("driver-port"),
 		SentinelPort:  c.Int("sentinel-port"),

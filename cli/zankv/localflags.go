@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -11,6 +12,36 @@ import (
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/meta"
 )
+
+// localPorts are the options that end in -port, without that ending.
+var localPorts = []string{"etcd", "redis", "http", "grpc", "raft", "namespace", "sentinel", "cluster", "driver"}
+
+// applyPortOffset adds --port-offset to the ports that have their default.
+func applyPortOffset(c *cli.Context) error {
+	offset := c.Int("port-offset")
+	for _, flag := range localPorts {
+		flag += "-port"
+		if c.IsSet(flag) || c.Int(flag) == 0 {
+			continue
+		}
+		port := c.Int(flag) + offset
+		if port < 1 || port > 65535 {
+			return failure.Misuse(fmt.Errorf("--port-offset %d moves --%s to %d: want 1 to 65535", offset, flag, port))
+		}
+		if err := c.Set(flag, strconv.Itoa(port)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replicas returns --replicas. Its default doesn't exceed the number of nodes.
+func replicas(c *cli.Context) int {
+	if c.IsSet("replicas") {
+		return c.Int("replicas")
+	}
+	return min(c.Int("replicas"), c.Int("nodes"))
+}
 
 // checkLocalFlags refuses values that would be ignored, or would fail late.
 func checkLocalFlags(c *cli.Context) error {
@@ -27,7 +58,7 @@ func checkLocalFlags(c *cli.Context) error {
 			return failure.Misuse(fmt.Errorf("--%s is %d: want at least 1", flag, c.Int(flag)))
 		}
 	}
-	for _, flag := range []string{"etcd", "redis", "http", "grpc", "raft", "namespace", "sentinel", "cluster", "driver"} {
+	for _, flag := range localPorts {
 		if port := c.Int(flag + "-port"); port < 0 || port > 65535 {
 			return failure.Misuse(fmt.Errorf("--%s-port is %d: want 0 to 65535", flag, port))
 		}

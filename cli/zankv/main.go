@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
@@ -31,6 +32,9 @@ func main() {
 	defer stop()
 	if err := program.Dispatch(ctx, app(), os.Args); err != nil && !errors.Is(err, context.Canceled) {
 		fmt.Fprintln(os.Stderr, "zankv:", err)
+		if f, ok := errors.AsType[*failure.Failure](err); ok && f.Action != "" {
+			fmt.Fprintln(os.Stderr, "zankv:", f.Action)
+		}
 		stop()
 		os.Exit(1)
 	}

@@ -26,21 +26,21 @@ func restoreCommand() *cli.Command {
 		Name:  "restore",
 		Usage: "restore namespaces that etcd lost, from nodes that still have their data",
 		Description: `An etcd that was restored from an older backup lacks the namespaces that were created since.
-The nodes still have their data and settings. Without --name, the command lists these namespaces.
+The nodes still have their data and settings. Without --namespace, the command lists these namespaces.
 
-With --name, it asks all live nodes and takes the newest placement of each partition. It refuses unless a majority
+With --namespace, it asks all live nodes and takes the newest placement of each partition. It refuses unless a majority
 of each partition's nodes answers, because the others may know a newer placement.
 
 Examples:
    zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a
-   zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a --name orders`,
-		Flags: append(metadataFlags(),
-			&cli.StringFlag{Name: "name", Usage: "`NAME` of the namespace to restore"},
+   zankv namespace restore --etcd 127.0.0.1:2379 --cluster-id dc-a --namespace orders`,
+		Flags: append(namespaceFlags(),
+			&cli.StringFlag{Name: "namespace", Aliases: []string{"name"}, Usage: "`NAME` of the namespace to restore"},
 			&cli.BoolFlag{Name: "force", Usage: "restore even if most of a partition's nodes are missing"},
 			&cli.DurationFlag{Name: "wait", Value: time.Minute,
 				Usage: "total `TIME` to wait for the nodes and the leaders"},
 		),
-		Action: func(c *cli.Context) error { return withMetadata(c, restorer{c}.run) },
+		Action: func(c *cli.Context) error { return withCluster(c, restorer{c}.run) },
 	}
 }
 
@@ -57,7 +57,7 @@ func (r restorer) run(_ context.Context, store *etcdmeta.Store) error {
 	if len(nodes) == 0 {
 		return fmt.Errorf("no data node of cluster %s is live: start them first, they know what etcd lost", r.String("cluster-id"))
 	}
-	name := r.String("name")
+	name := r.String("namespace")
 	if name == "" {
 		return r.list(ctx, nodes)
 	}

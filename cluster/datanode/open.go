@@ -150,6 +150,7 @@ func (n *Node) openStreams() (err error) {
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
 		Latency: n.latency, Feeds: n.feeds, SyncRole: o.SyncRole, Dial: n.gate.DialAny(nil),
 		ConflictBytes: o.Replication.ConflictBytes, Now: o.clock(), Logger: o.Logger,
+		Control: georep.Control{Etcd: o.Etcd, Drivers: o.Drivers},
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
 			OpenDatabase: n.databases.CreateForPeer,

@@ -42,6 +42,9 @@ type Options struct {
 	Version   string
 	Listeners Listeners
 	Meta      meta.Store
+	// Etcd and Drivers let tools that know only a node's address find etcd and the placement drivers.
+	Etcd    []string
+	Drivers meta.Drivers
 	// OpenEngine opens or creates the database in a folder. EngineName is the engine's name and
 	// version for INFO.
 	OpenEngine func(dir string) (engine.Engine, error)

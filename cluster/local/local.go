@@ -18,6 +18,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -176,6 +177,9 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 		if err := c.startDriver(running); err != nil {
 			return nil, fmt.Errorf("placement driver: %w", err)
 		}
+		if err := c.awaitDriver(waiting); err != nil {
+			return nil, errors.Join(err, context.Cause(running))
+		}
 	}
 	return c, nil
 }
@@ -216,6 +220,24 @@ func (c *Cluster) startDriver(running context.Context) error {
 		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow, SampleEvery: placedriver.UsualSampling,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
+	return nil
+}
+
+// awaitDriver waits until all nodes know the placement driver, because tools ask them for its address.
+func (c *Cluster) awaitDriver(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for _, store := range c.metas {
+		known := false
+		for view := range store.Drivers().Watch(ctx) {
+			if known = slices.ContainsFunc(view.Drivers, func(d meta.Driver) bool { return d.ID == c.driver }); known {
+				break
+			}
+		}
+		if !known {
+			return fmt.Errorf("the placement driver didn't register in etcd: %w", ctx.Err())
+		}
+	}
 	return nil
 }
 
@@ -264,6 +286,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	node, err = datanode.Open(ctx, datanode.Options{
 		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: c.advertised,
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
+		Etcd: []string{c.etcd.Endpoint()}, Drivers: store.Drivers(),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
 		Memory: c.shared.Parts, Guard: c.shared.Guard, Gauge: c.shared.Gauge, EngineMemory: c.shared.Rocks.Use,
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},

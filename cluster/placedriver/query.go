@@ -19,6 +19,8 @@ type dataNode struct {
 	GRPCPort         string `json:"grpc_port"`
 	Version          string `json:"version"`
 	DC               string `json:"dc_info"`
+	// NamespacePorts is set only in the list of all nodes.
+	NamespacePorts map[string]int `json:"namespace_ports,omitempty"`
 }
 
 func describe(n *meta.NodeView) dataNode {
@@ -58,7 +60,9 @@ func (d *Driver) dataNodes(*http.Request) (any, error) {
 	nodes := []dataNode{}
 	for _, n := range v.LiveNodes() {
 		if n.Role == d.opts.LearnerRole {
-			nodes = append(nodes, describe(n))
+			node := describe(n)
+			node.NamespacePorts = n.NamespacePorts
+			nodes = append(nodes, node)
 		}
 	}
 	return map[string]any{"nodes": nodes}, nil

@@ -54,6 +54,13 @@ func withCommandAndKey(text string, name, key []byte) string {
 	return text
 }
 
+// withoutNamespace returns the error for a key at the shared port that names no namespace. Programs match
+// the text before the hint.
+func withoutNamespace(command []byte) string {
+	return withCommandAndKey(badKey, command, nil) + " (this port serves all namespaces: write the key as " +
+		"namespace:table:key, send AUTH <namespace> <password> first, or use the namespace's own port)"
+}
+
 // notHere returns the error for a call that this node can neither run nor forward.
 func notHere(k *call, replica bool) string {
 	key := firstKey(k)

@@ -88,7 +88,7 @@ func hidxFrom(who *session, r *command.Reply, args [][]byte) error {
 	case bound && (!prefixed || string(name) != who.mu.home):
 		table = args[1]
 	case !bound && !prefixed:
-		return errors.New(withCommandAndKey(badKey, args[0], nil))
+		return errors.New(withoutNamespace(args[0]))
 	case !bound:
 		var problem string
 		if ns, problem = who.namespace(name, args[0], args[1]); problem != "" {

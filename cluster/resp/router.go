@@ -122,7 +122,7 @@ func (rt *router) spreadOf(ns *Namespace, partition int, args [][]byte, keys *ke
 func splitKey(cmd, wire []byte) (namespace, key []byte, problem string) {
 	colon := bytes.IndexByte(wire, ':')
 	if colon <= 0 {
-		return nil, nil, withCommandAndKey(badKey, cmd, nil)
+		return nil, nil, withoutNamespace(cmd)
 	}
 	key = wire[colon+1:]
 	if table := bytes.IndexByte(key, ':'); table <= 0 || table > maxTable {

@@ -3,7 +3,6 @@
 #
 #   deployments/toolchain/build.sh bin -ldflags '-s -w'                 what follows the folder is for go build
 #   COMMANDS=./cli/zankv deployments/toolchain/build.sh bin             only this one; without COMMANDS, all
-#   PROGRESS=end deployments/toolchain/build.sh bin                     a line at the end, if there was something to build
 #   deployments/toolchain/build.sh --list                               print the commands' packages, and build nothing
 #
 # `make build` runs it, with the variables by which the compiler finds RocksDB.
@@ -22,19 +21,13 @@ progress() {
   while IFS= read -r line; do
     if [[ ! $line =~ ^[A-Za-z0-9_./-]+$ ]]; then
       printf '%s\n' "$line"
-    elif built=$((built + 1)); [ "${PROGRESS:-}" = end ]; then
-      continue
-    elif [ -t 2 ]; then
+    elif built=$((built + 1)); [ -t 2 ]; then
       printf '\r\033[Kbuilding: %d packages, %s' "$built" "${line:0:50}"
     elif [ $((built % 50)) = 0 ]; then
       echo "building: $built packages"
     fi
   done
-  if [ "$built" = 0 ]; then
-    return
-  elif [ "${PROGRESS:-}" = end ]; then
-    echo "built: $(cd "$folder" && echo *)"
-  elif [ -t 2 ]; then
+  if [ "$built" != 0 ] && [ -t 2 ]; then
     printf '\r\033[K'
   fi
 }

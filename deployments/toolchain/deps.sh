@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs what is missing of the Debian packages that a purpose needs: build, check, test, kafka (a broker), or
-# system (for `make test-system`, besides all of those).
+# Installs what is missing of the Debian packages that a purpose needs: build, client (redis-cli), check, test,
+# kafka (a broker), or system (for `make test-system`, besides all of those).
 #
 #   deployments/toolchain/deps.sh build test
 #
@@ -16,6 +16,7 @@ for purpose in "$@"; do
       if "$here/go/install.sh" --needed; then packages+=(python3-pip); fi
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
+    client) command -v redis-cli > /dev/null || packages+=(redis-tools) ;;
     test) packages+=(redis-server redis-tools rsync) ;;
     check) packages+=(protobuf-compiler)
       command -v shellcheck > /dev/null || packages+=(shellcheck)
@@ -43,7 +44,7 @@ for purpose in "$@"; do
       command -v java > /dev/null || packages+=(default-jre-headless)
       command -v mvn > /dev/null || packages+=(maven)
       ;;
-    *) echo "deps.sh: no purpose '$purpose': build, check, test, kafka or system" >&2; exit 2 ;;
+    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka or system" >&2; exit 2 ;;
   esac
 done
 

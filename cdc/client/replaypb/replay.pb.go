@@ -413,8 +413,12 @@ type TopologyResponse struct {
 	// set neither it nor names_databases.
 	Databases      map[string]uint32 `protobuf:"bytes,7,rep,name=databases,proto3" json:"databases,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	NamesDatabases bool              `protobuf:"varint,8,opt,name=names_databases,json=namesDatabases,proto3" json:"names_databases,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The HTTP addresses of the placement drivers, and etcd's client addresses. A node sets them if the
+	// request names no namespace. Releases before 1.1.0 set neither.
+	Drivers       []string `protobuf:"bytes,9,rep,name=drivers,proto3" json:"drivers,omitempty"`
+	Etcd          []string `protobuf:"bytes,10,rep,name=etcd,proto3" json:"etcd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopologyResponse) Reset() {
@@ -501,6 +505,20 @@ func (x *TopologyResponse) GetNamesDatabases() bool {
 		return x.NamesDatabases
 	}
 	return false
+}
+
+func (x *TopologyResponse) GetDrivers() []string {
+	if x != nil {
+		return x.Drivers
+	}
+	return nil
+}
+
+func (x *TopologyResponse) GetEtcd() []string {
+	if x != nil {
+		return x.Etcd
+	}
+	return nil
 }
 
 type OpenDatabaseRequest struct {
@@ -3037,7 +3055,7 @@ const file_replay_proto_rawDesc = "" +
 	"\ahistory\x18\x06 \x01(\x06R\ahistory\x12\x12\n" +
 	"\x04born\x18\a \x01(\x10R\x04born\"/\n" +
 	"\x0fTopologyRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xa9\x03\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xd7\x03\n" +
 	"\x10TopologyResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12+\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x15.zankv.replay.v1.NodeR\x05nodes\x12\x1e\n" +
@@ -3050,7 +3068,10 @@ const file_replay_proto_rawDesc = "" +
 	"partitions\x12'\n" +
 	"\x0fconflict_policy\x18\x06 \x01(\tR\x0econflictPolicy\x12N\n" +
 	"\tdatabases\x18\a \x03(\v20.zankv.replay.v1.TopologyResponse.DatabasesEntryR\tdatabases\x12'\n" +
-	"\x0fnames_databases\x18\b \x01(\bR\x0enamesDatabases\x1a<\n" +
+	"\x0fnames_databases\x18\b \x01(\bR\x0enamesDatabases\x12\x18\n" +
+	"\adrivers\x18\t \x03(\tR\adrivers\x12\x12\n" +
+	"\x04etcd\x18\n" +
+	" \x03(\tR\x04etcd\x1a<\n" +
 	"\x0eDatabasesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"K\n" +

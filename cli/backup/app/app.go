@@ -22,12 +22,12 @@ import (
 )
 
 const description = `Each partition is read at one position, while clients keep writing. Its keys go to files named
-type:yyyy-mm-dd:namespace:table.db in -data_dir. A manifest (.json) beside them marks a complete backup. To resume
+type:yyyy-mm-dd:namespace:table.db in --data-dir. A manifest (.json) beside them marks a complete backup. To resume
 an interrupted backup, run the same command again.
 
 Examples:
-   backup -lookup 10.1.0.1:18001 -ns default -table users
-   backup -lookup 10.1.0.1:12382,10.1.0.2:12382 -ns default -data_dir /backup -qps 0 --archive file:///backup/archive
+   backup --nodes 10.1.0.1:12382 --namespace default --table users
+   backup --nodes 10.1.0.1:12382,10.1.0.2:12382 --namespace default --data-dir /backup --qps 0 --archive file:///backup/archive
    backup print /backup/hash:2026-12-23:default:users.db`
 
 // New returns the command, for one call of program.Run.
@@ -35,22 +35,22 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "backup",
 		Usage:       "back up the keys of a namespace to files that restore reads",
-		UsageText:   "backup [-lookup HOST:PORT[,…]] [-ns NAMESPACE] [-table TABLE] [-data_dir data] [-type all|kv[,hash,set,zset,list,stream]] [-qps 1000]",
+		UsageText:   "backup [--nodes HOST:PORT[,…]] [--namespace NAMESPACE] [--table TABLE] [--data-dir data] [--type all|kv[,hash,set,zset,list,stream]] [--qps 1000]",
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Commands:    []*cli.Command{printCommand(), verifyCommand(), pruneCommand()},
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "lookup", Value: program.LocalNode,
-				Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes"},
-			&cli.StringFlag{Name: "ns", Value: "default", Usage: "`NAMESPACE` to back up, with all its databases"},
+			&cli.StringFlag{Name: "nodes", Aliases: []string{"lookup"}, Value: program.LocalNode,
+				Usage: "`HOST:PORT[,…]` of data nodes (gRPC), or of placement drivers"},
+			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, Value: "default", Usage: "`NAMESPACE` to back up, with all its databases"},
 			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
-			&cli.StringFlag{Name: "data_dir", Value: "data", Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
+			&cli.StringFlag{Name: "data-dir", Aliases: []string{"data_dir"}, Value: "data", Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "read at most this `NUMBER` of keys per second; 0: no limit"},
 			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this `NUMBER` of bytes per second; 0: no limit"},
-			&cli.Int64Flag{Name: "parallel", Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if -qps is low"},
+			&cli.Int64Flag{Name: "parallel", Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if --qps is low"},
 			&cli.BoolFlag{Name: "stale", DisableDefaultText: true,
 				Usage: "don't ask the leaders for their positions. Use it for partitions that lost their quorum; the " +
 					"latest writes may be missing"},
@@ -76,7 +76,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	return app
 }
 
-// types returns the types that -type names.
+// types returns the types that --type names.
 func types(list string) ([]backupfmt.Type, error) {
 	names := program.List([]string{list}, false)
 	if slices.Equal(names, []string{"all"}) {
@@ -86,13 +86,13 @@ func types(list string) ([]backupfmt.Type, error) {
 	for _, name := range names {
 		t, err := backupfmt.ParseType(name)
 		if err != nil {
-			return nil, fmt.Errorf("-type: %w, or all alone", err)
+			return nil, fmt.Errorf("--type: %w, or all alone", err)
 		}
 		all = append(all, t)
 	}
 	slices.Sort(all)
 	if all = slices.Compact(all); len(all) == 0 {
-		return nil, errors.New("-type is empty")
+		return nil, errors.New("--type is empty")
 	}
 	return all, nil
 }
@@ -107,7 +107,7 @@ func run(c *cli.Context) error {
 	}
 	for _, name := range []string{"qps", "bytes-per-second", "parallel"} {
 		if c.Int64(name) < 0 {
-			return failure.Misuse(fmt.Errorf("-%s: want a number from 0 on", name))
+			return failure.Misuse(fmt.Errorf("--%s: want a number from 0 on", name))
 		}
 	}
 	format := c.String("format")
@@ -139,7 +139,7 @@ func run(c *cli.Context) error {
 	}
 	began := time.Now()
 	manifest, _, err := dump.Run(c.Context, dump.Options{
-		Nodes: nodes, Namespace: c.String("ns"), Table: c.String("table"), Types: kinds, Dir: c.String("data_dir"),
+		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"), Types: kinds, Dir: c.String("data-dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
 		Settings: settings,
@@ -169,8 +169,8 @@ func run(c *cli.Context) error {
 	}
 	hasKeys := slices.ContainsFunc(made, func(b backupdir.Database) bool { return b.Manifest.Keys() > 0 })
 	if table := c.String("table"); table != "" && !hasKeys {
-		display.Say(fmt.Sprintf("warning: the backup is empty: no key of %s with -type %s begins with %q; check -table",
-			c.String("ns"), c.String("type"), table+":"))
+		display.Say(fmt.Sprintf("warning: the backup is empty: no key of %s with --type %s begins with %q; check --table",
+			c.String("namespace"), c.String("type"), table+":"))
 	}
 	if err := all.continues(c.Context, made); err != nil {
 		f := failure.Of(err)

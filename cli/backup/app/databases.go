@@ -21,7 +21,7 @@ type source struct {
 	archive *pitr.Archive // nil without --archive
 }
 
-// sources are the namespace in -ns, and then its further databases.
+// sources are the namespace in --namespace, and then its further databases.
 type sources []source
 
 // prepare opens the archives of a namespace's databases, and then asks the leaders how far they
@@ -30,7 +30,7 @@ func prepare(c *cli.Context, nodes []string, top *replaypb.TopologyResponse, say
 	cluster := client.Dial(nodes)
 	defer cluster.Close()
 	var all sources
-	for _, d := range clusterclient.Databases(top, c.String("ns")) {
+	for _, d := range clusterclient.Databases(top, c.String("namespace")) {
 		s := source{Database: dump.Database{Number: d.Number, Namespace: d.Name, Topology: top}}
 		o := pitr.ArchiveOptions{
 			Nodes: nodes, Cluster: top.Cluster, Namespace: d.Name, URI: c.String("archive"), Say: say,

@@ -50,7 +50,7 @@ func reach(c *cli.Context, say func(string)) (t target, err error) {
 	end, noted := time.Now().Add(c.Duration("wait")), false
 	for first := true; ; first = false {
 		t.all = nil
-		if t.nodes, t.top, err = client.LookupNamespace(c.Context, c.String("lookup"), c.String("ns")); err == nil {
+		if t.nodes, t.top, err = client.LookupNamespace(c.Context, c.String("nodes"), c.String("namespace")); err == nil {
 			noted = noted || t.note(c, false) == nil // so that a backup that never succeeds is reported, too
 			t.all, err = prepare(c, t.nodes, t.top, say)
 		}
@@ -73,5 +73,5 @@ func (t *target) note(c *cli.Context, succeeded bool) error {
 	}
 	cluster := client.Dial(t.nodes)
 	defer cluster.Close()
-	return cluster.NoteBackup(c.Context, c.String("ns"), c.Duration("overdue-after"), succeeded)
+	return cluster.NoteBackup(c.Context, c.String("namespace"), c.Duration("overdue-after"), succeeded)
 }

@@ -26,7 +26,7 @@ func readSettings(c *cli.Context, nodes []string, top *replaypb.TopologyResponse
 ) (s *backupfmt.Settings, leftOut string, err error) {
 	cluster := client.Dial(nodes)
 	defer cluster.Close()
-	d := clusterclient.DatabaseOf(top, c.String("ns"))
+	d := clusterclient.DatabaseOf(top, c.String("namespace"))
 	switch {
 	case c.Bool("settings") && d.Number != 0:
 		return nil, "", failure.Misuse(fmt.Errorf("--settings: a database has none of its own: back up %s", d.Home))

@@ -18,12 +18,12 @@ import (
 func Lookup(ctx context.Context, lookup string) ([]string, error) {
 	all := client.Split(lookup)
 	if len(all) == 0 {
-		return nil, failure.Misuse(errors.New("-lookup is missing: name placement drivers (port 18001 by default), or gRPC addresses of data nodes (12382)"))
+		return nil, failure.Misuse(errors.New("--nodes is missing: want a data node's gRPC address, as 127.0.0.1:12382"))
 	}
 	for i := range all {
 		all[i], _ = direct.HostPort(all[i])
 		if _, _, err := net.SplitHostPort(all[i]); err != nil {
-			return nil, failure.Misuse(fmt.Errorf("-lookup: want HOST:PORT[,…]: %w", err))
+			return nil, failure.Misuse(fmt.Errorf("--nodes: want HOST:PORT[,…]: %w", err))
 		}
 	}
 	// Data nodes first, because net/http logs a complaint about the greeting of a gRPC port.
@@ -50,7 +50,7 @@ func Lookup(ctx context.Context, lookup string) ([]string, error) {
 // LookupNamespace returns a cluster's description of a namespace, and its nodes as Lookup does.
 func LookupNamespace(ctx context.Context, lookup, namespace string) ([]string, *replaypb.TopologyResponse, error) {
 	if namespace == "" {
-		return nil, nil, failure.Misuse(errors.New("-ns is missing: name the namespace"))
+		return nil, nil, failure.Misuse(errors.New("--namespace is missing: name the namespace"))
 	}
 	found, err := Lookup(ctx, lookup)
 	if err != nil {
@@ -60,7 +60,7 @@ func LookupNamespace(ctx context.Context, lookup, namespace string) ([]string, *
 	defer cluster.Close()
 	top, err := cluster.Topology(ctx, namespace)
 	if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.NotFound {
-		f.Action = "check -ns"
+		f.Action = "check --namespace"
 	}
 	return found, top, err
 }

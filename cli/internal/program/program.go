@@ -57,10 +57,10 @@ func Prepare(app *cli.App) *cli.App {
 	return Frame(app)
 }
 
-// Frame gives an app --version and the command completion. Prepare includes it.
+// Frame gives an app --version, and the commands version and completion. Prepare includes it.
 func Frame(app *cli.App) *cli.App {
 	app.Version = cmp.Or(app.Version, Version())
-	app.Commands = append(app.Commands, completionCommand(app.Name))
+	app.Commands = append(app.Commands, versionCommand(), completionCommand(app.Name))
 	return app
 }
 
@@ -69,7 +69,15 @@ func Dispatch(ctx context.Context, app *cli.App, args []string) error {
 	if last := len(args) - 1; last > 0 && args[last] == completionRequest {
 		return complete(app, args[1:last])
 	}
-	return app.RunContext(ctx, args)
+	return app.RunContext(ctx, withHelpOption(args))
+}
+
+// withHelpOption turns the command "help WORDS" into "WORDS --help".
+func withHelpOption(args []string) []string {
+	if len(args) < 2 || args[1] != "help" {
+		return args
+	}
+	return slices.Concat(args[:1], args[2:], []string{"--help"})
 }
 
 // Each calls f for all commands and their subcommands.

@@ -2,6 +2,7 @@ package program
 
 import (
 	_ "embed" // for VERSION
+	"github.com/urfave/cli/v2"
 	"strings"
 )
 
@@ -20,4 +21,17 @@ func Version() string {
 		return strings.TrimSpace(release)
 	}
 	return strings.TrimSpace(release) + "+" + commit
+}
+
+func versionCommand() *cli.Command {
+	return &cli.Command{
+		Name: "version", Usage: "print the version", HideHelpCommand: true, OnUsageError: misuse,
+		Action: func(c *cli.Context) error {
+			if err := NoArguments(c); err != nil {
+				return err
+			}
+			cli.ShowVersion(c)
+			return nil
+		},
+	}
 }

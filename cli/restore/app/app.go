@@ -36,28 +36,28 @@ command again.
 Files of the original backup tool can be restored, too.
 
 Examples:
-   restore -lookup 10.1.0.1:18001 -data /backup/hash:2026-12-23:default:users.db
-   restore -lookup 10.1.0.1:12382 -data /backup -ns copy -qps 0
-   restore -lookup 10.1.0.1:12382 -data /backup --dry-run`
+   restore --nodes 10.1.0.1:12382 --data /backup/hash:2026-12-23:default:users.db
+   restore --nodes 10.1.0.1:12382 --data /backup --namespace copy --qps 0
+   restore --nodes 10.1.0.1:12382 --data /backup --dry-run`
 
 // New returns the command, for one call of program.Run.
 func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "restore",
 		Usage:       "write the keys of a backup into a cluster",
-		UsageText:   "restore [-lookup HOST:PORT[,…]] -data PATH [-ns NAMESPACE] [-table TABLE] [-qps 1000]",
+		UsageText:   "restore [--nodes HOST:PORT[,…]] --data PATH [--namespace NAMESPACE] [--table TABLE] [--qps 1000]",
 		Description: description,
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "lookup", Value: program.LocalNode,
-				Usage: "`HOST:PORT[,…]` of placement drivers, or gRPC addresses of data nodes; required unless " +
+			&cli.StringFlag{Name: "nodes", Aliases: []string{"lookup"}, Value: program.LocalNode,
+				Usage: "`HOST:PORT[,…]` of data nodes (gRPC), or of placement drivers; required unless " +
 					"the cluster's id is local"},
 			&cli.StringFlag{Name: "data",
 				Usage: "`PATH` of a directory with one backup, of a manifest, of a single file, or of redis-server's " +
 					"dump.rdb; the first three may be in a bucket: s3://BUCKET/PREFIX"},
-			&cli.StringFlag{Name: "ns", DefaultText: "the backup's", Usage: "`NAMESPACE` to restore into"},
+			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, DefaultText: "the backup's", Usage: "`NAMESPACE` to restore into"},
 			&cli.StringFlag{Name: "table", DefaultText: "the backup's", Usage: "`TABLE` to restore into"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "write at most this `NUMBER` of keys per second; 0: no limit"},
 			&cli.StringFlag{Name: "to",
@@ -93,16 +93,16 @@ func run(c *cli.Context) (err error) {
 	case c.Args().Present():
 		return failure.Misuse(fmt.Errorf("%q isn't an option; see restore --help", c.Args().First()))
 	case c.String("data") == "":
-		return failure.Misuse(errors.New("-data is missing: name a folder with a backup, or a file"))
+		return failure.Misuse(errors.New("--data is missing: name a folder with a backup, or a file"))
 	case c.Int64("qps") < 0:
-		return failure.Misuse(errors.New("-qps: want a number from 0 on"))
+		return failure.Misuse(errors.New("--qps: want a number from 0 on"))
 	case c.IsSet("only") && c.String("only") == "":
 		return failure.Misuse(errors.New("--only is empty: name a table or keys, or leave it out"))
 	}
 	var state restore.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
-	j := &job{c: c, say: display.Say, progress: &state, namespace: c.String("ns")}
+	j := &job{c: c, say: display.Say, progress: &state, namespace: c.String("namespace")}
 	if j.numbers, err = numbers(c); err != nil {
 		return err
 	}
@@ -165,14 +165,14 @@ func (j *job) input() error {
 	path := c.String("data")
 	if strings.HasSuffix(path, ".rdb") {
 		if s3.Is(path) {
-			return failure.Misuse(errors.New("-data: copy the RDB file to this machine first"))
+			return failure.Misuse(errors.New("--data: copy the RDB file to this machine first"))
 		}
-		if c.String("ns") == "" {
-			return failure.Misuse(errors.New("-ns is missing: an RDB file doesn't name the namespace"))
+		if c.String("namespace") == "" {
+			return failure.Misuse(errors.New("--namespace is missing: an RDB file doesn't name the namespace"))
 		}
 		dir := j.folder(filepath.Dir(path), "rdb", filepath.Base(path))
 		j.temporary = append(j.temporary, filepath.Join(dir, backupdir.DatabasesFolder)) // it has journals, too
-		o := convert.FromOptions{Namespace: c.String("ns"), Databases: j.numbers, Skip: c.Bool("rdb-skip"), Say: j.say}
+		o := convert.FromOptions{Namespace: c.String("namespace"), Databases: j.numbers, Skip: c.Bool("rdb-skip"), Say: j.say}
 		if err := convert.FromRDB(path, dir, o); err != nil {
 			return err
 		}

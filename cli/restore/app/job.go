@@ -33,7 +33,7 @@ type job struct {
 	nodes     []string
 	top       *replaypb.TopologyResponse
 
-	home      *backupdir.Backup // the backup in -data
+	home      *backupdir.Backup // the backup in --data
 	chosen    string            // its manifest, if --to chose it among those of a folder
 	parts     []*part           // by number
 	temporary []string          // folders
@@ -71,10 +71,10 @@ func (j *job) wants(number int) bool { return j.numbers == nil || slices.Contain
 
 // lookUp finds the target namespace.
 func (j *job) lookUp() (err error) {
-	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("lookup"), j.namespace)
+	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("nodes"), j.namespace)
 	// A restore overwrites keys. A forgotten option must not choose a cluster in production.
-	if err == nil && !j.c.IsSet("lookup") && j.top.Cluster != program.LocalCluster {
-		return failure.Misuse(fmt.Errorf("-lookup is missing: to restore into cluster %s on this machine, add -lookup %s",
+	if err == nil && !j.c.IsSet("nodes") && j.top.Cluster != program.LocalCluster {
+		return failure.Misuse(fmt.Errorf("--nodes is missing: to restore into cluster %s on this machine, add --nodes %s",
 			j.top.Cluster, program.LocalNode))
 	}
 	return err

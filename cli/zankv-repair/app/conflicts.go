@@ -33,11 +33,11 @@ func conflictsCommand() *cli.Command {
 	}
 }
 
-// logFlags returns the options of a command on the conflict log. cluster is the default of --cluster:
+// logFlags returns the options of a command on the conflict log. cluster is the default of --nodes:
 // commands that change something have none.
 func logFlags(cluster string, timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{
-		&cli.StringFlag{Name: "cluster", Value: cluster, Usage: "`HOST:GRPC[,…]` of the cluster that has the conflict log"},
+		clusterFlag(cluster, "the cluster that has the conflict log"),
 		&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"}, jsonFlag(), timeoutFlag(timeout),
 		&cli.IntFlag{Name: "database", Usage: "only the database with this `NUMBER`", DefaultText: "all"},
 	}, more...)
@@ -45,7 +45,7 @@ func logFlags(cluster string, timeout time.Duration, more ...cli.Flag) []cli.Fla
 
 // open calls f with the conflict logs that the flags name, and with the id of their cluster.
 func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluster string) error) error {
-	cluster, err := dial(c, "cluster")
+	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
 	}
@@ -94,14 +94,14 @@ func listCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "list",
 		Usage:     "list conflicts, or diverged keys",
-		UsageText: "zankv-repair conflicts list [--cluster HOST:GRPC[,…]] [--namespace NAME] [filters] [--diverged] [--json]",
+		UsageText: "zankv-repair conflicts list [--nodes HOST:GRPC[,…]] [--namespace NAME] [filters] [--diverged] [--json]",
 		Description: `Prints the rows partition by partition, in the order in which the changes arrived. With
 --json, each row is a line.
 
 Examples:
-   zankv-repair conflicts list --cluster 10.1.0.1:12382 --since 24h --table users
-   zankv-repair conflicts list --cluster 10.1.0.1:12382 --diverged
-   zankv-repair conflicts list --cluster 10.1.0.1:12382 --limit 0 --json | jq -r 'select(.action=="overwrite") | \
+   zankv-repair conflicts list --nodes 10.1.0.1:12382 --since 24h --table users
+   zankv-repair conflicts list --nodes 10.1.0.1:12382 --diverged
+   zankv-repair conflicts list --nodes 10.1.0.1:12382 --limit 0 --json | jq -r 'select(.action=="overwrite") | \
      [.key,.here.value] | @tsv'`,
 		Flags:  append(logFlags(program.LocalNode, time.Minute, filterFlags()...), &cli.IntFlag{Name: "limit", Value: 1000, Usage: "show at most this `NUMBER` of rows; 0: all"}),
 		Action: listConflicts,
@@ -168,13 +168,13 @@ func showCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "show",
 		Usage:     "show all details of a conflict",
-		UsageText: "zankv-repair conflicts show ID… [--cluster HOST:GRPC[,…]] [--namespace NAME] [--json]",
+		UsageText: "zankv-repair conflicts show ID… [--nodes HOST:GRPC[,…]] [--namespace NAME] [--json]",
 		Description: `Shows the values, versions, positions and clusters of both sides, the decision, and its rule.
 A binary value is shown in base64. For a value larger than conflict_content_bytes, only the size and SHA-256 are
 kept. ID is an id from the output of list, or its first 6 or more digits.
 
 Example:
-   zankv-repair conflicts show 3f2a9c01d4e8 --cluster 10.1.0.1:12382`,
+   zankv-repair conflicts show 3f2a9c01d4e8 --nodes 10.1.0.1:12382`,
 		Flags: logFlags(program.LocalNode, time.Minute),
 		Action: func(c *cli.Context) error {
 			named, err := ids(c)
@@ -217,14 +217,14 @@ func purgeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "purge",
 		Usage:     "remove rows from the conflict log",
-		UsageText: "zankv-repair conflicts purge [ID… | filters | --all] --cluster HOST:GRPC[,…] [--namespace NAME] [--dry-run] [--no-confirm] [--json]",
+		UsageText: "zankv-repair conflicts purge [ID… | filters | --all] --nodes HOST:GRPC[,…] [--namespace NAME] [--dry-run] [--no-confirm] [--json]",
 		Description: `Removes the rows with the given ids, or the rows that pass the filters. It changes no key.
 With --diverged, it removes the records of diverged keys, but the keys stay different; conflicts apply makes them
 equal. It counts the rows first, and asks for confirmation.
 
 Examples:
-   zankv-repair conflicts purge --cluster 10.1.0.1:12382 --until 168h --dry-run
-   zankv-repair conflicts purge 3f2a9c01d4e8 --cluster 10.1.0.1:12382 --no-confirm`,
+   zankv-repair conflicts purge --nodes 10.1.0.1:12382 --until 168h --dry-run
+   zankv-repair conflicts purge 3f2a9c01d4e8 --nodes 10.1.0.1:12382 --no-confirm`,
 		Flags: append(logFlags("", 10*time.Minute, filterFlags()...), &cli.BoolFlag{Name: "all", Usage: "remove every row; with --diverged, the record of every diverged key"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only count the rows"}, &cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"}),
 		Action: purge,

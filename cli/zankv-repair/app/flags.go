@@ -28,6 +28,11 @@ func timeoutFlag(d time.Duration) cli.Flag {
 
 func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
 
+// clusterFlag returns --nodes, the cluster that a command works on.
+func clusterFlag(value, of string) cli.Flag {
+	return &cli.StringFlag{Name: "nodes", Aliases: []string{"cluster"}, Value: value, Usage: "`HOST:GRPC[,…]` of " + of}
+}
+
 func kafkaFlag() cli.Flag {
 	return &cli.StringFlag{Name: "kafka", DefaultText: "that of the link's consumer",
 		Usage: "`URI` with which this machine reads the topic of a link through Kafka; separate several with " +

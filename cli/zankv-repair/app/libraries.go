@@ -121,10 +121,10 @@ func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// lostLibraries returns the libraries whose latest change is in --cluster and not in --survivor.
+// lostLibraries returns the libraries whose latest change is in --nodes and not in --survivor.
 func lostLibraries(c *cli.Context) (all []differingLibrary, names [2]string, err error) {
 	var sides [2]*databases
-	for i, flag := range []string{"cluster", "survivor"} {
+	for i, flag := range []string{"nodes", "survivor"} {
 		side, err := openSide(c, flag)
 		if err != nil && i == 1 && failure.Of(err).Code == failure.NotFound { // a database that never arrived
 			sides[i], names[i] = &databases{}, c.String(flag)
@@ -143,8 +143,8 @@ func lostLibraries(c *cli.Context) (all []differingLibrary, names [2]string, err
 // hasLibraries reports whether the one cluster that loss or export can reach knows of a library.
 func hasLibraries(c *cli.Context) (bool, error) {
 	flag := "survivor"
-	if c.IsSet("cluster") {
-		flag = "cluster"
+	if c.IsSet("nodes") {
+		flag = "nodes"
 	}
 	side, done, err := openCluster(c, flag)
 	if err != nil && failure.Of(err).Code == failure.NotFound { // a database that never arrived
@@ -171,7 +171,7 @@ func withLostLibraries(action cli.ActionFunc) cli.ActionFunc {
 				fmt.Fprintf(c.App.ErrWriter, format+"\n", args...)
 			}
 		}
-		if !c.IsSet("cluster") || !c.IsSet("survivor") {
+		if !c.IsSet("nodes") || !c.IsSet("survivor") {
 			has, err := hasLibraries(c)
 			if has {
 				say("the file has no libraries of functions and no indexes: compare them with diff")

@@ -24,7 +24,7 @@ func lossCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "loss",
 		Usage:     "list unreplicated writes: those that a cluster acknowledged and the survivor never received",
-		UsageText: "zankv-repair loss --cluster HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--replay] [--json]",
+		UsageText: "zankv-repair loss --nodes HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--replay] [--json]",
 		Description: `Prints a line for each write. If the survivor has a later write of the same string, field,
 member or expiry, that write supersedes it, and the line says so. A running syncer from the cluster to the survivor
 delivers the missing writes in the meantime; pause it to see all of them.
@@ -37,7 +37,7 @@ lacks.
 the other keys with diff and apply.
 
 Examples:
-   zankv-repair loss --cluster 10.1.0.1:12382 --survivor 10.2.0.1:12382
+   zankv-repair loss --nodes 10.1.0.1:12382 --survivor 10.2.0.1:12382
    zankv-repair loss --file unsent.jsonl --survivor 10.2.0.1:12382 --replay
 
 Exit codes:
@@ -48,8 +48,8 @@ Exit codes:
    4  the survivor never received anything from that cluster or its sources
    5  a cluster didn't answer, or the file lacks a database`,
 		Flags: []cli.Flag{
-			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster that was lost and is back, or of one that it fed"),
-			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --cluster"},
+			clusterFlag("", "the cluster that was lost and is back, or of one that it fed"),
+			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --nodes"},
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served in the meantime"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
 			&cli.BoolFlag{Name: "replay", Usage: "send the writes that are safe"},
@@ -65,8 +65,8 @@ func runLoss(c *cli.Context) error {
 	if err := program.NoArguments(c); err != nil {
 		return err
 	}
-	if c.IsSet("file") == c.IsSet("cluster") {
-		return failure.Misuse(errors.New("loss: give either --cluster or --file"))
+	if c.IsSet("file") == c.IsSet("nodes") {
+		return failure.Misuse(errors.New("loss: give either --nodes or --file"))
 	}
 	survivor, err := dial(c, "survivor")
 	if err != nil {
@@ -78,7 +78,7 @@ func runLoss(c *cli.Context) error {
 	if c.IsSet("file") {
 		lost, err = loss.InFiles(c.Context, c.String("file"), c.String("namespace"), c.IsSet("namespace"), survivor)
 	} else {
-		if cluster, err = dial(c, "cluster"); err != nil {
+		if cluster, err = dial(c, "nodes"); err != nil {
 			return err
 		}
 		defer cluster.Close()
@@ -208,7 +208,7 @@ func exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
 		Usage:     "save a cluster's unreplicated writes to a file, while the cluster is reachable",
-		UsageText: "zankv-repair export FILE --cluster HOST:GRPC[,…] --survivor HOST:GRPC[,…]|--since PLACE [--namespace NAME]",
+		UsageText: "zankv-repair export FILE --nodes HOST:GRPC[,…] --survivor HOST:GRPC[,…]|--since PLACE [--namespace NAME]",
 		Description: `Writes the changes to a file, as zankv-cdc tail prints them. zankv-cdc verify FILE checks it,
 and loss --file FILE reads it. Database N of the namespace goes to FILE.dbN. Keep these files together: loss --file
 FILE reads them all.
@@ -218,10 +218,10 @@ failover, such as 0=2-1041,1=2-99. Positions apply to database 0; for the other 
 saved.
 
 Examples:
-   zankv-repair export unsent.jsonl --cluster 10.1.0.1:12382 --survivor 10.2.0.1:12382
-   zankv-repair export unsent.jsonl --cluster 10.1.0.1:12382 --since 0=2-1041,1=2-99`,
+   zankv-repair export unsent.jsonl --nodes 10.1.0.1:12382 --survivor 10.2.0.1:12382
+   zankv-repair export unsent.jsonl --nodes 10.1.0.1:12382 --since 0=2-1041,1=2-99`,
 		Flags: []cli.Flag{
-			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
+			clusterFlag("", "the cluster"),
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that lacks the writes"),
 			&cli.StringFlag{Name: "since", Usage: "`PLACE` where the writes begin, if the survivor can't be reached"},
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
@@ -238,7 +238,7 @@ func runExport(c *cli.Context) error {
 	if c.IsSet("since") == c.IsSet("survivor") {
 		return failure.Misuse(errors.New("export: give either --survivor or --since"))
 	}
-	cluster, err := dial(c, "cluster")
+	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
 	}

@@ -18,12 +18,12 @@ func restoredCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restored",
 		Usage:     "decide whether a cluster that was filled from a backup keeps that data",
-		UsageText: "zankv-repair restored --cluster HOST:GRPC[,…] [--namespace NAME] [--discard|--keep]",
+		UsageText: "zankv-repair restored --nodes HOST:GRPC[,…] [--namespace NAME] [--discard|--keep]",
 		Description: `Restored keys are new writes, and would overwrite newer data in another cluster. So the first
 links of a namespace that was filled from a backup wait for this decision. It covers all databases. Without --discard
 and --keep, the command only shows whether a decision is needed. It never changes a namespace that needs none.`,
 		Flags: []cli.Flag{
-			nodesFlag("cluster", "gRPC addresses `HOST:GRPC[,…]` of the restored cluster"),
+			clusterFlag("", "the restored cluster"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
 			&cli.BoolFlag{Name: "discard",
 				Usage: "delete all keys, libraries and indexes of the restored databases, in this cluster only"},
@@ -42,7 +42,7 @@ func runRestored(c *cli.Context) error {
 	if c.Bool("keep") && c.Bool("discard") {
 		return misused(c, "keep", errors.New("it contradicts --discard"))
 	}
-	cluster, err := dial(c, "cluster")
+	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func settleCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "apply",
 		Usage:     "resolve conflicts: write one side's content as a new change, which replicates like any other",
-		UsageText: "zankv-repair conflicts apply ID --side here|there --cluster HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --cluster HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
+		UsageText: "zankv-repair conflicts apply ID --side here|there --nodes HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --nodes HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
 		Description: `"here" is the content that the cluster with the conflict log had stored, and "there" is the
 incoming content. A string, field, member or expiry is written by its own command, with the content in the row. A
 diverged key, or a held-back change to one, is resolved by writing the whole key as it currently is in the chosen
@@ -42,10 +42,10 @@ With --undo FILE, the overwritten content is saved first, as a plan: zankv-repai
 diverged key then needs --other for both sides.
 
 Examples:
-   zankv-repair conflicts apply 3f2a9c01d4e8 --side here --cluster 10.1.0.1:12382 --dry-run
-   zankv-repair conflicts apply 91bd00c7a1f2 --side there --cluster 10.1.0.1:12382 --other 10.2.0.1:12382
-   zankv-repair conflicts apply --all --prefer newest --cluster 10.1.0.1:12382 --other 10.2.0.1:12382
-   zankv-repair conflicts apply --table tags --prefer here --cluster 10.1.0.1:12382 --other 10.2.0.1:12382 \
+   zankv-repair conflicts apply 3f2a9c01d4e8 --side here --nodes 10.1.0.1:12382 --dry-run
+   zankv-repair conflicts apply 91bd00c7a1f2 --side there --nodes 10.1.0.1:12382 --other 10.2.0.1:12382
+   zankv-repair conflicts apply --all --prefer newest --nodes 10.1.0.1:12382 --other 10.2.0.1:12382
+   zankv-repair conflicts apply --table tags --prefer here --nodes 10.1.0.1:12382 --other 10.2.0.1:12382 \
      --no-confirm`,
 		Flags: append(logFlags("", 10*time.Minute,
 			&cli.BoolFlag{Name: "all", Usage: "resolve all diverged keys"},
@@ -100,7 +100,7 @@ func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func
 		return write(nil)
 	}
 	head := plan.Head{Namespace: c.String("namespace")}
-	head.A, head.B = plan.Party{Cluster: here, Nodes: c.String("cluster")}, plan.Party{Cluster: there}
+	head.A, head.B = plan.Party{Cluster: here, Nodes: c.String("nodes")}, plan.Party{Cluster: there}
 	if c.IsSet("other") {
 		roles, err := log.Cluster.Roles(c.Context, log.Namespace)
 		if err != nil {

@@ -46,7 +46,7 @@ Exit codes:
    5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
       shown`,
 		Flags: []cli.Flag{
-			&cli.StringSliceFlag{Name: "clusters", Value: cli.NewStringSlice(program.LocalNode),
+			&cli.StringSliceFlag{Name: "clusters", Aliases: []string{"nodes"}, Value: cli.NewStringSlice(program.LocalNode),
 				Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
 			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
 			kafkaFlag(), jsonFlag(), timeoutFlag(0),
@@ -202,14 +202,14 @@ func closeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "close",
 		Usage:     "block clients' writes to a cluster; syncers can still write",
-		UsageText: "zankv-repair close --cluster HOST:GRPC[,…] [--namespace a,b]",
+		UsageText: "zankv-repair close --nodes HOST:GRPC[,…] [--namespace a,b]",
 		Description: `Does the same as POST /synceronly?enable=true. Reads continue. switchover and failover open a
 cluster again, and so does POST /synceronly?enable=false.
 
 Example:
-   zankv-repair close --cluster 10.1.0.1:12382`,
+   zankv-repair close --nodes 10.1.0.1:12382`,
 		Flags: []cli.Flag{
-			nodesFlag("cluster", "`HOST:GRPC[,…]` of the cluster"),
+			clusterFlag("", "the cluster"),
 			&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
 				Usage: "close only these namespaces, with their databases: `NAMES`, separated by commas"},
 			jsonFlag(), timeoutFlag(time.Minute),
@@ -222,7 +222,7 @@ func runClose(c *cli.Context) error {
 	if err := program.NoArguments(c); err != nil {
 		return err
 	}
-	cluster, err := dial(c, "cluster")
+	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
 	}

@@ -288,7 +288,14 @@ func Default() *Config {
 // Parse parses a configuration, fills in the defaults and checks it.
 func Parse(b []byte) (c *Config, err error) {
 	c = Default()
-	if c.Ignored, err = Decode(b, c, originalKeys); err != nil {
+	file := struct {
+		*Config
+		Alias string `json:"broadcast_address"`
+	}{Config: c}
+	if c.Ignored, err = Decode(b, &file, originalKeys); err != nil {
+		return nil, err
+	}
+	if c.BroadcastAddr, err = OneAddress(c.BroadcastAddr, file.Alias); err != nil {
 		return nil, err
 	}
 	c.defaultsForZero()

@@ -72,7 +72,14 @@ func Load(file string) (*Config, error) {
 		return nil, err
 	}
 	c := Default()
-	if c.Ignored, err = decode(file, b, c); err != nil {
+	keys := struct {
+		*Config
+		Alias string `json:"broadcast_addr"`
+	}{Config: c}
+	if c.Ignored, err = decode(file, b, &keys); err == nil {
+		c.BroadcastAddress, err = config.OneAddress(c.BroadcastAddress, keys.Alias)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("config: %s: %w", file, err)
 	}
 	return c, nil

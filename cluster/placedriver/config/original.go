@@ -18,7 +18,7 @@ var OriginalKeys = []string{
 
 // decode decodes a file's text into c, and returns the keys without an effect. The text is JSON if it
 // begins with a brace or the file's name says so, and otherwise TOML.
-func decode(file string, text []byte, c *Config) (ignored []string, err error) {
+func decode(file string, text []byte, c any) (ignored []string, err error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || filepath.Ext(file) == ".json" {
 		return config.Decode(text, c, OriginalKeys)
 	}

@@ -60,7 +60,7 @@ func (c *Console) conflicts(v *visit) (any, error) {
 	defer cluster.Close()
 	ctx, cancel := context.WithTimeout(c.callContext(v.Context(), v), 3*askWithin)
 	defer cancel()
-	p := &conflictsPage{List: shell.Command("zankv-repair", "conflicts", "list", "--cluster", nodes[0], "--namespace", v.ns.Name)}
+	p := &conflictsPage{List: shell.Command("zankv-repair", "conflicts", "list", "--nodes", nodes[0], "--namespace", v.ns.Name)}
 	var unread []string
 	var why error
 	var mu sync.Mutex
@@ -130,7 +130,7 @@ func conflictRowOf(r *replaypb.Row, namespace, node string) (conflictRow, error)
 		return conflictRow{}, err
 	}
 	repair := func(verb string, id conflict.ID, more ...string) string {
-		words := []string{"zankv-repair", "conflicts", verb, id.String()[:12], "--cluster", node, "--namespace", namespace}
+		words := []string{"zankv-repair", "conflicts", verb, id.String()[:12], "--nodes", node, "--namespace", namespace}
 		return shell.Command(append(words, more...)...)
 	}
 	if d := diverged; d != nil {

@@ -41,12 +41,12 @@ func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, s
 ) (*Lost, error) {
 	top, err := cluster.Topology(ctx, namespace)
 	if err != nil {
-		return nil, fmt.Errorf("--cluster: %w", err)
+		return nil, fmt.Errorf("--nodes: %w", err)
 	}
 	all := clusterclient.Databases(top, namespace)
 	origins, err := originsOf(ctx, cluster, clusterclient.Databases(top, all[0].Home))
 	if err != nil {
-		return nil, fmt.Errorf("--cluster: %w", err)
+		return nil, fmt.Errorf("--nodes: %w", err)
 	}
 	lost, err := newLost(ctx, top.Cluster, origins, all[0].Home, survivor)
 	if err != nil {
@@ -55,7 +55,7 @@ func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, s
 	for _, one := range all {
 		live, err := contents.Open(ctx, cluster, one.Name)
 		if err != nil {
-			return nil, fmt.Errorf("--cluster: %w", err)
+			return nil, fmt.Errorf("--nodes: %w", err)
 		}
 		d, err := openDatabase(ctx, one, Running{live}, survivor)
 		if err != nil {

@@ -48,7 +48,7 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 ) (files []Exported, err error) {
 	top, err := cluster.Topology(ctx, namespace)
 	if err != nil {
-		return nil, fmt.Errorf("--cluster: %w", err)
+		return nil, fmt.Errorf("--nodes: %w", err)
 	}
 	for number := range database.Count {
 		if _, err := os.Lstat(pathOf(path, number)); err == nil {
@@ -216,7 +216,7 @@ func InFiles(ctx context.Context, path, namespace string, rename bool, survivor 
 	}
 	unread, err := files.lacking(ctx, clusterclient.Databases(top, namespace), survivor, lost.shared)
 	if len(unread) > 0 {
-		lost.Unread = failure.New(failure.Incomplete, "keep all files of export together, or use --cluster",
+		lost.Unread = failure.New(failure.Incomplete, "keep all files of export together, or use --nodes",
 			"%s has nothing of %s: writes there weren't checked", path, strings.Join(unread, ", "))
 	}
 	return lost, err

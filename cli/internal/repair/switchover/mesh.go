@@ -169,7 +169,7 @@ func (s *survey) compare(behind, ahead *Way) {
 	s.Gaps = append(s.Gaps, Gap{
 		Cluster: behind.To, Namespace: behind.Namespace, Origin: behind.From, Holder: ahead.To,
 		Have: behind.Until, Latest: ahead.Until,
-		Action: fmt.Sprintf("if %s is dead, this lists them: zankv-repair loss --cluster %s --survivor %s --namespace %s",
+		Action: fmt.Sprintf("if %s is dead, this lists them: zankv-repair loss --nodes %s --survivor %s --namespace %s",
 			behind.From, s.find(ahead.To).peer, s.find(behind.To).peer, behind.Namespace),
 	})
 }

@@ -273,14 +273,14 @@ func (report *Report) advice(b *bytes.Buffer) {
 	say := func(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
 	say("\nWhen %s is back:\n", report.From)
 	say("1. Keep its clients out, before its network is open to them. POST /synceronly?enable=true on one of its nodes does the same:")
-	say("     zankv-repair close --cluster %s --namespace %s", from, all)
+	say("     zankv-repair close --nodes %s --namespace %s", from, all)
 	say("2. See what it acknowledged and %s never got:", report.To)
 	for _, ns := range report.namespaces {
-		say("     zankv-repair loss --cluster %s --survivor %s --namespace %s", from, to, ns)
+		say("     zankv-repair loss --nodes %s --survivor %s --namespace %s", from, to, ns)
 	}
 	say("   Save it, in case that %s dies again:", report.From)
 	for _, ns := range report.namespaces {
-		say("     zankv-repair export unsent-%s.jsonl --cluster %s --survivor %s --namespace %[1]s", ns, from, to)
+		say("     zankv-repair export unsent-%s.jsonl --nodes %s --survivor %s --namespace %[1]s", ns, from, to)
 	}
 	say("3. Have syncers carry the changes in both directions. Leave out those that run already:")
 	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all+report.linkOptions)
@@ -307,8 +307,8 @@ func (report *Report) advice(b *bytes.Buffer) {
 	}
 	say("   If status still counts diverged keys, their contents are equal. Settle them:")
 	for _, ns := range report.namespaces {
-		say("     zankv-repair conflicts apply --all --prefer newest --cluster %s --other %s --namespace %s", to, from, ns)
-		say("     zankv-repair conflicts apply --all --prefer newest --cluster %s --other %s --namespace %s", from, to, ns)
+		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", to, from, ns)
+		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", from, to, ns)
 	}
 	say("5. Switch back, if you want to:")
 	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all+report.switchOptions)

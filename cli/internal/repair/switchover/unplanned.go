@@ -273,6 +273,6 @@ func (r *Run) aftermath() string {
 			"shows that, with the remedy", strings.Join(r.state.Others, ", "), dead, to)
 	}
 	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, follow the steps in %s.txt. "+
-		"These tell what %[2]s took with it, and later what still differs: zankv-repair loss --cluster %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
+		"These tell what %[2]s took with it, and later what still differs: zankv-repair loss --nodes %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
 		r.state.To.Cluster, dead, r.state.Report, from, to) + others
 }

@@ -29,6 +29,7 @@ type Options struct {
 	Now       func() time.Time // the wall clock
 	Logger    *slog.Logger
 	Meta      meta.Watcher
+	Control   Control
 	Feeds     *feeds.Service
 	SyncRole  *SyncRole   // nil on a node that holds data
 	Dial      direct.Dial // connects to the nodes of any cluster
@@ -51,7 +52,9 @@ type Clusters struct {
 
 // NewClusters returns a node's Clusters.
 func NewClusters(o Options) *Clusters {
-	directory := replayDirectory{cluster: o.ClusterID, meta: o.Meta, table: o.Table, logOnly: o.SyncRole != nil}
+	directory := replayDirectory{
+		cluster: o.ClusterID, meta: o.Meta, table: o.Table, logOnly: o.SyncRole != nil, control: o.Control,
+	}
 	c := &Clusters{o: o, Directory: directory, Server: serve.NewServer(directory, o.Serve)}
 	if o.SyncRole != nil {
 		c.learner = newLearner(&c.o)

@@ -29,6 +29,22 @@ type replayDirectory struct {
 	meta    meta.Watcher
 	table   *replicas.Table
 	logOnly bool // the node's replicas have no keys
+	control Control
+}
+
+// Control tells the tools where a cluster is managed. Its fields may be nil.
+type Control struct {
+	Etcd    []string // client addresses
+	Drivers meta.Drivers
+}
+
+func (c Control) describe(top *replaypb.TopologyResponse) {
+	top.Etcd = c.Etcd
+	if c.Drivers != nil {
+		for _, d := range c.Drivers.View().Drivers {
+			top.Drivers = append(top.Drivers, d.ID)
+		}
+	}
 }
 
 // Cluster implements serve.Directory.
@@ -76,6 +92,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 		}
 	}
 	if name == "" {
+		d.control.describe(resp)
 		return resp, nil
 	}
 	ns := view.Namespaces[name]
