@@ -55,7 +55,7 @@ func (c *Client) Topology(ctx context.Context, namespace string) (*replaypb.Topo
 	if err != nil {
 		what := "which namespaces there are"
 		if namespace != "" {
-			what = fmt.Sprintf("how %q is cut", namespace)
+			what = fmt.Sprintf("how %q is partitioned", namespace)
 		}
 		return nil, failure(err, "the cluster at %v: no node says %s", c.cluster.Nodes(), what)
 	}

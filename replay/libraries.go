@@ -87,7 +87,7 @@ func (l *libraryWatch) report(ctx context.Context, err error) {
 	}
 	e := &changefeed.Error{
 		Stage: changefeed.StageSink, Code: judge(err).code, Err: err,
-		What: "libraries of functions or indexes don't reach " + w.sink.where(),
+		What: "function libraries or indexes don't reach " + w.sink.where(),
 	}
 	if l.failures++; errors.Is(err, libraries.ErrOlder) {
 		e.Code = changefeed.CodeTargetConfig
@@ -99,7 +99,7 @@ func (l *libraryWatch) report(ctx context.Context, err error) {
 		return
 	}
 	if w.meter.Doubt.Swap(e) == nil {
-		w.sink.log.Warn("replay: libraries of functions or indexes aren't replicated",
+		w.sink.log.Warn("replay: function libraries or indexes aren't replicated",
 			"namespace", w.target.Spec.Namespace, "peer", w.peer, "err", err)
 	}
 }

@@ -119,7 +119,7 @@ func (w *Writer) resolve(l *lane, p *request) error {
 		return nil // send the same chunk again: the target skips the rows that it has
 	case r.NeedsSync:
 		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeNeedsSync,
-			What: fmt.Sprintf("partition %d of %s has to get the state of %s anew: %s", l.n, w.sink.where(), w.id, r.Why)}
+			What: fmt.Sprintf("partition %d of %s needs a new full sync of %s: %s", l.n, w.sink.where(), w.id, r.Why)}
 	case at.Compare(l.checkpoint) < 0:
 		return l.gap(at, l.checkpoint)
 	}

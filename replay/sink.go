@@ -120,7 +120,7 @@ func suits(spec *changefeed.Spec) error {
 	e := &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkConfig, Final: true}
 	switch {
 	case !spec.Filter.IsZero():
-		e.What = "a changefeed into a cluster has a filter: what it leaves out a full sync would delete there"
+		e.What = "a changefeed into a cluster has a filter: a full sync would delete the filtered keys there"
 		e.Action = "create it without --tables, --keys, --ops and --origins; what the target itself made is left out anyway"
 	case spec.Archive != "":
 		e.What = "a changefeed into a cluster has an archive: its lines lack what a list's items need to be told apart"
@@ -190,7 +190,8 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		s.log.Info("replay: a full sync follows", "sender", w.id.String(), "target", w.peer, "why", w.why)
 	}
 	if t.Rewind {
-		s.log.Warn("replay: a checkpoint was set by hand: it doesn't move the target's places, which decide", "sender", w.id.String(), "target", w.peer, "place", w.resume.After.String())
+		s.log.Warn("replay: a checkpoint was set manually, but the target's own positions decide",
+			"sender", w.id.String(), "target", w.peer, "place", w.resume.After.String())
 	}
 	s.mu.Lock()
 	s.mu.writers = append(s.mu.writers, w)
@@ -214,7 +215,7 @@ func (s *Sink) topology(ctx context.Context, t changefeed.Target, told func(erro
 	topo, err := s.client.topology(ctx, s.namespace, told)
 	switch {
 	case err != nil:
-		return nil, failure(err, "%s: no node says how it is cut", s.where())
+		return nil, failure(err, "%s: no node says how it is partitioned", s.where())
 	case len(topo.Partitions) == 0 || topo.Cluster == "":
 		return nil, s.unfit("it isn't known there")
 	case topo.Cluster == t.Cluster:
@@ -240,7 +241,8 @@ func unconfirmed(err error, t changefeed.Target, peer string) *changefeed.Error 
 		err = known // its code blames the target, but this is the source
 	}
 	return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, What: what, Err: err,
-		Action: "see that the partition has a leader, and that this process reaches the source's nodes; it goes on trying"}
+		Action: "check that the partition has a leader, and that this process reaches the source's nodes; it keeps " +
+			"retrying"}
 }
 
 // forget removes a closed writer from the list.

@@ -136,7 +136,7 @@ func (w *Writer) learn(r *replaypb.OpenResponse) {
 		w.rangeBytes = int(most)
 	}
 	if r.NeedsSync && w.why == "" {
-		w.why = cmp.Or(r.Why, "there is no place yet")
+		w.why = cmp.Or(r.Why, "there is no position yet")
 	}
 }
 
@@ -335,7 +335,8 @@ func (w *Writer) checkHistoryLocked(h event.History) bool {
 		return true
 	}
 	w.failLocked(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeNeedsSync,
-		What: fmt.Sprintf("%s has another history (%s) than when its place in %s was asked for (%s): it was rebuilt or restored", w.id, h, w.sink.where(), event.History(w.sender.History))})
+		What: fmt.Sprintf("%s has another history (%s) than when its position in %s was read (%s): it was rebuilt "+
+			"or restored", w.id, h, w.sink.where(), event.History(w.sender.History))})
 	return false
 }
 

@@ -209,7 +209,8 @@ func (r *recovery) checkBound(tail int, end int64) error {
 			ErrLost, r.seq, end, r.segs[tail].name, name, b.seq)
 	}
 	if b.seq > 0 && !r.reached {
-		return fmt.Errorf("%w: frame %d isn't the one that %s names: the folder %s is of another log, or an older copy that was written on",
+		return fmt.Errorf("%w: frame %d isn't the one that %s names: the directory %s is of another log, or an "+
+			"older copy that was written on",
 			ErrLost, b.seq, name, r.l.opts.Dir)
 	}
 	return nil

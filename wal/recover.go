@@ -74,10 +74,11 @@ func (l *Log) recover() error {
 	}
 	if len(r.segs) == 0 {
 		if r.bound.seq > 0 {
-			return fmt.Errorf("%w: the folder %s has no segments, and %s says that frame %d was durable", ErrLost, l.opts.Dir, l.opts.Bound, r.bound.seq)
+			return fmt.Errorf("%w: the directory %s has no segments, and %s says that frame %d was durable",
+				ErrLost, l.opts.Dir, l.opts.Bound, r.bound.seq)
 		}
 		if l.opts.Existing {
-			return fmt.Errorf("%w: the folder %s has no segments", ErrLost, l.opts.Dir)
+			return fmt.Errorf("%w: the directory %s has no segments", ErrLost, l.opts.Dir)
 		}
 		return l.create()
 	}
@@ -339,7 +340,8 @@ func (g *Group) replay(p location, rec *record) {
 	case kindEntry:
 		if rec.index <= g.mu.base || rec.index > g.mu.last+1 {
 			g.resetLocked(rec.index-1, 0, p.seg)
-			g.gapErr = corrupt(p.seg.name, int64(p.off), "group %d goes on with entry %d, and what is before it is missing", g.id, rec.index)
+			g.gapErr = corrupt(p.seg.name, int64(p.off), "group %d continues with entry %d, and what is before it "+
+				"is missing", g.id, rec.index)
 		}
 		g.addLocked(p, rec.index, rec.term, rec.size)
 	case kindHardState:

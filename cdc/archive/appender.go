@@ -74,7 +74,7 @@ func (a *appender) next(prev key, bytes int64) error {
 	}
 	if err := a.sink.fs.SyncFolder(a.folder.path); err != nil {
 		f.Close()
-		return storage(err, "the folder "+a.folder.path+" can't be synced")
+		return storage(err, "the directory "+a.folder.path+" can't be synced")
 	}
 	a.seg, a.file, a.written, a.synced, a.ended, a.rewound = seg, f, 0, 0, false, false
 	return nil
@@ -202,7 +202,8 @@ func (a *appender) flush() error {
 
 func (a *appender) sync() error {
 	if err := a.file.Sync(); err != nil {
-		return storage(err, fmt.Sprintf("%s can't be synced in %s: the stream goes on in another segment", a.seg.name(), a.folder.path))
+		return storage(err, fmt.Sprintf("%s can't be synced in %s: the stream continues in another segment",
+			a.seg.name(), a.folder.path))
 	}
 	a.synced = a.written
 	return nil

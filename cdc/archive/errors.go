@@ -25,17 +25,19 @@ func storage(err error, what string) error {
 	if err == nil {
 		return nil
 	}
-	action := "look at the disk and the system's log; writing is tried again"
+	action := "check the disk and the system's log; the write is retried"
 	problem, bucket := errors.AsType[*s3.Error](err)
 	switch {
 	case bucket && problem.Final:
-		action = "correct the bucket's name, or the credentials of the data nodes and their permissions; writing is tried again"
+		action = "correct the bucket's name, or the credentials of the data nodes and their permissions; the write " +
+			"is retried"
 	case bucket:
-		action = "look at the S3 server and the way to it; writing is tried again"
+		action = "check the S3 server and the network to it; the write is retried"
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		action = "free space on the archive's disk, or have old segments removed with keep-bytes or keep-age; writing is tried again"
+		action = "free space on the archive's disk, or have old segments removed with keep-bytes or keep-age; the " +
+			"write is retried"
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		action = "let the process's user write into the archive's folder; writing is tried again"
+		action = "let the process's user write into the archive's directory; the write is retried"
 	}
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkStorage, What: "archive: " + what, Action: action, Err: err}
 }
@@ -43,8 +45,9 @@ func storage(err error, what string) error {
 // fenced returns the error of an owner that was replaced: a later one has begun a segment.
 func fenced(folder string, mine, other uint64) error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeFenced,
-		What:   fmt.Sprintf("archive: %s has a segment of epoch %d, this owner's is %d", folder, other, mine),
-		Action: "nothing, if the partition has another owner; if not, another changefeed, of another cluster or an earlier registry, writes into the same folder: give it one of its own"}
+		What: fmt.Sprintf("archive: %s has a segment of epoch %d, this owner's is %d", folder, other, mine),
+		Action: "nothing, if the partition has another owner; otherwise another changefeed writes into the same " +
+			"directory: give each its own"}
 }
 
 // The following errors are for reading, where the archive is the source.
@@ -52,7 +55,8 @@ func fenced(folder string, mine, other uint64) error {
 // badSource returns the error for an archive that the definition names wrongly.
 func badSource(err error) error {
 	return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeDefinition, Final: true, What: err.Error(),
-		Action: "correct the archive's name: file:///folder, the path of the folder that a file:// changefeed writes to, or s3://bucket/prefix"}
+		Action: "correct the archive's name: file:///directory, the path of the directory that a file:// " +
+			"changefeed writes to, or s3://bucket/prefix"}
 }
 
 // unread returns the error for a file that can't be read. It may become readable later.
@@ -60,9 +64,9 @@ func unread(err error, what string) error {
 	if err == nil {
 		return nil
 	}
-	action := "look at the archive's disk and its permissions; reading is tried again"
+	action := "check the archive's disk and its permissions; the read is retried"
 	if _, bucket := errors.AsType[*s3.Error](err); bucket {
-		action = "look at the bucket's name, the credentials and the way to the S3 server; reading is tried again"
+		action = "check the bucket's name, the credentials and the way to the S3 server; the read is retried"
 	}
 	return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, What: "archive: " + what, Action: action, Err: err}
 }

@@ -154,7 +154,7 @@ func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time in
 		keys, err = d.list()
 	}
 	if err != nil {
-		return Libraries{}, unread(err, "the archive's libraries of functions can't be listed")
+		return Libraries{}, unread(err, "the archive's function libraries can't be listed")
 	}
 	f := libraryFold{codes: map[string][]byte{}, known: clock, time: time, position: position}
 	f.used = len(codes) > 0 && len(keys) > 0
@@ -165,7 +165,7 @@ func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time in
 	for _, k := range keys {
 		rec, err := d.read(k)
 		if err != nil {
-			return Libraries{}, unread(err, "the archive's libraries of functions can't be read")
+			return Libraries{}, unread(err, "the archive's function libraries can't be read")
 		}
 		if f.add(&rec) {
 			return f.result(""), nil

@@ -47,7 +47,7 @@ func (s *Sink) withLibraries(ctx context.Context, t *changefeed.Target, a messag
 		Appender: a, cluster: c, epoch: t.Epoch, source: libraries.Through(c, t.Spec.Namespace, 1, librariesWithin),
 	}
 	if err := l.resume(ctx, place); err != nil {
-		return nil, storage(errors.Join(err, l.Close()), "the archived libraries of functions can't be read")
+		return nil, storage(errors.Join(err, l.Close()), "the archived function libraries can't be read")
 	}
 	if err := l.record(ctx); err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -88,7 +88,7 @@ func (l *libraryAppender) record(ctx context.Context) error {
 		return nil
 	}
 	if err := l.files.write(ctx, libraryFileName(l.epoch, l.count+1), &r); err != nil {
-		return storage(err, "the libraries of functions can't be archived in "+l.files.path)
+		return storage(err, "the function libraries can't be archived in "+l.files.path)
 	}
 	if l.count, l.written, l.blind = l.count+1, true, r.Blind; !r.Blind {
 		l.until, l.sum = r.Until, r.Sum

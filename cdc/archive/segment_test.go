@@ -135,7 +135,7 @@ func TestParseURI(t *testing.T) {
 	for uri, words := range map[string]string{
 		"s3://id:hidden@bucket": "AWS_ACCESS_KEY_ID", "s3://bucket/{host}": "{cluster}", "s3://bucket?upload-every=1ms": "100ms", "s3://bucket?segment-bytes=65MiB": "to 67108864",
 		"file:///x?upload-every=1s": "s3:// only", "s3://bucket?secret=hidden": "AWS_ACCESS_KEY_ID",
-		"kafka:///x": "file:///folder", "file://host/x": "three slashes", "file://x": "three slashes", "file:///": "not the root", "file:x": "three slashes",
+		"kafka:///x": "file:///directory", "file://host/x": "three slashes", "file://x": "three slashes", "file:///": "not the root", "file:x": "three slashes",
 		"file:///x#y": "%23", "file:///{host}/x": "{cluster}", "file:///x?compress=zstd": `unknown option "compress"`, "file:///x?compression=gzip": "none or zstd",
 		"file:///x?segment-bytes=1": "from 4096", "file:///x?segment-bytes=64MB": "64MiB", "file:///x?segment-bytes=9999999999TiB": "64MiB", "file:///x?segment-bytes=-1": "64MiB",
 		"file:///x?segment-age=1ms": "at least", "file:///x?segment-age=1": "duration", "file:///x?keep-bytes=1MiB": "segment's", "file:///x?keep-age=1h": "segment's",

@@ -169,7 +169,8 @@ func (d *folder) tailMessage(end *tail) (message.Tail, error) {
 	last, err := message.TailOfLine(end.line)
 	if err != nil {
 		return last, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, Err: err,
-			What: "archive: the last line of " + d.path + " can't be read", Action: "look with zankv-cdc verify at what the folder holds; or give the changefeed another one"}
+			What:   "archive: the last line of " + d.path + " can't be read",
+			Action: "check the directory with zankv-cdc verify, or give the changefeed another one"}
 	}
 	return last, nil
 }
@@ -177,7 +178,7 @@ func (d *folder) tailMessage(end *tail) (message.Tail, error) {
 // takeOver makes the end of the stream durable and finds it.
 func (s *Sink) takeOver(d *folder, epoch uint64) (tail, error) {
 	if err := s.fs.MakeFolder(d.path); err != nil {
-		return tail{}, storage(err, "the folder "+d.path+" can't be made")
+		return tail{}, storage(err, "the directory "+d.path+" can't be made")
 	}
 	parts, err := d.owned(epoch)
 	if err != nil {
@@ -212,7 +213,8 @@ func (s *Sink) end(d *folder, parts []part) (tail, error) {
 		return tail{}, storage(err, "the end of "+d.path+" can't be read")
 	}
 	if end.dropped > 0 {
-		s.log.Warn("archive: the end of a segment doesn't count: it wasn't whole", "folder", d.path, "after", end.position, "bytes", end.dropped)
+		s.log.Warn("archive: the incomplete end of a segment is ignored",
+			"folder", d.path, "after", end.position, "bytes", end.dropped)
 	}
 	return end, nil
 }

@@ -96,7 +96,8 @@ func parsePlace(at changefeed.Place) (place, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, at.From)
 	if err != nil {
-		return place{}, fmt.Errorf("archive: %q is no place to begin in one: want earliest, a position as 2-1041, or a time as 2026-11-21T10:00:00Z", at.From)
+		return place{}, fmt.Errorf("archive: invalid start %q: want earliest, a position as 2-1041, or a time as "+
+			"2026-11-21T10:00:00Z", at.From)
 	}
 	p.since = t.UnixNano()
 	return p, nil
@@ -189,7 +190,8 @@ func (s *stream) take() (*changefeed.Item, error) {
 	switch h := l.Stamp.History; {
 	case !h.Differs(s.place.history):
 	case s.begun:
-		return nil, lacks(fmt.Sprintf("%s goes on with another history, %s, after %s", s.r.folder.path, h, s.lastRead))
+		return nil, lacks(fmt.Sprintf("%s continues with another history, %s, after %s",
+			s.r.folder.path, h, s.lastRead))
 	default:
 		return nil, nil // written before the partition was recreated
 	}
@@ -267,7 +269,8 @@ func (s *stream) follows(st *event.Stamp) error {
 	case s.lastRead.IsZero() || st.Prev == s.lastRead:
 		return nil
 	case s.rewound():
-		return lacks(fmt.Sprintf("%s leaves out what follows %s: its changefeed was set to go on after %s", s.r.folder.path, s.lastRead, st.Prev))
+		return lacks(fmt.Sprintf("%s leaves out what follows %s: its changefeed was set to continue after %s",
+			s.r.folder.path, s.lastRead, st.Prev))
 	default:
 		return corrupt("%s: a gap: event %s names %s as the one before it, but that was %s", s.where, st.Position, st.Prev, s.lastRead)
 	}
@@ -283,7 +286,8 @@ func (s *stream) first(st *event.Stamp) error {
 	}
 	explicit := s.place.from.IsZero() && s.place.since == 0 && (s.place.known || !s.place.after.IsZero())
 	if explicit && st.Prev.Compare(s.place.after) > 0 {
-		return lacks(fmt.Sprintf("%s begins after %s: it hasn't what follows %s", s.r.folder.path, st.Prev, s.place.after))
+		return lacks(fmt.Sprintf("%s begins after %s, and lacks the events after %s",
+			s.r.folder.path, st.Prev, s.place.after))
 	}
 	switch {
 	case s.place.known && s.lastRead.IsZero():
@@ -337,7 +341,8 @@ func (s *stream) snapshot(l *event.Line) error {
 		return s.broken(err)
 	}
 	if l.Stamp.Position.Compare(s.place.after) > 0 && (s.begun || !s.place.after.IsZero()) {
-		return lacks(fmt.Sprintf("%s lost its own place in the log after %s: it goes on with a snapshot at %s", s.r.folder.path, l.Stamp.Prev, l.Stamp.Position))
+		return lacks(fmt.Sprintf("%s lost its own position in the log after %s, and continues with a snapshot at %s",
+			s.r.folder.path, l.Stamp.Prev, l.Stamp.Position))
 	}
 	s.lastRead, s.chain, s.reached = l.Stamp.Position, l.Stamp.Chain, l.Stamp.Position
 	return nil

@@ -71,7 +71,8 @@ func (u *uploader) upload(ctx context.Context, next, prev key, content []byte) e
 	}
 	err := u.create(ctx, seg.name(), data)
 	if errors.Is(err, fs.ErrExist) {
-		return storage(err, seg.name()+" is there already, from an upload whose end was unknown: the stream goes on after it")
+		return storage(err, seg.name()+" is there already, from an upload whose end was unknown: the stream "+
+			"continues after it")
 	}
 	if err != nil {
 		return storage(err, "the segment "+seg.name()+" can't be written")

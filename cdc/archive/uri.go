@@ -87,15 +87,16 @@ func ParseURI(uri string) (Config, error) {
 	}
 	switch {
 	case u.Scheme != "file":
-		return Config{}, fmt.Errorf("archive: %q: want file:///folder", uri)
+		return Config{}, fmt.Errorf("archive: %q: want file:///directory", uri)
 	case u.Host != "" || u.User != nil || u.Opaque != "":
 		return Config{}, fmt.Errorf("archive: %q: want three slashes and a path from the root, as file:///var/archive", uri)
 	case u.Fragment != "":
-		return Config{}, fmt.Errorf("archive: %q: write # in a folder's name as %%23", uri)
+		return Config{}, fmt.Errorf("archive: %q: write # in a directory's name as %%23", uri)
 	}
 	c := Config{Folder: filepath.Clean(u.Path), Compression: None, SegmentBytes: DefaultSegmentBytes}
 	if !filepath.IsAbs(c.Folder) || c.Folder == "/" {
-		return Config{}, fmt.Errorf("archive: folder %q: want a path from the root, and not the root itself", c.Folder)
+		return Config{}, fmt.Errorf("archive: directory %q: want a path from the root, and not the root itself",
+			c.Folder)
 	}
 	options, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
@@ -134,7 +135,7 @@ func (c *Config) take(options url.Values) error {
 		largest = maxBucketSegmentBytes
 		c.UploadEvery = o.Duration("upload-every", DefaultUploadEvery, minUploadEvery, maxUploadEvery)
 	} else if o.Has("upload-every") {
-		o.Fail("upload-every is for s3:// only: a folder gets every change at once")
+		o.Fail("upload-every is for s3:// only: a directory gets every change at once")
 	}
 	c.SegmentBytes = o.Bytes("segment-bytes", c.SegmentBytes, minSegmentBytes, largest)
 	c.SegmentAge = o.Duration("segment-age", DefaultSegmentAge, minSegmentAge, sinkuri.Forever)
@@ -163,7 +164,7 @@ func fill(path string, n Names) (string, error) {
 	folder := placeholder.ReplaceAllStringFunc(path, func(brace string) string {
 		name := map[string]string{"{cluster}": n.Cluster, "{namespace}": n.Namespace, "{changefeed}": n.Changefeed}[brace]
 		if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
-			bad = fmt.Errorf("archive: %s in %s: %q is no name for a folder", brace, path, name)
+			bad = fmt.Errorf("archive: %s in %s: %q is no name for a directory", brace, path, name)
 		}
 		return name
 	})

@@ -178,7 +178,8 @@ var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*$`)
 // producer ids and file names.
 func ValidateID(s string) error {
 	if len(s) > MaxID || !idPattern.MatchString(s) {
-		return fmt.Errorf("changefeed id %.40q: want 1 to %d letters, digits, dots, _ and -, the first no sign", s, MaxID)
+		return fmt.Errorf("changefeed id %.40q: want 1 to %d letters, digits, dots, _ and -, starting with a "+
+			"letter or digit", s, MaxID)
 	}
 	return nil
 }
@@ -217,7 +218,7 @@ func (s *Spec) Validate() error {
 		return fmt.Errorf("changefeed %s: heartbeat %s: want at least %s", s.ID, time.Duration(s.Heartbeat), MinHeartbeat)
 	}
 	if s.BandwidthBytes < 0 {
-		return fmt.Errorf("changefeed %s: bandwidth of %d bytes a second: want none below 0", s.ID, s.BandwidthBytes)
+		return fmt.Errorf("changefeed %s: bandwidth of %d bytes a second: want 0 or more", s.ID, s.BandwidthBytes)
 	}
 	for _, check := range []func() error{
 		s.validateRecords, s.validateOptions, s.validateDatabases, s.validateTakeover, s.Filter.validate,

@@ -55,7 +55,7 @@ func (s *Spec) Immovable() string {
 	case !s.Keyed():
 		return "only Kafka can fence another cluster's writer: create it with another destination and --from snapshot"
 	case s.To != "":
-		return "it ends at a place in one cluster's log: create it with another topic"
+		return "it ends at a position in one cluster's log: create it with another topic"
 	case len(s.Filter.Origins) > 0:
 		return "its filter by origin means other changes in another cluster: create it with another topic"
 	}

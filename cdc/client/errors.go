@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoLeader means that the topology names no leader for a partition.
-var ErrNoLeader = errors.New("nobody leads it at the moment")
+var ErrNoLeader = errors.New("it has no leader at the moment")
 
 // NoPartition means that a namespace has fewer partitions than a call assumes.
 type NoPartition struct {

@@ -107,7 +107,8 @@ func (v *Validator) next(st *Stamp, compute func(prev Chain) Chain, claimed *Cha
 		return true, v.replay(st, compute)
 	}
 	if v.replaying {
-		return false, violation(Reliable, st.Position, "a replay that reached %s went on without coming by %s, where it had been before", v.replayed, v.stamp.Position)
+		return false, violation(Reliable, st.Position, "a replay that reached %s continued without coming by %s, "+
+			"where it had been before", v.replayed, v.stamp.Position)
 	}
 	if !v.bookmark.IsZero() && st.Position.Index <= v.bookmark.Index {
 		return false, violation(Bookmarkable, st.Position, "a bookmark had passed it, at %s", v.bookmark)
@@ -133,7 +134,8 @@ func (v *Validator) next(st *Stamp, compute func(prev Chain) Chain, claimed *Cha
 
 func (v *Validator) samePartition(st *Stamp) error {
 	if st.History.Differs(v.history) {
-		return violation(Reliable, st.Position, "it is of history %s, but the stream is of %s: the partition was made anew, and its positions mean others", st.History, v.history)
+		return violation(Reliable, st.Position, "it is of history %s, but the stream is of %s: the partition was "+
+			"recreated, and its positions mean others", st.History, v.history)
 	}
 	v.history = max(v.history, st.History)
 	if v.stamp.Namespace == "" && v.stamp.Cluster == "" {

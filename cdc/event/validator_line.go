@@ -160,7 +160,8 @@ func (v *Validator) heartbeat(l *Line) error {
 	case c < 0:
 		return v.oldHeartbeat(l)
 	case v.replaying:
-		return violation(Reliable, at, "a replay that reached %s went on without coming by %s, where it had been before", v.replayed, v.stamp.Position)
+		return violation(Reliable, at, "a replay that reached %s continued without coming by %s, where it had been "+
+			"before", v.replayed, v.stamp.Position)
 	case l.Stamp.Chain != v.stamp.Chain:
 		return violation(Reliable, at, "a heartbeat says that the chain at %s was %s, but it was %s", last, l.Stamp.Chain, v.stamp.Chain)
 	}

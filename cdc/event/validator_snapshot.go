@@ -42,7 +42,8 @@ func (v *Validator) beginSnapshot(l *Line) error {
 		return violation(Unique, at, "a snapshot's begin came twice")
 	}
 	if s.open && last.Compare(s.stamp.Prev) > 0 {
-		return violation(Atomic, s.stamp.Position, "%d rows of a snapshot came, then another one begins that goes on after %s", s.rows, last)
+		return violation(Atomic, s.stamp.Position, "%d rows of a snapshot came, then another one begins that "+
+			"continues after %s", s.rows, last)
 	}
 	replay, err := v.checkSnapshotStart(l)
 	if err != nil {
@@ -64,13 +65,14 @@ func (v *Validator) checkSnapshotStart(l *Line) (replay bool, err error) {
 	case c > 0:
 		return false, violation(Reliable, at, "a gap: a snapshot names %s as the last event before it, but the last one was %s", last, v.stamp.Position)
 	case c == 0 && v.replaying:
-		return false, violation(Reliable, at, "a replay that reached %s went on without coming by %s, where it had been before", v.replayed, v.stamp.Position)
+		return false, violation(Reliable, at, "a replay that reached %s continued without coming by %s, where it "+
+			"had been before", v.replayed, v.stamp.Position)
 	case c == 0 && at != last && at.Index <= v.bookmark.Index && !v.bookmark.IsZero():
 		return false, violation(Bookmarkable, at, "a bookmark had passed what a snapshot says was lost, at %s", v.bookmark)
 	case c == 0:
 		return false, nil
 	case !v.AllowReplays:
-		return false, violation(Ordered, at, "a snapshot that goes on after %s came after %s", last, v.stamp.Position)
+		return false, violation(Ordered, at, "a snapshot that continues after %s came after %s", last, v.stamp.Position)
 	case v.replaying && last.Compare(v.replayed) > 0:
 		return false, violation(Reliable, at, "a gap in a replay: a snapshot names %s as the last event before it, but the last one was %s", last, v.replayed)
 	}
@@ -138,7 +140,8 @@ func (v *Validator) middleOfSnapshot(l *Line) error {
 		return violation(Atomic, s.stamp.Position, "%d rows of a snapshot came, then those of another one", s.rows)
 	}
 	if v.replaying && l.Stamp.Prev.Compare(v.replayed) > 0 {
-		return violation(Reliable, l.Stamp.Position, "a gap in a replay: a snapshot that goes on after %s came after %s", l.Stamp.Prev, v.replayed)
+		return violation(Reliable, l.Stamp.Position, "a gap in a replay: a snapshot that continues after %s came "+
+			"after %s", l.Stamp.Prev, v.replayed)
 	}
 	n := uint64(l.Seq) + 1
 	*s = snapshotCheck{open: true, replay: true, tail: true, stamp: l.Stamp, time: l.Time, rows: n, rolling: l.Stamp.Chain, furthest: n, end: l.Stamp.Chain}

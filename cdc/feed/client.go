@@ -209,7 +209,8 @@ func (r *Reader) begin(b *feedpb.Base) error {
 		return mismatch(r.name(), r.last.Position, fmt.Sprintf("it is of cluster %q, the replica is of %q", r.last.Cluster, st.Cluster))
 	}
 	if c := st.Position.Compare(r.last.Position); c > 0 || c == 0 && st.Chain != r.last.Chain {
-		return mismatch(r.name(), r.last.Position, fmt.Sprintf("the stream went on after %s with chain %s, before it was %s", st.Position, st.Chain, r.last.Chain))
+		return mismatch(r.name(), r.last.Position, fmt.Sprintf("the stream continued after %s with chain %s, "+
+			"before it was %s", st.Position, st.Chain, r.last.Chain))
 	}
 	return nil
 }
@@ -240,7 +241,8 @@ func (r *Reader) checkRepeats() error {
 			return err
 		}
 		if c := position.Compare(r.last.Position); c > 0 || c == 0 && chain != r.last.Chain {
-			return mismatch(r.name(), r.last.Position, fmt.Sprintf("the replica has %s with chain %s in its place", position, chain))
+			return mismatch(r.name(), r.last.Position, fmt.Sprintf("the replica has %s with chain %s instead",
+				position, chain))
 		} else if c == 0 {
 			return nil
 		}

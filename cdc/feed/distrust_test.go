@@ -216,9 +216,9 @@ func TestReaderAfterReconnect(t *testing.T) {
 	}{
 		{"goes on", []*feedpb.SubscribeResponse{tr.base(4), tr.batch(nil, 4, 5), end()}, 6, ""},
 		{"repeats", []*feedpb.SubscribeResponse{tr.base(1), tr.batch(nil, 1, 2), tr.batch(nil, 3, 4, 5), end()}, 6, ""},
-		{"repeats other content", []*feedpb.SubscribeResponse{tr.base(0), other.batch(nil, 0, 1, 2, 3, 4), end()}, 4, "isn't of this partition's history"},
-		{"begins too late", []*feedpb.SubscribeResponse{tr.base(6), tr.batch(nil, 6, 7), end()}, 4, "isn't of this partition's history"},
-		{"another history", []*feedpb.SubscribeResponse{other.base(4), other.batch(nil, 4, 5), end()}, 4, "isn't of this partition's history"},
+		{"repeats other content", []*feedpb.SubscribeResponse{tr.base(0), other.batch(nil, 0, 1, 2, 3, 4), end()}, 4, "doesn't belong to this partition's history"},
+		{"begins too late", []*feedpb.SubscribeResponse{tr.base(6), tr.batch(nil, 6, 7), end()}, 4, "doesn't belong to this partition's history"},
+		{"another history", []*feedpb.SubscribeResponse{other.base(4), other.batch(nil, 4, 5), end()}, 4, "doesn't belong to this partition's history"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {

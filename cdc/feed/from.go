@@ -71,7 +71,8 @@ func ParseFrom(s string) (From, error) {
 	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
 		return AtTime(t), nil
 	}
-	return From{}, fmt.Errorf("%q is no place to begin: want earliest, latest, a position as 2-1041, or a time as 2026-11-21T10:00:00Z", s)
+	return From{}, fmt.Errorf("invalid start %q: want earliest, latest, a position as 2-1041, or a time as "+
+		"2026-11-21T10:00:00Z", s)
 }
 
 func (f From) fill(req *feedpb.SubscribeRequest) {

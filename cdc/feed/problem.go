@@ -89,7 +89,8 @@ func ahead(name string, wanted event.Position, applied uint64) *Error {
 
 func mismatch(name string, wanted event.Position, found string) *Error {
 	return &Error{Kind: Mismatch,
-		What: fmt.Sprintf("feed %s: position %s isn't of this partition's history: %s; it is of another cluster or of one that was restored", name, wanted, found)}
+		What: fmt.Sprintf("feed %s: position %s doesn't belong to this partition's history: %s; it comes from "+
+			"another cluster, or from before a restore", name, wanted, found)}
 }
 
 // sameHistory refuses a position that is known to belong to another history than the partition's.
@@ -99,6 +100,7 @@ func sameHistory(name string, position event.Position, of, own event.History) er
 		return nil
 	}
 	return &Error{Kind: Mismatch, History: own,
-		What: fmt.Sprintf("feed %s: position %s is of history %s, and the partition's is %s: it was made anew since, or belongs to another cluster; "+
-			"begin anew, with a snapshot or the earliest event", name, position, of, own)}
+		What: fmt.Sprintf("feed %s: position %s belongs to history %s, but the partition has %s: the partition was "+
+			"recreated, or the position is another cluster's; start from a snapshot or the earliest event",
+			name, position, of, own)}
 }

@@ -121,7 +121,8 @@ func (s *snapshot) serve(cluster string) error {
 			}
 			return s.send(&feedpb.SnapshotResponse{Body: &feedpb.SnapshotResponse_End{End: end}})
 		case err != nil && s.timedOut.Load():
-			return status.Errorf(codes.DeadlineExceeded, "feed %s-%d: the snapshot's reader took nothing for %s: it is given up, to free what it holds on disk",
+			return status.Errorf(codes.DeadlineExceeded, "feed %s-%d: the snapshot's reader read nothing for %s, "+
+				"so the snapshot is dropped to free disk space",
 				s.req.Namespace, s.req.Partition, s.server.opts.Patience)
 		case err != nil:
 			return err

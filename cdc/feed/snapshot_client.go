@@ -106,11 +106,11 @@ func (b *SnapshotBase) After() From { return After(b.Position, b.Chain).Of(b.His
 // ErrSnapshotLost is wrapped by Next's error if the stream broke: the replica is gone, its state
 // was replaced, or the reader was too slow. The rows read so far can't be completed, because every
 // other stream has another position. Start again with a new SnapshotReader.
-var ErrSnapshotLost = errors.New("the snapshot broke off")
+var ErrSnapshotLost = errors.New("the snapshot was interrupted")
 
 // ErrIncomplete is wrapped by the error that Next returns instead of io.EOF if keys are missing.
 // The replica has skipped a part of its stored data.
-var ErrIncomplete = errors.New("the snapshot isn't whole")
+var ErrIncomplete = errors.New("the snapshot is incomplete")
 
 // SnapshotReader reads one partition's state at one position. It is for one goroutine. It holds one
 // batch of rows, about 256 KiB or a single larger row.

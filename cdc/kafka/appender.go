@@ -127,9 +127,11 @@ func (s *stream) advance(offset int64, n int) error {
 	}
 	if offset < s.next {
 		e := &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkBehind, Action: actionReopen,
-			What: fmt.Sprintf("partition %d of topic %s lost what it had: a batch came to stand at offset %d, although everything up to %d was acknowledged", s.partition, s.topic, offset, s.next)}
+			What: fmt.Sprintf("partition %d of topic %s lost records: a batch got offset %d, although everything "+
+				"up to %d was acknowledged", s.partition, s.topic, offset, s.next)}
 		if s.topicID == "" { // the next owner couldn't notice the loss
-			e.Final, e.Action = true, "Find out who deleted the topic. Then have the changefeed write the state anew: pause it, zankv-cdc checkpoint set --snapshot, resume."
+			e.Final, e.Action = true, "Find out who deleted the topic. Then write a snapshot: pause the "+
+				"changefeed, run zankv-cdc checkpoint set --snapshot, and resume it."
 		}
 		return e
 	}

@@ -29,12 +29,13 @@ type verdict struct {
 
 const (
 	actionDown    = "Check that the brokers run and that this node reaches the addresses that they advertise (advertised.listeners)."
-	actionSlow    = "Look at the brokers' load, disks and request queues, and whether they were stopped."
+	actionSlow    = "Check the brokers' load, disks and request queues, and whether they were stopped."
 	actionStorage = "Free or repair the brokers' disks, and bring replicas back until min.insync.replicas are in sync."
 	actionAuth    = "Check user, password and mechanism in the sink's URI, the certificates, and the brokers' ACLs: Describe, DescribeConfigs, Write, " +
 		"Read and (if the topic is to be created) Create for the topic; Write and Describe for transactional ids that begin with zankv/."
-	actionTopic  = "Look at the topic (kafka-topics --describe). Create it anew, or name another one in the sink's URI."
-	actionFenced = "Nothing, if the changefeed was taken over by another node. Else see that no other process uses the same cluster id and changefeed id."
+	actionTopic  = "Check the topic (kafka-topics --describe). Recreate it, or name another one in the sink's URI."
+	actionFenced = "Nothing, if the changefeed was taken over by another node. Otherwise check that no other " +
+		"process uses the same cluster id and changefeed id."
 	actionReopen = "Nothing: the stream is opened again, which finds out what the broker has."
 	actionLarge  = "Raise the topic's max.message.bytes; without that, smaller pieces are tried."
 	actionConfig = "Correct the sink's URI."
@@ -81,14 +82,17 @@ var verdicts = map[kafkago.Error]verdict{
 	kafkago.TransactionalIDAuthorizationFailed: {changefeed.CodeBrokerAuth, false, false, actionAuth},
 	kafkago.SASLAuthenticationFailed:           {changefeed.CodeBrokerAuth, false, false, actionAuth},
 	kafkago.UnsupportedSASLMechanism:           {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.IllegalSASLState:                   {changefeed.CodeBrokerAuth, false, false, "The broker wants SASL: say sasl=…&user=…&password-file=… in the sink's URI."},
-	kafkago.InvalidTopic:                       {changefeed.CodeTopic, false, true, actionTopic},
-	kafkago.InvalidPartitionNumber:             {changefeed.CodeTopic, false, true, actionTopic},
-	kafkago.InvalidReplicationFactor:           {changefeed.CodeTopic, false, false, "Say a replication that the number of brokers allows, in the sink's URI, or add brokers."},
-	kafkago.InvalidConfiguration:               {changefeed.CodeSinkConfig, false, true, "Correct topic-config.… in the sink's URI."},
-	kafkago.PolicyViolation:                    {changefeed.CodeTopic, false, false, "Create the topic by hand as the brokers' policy wants it, with as many partitions as the namespace has."},
-	kafkago.InvalidTimestamp:                   {changefeed.CodeTopic, false, false, actionTime},
-	kafkago.InvalidRecord:                      {changefeed.CodeTopic, false, false, actionTime},
+	kafkago.IllegalSASLState: {changefeed.CodeBrokerAuth, false, false,
+		"The broker wants SASL: add sasl=…&user=…&password-file=… to the sink's URI."},
+	kafkago.InvalidTopic:           {changefeed.CodeTopic, false, true, actionTopic},
+	kafkago.InvalidPartitionNumber: {changefeed.CodeTopic, false, true, actionTopic},
+	kafkago.InvalidReplicationFactor: {changefeed.CodeTopic, false, false,
+		"Lower replication in the sink's URI to the number of brokers, or add brokers."},
+	kafkago.InvalidConfiguration: {changefeed.CodeSinkConfig, false, true, "Correct topic-config.… in the sink's URI."},
+	kafkago.PolicyViolation: {changefeed.CodeTopic, false, false,
+		"Create the topic manually as the brokers' policy wants it, with as many partitions as the namespace has."},
+	kafkago.InvalidTimestamp: {changefeed.CodeTopic, false, false, actionTime},
+	kafkago.InvalidRecord:    {changefeed.CodeTopic, false, false, actionTime},
 }
 
 // judge returns the verdict on a request's error.

@@ -16,7 +16,8 @@ func unfit(spec *changefeed.Spec, topic string) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Final: true,
 		What: fmt.Sprintf("topic %s is compacted (cleanup.policy=compact), and the changefeed carries changes of hashes, lists, sets and other collections: "+
 			"compaction keeps the last change of a key, which isn't its whole value", topic),
-		Action: "Have a record for the whole state of a key (--records state), use a topic without compaction (cleanup.policy=delete), or carry strings only: --op set,setvalue,del,expire,expireat,persist,range."}
+		Action: "Use state records (--records state), a topic without compaction (cleanup.policy=delete), or " +
+			"strings only: --op set,setvalue,del,expire,expireat,persist,range."}
 }
 
 // CheckSpec checks a definition's topic without connecting. It is stricter with a new definition,

@@ -124,7 +124,8 @@ func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) 
 			return c.create(ctx, &need, false)
 		case errors.Is(err, kafkago.UnknownTopicOrPartition):
 			return unusable(ErrNoTopic, fmt.Sprintf("topic %s doesn't exist", need.Topic),
-				"check its name, and start the process that writes it; if that may not create topics, create it by hand")
+				"check its name, and start the process that writes it; if that may not create topics, create it "+
+					"manually")
 		case err != nil:
 			return err
 		}

@@ -100,7 +100,7 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 		return "correct the topic-config options in the URI", ErrRefused
 	case refused == kafkago.PolicyViolation || refused == kafkago.InvalidPartitionNumber ||
 		refused == kafkago.InvalidTopic:
-		return "create the topic by hand as the brokers require, or name another one", ErrRefused
+		return "create the topic manually as the brokers require, or name another one", ErrRefused
 	case refused == kafkago.InvalidTimestamp:
 		return "correct this machine's clock, or set the topic's message.timestamp.type=LogAppendTime", ErrRefused
 	case errors.As(err, &untrusted):
@@ -119,11 +119,11 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 	}
 	switch judge(err).code {
 	case changefeed.CodeBrokerSlow:
-		return "look at the brokers' load and disks, and at the network", nil
+		return "check the brokers' load and disks, and the network", nil
 	case changefeed.CodeBrokerStorage:
 		return "free the brokers' disks, and bring replicas back until min.insync.replicas are in sync", nil
 	case changefeed.CodeFenced, changefeed.CodeInternal:
-		return "if this repeats, look at the broker's log", nil
+		return "if this repeats, check the broker's log", nil
 	}
 	return "check that the brokers run and that this machine reaches their advertised.listeners", nil
 }

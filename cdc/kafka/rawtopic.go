@@ -115,7 +115,7 @@ func (t *RawTopic) refresh(ctx context.Context, since time.Time) (*view, error) 
 }
 
 func (t *RawTopic) gone(how string) error {
-	return unusable(ErrNoTopic, "topic "+t.name+" "+how, "if nobody meant that, look at the brokers' logs")
+	return unusable(ErrNoTopic, "topic "+t.name+" "+how, "if nobody meant that, check the brokers' logs")
 }
 
 // current returns a view that is at most trustFor old.

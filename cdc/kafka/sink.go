@@ -119,7 +119,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		Tail:       end.forWriter(a.topicID),
 		Tombstones: s.tombstones(a), BatchBytes: writerBatch, Linger: message.DefaultLinger})
 	if err != nil {
-		return nil, problem(err, "partition %d of topic %s: going on after its end", t.Partition, a.topic)
+		return nil, problem(err, "partition %d of topic %s: continuing after its end", t.Partition, a.topic)
 	}
 	return w, nil
 }

@@ -13,8 +13,9 @@ import (
 
 const (
 	actionForeign = "Name a topic in the sink's URI that nothing else writes to."
-	actionOlder   = "Nothing, if another node owns the partition by now. If the cluster's metadata was made anew, so that claims count from the " +
-		"beginning again: create the changefeed under another id, for another topic."
+	actionOlder   = "Nothing, if another node owns the partition by now. If the cluster's metadata was recreated, " +
+		"so that claims count from the beginning again: create the changefeed under another id, for another " +
+		"topic."
 )
 
 // tail describes the end of a partition: the stream's last record, and the producers that wrote

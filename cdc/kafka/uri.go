@@ -104,7 +104,7 @@ func (c *Config) take(o *sinkuri.Options) (err error) {
 		}
 	}
 	if acks := o.Text("acks"); o.Has("acks") && acks != "all" {
-		o.Fail("option acks=%s: it is always all: what one broker alone has may be lost, and a changefeed promises not to", acks)
+		o.Fail("option acks=%s: it is always all, because a record on a single broker may be lost", acks)
 	}
 	c.TopicConfig = o.Family("topic-config.")
 	return o.Err()

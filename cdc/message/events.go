@@ -108,12 +108,13 @@ func (w *Writer) checkContinues(st *event.Stamp) (skip bool, err error) {
 // doesntJoin returns the error for an event that doesn't continue the stream. If it is the writer's
 // first event, the sink holds another stream. Otherwise the source skipped something.
 func (w *Writer) doesntJoin(st *event.Stamp, why string) error {
-	what := fmt.Sprintf("event %s doesn't go on where the sink's stream of partition %d ends: %s", st.Position, w.target.Partition, why)
+	what := fmt.Sprintf("event %s doesn't continue where the sink's stream of partition %d ends: %s",
+		st.Position, w.target.Partition, why)
 	if !w.started {
 		return w.fail(diverged(what, nil))
 	}
 	return w.fail(&changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeCorrupt, What: what,
-		Action: "it is read again from the checkpoint; if that goes on check the partition with `zankv-cdc verify`"})
+		Action: "it is read again from the checkpoint; if that continues check the partition with `zankv-cdc verify`"})
 }
 
 func (w *Writer) misuse(what string) error {

@@ -159,6 +159,7 @@ func (t *Tail) complete(m *Message) (digests int, err error) {
 
 func diverged(what string, err error) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, What: what, Err: err,
-		Action: "look with `zankv-cdc verify` at what the sink holds. Then pause the changefeed, and give it a topic or folder of its own, or have it write the state anew " +
-			"(zankv-cdc checkpoint set --partition all --snapshot), and resume"}
+		Action: "look with `zankv-cdc verify` at what the sink holds. Then pause the changefeed, and give it a " +
+			"topic or directory of its own, or have it write the state anew (zankv-cdc checkpoint set " +
+			"--partition all --snapshot), and resume"}
 }

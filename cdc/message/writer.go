@@ -227,7 +227,7 @@ func (w *Writer) fail(err error) error {
 	var failure *changefeed.Error
 	if !errors.As(err, &failure) {
 		failure = &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, What: "the sink failed", Err: err,
-			Action: "it is tried again; if that goes on report it with the log"}
+			Action: "it is tried again; if that continues report it with the log"}
 	}
 	w.mu.err = failure
 	w.ended.Store(true)

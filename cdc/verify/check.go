@@ -249,7 +249,8 @@ func (p *partition) checkHistory(l *event.Line, replays bool) error {
 	}
 	if l.Kind != event.LineSnapshotBegin {
 		return &event.Violation{Promise: event.Reliable, Position: l.Stamp.Position,
-			What: fmt.Sprintf("it is of history %s, what came before is of %s, and no snapshot lies between: readers can't tell what they lack", h, before)}
+			What: fmt.Sprintf("it belongs to history %s, the earlier events to %s, and no snapshot lies between: "+
+				"readers can't tell what they lack", h, before)}
 	}
 	p.found.Histories++
 	p.restart(replays)
@@ -411,11 +412,13 @@ func (c *checker) absent() {
 	for number, e := range c.o.Expect {
 		if !came[number] && !e.Until.IsZero() {
 			c.report.Partitions = append(c.report.Partitions, Partition{Partition: number, Namespace: c.o.Namespace, Cluster: c.o.Cluster, Verdict: Incomplete,
-				Problem: &Problem{What: fmt.Sprintf("nothing came of partition %d, which should reach %s", number, e.Until)}})
+				Problem: &Problem{What: fmt.Sprintf("partition %d has no events, but should reach %s",
+					number, e.Until)}})
 		}
 	}
 	if len(c.partitions) == 0 && !c.o.Default.Until.IsZero() {
 		c.report.Partitions = append(c.report.Partitions, Partition{Namespace: c.o.Namespace, Cluster: c.o.Cluster, Verdict: Incomplete,
-			Problem: &Problem{What: fmt.Sprintf("nothing came, and it should reach %s", c.o.Default.Until)}})
+			Problem: &Problem{What: fmt.Sprintf("there are no events, but the stream should reach %s",
+				c.o.Default.Until)}})
 	}
 }

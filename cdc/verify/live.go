@@ -83,7 +83,7 @@ func (r *run) partitionsOf(nodes []string, namespace string) (partitions []uint3
 		}
 		failures = append(failures, fmt.Errorf("%s: no partitions", node))
 	}
-	return nil, fmt.Errorf("verify: which partitions %s has can't be learned: %w", namespace, errors.Join(failures...))
+	return nil, fmt.Errorf("verify: the partitions of %s can't be listed: %w", namespace, errors.Join(failures...))
 }
 
 func (r *run) ask(node, namespace string) (*feedpb.PartitionsResponse, error) {

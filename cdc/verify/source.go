@@ -15,8 +15,9 @@ import (
 )
 
 // ErrSource is wrapped if a source's name can't be parsed.
-var ErrSource = errors.New("verify: want file:///path/to/lines.jsonl, a path, - for standard input, file:///archive-folder, s3://bucket/archive, kafka://broker/topic, " +
-	"zankv://host:grpc/namespace or zankv://host:grpc/namespace/partition")
+var ErrSource = errors.New("verify: want file:///path/to/lines.jsonl, a path, - for standard input, " +
+	"file:///archive-directory, s3://bucket/archive, kafka://broker/topic, zankv://host:grpc/namespace or " +
+	"zankv://host:grpc/namespace/partition")
 
 // Run checks a source to its end:
 //
@@ -106,7 +107,8 @@ func (r *run) path(path, source string) error {
 func (r *run) archives(folder, source string) error {
 	readers, err := openArchive(folder)
 	if err == nil && len(readers) == 0 {
-		err = fmt.Errorf("verify: %s: no archive of a partition is in it (a folder as default-0, with segments)", source)
+		err = fmt.Errorf("verify: %s: no archive of a partition is in it (a directory as default-0, with segments)",
+			source)
 	}
 	for i := 0; err == nil && i < len(readers); i++ {
 		err = r.archive(readers[i])
@@ -179,7 +181,7 @@ func onlyFolder(folder string) (string, error) {
 	case 1:
 		return all[0], nil
 	}
-	return "", fmt.Errorf("verify: %s has several folders, and no partition's among them: name one of them", folder)
+	return "", fmt.Errorf("verify: %s has several directories, and no partition's among them: name one of them", folder)
 }
 
 // inArchive is the location of a line in an archive.
@@ -189,8 +191,9 @@ func (w *inArchive) describe() (string, int64, int64) { return w.String(), w.Lin
 
 func (r *run) archive(in *archive.Reader) error {
 	if n := in.Dropped(); n > 0 && in.Damage() == nil {
-		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%s: %d bytes at the end of the newest segments don't count: they are being written, or were left unfinished; "+
-			"whoever goes on writing goes on before them, after %s", in.Path(), n, in.Newest()))
+		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%s: %d bytes at the end of the newest segments are "+
+			"ignored: they are being written, or were left unfinished; the next writer continues after %s",
+			in.Path(), n, in.Newest()))
 	}
 	lines := in.Lines()
 	defer lines.Close()

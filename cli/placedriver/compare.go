@@ -119,7 +119,8 @@ func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.
 	answered := time.Now()
 	for pause := firstGlance; ; pause = min(2*pause, longestGlance) {
 		if err := wait.For(c.Context, pause); err != nil {
-			return nil, failure.New(failure.Error, "the comparison goes on; partition compared shows it", "interrupted")
+			return nil, failure.New(failure.Error, "the comparison continues; partition compared shows it",
+				"interrupted")
 		}
 		var s scrub.Status
 		all, err := d.comparisons(c.Context, leader)

@@ -143,7 +143,8 @@ func await(c *cli.Context, d *drivers, blocked *obstacles, done func(*placedrive
 			return err
 		}
 		if err := wait.For(c.Context, time.Second); err != nil {
-			return failure.New(failure.Error, "the placement driver goes on; the command health shows how far it is", "interrupted: %w", err)
+			return failure.New(failure.Error, "the placement driver continues; placedriver ctl health shows the "+
+				"progress", "interrupted: %w", err)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func TestDrainSaysWhyItIsBlocked(t *testing.T) {
 		return errors.New(stdout + stderr)
 	})
 	line := "placedriver ctl node remove " + node + at
-	want := ": node " + node + " is being emptied: there is no other node\n"
+	want := ": node " + node + " is being drained: there is no other node\n"
 	ctx, interrupt := context.WithTimeout(t.Context(), testkit.Patience)
 	defer interrupt()
 	said := &interrupter{at: want, interrupt: interrupt}
@@ -101,7 +101,7 @@ func TestCtl(t *testing.T) {
 		{"namespace set nope --replicas 2", 4, `not found`},
 		{"namespace set orders --tombstone-ttl 2h --optimizedfsync true", 0, `^namespace orders: changed\n$`},
 		{"namespace set orders --tombstone-ttl 1", 2, `for 1 s: want 60 to`},
-		{"namespace delete orders", 2, `nobody can be asked here`},
+		{"namespace delete orders", 2, `can't ask for confirmation without a terminal`},
 		{"namespace delete orders --yes order", 2, `got the name "order", want orders: nothing was done`},
 		{"namespace delete orders --yes orders --grace 721h", 2, `want 0 to 720h`},
 		{"namespace undelete orders", 6, `isn't deleted`},

@@ -48,7 +48,8 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d of %s live, %d of %s well\n", live, term.Count(len(h.Nodes), "data node"), partitions, term.Count(len(h.Partitions), "partition"))
+	fmt.Fprintf(&b, "%d of %s live, %d of %s healthy\n",
+		live, term.Count(len(h.Nodes), "data node"), partitions, term.Count(len(h.Partitions), "partition"))
 	told := map[string]bool{}
 	tell := func(about string, f *placedriver.Finding) {
 		if told[about+f.Text] {

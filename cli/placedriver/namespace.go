@@ -123,7 +123,8 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 	err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) {
 		for _, ns := range h.Namespaces {
 			if ns.Name == name {
-				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of %s well", ns.Well, term.Count(ns.Partitions, "partition"))
+				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of "+
+					"%s healthy", ns.Well, term.Count(ns.Partitions, "partition"))
 			}
 		}
 		return false, "the placement driver doesn't know the namespace yet"

@@ -69,7 +69,7 @@ func emptyNode(c *cli.Context, d *drivers, pairs ...string) error {
 		if h := new(placedriver.Health); d.askLeader(c.Context, "/cluster/health", h) == nil {
 			obstaclesOn(id).tell(func(line string) { fmt.Fprintln(c.App.ErrWriter, line) }, h)
 		}
-		return say(c, answer, "node %s is being emptied; the command steps list shows how far it is", id)
+		return say(c, answer, "node %s is being drained; placedriver ctl steps list shows the progress", id)
 	}
 	err := await(c, d, obstaclesOn(id), func(h *placedriver.Health) (bool, string) {
 		for _, n := range h.Nodes {

@@ -80,7 +80,7 @@ func runOptimize(c *cli.Context, d *drivers) error {
 	if len(left) == 0 {
 		return nil
 	}
-	why := failure.Of(cmp.Or(err, error(failure.New(failure.Unavailable, "", "nodes that are away aren't optimised"))))
+	why := failure.Of(cmp.Or(err, error(failure.New(failure.Unavailable, "", "nodes that are down aren't optimised"))))
 	return failure.New(why.Code, "repeat the command with --node "+strings.Join(left, ","), "%s", why.Message)
 }
 
@@ -168,7 +168,7 @@ func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (
 	if err != nil && c.Context.Err() != nil {
 		s, err := glance(http.MethodDelete)
 		if err != nil {
-			return nil, fmt.Errorf("interrupted, and the job may go on: %w", err)
+			return nil, fmt.Errorf("interrupted, and the job may continue: %w", err)
 		}
 		return s.Job, errors.New("interrupted")
 	}

@@ -40,7 +40,8 @@ func recoverPartition(c *cli.Context, d *drivers) error {
 	case left.Leader != 0:
 		return failure.New(failure.Conflict, "", "node %d leads %s: there is nothing to recover", left.Leader, name)
 	case left.Survivor == 0:
-		return failure.New(failure.Conflict, "start a node that has data of it, or restore a backup", "no node answers that has data of %s", name)
+		return failure.New(failure.Conflict, "start a node that has data of it, or restore a backup",
+			"no node with data of %s answers", name)
 	case len(left.Wait) > 0 && !c.Bool("force"):
 		return failure.New(failure.Conflict, "start the missing nodes. If you know that they don't come back: --force", "%s may get its quorum back: %s", name, strings.Join(left.Wait, "; "))
 	}
@@ -55,7 +56,8 @@ func recoverPartition(c *cli.Context, d *drivers) error {
 	if err := awaitLeader(c, d, path); err != nil {
 		return err
 	}
-	return say(c, answer, "%s is led by node %d. Missing replicas are rebuilt as far as there are nodes for them: placedriver ctl health", name, left.Survivor)
+	return say(c, answer, "%s is led by node %d. Missing replicas are rebuilt if there are nodes for them: "+
+		"placedriver ctl health", name, left.Survivor)
 }
 
 // describeRemains lists a partition's remaining replicas and the writes that may be lost.
@@ -83,11 +85,13 @@ func describeRemains(left *placedriver.Recovery) string {
 	if left.Survivor == 0 || left.Leader != 0 {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "\n%s would go on with the replica on node %d alone. Lost would be:\n", left.Partition, left.Survivor)
+	fmt.Fprintf(&b, "\n%s would continue with only the replica on node %d. This would be lost:\n",
+		left.Partition, left.Survivor)
 	for _, what := range left.Lost {
 		fmt.Fprintf(&b, "  - %s\n", term.Plain(what))
 	}
-	b.WriteString("The other nodes delete their replicas of it when they come back. To keep what only they have, copy their data folders first.\n")
+	b.WriteString("The other nodes delete their replicas of it when they come back. To keep what only they have, " +
+		"copy their data directories first.\n")
 	return b.String()
 }
 
@@ -96,7 +100,8 @@ func confirmName(c *cli.Context, name string) error {
 	typed := c.String("yes")
 	if !c.IsSet("yes") {
 		if !term.Is(c.App.Reader) || !term.Is(c.App.ErrWriter) {
-			return failure.New(failure.Unconfirmed, "add --yes "+name+" if that is what you want", "nobody can be asked here")
+			return failure.New(failure.Unconfirmed, "add --yes "+name+" to proceed",
+				"can't ask for confirmation without a terminal")
 		}
 		if _, err := fmt.Fprint(c.App.ErrWriter, "Type the partition's name to do it: "); err != nil {
 			return err
@@ -122,7 +127,8 @@ func awaitLeader(c *cli.Context, d *drivers, path string) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return failure.New(failure.Unavailable, "see the log of the surviving node; repeating the command does no harm", "the order stands, but nobody leads the partition yet (%w)", err)
+			return failure.New(failure.Unavailable, "see the log of the surviving node; repeating the command does no harm",
+				"the recovery is ordered, but the partition has no leader yet (%w)", err)
 		}
 		if err := wait.For(c.Context, 300*time.Millisecond); err != nil {
 			return err

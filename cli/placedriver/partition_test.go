@@ -15,7 +15,7 @@ import (
 // is ordered without the partition's name, nor without --force as long as a quorum may come back.
 func TestRecover(t *testing.T) {
 	left := placedriver.Recovery{
-		Partition: "default-0", Survivor: 2, Lost: []string{"what only node 1 has"}, Wait: []string{"node 1 went away 5s ago"},
+		Partition: "default-0", Survivor: 2, Lost: []string{"entries that only node 1 has"}, Wait: []string{"node 1 went away 5s ago"},
 		Replicas: []placedriver.RemainingPart{
 			{Node: 1, Address: "10.0.0.1:12380", State: "away", Away: 5},
 			{Node: 2, Address: "10.0.0.2:12380", State: "answers", Last: "2-1041", Time: time.Unix(1797811200, 0)},
@@ -52,7 +52,7 @@ func TestRecover(t *testing.T) {
 		if code != step.code || orders != step.orders || !strings.Contains(out+errs, step.prints) {
 			t.Errorf("%s: exit %d, %d orders, want %d, %d and %s\n%s%s", step.flags, code, orders, step.code, step.orders, step.prints, out, errs)
 		}
-		for _, want := range []string{"2-1041", "what only node 1 has"} {
+		for _, want := range []string{"2-1041", "entries that only node 1 has"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%s: %q is missing in\n%s", step.flags, want, out)
 			}

@@ -37,8 +37,8 @@ func safeToStop(c *cli.Context, d *drivers) error {
 		lines = append(lines, u.Partition+": "+term.Plain(u.Why))
 	}
 	if lasting(check) {
-		lines = append(lines, "    → with fewer than 3 replicas a partition needs all of them: "+
-			"raise --replicas, or empty the node with the command node remove")
+		lines = append(lines, "    → with fewer than 3 replicas a partition needs all of them: raise --replicas, "+
+			"or drain the node with placedriver ctl node remove")
 	}
 	if err := say(c, check, "%s", strings.Join(lines, "\n")); err != nil || check.Safe {
 		return err

@@ -185,7 +185,7 @@ func rangeFailure(reply *http.Response, message string, err error) error {
 	case status == http.StatusUnauthorized:
 		return failure.New(failure.Error, "give it in "+direct.PasswordEnv, "the namespace has a password")
 	case status == http.StatusOK, status == http.StatusServiceUnavailable:
-		message = cmp.Or(message, fmt.Sprint("its answer broke off: ", err))
+		message = cmp.Or(message, fmt.Sprint("its answer was interrupted: ", err))
 		return failure.New(failure.Unavailable, repeatRange, "node %s: %s", node, message)
 	}
 	return explain(context.Background(), &refused{status: reply.StatusCode, Message: cmp.Or(message, reply.Status)})

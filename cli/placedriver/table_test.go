@@ -34,7 +34,7 @@ func TestDeleteRange(t *testing.T) {
 		{"default/t --from b --to a --yes default/t", 2, "isn't before"},
 		{"nope/t --all --yes nope/t", 4, "no namespace"},
 		{"default/t --prefix a", 2,
-			"nobody can be asked here: default/t: 4 keys (2 in database 0, 2 in database 2) will be deleted"},
+			"can't ask for confirmation without a terminal: default/t: 4 keys (2 in database 0, 2 in database 2) will be deleted"},
 		{"default/t --prefix a --yes default", 2, "nothing was done"},
 		{"default/t --all --dry-run --yes default/t", 0,
 			"default/t: 10 keys (5 in database 0, 5 in database 2) would be deleted\n"},

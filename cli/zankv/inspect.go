@@ -56,7 +56,8 @@ type inspection struct {
 // inspect runs a command on a folder.
 func inspect(c *cli.Context, run func(*cli.Context, *inspection) error) (err error) {
 	if c.NArg() != 1 {
-		return fmt.Errorf("%s: got %d arguments, want the node's data folder, after the options", c.Command.HelpName, c.NArg())
+		return fmt.Errorf("%s: got %d arguments, want the node's data directory, after the options",
+			c.Command.HelpName, c.NArg())
 	}
 	f, err := offline.Open(c.Args().First())
 	if err != nil {
@@ -203,7 +204,8 @@ func (i *inspection) printEvents(c *cli.Context) error {
 		return err
 	}
 	if i.partitions[0].Group == 0 {
-		return fmt.Errorf("this folder doesn't say which part of the log is %s's: an earlier release made it, and it has several namespaces", i.partitions[0])
+		return fmt.Errorf("the node's directory doesn't say which part of the log belongs to %s: an earlier "+
+			"release wrote it, and it has several namespaces", i.partitions[0])
 	}
 	s, err := i.OpenStore(i.partitions[0])
 	if err != nil {
@@ -232,7 +234,8 @@ func (i *inspection) printEvents(c *cli.Context) error {
 		}
 		if st.Position.Index > events.Committed && !said {
 			said = true
-			if err := warn(c, fmt.Errorf("this folder alone doesn't tell whether events from %s on were committed", st.Position)); err != nil {
+			if err := warn(c, fmt.Errorf("this directory alone doesn't tell whether events from %s on were "+
+				"committed", st.Position)); err != nil {
 				return err
 			}
 		}

@@ -51,11 +51,12 @@ func (r restorer) run(_ context.Context, store *etcdmeta.Store) error {
 	defer cancel()
 	view, ok := <-store.Watch(ctx)
 	if !ok {
-		return fmt.Errorf("the cluster's metadata was not reached: is etcd running at the addresses given?")
+		return fmt.Errorf("etcd didn't answer: check that it runs at the given addresses")
 	}
 	nodes := view.LiveNodes()
 	if len(nodes) == 0 {
-		return fmt.Errorf("no data node of cluster %s is live: start them first, they know what etcd lost", r.String("cluster-id"))
+		return fmt.Errorf("no data node of cluster %s is live: start them first, because they remember what etcd "+
+			"lost", r.String("cluster-id"))
 	}
 	name := r.String("namespace")
 	if name == "" {

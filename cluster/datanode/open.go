@@ -42,7 +42,7 @@ import (
 func (n *Node) openDataDir(ctx context.Context) (err error) {
 	o := &n.opts
 	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	if o.LogSegmentBytes == 0 {
 		_, size := o.DiskSpace(o.DataDir)
@@ -58,7 +58,7 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 		o.Logger.Warn("other users of this machine may be able to read the data directory", "err", err)
 	}
 	if err = lifecycle.MarkEmptied(o.DataDir); err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	allocate := func() (meta.NodeID, error) { return metacache.AllocateID(ctx, o.Meta, o.Logger) }
 	n.id, err = datadir.Identify(o.DataDir, o.ClusterID, allocate)

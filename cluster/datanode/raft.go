@@ -73,5 +73,5 @@ func (h handler) FinishSnapshot(_ transport.NodeID, s transport.SnapshotHeader, 
 }
 
 func (h handler) AbortSnapshot(from transport.NodeID, s transport.SnapshotHeader, _ string, err error) {
-	h.n.opts.Logger.Warn("a snapshot broke off", "from", uint64(from), "group", s.Group, "error", err)
+	h.n.opts.Logger.Warn("a snapshot was interrupted", "from", uint64(from), "group", s.Group, "error", err)
 }

@@ -55,8 +55,9 @@ func (g *Group) giveUp() {
 	}
 	g.givenUp = true
 	g.member.Store(false)
-	g.node.opts.Logger.Error("a replica here was given up while this node was away, and the partition goes on without it. "+
-		"It stops here, and is deleted when the node reaches etcd", "group", g.cfg.ID, "replica", g.cfg.Replica)
+	g.node.opts.Logger.Error("a replica here was given up while this node was away, and the partition continues "+
+		"without it. It stops here, and is deleted when the node reaches etcd",
+		"group", g.cfg.ID, "replica", g.cfg.Replica)
 	if g.raft.BasicStatus().RaftState == raft.StateLeader {
 		g.moveToTerm(g.raft.BasicStatus().Term + 1)
 	}

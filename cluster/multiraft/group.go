@@ -167,7 +167,7 @@ func (g *Group) alignLog() error {
 	switch first := g.log.FirstIndex(); {
 	case g.node.doubtsLog():
 	case g.cfg.Applied+1 < first:
-		return fmt.Errorf("multiraft: group %d: %w: it holds %d-%d, and the log goes on with %d",
+		return fmt.Errorf("multiraft: group %d: %w: it holds %d-%d, and the log continues with %d",
 			g.cfg.ID, ErrStateLost, g.cfg.AppliedTerm, g.cfg.Applied, first)
 	case g.cfg.Applied > firstIndex && raft.IsEmptyHardState(hard):
 		return fmt.Errorf("multiraft: group %d: %w: its state holds %d-%d, and the node's log has nothing of the group",

@@ -71,7 +71,9 @@ func (n *Node) lostHistory(reason string) {
 	}
 	n.lost = true
 	n.rejoined.Store(false)
-	n.opts.Logger.Error("this node's log has lost writes that it had acknowledged: was its folder restored from an older copy? Its replicas neither vote nor lead until the other replicas have brought them up to date",
+	n.opts.Logger.Error("this node's log has lost writes that it had acknowledged: was its directory restored from "+
+		"an older copy? Its replicas neither vote nor lead until the other replicas have brought them up to "+
+		"date",
 		"reason", reason)
 	n.groups.RLock()
 	defer n.groups.RUnlock()

@@ -106,8 +106,9 @@ func (rt *retainer) tellLost(furthest uint64) error {
 	all, err := rt.applier.consumers()
 	for _, c := range all {
 		if c.Position.Index >= furthest && c.Position.Index < base.Index {
-			rt.opts.Logger.Warn("a consumer lost its place in the log: it has to read a snapshot; raise wal_consumer_bytes, wal_consumer_seconds or "+
-				"wal_max_disk_bytes, make room on the disk, or remove the consumer if it is gone",
+			rt.opts.Logger.Warn("a consumer lost its position in the log, and has to read a snapshot; raise "+
+				"wal_consumer_bytes, wal_consumer_seconds or wal_max_disk_bytes, free disk space, or remove "+
+				"the consumer if it is gone",
 				"partition", rt.name, "consumer", c.ID, "position", c.Position.String(), "oldest", base.String(), "leading", rt.servingNow())
 		}
 	}

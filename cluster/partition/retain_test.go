@@ -300,7 +300,7 @@ func TestHeadroomIsKept(t *testing.T) {
 			lost++
 		}
 		must(t, m.replica.do(t.Context(), func() {}))
-		if n := strings.Count(lines.String(), "a consumer lost its place"); n != lost {
+		if n := strings.Count(lines.String(), "a consumer lost its position"); n != lost {
 			t.Errorf("it was said %d times, want %d:\n%s", n, lost, lines.String())
 		}
 	})

@@ -31,7 +31,8 @@ func (v *verdict) blocked(id meta.PartitionID, found []health.Finding) string {
 	case planned.Stuck:
 		return planned.Text
 	case awaited != 0:
-		return fmt.Sprintf("the replica on node %d is away, and no good one is removed until it is back or rebuilt", awaited)
+		return fmt.Sprintf("the replica on node %d is down, and no good one is removed until it is back or rebuilt",
+			awaited)
 	case v.heldUp[id] != "":
 		return v.heldUp[id]
 	case i >= 0:

@@ -148,7 +148,7 @@ func (l *leader) completeIndexesOf(ns *meta.NamespaceView) bool {
 	q := indexRequest{method: http.MethodPost, path: "/complete", within: changeWithin}
 	err := l.askAnyNode(l.ctx, ns, q, &answer)
 	if err != nil && l.ctx.Err() == nil {
-		l.opts.Logger.Warn("a change of an index can't be completed, trying on", "namespace", ns.Name, "err", err)
+		l.opts.Logger.Warn("a change of an index can't be completed; retrying", "namespace", ns.Name, "err", err)
 	}
 	if len(answer.Completed) > 0 {
 		l.opts.Logger.Info("completed a change of an index", "namespace", ns.Name, "indexes", answer.Completed)

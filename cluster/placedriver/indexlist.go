@@ -154,7 +154,7 @@ func (d *Driver) buildsOn(
 ) (builds index.Builds, why string) {
 	n := v.Nodes[id]
 	if n == nil || !n.Live {
-		return builds, fmt.Sprintf("node %d is away", id)
+		return builds, fmt.Sprintf("node %d is down", id)
 	}
 	q := indexRequest{method: http.MethodGet, path: "/replicas", within: askWithin}
 	if err := d.client.indexes(ctx, &n.Node, ns, q, &builds); err != nil {

@@ -93,7 +93,7 @@ func (l *leader) run() {
 			trouble = ""
 		} else if err.Error() != trouble {
 			trouble = err.Error()
-			l.opts.Logger.Warn("placement can't be planned, trying on", "err", err)
+			l.opts.Logger.Warn("placement can't be planned; retrying", "err", err)
 		}
 		select {
 		case <-l.ctx.Done():
@@ -299,7 +299,7 @@ func (l *leader) giveUp(p *placement.Picture) error {
 	for _, r := range l.steps() {
 		why, hold := placement.Obsolete(p, r.Step), time.Duration(0)
 		if s := r.state.Load(); why == "" && p.Now.Sub(s.moved) > impatience {
-			why, hold = "it has stood still for too long: "+s.doing+" "+s.err, heldAfterFailure
+			why, hold = "it made no progress for too long: "+s.doing+" "+s.err, heldAfterFailure
 		} else if why == "" && s.guarded && p.Now.Sub(s.moved) > guardFor*l.opts.Interval {
 			why = cmp.Or(s.obstacle, s.doing)
 		}

@@ -38,7 +38,7 @@ func (l *leader) runLearners() {
 			text = err.Error()
 		}
 		if text != "" && text != trouble {
-			l.opts.Logger.Warn("not all learners are placed, trying on", "err", err)
+			l.opts.Logger.Warn("not all learners are placed; retrying", "err", err)
 		}
 		trouble = text
 		select {

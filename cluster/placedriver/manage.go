@@ -79,7 +79,8 @@ func (l *leader) removeNode(r *http.Request) (any, error) {
 	}
 	return l.set(func(s *settings) error {
 		if _, leaving := s.Draining[by]; leaving {
-			return refuse(http.StatusBadRequest, "node %d can't replace node %d: it is being emptied itself", by, node.ID)
+			return refuse(http.StatusBadRequest, "node %d can't replace node %d: it is being drained itself",
+				by, node.ID)
 		}
 		s.Draining[node.ID] = by
 		delete(l.inherited, node.ID)

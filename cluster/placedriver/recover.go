@@ -202,7 +202,7 @@ func (l *remains) wait() []string {
 	}
 	quorum := len(p.Nodes)/2 + 1
 	if sound >= quorum {
-		return []string{fmt.Sprintf("%d of %d replicas are in order, which is enough for a leader", sound, len(p.Nodes))}
+		return []string{fmt.Sprintf("%d of %d replicas are healthy, which is enough for a leader", sound, len(p.Nodes))}
 	}
 	if sound+len(soon) < quorum {
 		return []string{}
@@ -224,13 +224,13 @@ func (l *remains) lost(survivor meta.NodeID) []string {
 		switch {
 		case node == survivor:
 		case end == nil || end.empty():
-			lost = append(lost, fmt.Sprintf("what only node %d has; nobody knows how far its replica reached", node))
+			lost = append(lost, fmt.Sprintf("entries that only node %d has; the end of its log is unknown", node))
 		case end.Last.Index > best.Last.Index:
 			lost = append(lost, fmt.Sprintf("entries %d to %d, which node %d has", best.Last.Index+1, end.Last.Index, node))
 		}
 	}
 	if best.LostHistory {
-		lost = append(lost, fmt.Sprintf("what node %d itself has lost: it waits for other replicas that have it", survivor))
+		lost = append(lost, fmt.Sprintf("entries that node %d has lost, and waits for", survivor))
 	}
 	return lost
 }
@@ -250,7 +250,7 @@ func (l *leader) recover(r *http.Request) (any, error) {
 	case left.leader() != 0:
 		return nil, refuse(http.StatusConflict, "node %d leads %s: there is nothing to recover", left.leader(), id)
 	case best == 0:
-		return nil, refuse(http.StatusConflict, "no node answers that has data of %s: restore a backup", id)
+		return nil, refuse(http.StatusConflict, "no node with data of %s answers: restore a backup", id)
 	case node.ID != best:
 		return nil, refuse(http.StatusConflict, "node %d has the best replica of %s, not node %d", best, id, node.ID)
 	case len(wait) > 0 && r.FormValue("force") != "true":
@@ -268,7 +268,8 @@ func (l *leader) recover(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.opts.Logger.Warn("an operator gave up a partition's quorum: it goes on with one replica", "partition", id.String(), "node", uint64(best), "lost", left.lost(best))
+	l.opts.Logger.Warn("an operator gave up a partition's quorum: it continues with one replica",
+		"partition", id.String(), "node", uint64(best), "lost", left.lost(best))
 	l.again()
 	return map[string]any{"partition": id.String(), "survivor": best, "raft_replica_id": p.RaftIDs[best]}, nil
 }

@@ -137,12 +137,12 @@ func TestSafeToStop(t *testing.T) {
 		"healthy":         {3, func(*world) {}, ""},
 		"itself silent":   {3, func(w *world) { w.silence(1) }, ""},
 		"one of five":     {5, func(w *world) { w.kill(2) }, ""},
-		"another is away": {3, func(w *world) { w.kill(2) }, "node 2 is away"},
+		"another is away": {3, func(w *world) { w.kill(2) }, "node 2 is down"},
 		"another silent":  {3, func(w *world) { w.silence(2) }, "node 2 doesn't answer"},
 		"another rejoins": {3, func(w *world) { w.rejoins(3) }, "it rejoins"},
 		"one entry lacks": {3, func(w *world) { w.slow, w.groups[only].match[3] = true, committed-1 }, "1 entries behind"},
 		"no leader":       {3, func(w *world) { w.silent[1] = true }, "no leader answers"},
-		"two replicas":    {2, func(*world) {}, "its quorum is 2 of 2 replicas, and 1 good would be left"},
+		"two replicas":    {2, func(*world) {}, "its quorum is 2 of 2 replicas, and 1 healthy would be left"},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			w, store := newMemWorld(t, 5, 1, c.replicas)

@@ -191,7 +191,7 @@ func (q *stopQuestion) obstacle(p *meta.Placement) string {
 	if good >= need {
 		return ""
 	}
-	count := fmt.Sprintf("its quorum is %d of %d replicas, and %d good would be left", need, len(g.voters), good)
+	count := fmt.Sprintf("its quorum is %d of %d replicas, and %d healthy would be left", need, len(g.voters), good)
 	return strings.Join(slices.Concat([]string{count}, faults), "; ")
 }
 
@@ -203,7 +203,7 @@ func (q *stopQuestion) fault(p *meta.Placement, g *group, node meta.NodeID) stri
 	case node == 0:
 		return "etcd doesn't know one of its replicas"
 	case n == nil || !n.Live:
-		return fmt.Sprintf("node %d is away", node)
+		return fmt.Sprintf("node %d is down", node)
 	case !answers:
 		return fmt.Sprintf("node %d doesn't answer", node)
 	case doubt != "":

@@ -259,7 +259,7 @@ func (l *leader) report(ctx context.Context, r *running, a action, err error) {
 		l.log(r).Info("placement: "+s.doing, "reason", r.Reason)
 	}
 	if s.err != "" && before.err == "" {
-		l.log(r).Warn("placement: a step is held up, trying on", "err", s.err)
+		l.log(r).Warn("placement: a step is held up; retrying", "err", s.err)
 	}
 	r.state.Store(&s)
 }

@@ -152,7 +152,7 @@ func assign(
 				case id == 0:
 					missing.Add("no leader is known", name)
 				case n == nil || !n.Live:
-					missing.Add(fmt.Sprintf("node %d is away", id), name)
+					missing.Add(fmt.Sprintf("node %d is down", id), name)
 				default:
 					work[id] = append(work[id], name)
 				}

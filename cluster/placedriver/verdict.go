@@ -207,7 +207,7 @@ func (l *leader) stuckSteps(now time.Time) (all []health.Flaw) {
 	for _, r := range l.steps() {
 		s := r.state.Load()
 		if still := now.Sub(s.moved); still > stuckAfter*l.opts.Interval {
-			reason := fmt.Sprintf("its step (%s) has stood still for %s: %s",
+			reason := fmt.Sprintf("its step (%s) has made no progress for %s: %s",
 				r.Kind, still.Round(time.Second), cmp.Or(s.err, s.doing))
 			all = append(all, health.Flaw{Code: health.StepStuck, Partition: r.Partition.String(),
 				Reason: reason, Stuck: true})

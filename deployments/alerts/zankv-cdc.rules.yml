@@ -11,15 +11,15 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}: {{ $value }} partitions have failed and rest"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume {{ $labels.changefeed }}. Its place in the log is kept no longer than wal_consumer_seconds and wal_consumer_bytes."
+          action: "zankv-cdc changefeed query {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume {{ $labels.changefeed }}. Its position in the log is kept no longer than wal_consumer_seconds and wal_consumer_bytes."
 
       - alert: ZanKVChangefeedPlaceAtRisk
         expr: max by (changefeed, partition) (zankv_changefeed_trouble{code="place-at-risk"}) > 0
         labels:
           severity: critical
         annotations:
-          summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is about to lose its place in the log"
-          action: "Its sink takes less than is written. Raise wal_consumer_bytes on the data nodes or write less meanwhile, and find what holds it back: zankv-cdc doctor. If the place is lost it goes on from an archive, else from a snapshot of the state: consumers get the state, but not every change in between."
+          summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is about to lose its position in the log"
+          action: "Its sink takes less than is written. Raise wal_consumer_bytes on the data nodes or write less meanwhile, and find what holds it back: zankv-cdc doctor. If the position is lost it continues from an archive, else from a snapshot of the state: consumers get the state, but not every change in between."
 
       - alert: ZanKVConsumerPlaceAtRisk
         expr: max by (partition, consumer) (zankv_cdc_consumer_lag_bytes > 4 * zankv_cdc_consumer_headroom_bytes) > 0
@@ -27,15 +27,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} is about to lose its place in the log"
-          action: "A paused changefeed, or another consumer that doesn't read: have it go on (zankv-cdc changefeed resume), raise wal_consumer_bytes on the data nodes, or, if nobody needs it any more, take it away: zankv-cdc consumers list, remove."
+          summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} is about to lose its position in the log"
+          action: "A paused changefeed, or another consumer that doesn't read: resume it (zankv-cdc changefeed resume), raise wal_consumer_bytes on the data nodes, or, if nobody needs it any more, take it away: zankv-cdc consumers list, remove."
 
       - alert: ZanKVChangefeedPlaceLost
         expr: max by (changefeed, partition) (increase(zankv_changefeed_snapshots_total[15m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, lost its place in the log and goes on from a snapshot"
+          summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, lost its position in the log and continues from a snapshot"
           action: "The sink is right again when the snapshot ends, but the changes in between aren't in it one by one; the stream says from where to where (snapshot-begin). To have more room: wal_consumer_bytes, wal_consumer_seconds, or a file:// changefeed as archive."
 
       - alert: ZanKVChangefeedNoOwner
@@ -54,7 +54,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is {{ $value | humanizeDuration }} behind"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} says whether it catches up (ETA) and what holds it back; zankv_changefeed_headroom_bytes how much room is left before its place is lost."
+          action: "zankv-cdc changefeed query {{ $labels.changefeed }} says whether it catches up (ETA) and what holds it back; zankv_changefeed_headroom_bytes how much room is left before its position is lost."
 
       - alert: ZanKVChangefeedBehind
         expr: max by (changefeed, partition) (zankv_changefeed_checkpoint_lag_seconds) > 60
@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is {{ $value | humanizeDuration }} behind"
-          action: "zankv-cdc doctor names the stage: reading the log, encoding, the sink, the broker, a quota. A feed that was just created or resumed catches up by itself: look at its ETA."
+          action: "zankv-cdc doctor names the stage: reading the log, encoding, the sink, the broker, a quota. A feed that was just created or resumed catches up by itself: check its ETA."
 
       - alert: ZanKVChangefeedStuck
         expr: >-
@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}: the checkpoint hasn't moved for 5 minutes, although there is more"
-          action: "The sink acknowledges nothing. zankv-cdc changefeed query {{ $labels.changefeed }} shows what it runs into; if it shows nothing, look at the sink, and at the log of the owner."
+          action: "The sink acknowledges nothing. zankv-cdc changefeed query {{ $labels.changefeed }} shows what it runs into; if it shows nothing, check the sink, and the log of the owner."
 
       - alert: ZanKVChangefeedWarning
         expr: max by (changefeed) (zankv_changefeed_partitions{state="warning"}) > 0
@@ -91,7 +91,7 @@ groups:
           severity: warning
         annotations:
           summary: "Changefeed {{ $labels.changefeed }} began anew {{ $value | humanize }} times within 10 minutes"
-          action: "The sink or the way to it comes and goes. zankv-cdc changefeed query {{ $labels.changefeed }} shows the last failure."
+          action: "The sink or the network to it comes and goes. zankv-cdc changefeed query {{ $labels.changefeed }} shows the last failure."
 
       - alert: ZanKVChangefeedThrottled
         expr: max by (changefeed, partition) (rate(zankv_changefeed_throttled_seconds_total[5m])) > 0.3
@@ -126,5 +126,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} lost its place in the log of the leader"
+          summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} lost its position in the log of the leader"
           action: "Another replica may still have it: a reader finds out by itself. A consumer that is gone for good holds nothing back, but should be removed: zankv-cdc checkpoint show lists them."

@@ -12,7 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partition {{ $labels.partition }} has no leader: it can neither be read nor written"
-          action: "A majority of the nodes that hold it has to run and to reach each other's raft port. zankv-cdc doctor names the nodes that are missing; start them. Don't empty the data folder of any."
+          action: "A majority of the nodes that hold it has to run and to reach each other's raft port. zankv-cdc doctor names the nodes that are missing; start them. Don't empty the data directory of any."
 
       - alert: ZanKVPartitionWithoutQuorum
         expr: max by (partition) (zankv_health_finding{code="no-quorum"}) > 0
@@ -29,7 +29,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No node is there that holds partition {{ $labels.partition }}"
+          summary: "No live node holds partition {{ $labels.partition }}"
           action: "Its data is on these nodes and nowhere else: start them. /raft/stats or zankv-cdc doctor says which they are."
 
       - alert: ZanKVCertificateExpiring
@@ -57,7 +57,7 @@ groups:
           severity: warning
         annotations:
           summary: "A process can't use its TLS files, says {{ $labels.instance }}"
-          action: "It goes on with the earlier ones, but wouldn't start again. placedriver ctl tls says what is wrong."
+          action: "It continues with the earlier ones, but wouldn't start again. placedriver ctl tls says what is wrong."
 
       - alert: ZanKVMetadataStale
         expr: max by (partition) (zankv_health_finding{code="stale-metadata"}) > 0
@@ -66,7 +66,7 @@ groups:
           severity: warning
         annotations:
           summary: "etcd has older metadata of namespace {{ $labels.partition }} than the nodes"
-          action: "etcd was restored from a backup, and the nodes haven't corrected it. Start the nodes that are down, and see that etcd takes writes. No replica moves until then."
+          action: "etcd was restored from a backup, and the nodes haven't corrected it. Start the nodes that are down, and check that etcd takes writes. No replica moves until then."
 
       - alert: ZanKVNamespaceLost
         expr: max by (partition) (zankv_health_finding{code="lost-namespace"}) > 0
@@ -129,7 +129,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.node }} doesn't run replicas that it should have"
-          action: "GET /health on the node names them. A replica that is being rebuilt comes back by itself; else the node's log tells why it isn't open."
+          action: "GET /health on the node names them. A replica that is being rebuilt comes back by itself; otherwise the node's log tells why it isn't open."
 
       - alert: ZanKVReplicasMisplaced
         expr: max by (code) (zankv_health_finding{code="misplaced"}) > 0
@@ -138,7 +138,7 @@ groups:
           severity: warning
         annotations:
           summary: "Replicas have waited 6 hours to be moved or removed"
-          action: "placedriver ctl health says what they wait for, and placedriver ctl steps list what is under way. Emptying a large node may take this long."
+          action: "placedriver ctl health says what they wait for, and placedriver ctl steps list what is under way. Draining a large node may take this long."
 
       - alert: ZanKVStepStuck
         expr: max by (partition) (zankv_health_finding{code="step-stuck"}) > 0
@@ -156,7 +156,7 @@ groups:
           severity: warning
         annotations:
           summary: "The placement driver has repaired nothing for an hour"
-          action: "After an upgrade: placedriver ctl upgrade done. If half of the nodes are away, start them, or tell their number: placedriver ctl node stable."
+          action: "After an upgrade: placedriver ctl upgrade done. If half of the nodes are down, start them, or tell their number: placedriver ctl node stable."
 
       - alert: ZanKVNoPlacementDriver
         expr: max by (code) (zankv_health_finding{code="no-driver"}) > 0
@@ -165,7 +165,7 @@ groups:
           severity: warning
         annotations:
           summary: "No placement driver repairs the cluster"
-          action: "Start a placement driver. If one runs, see that it reaches etcd, and that allow in the nodes' configuration has its address."
+          action: "Start a placement driver. If one runs, check that it reaches etcd, and that allow in the nodes' configuration has its address."
 
       - alert: ZanKVNodeDown
         expr: max by (node) (zankv_health_finding{code="node-down"}) > 0
@@ -174,7 +174,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.node }} is gone from the cluster"
-          action: "Its partitions are served by the others, with a replica less: start it before another one fails. zankv_cluster_node_up has its address. If its disk is lost, follow the manual before you start it empty."
+          action: "Its partitions are served by the others, with one replica fewer: start it before another one fails. zankv_cluster_node_up has its address. If its disk is lost, follow the manual before you start it empty."
 
       - alert: ZanKVPoorSpread
         expr: max by (partition) (zankv_health_finding{code="poor-spread"}) > 0
@@ -219,7 +219,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} replicas on node {{ $labels.node }} don't answer their leaders"
-          action: "If the node runs, look at the network between the raft ports (12379): it reaches etcd, but not the other nodes."
+          action: "If the node runs, check the network between the raft ports (12379): it reaches etcd, but not the other nodes."
 
       - alert: ZanKVReplicaBehind
         expr: sum by (node) (zankv_health_finding{code="replica-behind"}) > 0
@@ -235,7 +235,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} has other content than the others"
+          summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} differs from the others"
           action: "It is rebuilt by itself. Check that node's memory and disk. placedriver ctl partition compared names the key."
 
       - alert: ZanKVReplicasDisagree
@@ -244,7 +244,7 @@ groups:
           severity: critical
         annotations:
           summary: "The replicas of {{ $labels.partition }} differ, and no majority says which is right"
-          action: "Start the replicas that are away. If all are there, choose the right one with placedriver ctl partition compare --keep."
+          action: "Start the replicas that are down. If all are there, choose the right one with placedriver ctl partition compare --keep."
 
       - alert: ZanKVComparisonOverdue
         expr: max by (partition) (zankv_health_finding{code="comparison-overdue"}) > 0
@@ -270,7 +270,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partition {{ $labels.partition }} takes writes, but confirms none"
-          action: "Its leader has no majority that writes: look at the disks and the logs of the nodes that hold it, and at what else zankv-cdc doctor finds there."
+          action: "Its leader has no majority that writes: check the disks and the logs of the nodes that hold it, and the other findings of zankv-cdc doctor."
 
       - alert: ZanKVApplyStuck
         expr: max by (partition, node) (zankv_health_finding{code="apply-stuck"}) > 0
@@ -279,7 +279,7 @@ groups:
           severity: critical
         annotations:
           summary: "The replica of {{ $labels.partition }} on node {{ $labels.node }} applies nothing"
-          action: "Its store takes no writes: compare zankv_engine_compaction_pending_bytes and zankv_engine_write_stopped, look at the node's disk and log, then restart the node."
+          action: "Its store takes no writes: compare zankv_engine_compaction_pending_bytes and zankv_engine_write_stopped, check the node's disk and log, then restart the node."
 
       - alert: ZanKVReplicaDamaged
         expr: max by (partition, node) (zankv_health_finding{code="replica-damaged"}) > 0
@@ -312,7 +312,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.node }} has stopped taking part in its partitions"
-          action: "Mostly a disk that doesn't answer: dmesg and iostat -x on that machine. The other nodes take over what it led. Restart it when its disk is well."
+          action: "The usual cause is a disk that doesn't answer: dmesg and iostat -x on that machine. The other nodes take over what it led. Restart it when its disk is healthy."
 
       - alert: ZanKVDiskHung
         expr: max by (node) (zankv_health_finding{code="disk-hung"}) > 0
@@ -321,7 +321,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of node {{ $labels.node }} doesn't answer"
-          action: "Other nodes take over where they have a majority. Look at dmesg and iostat -x on that machine. The node catches up by itself when the disk answers."
+          action: "Other nodes take over where they have a majority. Check dmesg and iostat -x on that machine. The node catches up by itself when the disk answers."
 
       - alert: ZanKVDiskSlow
         expr: max by (node) (zankv_health_finding{code="disk-slow"}) > 0
@@ -337,7 +337,7 @@ groups:
           severity: warning
         annotations:
           summary: "The log of node {{ $labels.node }} drops entries for lack of space"
-          action: "Consumers may lose their place. Make room or enlarge the disk, or lower wal_max_disk_bytes."
+          action: "Consumers may lose their position. Free space or enlarge the disk, or lower wal_max_disk_bytes."
 
       - alert: ZanKVDiskFull
         expr: max by (node) (zankv_health_finding{code="disk-full"}) > 0
@@ -380,7 +380,7 @@ groups:
           severity: warning
         annotations:
           summary: "etcd has used up most of its quota"
-          action: "Compact etcd and defragment it (etcdctl defrag), see that it compacts by itself (--auto-compaction-retention), or raise --quota-backend-bytes."
+          action: "Compact etcd and defragment it (etcdctl defrag), check that it compacts by itself (--auto-compaction-retention), or raise --quota-backend-bytes."
 
       - alert: ZanKVEtcdMemberDown
         expr: max by (code) (zankv_health_finding{code="etcd-member-down"}) > 0
@@ -424,4 +424,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can't reach etcd"
-          action: "Data is served meanwhile. Namespaces can't be created, changefeeds don't save their progress, and what moves between nodes waits. Start etcd, or mend the way to it."
+          action: "Data is served meanwhile. Namespaces can't be created, changefeeds don't save their progress, and what moves between nodes waits. Start etcd, or repair the network to it."

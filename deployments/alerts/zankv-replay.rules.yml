@@ -12,7 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partition {{ $labels.partition }} refuses {{ $labels.sender }}: its clock is too far ahead"
-          action: "Nothing more comes from it until that is mended. zankv_replay_clock_offset_seconds says by how much; look at NTP on the nodes of both clusters. Versions that were made by the wrong clock stay: it goes on by itself once the clock here has come within max_clock_offset of them; to take them at once raise max_clock_offset on all nodes of this cluster."
+          action: "Nothing more comes from it until that is repaired. zankv_replay_clock_offset_seconds says by how much; check NTP on the nodes of both clusters. Versions that were made by the wrong clock stay: it continues by itself once the clock here has come within max_clock_offset of them; to take them at once raise max_clock_offset on all nodes of this cluster."
 
       - alert: ZanKVReplayNeedsSync
         expr: max by (partition, sender) (zankv_replay_needs_sync) > 0
@@ -21,7 +21,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.sender }} needs a full sync into partition {{ $labels.partition }}, and none is under way"
-          action: "It was away for longer than tombstone_ttl, or never was here as a whole. Its syncer does a full sync by itself: see that it runs (zankv-cdc changefeed query at the source, /syncer/runnings here). A cluster that is no more: POST /syncer/forget/CLUSTER?namespace=NAME on any node here."
+          action: "It was down for longer than tombstone_ttl, or never was here as a whole. Its syncer does a full sync by itself: check that it runs (zankv-cdc changefeed query at the source, /syncer/runnings here). A cluster that is no more: POST /syncer/forget/CLUSTER?namespace=NAME on any node here."
 
       - alert: ZanKVReplayRefused
         expr: max by (partition, sender) (zankv_replay_refused{kind="REFUSED"}) > 0 or max by (partition, sender) (zankv_replay_refused{kind="INVALID"}) > 0
@@ -83,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: "The conflict log of partition {{ $labels.partition }} is nearly full"
-          action: "Beyond conflict_log_bytes the oldest conflicts are forgotten; keys that have diverged are not. Look at them (zankv-repair conflicts list), then purge what is settled, or raise conflict_log_bytes on all nodes."
+          action: "Beyond conflict_log_bytes the oldest conflicts are forgotten; keys that have diverged are not. Check them (zankv-repair conflicts list), then purge what is resolved, or raise conflict_log_bytes on all nodes."
 
       - alert: ZanKVReplayMemoryFull
         expr: zankv_replay_memory_used_bytes / zankv_replay_memory_bytes > 0.9
@@ -92,4 +92,4 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} has used up the memory for changes of other clusters for 5 minutes"
-          action: "Senders are told to come again later, and fall behind. Its partitions take changes slowly (disk, compaction, a follower that is away?); or raise replay_memory_bytes."
+          action: "Senders are told to come again later, and fall behind. Its partitions take changes slowly (disk, compaction, a follower that is down?); or raise replay_memory_bytes."

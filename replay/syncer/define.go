@@ -36,7 +36,8 @@ func (s *Syncer) namespaces(ctx context.Context) (all []client.Database, err err
 		return nil, unreachable("target", s.o.Target, err)
 	}
 	if target.GetCluster() != s.targetID {
-		return nil, &Error{Kind: Differs, What: fmt.Sprintf("the target's nodes are of cluster %s now, and were of %s", target.GetCluster(), s.targetID),
+		return nil, &Error{Kind: Differs, What: fmt.Sprintf("the target's nodes belong to cluster %s, but belonged "+
+			"to %s before", target.GetCluster(), s.targetID),
 			Action: "start a process for each target, with nodes of that one alone"}
 	}
 	fits := func(db client.Database) bool {
@@ -94,7 +95,7 @@ func (s *Syncer) define(ctx context.Context, db client.Database) error {
 			return err
 		}
 	}
-	return fmt.Errorf("changefeed %s: it is changed again and again by somebody else", id)
+	return fmt.Errorf("changefeed %s: somebody else keeps changing it", id)
 }
 
 // is reports whether err has the code.
@@ -158,12 +159,14 @@ func compressionOf(c *replay.Config) string {
 func (s *Syncer) adopt(ctx context.Context, spec *changefeed.Spec) error {
 	differs, before := s.differences(spec)
 	if len(differs) == 0 {
-		s.log.Info("a changefeed is there already", "changefeed", spec.ID, "namespace", spec.Namespace, "sink", spec.SinkURI, "paused", spec.Paused)
+		s.log.Info("a changefeed already exists",
+			"changefeed", spec.ID, "namespace", spec.Namespace, "sink", spec.SinkURI, "paused", spec.Paused)
 		return nil
 	}
 	if !s.o.Redefine {
-		return &Error{Kind: Differs, What: fmt.Sprintf("changefeed %s is there, and %s", spec.ID, strings.Join(differs, "; ")),
-			Action: "start this process as the definition says, or add --redefine to have the definition changed"}
+		return &Error{Kind: Differs, What: fmt.Sprintf("changefeed %s exists, and %s",
+			spec.ID, strings.Join(differs, "; ")),
+			Action: "start this process with the options of the definition, or add --redefine to change it"}
 	}
 	return s.redefine(ctx, spec, differs, before)
 }
@@ -176,13 +179,13 @@ func (s *Syncer) differences(spec *changefeed.Spec) (all []string, was *replay.C
 	}
 	c, err := replay.ParseURI(spec.SinkURI)
 	if err != nil {
-		return append(all, fmt.Sprintf("its sink is %s, no cluster", changefeed.ShownURI(spec.SinkURI))), nil
+		return append(all, fmt.Sprintf("its sink is %s, which isn't a cluster", changefeed.ShownURI(spec.SinkURI))), nil
 	}
 	if !s.sameTarget(c.Nodes) {
 		all = append(all, fmt.Sprintf("its target is %s, not %s", strings.Join(c.Nodes, ","), strings.Join(s.o.Target, ",")))
 	}
 	if target := cmp.Or(c.Namespace, spec.Namespace); target != spec.Namespace {
-		all = append(all, fmt.Sprintf("it carries to namespace %s there", target))
+		all = append(all, fmt.Sprintf("it replicates to namespace %s of the target", target))
 	}
 	if b := s.o.Bandwidth; b != nil && *b != c.Bandwidth {
 		all = append(all, fmt.Sprintf("its bandwidth is %d bytes a second, not %d", c.Bandwidth, *b))
@@ -252,7 +255,7 @@ func (s *Syncer) defineAll(ctx context.Context, all []client.Database) error {
 		if s.source == nil { // a consumer's changefeeds are in the target
 			side, id = "target", s.targetID
 		}
-		s.log.Warn("the "+side+" cluster was set up anew: its changefeeds are defined again", side, id)
+		s.log.Warn("the "+side+" cluster was recreated: its changefeeds are defined again", side, id)
 		s.restarts = n
 		clear(known)
 	}

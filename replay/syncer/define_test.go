@@ -31,7 +31,7 @@ func TestDefines(t *testing.T) {
 		t.Error("it takes what is another target's, or not its own")
 	}
 	_, said := mustOpen(t, a, b, nil)
-	if n := strings.Count(said.String(), "a changefeed is there already"); n != 2 {
+	if n := strings.Count(said.String(), "a changefeed already exists"); n != 2 {
 		t.Errorf("%d were adopted: %s", n, said)
 	}
 	one, _ := mustOpen(t, a, b, func(o *Options) { o.Namespaces = []string{"orders"} })
@@ -160,7 +160,7 @@ func TestRedefinesBesideAnother(t *testing.T) {
 		}
 	}))
 	_, said := mustOpen(t, a, b, withoutCompression)
-	if got := a.registry.View().Feeds[id].Spec; got.Paused || !strings.Contains(said.String(), "a changefeed is there already") {
+	if got := a.registry.View().Feeds[id].Spec; got.Paused || !strings.Contains(said.String(), "a changefeed already exists") {
 		t.Errorf("got %+v after\n%s", got, said)
 	}
 }

@@ -153,9 +153,9 @@ func (s *Syncer) adoptEnd(ctx context.Context, db client.Database, spec *changef
 	same := ok && there.Inbound == own.Inbound && there.SameTopic(own) && spec.Runner == changefeed.RunBySyncer
 	if !same && !s.o.Redefine {
 		return &Error{Kind: Differs,
-			What: fmt.Sprintf("changefeed %s is there with %s, not with %s",
+			What: fmt.Sprintf("changefeed %s exists with %s, not with %s",
 				spec.ID, changefeed.ShownURI(spec.SinkURI), changefeed.ShownURI(own.URI)),
-			Action: "start this process as the definition says, or add --redefine to have the definition changed"}
+			Action: "start this process with the options of the definition, or add --redefine to change it"}
 	}
 	partitions, err := s.end.prepare(ctx, db)
 	if err != nil {
@@ -173,7 +173,7 @@ func (s *Syncer) adoptEnd(ctx context.Context, db client.Database, spec *changef
 		s.log.Warn("a changefeed was redefined", "changefeed", spec.ID, "sink", changefeed.ShownURI(uri))
 		return nil
 	}
-	s.log.Info("a changefeed is there already", "changefeed", spec.ID, "namespace", spec.Namespace, "paused",
+	s.log.Info("a changefeed already exists", "changefeed", spec.ID, "namespace", spec.Namespace, "paused",
 		spec.Paused)
 	return nil
 }

@@ -92,7 +92,7 @@ func (o *Options) setDefaults() error {
 	case o.MemoryBytes < MinMemory:
 		return fmt.Errorf("syncer: memory of %d bytes: want at least %d", o.MemoryBytes, MinMemory)
 	case o.Bandwidth != nil && *o.Bandwidth < 0:
-		return fmt.Errorf("syncer: bandwidth of %d bytes a second: want none below 0", *o.Bandwidth)
+		return fmt.Errorf("syncer: bandwidth of %d bytes a second: want 0 or more", *o.Bandwidth)
 	case o.Compression != nil && !slices.Contains([]string{"zstd", "none"}, *o.Compression):
 		return fmt.Errorf("syncer: compression %.20q: want zstd or none", *o.Compression)
 	case len(o.Name) > 255:

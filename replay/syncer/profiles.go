@@ -135,7 +135,7 @@ func (p *profiles) round(ctx context.Context, source *profile.GroupWatch) error 
 // report logs a failure that lasts. Without Options.Settings the operator hasn't asked for anything.
 func (p *profiles) report(namespace string, err error) {
 	if p.s.o.Settings {
-		p.s.log.Warn("users, settings or scripts aren't replicated; it is tried again",
+		p.s.log.Warn("users, settings or scripts aren't replicated; retrying",
 			"namespace", namespace, "err", err)
 	} else {
 		p.s.log.Info("the target isn't told which users, settings and changefeeds it lacks",

@@ -136,7 +136,7 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 		return unreachable("source", s.o.Source, err)
 	}
 	slow := time.AfterFunc(sayAfter, func() {
-		s.log.Warn("the target cluster hasn't answered yet; it is asked again and again", "nodes", strings.Join(s.o.Target, ","))
+		s.log.Warn("the target cluster hasn't answered yet; retrying", "nodes", strings.Join(s.o.Target, ","))
 	})
 	target, err := s.target.Topology(ctx, "")
 	slow.Stop()
@@ -255,7 +255,7 @@ func (s *Syncer) lookOut(ctx context.Context) {
 		}
 		s.mu.Unlock()
 		if text != "" && text != said {
-			s.log.Warn("it can't be seen which namespaces there are, or one can't be carried; it is tried again", "err", text)
+			s.log.Warn("the namespaces can't be listed, or one can't be replicated; retrying", "err", text)
 		}
 		said = text
 	}

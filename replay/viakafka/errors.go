@@ -45,7 +45,7 @@ func misplaced(topic, format string, args ...any) error {
 func silent(format string, args ...any) *changefeed.Error {
 	return &changefeed.Error{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, What: fmt.Sprintf(format, args...),
-		Action: "see that the producer runs and reaches the source and the brokers: " + producerCommand,
+		Action: "check that the producer runs and reaches the source and the brokers: " + producerCommand,
 	}
 }
 

@@ -33,7 +33,7 @@ func (w *libraryWatch) look(ctx context.Context, _ func()) error {
 	if err != nil {
 		e := &changefeed.Error{
 			Stage: changefeed.StageSink, Code: changefeed.CodeTargetDown, Err: err,
-			What: "libraries of functions or indexes don't reach namespace " + w.namespace,
+			What: "function libraries or indexes don't reach namespace " + w.namespace,
 		}
 		if errors.Is(err, libraries.ErrOlder) {
 			e.Code, e.Action = changefeed.CodeTargetConfig, "upgrade the target's nodes"

@@ -165,7 +165,7 @@ func (p *Producer) publishLibraries(ctx context.Context, source *libraries.Names
 		err = libraries.ErrOlder
 	}
 	if err != nil {
-		return sourceDown(err, "the libraries of functions in %s can't be read", source.Name)
+		return sourceDown(err, "the function libraries in %s can't be read", source.Name)
 	}
 	if err := p.refuseRestored(ctx, source.Name, 0); err != nil {
 		return err

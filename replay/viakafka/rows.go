@@ -127,8 +127,8 @@ func (r *rows) item(ctx context.Context) (tag byte, content []byte, err error) {
 func (r *rows) brokeOff(why string) error {
 	return &changefeed.Error{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown,
-		What:   fmt.Sprintf("the snapshot of %s in topic %s broke off: %.500s", r.part, r.shelf.name, why),
-		Action: "nothing, if it goes on by itself; else look at the producer's log, and at the topic's retention",
+		What:   fmt.Sprintf("the snapshot of %s in topic %s was interrupted: %.500s", r.part, r.shelf.name, why),
+		Action: "nothing, if it continues by itself; otherwise check the producer's log, and the topic's retention",
 	}
 }
 

@@ -80,7 +80,7 @@ func (w *logWriter) handle(ctx context.Context, a *ack, answers map[string]*answ
 		defer close(next.done)
 		defer stop()
 		if err := w.answer(ctx, a); err != nil && ctx.Err() == nil {
-			log.Warn("a snapshot for a target broke off; the target asks again", "err", err)
+			log.Warn("a snapshot for a target was interrupted; the target asks again", "err", err)
 		}
 	})
 }

@@ -146,7 +146,7 @@ func (p *part) silence() *changefeed.Error {
 		return p.empty()
 	}
 	if written := time.Unix(0, tail.written); time.Since(fresh) > silentAfter {
-		return silent("the producer has brought no news of %s since %s", p, written.UTC().Format(time.RFC3339))
+		return silent("the producer has sent nothing of %s since %s", p, written.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

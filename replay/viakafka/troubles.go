@@ -34,7 +34,7 @@ func (t *troubles) repeat(ctx context.Context, log *slog.Logger, what string,
 			works()
 		} else if failures++; failures > 2 {
 			if _, told := t.all.Swap(what, err); !told {
-				log.Warn("a link through Kafka has trouble, and goes on trying", "in", what, "err", err)
+				log.Warn("a link through Kafka failed; retrying", "in", what, "err", err)
 			}
 		}
 		if wait.For(ctx, lookEvery) != nil {

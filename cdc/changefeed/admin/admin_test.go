@@ -206,8 +206,8 @@ func TestCreateInvalid(t *testing.T) {
 	for mention, spoil := range map[string]func(*changefeed.Spec){
 		"no namespace \"none\"":  func(s *changefeed.Spec) { s.Namespace = "none" },
 		"changefeed id":          func(s *changefeed.Spec) { s.ID = "a b" },
-		"no place to begin":      func(s *changefeed.Spec) { s.From = "yesterday" },
-		"no place to end":        func(s *changefeed.Spec) { s.To = "latest" },
+		"invalid start":          func(s *changefeed.Spec) { s.From = "yesterday" },
+		"invalid end":            func(s *changefeed.Spec) { s.To = "latest" },
 		"partition 4":            func(s *changefeed.Spec) { s.From = "0=2-1,4=2-1" },
 		"named twice":            func(s *changefeed.Spec) { s.To = "0=2-1,0=2-2" },
 		"want a list":            func(s *changefeed.Spec) { s.From = "x=2-1" },
@@ -367,7 +367,7 @@ func TestSetCheckpoint(t *testing.T) {
 		"beyond":                {At: "3=2-99"},
 		"history":               {At: "3=9-2"},
 		"one partition":         {At: "2-2"},
-		"no place to begin":     {At: "3=never"},
+		"invalid start":         {At: "3=never"},
 		"named twice":           {At: "3=2-2", Partitions: []uint32{3}},
 		"partition 7":           {At: "7=2-2"},
 		"namespace default has": {At: "latest", Partitions: []uint32{4}},
@@ -394,7 +394,7 @@ func TestSetCheckpointCompacted(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := b.SetCheckpoint(t.Context(), "f", Checkpoint{At: "3=earliest"})
-	wantCode(t, err, Invalid, "set that to earliest first")
+	wantCode(t, err, Invalid, "set its --from to earliest first")
 	oldest := b.source.cell.Nodes[0].Replica.Truncate(8)
 	_, err = b.SetCheckpoint(t.Context(), "f", Checkpoint{At: "3=2-1"})
 	wantCode(t, err, Invalid, "compacted")

@@ -55,7 +55,8 @@ func (s *Server) SetCheckpoint(ctx context.Context, r *adminpb.SetCheckpointRequ
 			return nil, named(err)
 		}
 	}
-	s.opts.Logger.Info("checkpoints were set by hand", "changefeed", f.Spec.ID, "partitions", len(found), "at", r.GetAt())
+	s.opts.Logger.Info("checkpoints were set manually",
+		"changefeed", f.Spec.ID, "partitions", len(found), "at", r.GetAt())
 	v := s.await(ctx, s.opts.ShowWithin, func(v *changefeed.View) bool { return shows(v.Feeds[f.Spec.ID], found) })
 	if now := v.Feeds[f.Spec.ID]; now != nil {
 		f = now
@@ -97,7 +98,8 @@ func (s *Server) wanted(spec *changefeed.Spec, r *adminpb.SetCheckpointRequest) 
 			places[n] = all
 		}
 	} else if len(r.GetPartitions()) > 0 {
-		return nil, failure(Invalid, "checkpoint: partitions are named twice: in the list of places, and beside it")
+		return nil, failure(Invalid, "checkpoint: the partitions are given twice: in the list of positions, and "+
+			"separately")
 	}
 	for n, place := range places {
 		if n >= partitions {
@@ -138,7 +140,8 @@ func (s *Server) lookUp(ctx context.Context, spec *changefeed.Spec, wanted map[u
 
 // checkpoint returns the progress from which the stream of one partition continues at place.
 func (s *Server) checkpoint(ctx context.Context, spec *changefeed.Spec, n uint32, place string, unchecked bool) (changefeed.Progress, error) {
-	p := changefeed.Progress{Forced: true, State: changefeed.Paused, Owner: "set by hand", Updated: s.now().UnixNano(), Generation: spec.Generation}
+	p := changefeed.Progress{Forced: true, State: changefeed.Paused, Owner: "set manually",
+		Updated: s.now().UnixNano(), Generation: spec.Generation}
 	if place == SnapshotPlace {
 		p.Snapshot = true
 		return p, nil
@@ -159,7 +162,8 @@ func (s *Server) checkpoint(ctx context.Context, spec *changefeed.Spec, n uint32
 		p.Position = reached.Position
 	}
 	if p.Position.IsZero() && !beginsEarliest(spec, n) {
-		return p, failure(Invalid, "checkpoint: partition %d: nothing comes before the place wanted, and the changefeed begins at %s where there is no checkpoint: set that to earliest first",
+		return p, failure(Invalid, "checkpoint: partition %d: no event precedes this position, and without a "+
+			"checkpoint the changefeed starts at %s: set its --from to earliest first",
 			n, spec.From)
 	}
 	return p, nil

@@ -179,7 +179,8 @@ func (c *Client) call(ctx context.Context, question bool, do func(context.Contex
 		if last = problem; problem.Code == Unavailable {
 			last = failure(Unavailable, "%s: %s", c.nodes[at], problem.What)
 			if !question {
-				return failure(Unavailable, "%s: %s: whether it was done isn't known: look before you repeat it", c.nodes[at], problem.What)
+				return failure(Unavailable, "%s: %s: the outcome is unknown: check the state before you repeat it",
+					c.nodes[at], problem.What)
 			}
 		}
 		if ctx.Err() != nil {

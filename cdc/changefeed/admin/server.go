@@ -280,7 +280,8 @@ func (s *Server) Pause(ctx context.Context, r *adminpb.PauseRequest) (*adminpb.C
 	}
 	for _, member := range family(v, r.GetId()) {
 		for n, o := range member.Owners {
-			return nil, failure(Taken, "changefeed %s is paused, but %s hasn't let go of partition %d after %s (%d partitions in all): it flushes what it has; look again",
+			return nil, failure(Taken, "changefeed %s is paused, but %s hasn't released partition %d after %s (%d "+
+				"partitions in all): it is flushing; check again",
 				member.Spec.ID, o.Process, n, s.opts.PauseWithin, len(member.Owners))
 		}
 	}
@@ -335,7 +336,7 @@ func (s *Server) change(ctx context.Context, id string, generation uint64, decid
 			return nil, err
 		}
 	}
-	return nil, failure(Stale, "changefeed %s: %v, again and again", id, changefeed.ErrStale)
+	return nil, failure(Stale, "changefeed %s: %v, repeatedly", id, changefeed.ErrStale)
 }
 
 // newer waits for a definition that replaces an outdated one.

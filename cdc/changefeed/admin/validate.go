@@ -56,7 +56,8 @@ func (s *Server) validateSink(ctx context.Context, spec *changefeed.Spec) error 
 			strings.Join(slices.Sorted(maps.Keys(s.opts.Sinks)), ", "))
 	}
 	if spec.Generation == 0 && strings.Contains(spec.SinkURI, changefeed.Hidden) {
-		return failure(Invalid, "changefeed %s: the sink's URI has %q, which lists show for a secret: give the whole URI",
+		return failure(Invalid, "changefeed %s: the sink's URI has %q, the placeholder for a secret: give the "+
+			"whole URI",
 			spec.ID, changefeed.Hidden)
 	}
 	err := check(ctx, spec)
@@ -106,7 +107,7 @@ func validateTo(place string) error {
 	if _, err := time.Parse(time.RFC3339Nano, place); err == nil {
 		return nil
 	}
-	return fmt.Errorf("%q is no place to end: want a position as 2-1041, or a time as 2026-11-21T10:00:00Z", place)
+	return fmt.Errorf("invalid end %q: want a position as 2-1041, or a time as 2026-11-21T10:00:00Z", place)
 }
 
 // validatePlaces checks a list of places, or a single place for all partitions.

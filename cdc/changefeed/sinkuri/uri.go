@@ -33,7 +33,7 @@ func Parse(uri, port string, schemes ...string) (*URI, error) {
 			"if the sink needs one, say user=NAME&password-file=FILE (or password-env=VARIABLE)", scheme)
 	}
 	if strings.Contains(rest+query, "#") {
-		return nil, fmt.Errorf("%s: the URI has a fragment (#…): write %%23 for the sign itself", scheme)
+		return nil, fmt.Errorf("%s: the URI has a fragment (#…): write %%23 for the character itself", scheme)
 	}
 	u := &URI{Scheme: scheme}
 	var err error

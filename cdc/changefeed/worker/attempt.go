@@ -106,7 +106,7 @@ func (a *attempt) retryHistory(err error) error {
 
 func (w *worker) releaseSink(release func() error) {
 	if err := w.guard("closing the sink", release); err != nil {
-		w.log.Warn("a sink didn't close well", "err", err)
+		w.log.Warn("a sink failed to close", "err", err)
 	}
 }
 
@@ -135,7 +135,7 @@ func (a *attempt) run(before *changefeed.Progress) error {
 			a.w.setLost(s.behind)
 		case s.rewind, s.first: // the snapshot was asked for
 		default:
-			a.w.setLost("the sink ends within a snapshot of the state: it is written anew")
+			a.w.setLost("the sink ends within a snapshot, which is written again")
 		}
 		if err := a.snapshot(); err != nil {
 			return a.end(err)
@@ -169,7 +169,7 @@ func (w *worker) begin(s *startPoint, writer changefeed.Writer, before event.Pos
 		if s.emptied { // the snapshot restores everything at once
 			h.behindTo = event.Position{}
 		}
-		w.log.Warn("a changefeed's sink lost something", "reason", s.behind)
+		w.log.Warn("a changefeed's sink lost data", "reason", s.behind)
 	}
 	w.wake()
 }
@@ -182,7 +182,7 @@ func (a *attempt) close() {
 	w.mu.writer = nil
 	w.mu.Unlock()
 	if err := w.guard("closing the writer", a.writer.Close); err != nil {
-		w.log.Warn("a writer didn't close well", "err", err)
+		w.log.Warn("a writer failed to close", "err", err)
 	}
 }
 
@@ -264,7 +264,7 @@ func poll(ctx context.Context, writer changefeed.Writer, ok func() bool) error {
 // setFullSync records that the sink asked for the state or the rest of it. Nothing was lost.
 func (w *worker) setFullSync(why string) {
 	w.mu.Lock()
-	w.mu.health.lost, w.mu.health.full = "the target needs the state, or the rest of it: a full sync carries it", true
+	w.mu.health.lost, w.mu.health.full = "the target needs a full sync, which is running", true
 	if why != "" {
 		w.mu.health.lost += " (" + why + ")"
 	}
@@ -281,10 +281,10 @@ func (w *worker) setLost(what string) {
 	w.mu.health.lost, w.mu.health.full = what, false
 	w.mu.Unlock()
 	if full && what == "" {
-		w.log.Info("a full sync of a changefeed's target is done; the stream goes on")
+		w.log.Info("a full sync of a changefeed's target is done; the stream continues")
 	}
 	if changed && what != "" {
-		w.log.Warn("a changefeed lost its place", "reason", what)
+		w.log.Warn("a changefeed lost its position", "reason", what)
 	}
 	if changed {
 		w.wake()
@@ -327,7 +327,8 @@ func (a *attempt) checkContinues(st *event.Stamp) error {
 	}
 	return &changefeed.Error{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeHistory, Final: true,
-		What: fmt.Sprintf("event %s of %s-%d doesn't join on to %s: it goes on from chain %s, before it came %s", st.Position, a.w.spec.Namespace, a.w.partition,
+		What: fmt.Sprintf("event %s of %s-%d doesn't follow %s: it continues chain %s, but the chain was %s",
+			st.Position, a.w.spec.Namespace, a.w.partition,
 			a.at.After, st.PrevChain, a.at.Chain),
 	}
 }

@@ -65,7 +65,7 @@ func (a *attempt) readLog() error {
 	a.log = true
 	err = a.copy(stream)
 	if err == io.EOF {
-		return a.failed(errors.New("the stream ended, although it was to go on"))
+		return a.failed(errors.New("the stream ended unexpectedly"))
 	}
 	return err
 }

@@ -78,14 +78,14 @@ func failing(s *Signs) *changefeed.Trouble {
 	}
 	t := troubleOf(s.Changefeed, s.Failure)
 	if s.Tries > 1 {
-		t.Reason = fmt.Sprintf("%s; tried %d times, goes on trying", t.Reason, s.Tries)
+		t.Reason = fmt.Sprintf("%s; tried %d times, still retrying", t.Reason, s.Tries)
 	}
 	return t
 }
 
 func trying(s *Signs) *changefeed.Trouble {
 	t := troubleOf(s.Changefeed, s.Trying)
-	t.Reason = fmt.Sprintf("%s; goes on trying for %s", t.Reason, s.TryingFor.Round(time.Second))
+	t.Reason = fmt.Sprintf("%s; retrying for %s", t.Reason, s.TryingFor.Round(time.Second))
 	return t
 }
 
@@ -98,11 +98,12 @@ func lost(s *Signs) *changefeed.Trouble {
 	}
 	if s.FullSync {
 		return &changefeed.Trouble{Stage: changefeed.StageSink, Code: changefeed.CodeNeedsSync, Reason: s.Lost,
-			Action: "nothing: the stream goes on when it is done; its owner's /logsync/stats says how far it is"}
+			Action: "nothing: the stream continues afterwards; the owner's /logsync/stats shows the progress"}
 	}
 	return &changefeed.Trouble{
 		Stage: changefeed.StageCompaction, Code: changefeed.CodeLogCompacted, Reason: s.Lost,
-		Action: "nothing now, it goes on by itself; let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds), or the sink take more",
+		Action: "nothing, it continues by itself; to avoid this, keep more log (wal_consumer_bytes, " +
+			"wal_consumer_seconds), or speed up the sink",
 	}
 }
 
@@ -123,7 +124,8 @@ func atRisk(s *Signs) *changefeed.Trouble {
 		return nil
 	}
 	t := &changefeed.Trouble{Stage: changefeed.StageCompaction, Code: changefeed.CodePlaceAtRisk}
-	t.Reason = fmt.Sprintf("it is %s behind, and will lose its place in the log when %s more are written", bytesText(int64(lag)), bytesText(f.HeadroomBytes))
+	t.Reason = fmt.Sprintf("it is %s behind, and will lose its position in the log when %s more are written",
+		bytesText(int64(lag)), bytesText(f.HeadroomBytes))
 	if left >= 0 {
 		t.Reason += fmt.Sprintf(": in %s at the present rate", time.Duration(left*float64(time.Second)).Round(time.Second))
 	}
@@ -149,7 +151,7 @@ func behind(s *Signs) *changefeed.Trouble {
 	}
 	return &changefeed.Trouble{
 		Stage: sinkStage(s), Code: changefeed.CodeSinkBehind, Reason: s.Behind,
-		Action: "find out why: an unclean election of a leader, a topic that was deleted, a folder that was emptied or restored",
+		Action: "find the cause: an unclean leader election, a deleted topic, or an emptied or restored directory",
 	}
 }
 
@@ -159,7 +161,7 @@ func unsaved(s *Signs) *changefeed.Trouble {
 	}
 	return &changefeed.Trouble{
 		Stage: changefeed.StageNone, Code: changefeed.CodeRegistry, Reason: fmt.Sprintf("the checkpoint can't be saved: %v", s.Registry),
-		Action: "see that etcd is up and can be reached from this process",
+		Action: "check that etcd is up and can be reached from this process",
 	}
 }
 
@@ -193,13 +195,13 @@ func slow(s *Signs) *changefeed.Trouble {
 		return &changefeed.Trouble{
 			Stage: changefeed.StageDecode, Code: changefeed.CodeDecode,
 			Reason: fmt.Sprintf("filtering and encoding take %s of the time", percent(f.Encoding)),
-			Action: "give the process more processor, or fewer partitions; narrow the filter",
+			Action: "give the process more CPU or fewer partitions, or narrow the filter",
 		}
 	}
 	return &changefeed.Trouble{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceSlow,
 		Reason: fmt.Sprintf("it waits for the feed %s of the time, although there are %d entries more", percent(f.WaitSource), f.LagEntries),
-		Action: "look at the nodes that serve the feed: load, disk, network between them and this process",
+		Action: "check the nodes that serve the feed: load, disk, network between them and this process",
 	}
 }
 
@@ -226,7 +228,7 @@ func slowSink(s *Signs) *changefeed.Trouble {
 	if s.Retried > 0 {
 		t.Reason += fmt.Sprintf(", %d were tried again lately", s.Retried)
 	}
-	t.Action = "look at the sink: load, disk, replicas that are slow to follow, network between it and this process"
+	t.Action = "check the sink: load, disk, replicas that are slow to follow, network between it and this process"
 	return t
 }
 

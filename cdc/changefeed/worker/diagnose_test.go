@@ -46,7 +46,7 @@ func TestDiagnose(t *testing.T) {
 		{name: "broker down", signs: Signs{Failure: failed(changefeed.StageBroker, changefeed.CodeBrokerDown), Tries: 2},
 			state: changefeed.Warning, stage: changefeed.StageBroker, code: changefeed.CodeBrokerDown, reason: "it went wrong"},
 		{name: "a request is repeated", signs: Signs{Trying: failed(changefeed.StageBroker, changefeed.CodeBrokerDown), TryingFor: 12 * time.Second},
-			state: changefeed.Warning, stage: changefeed.StageBroker, code: changefeed.CodeBrokerDown, reason: "it went wrong; goes on trying for 12s"},
+			state: changefeed.Warning, stage: changefeed.StageBroker, code: changefeed.CodeBrokerDown, reason: "it went wrong; retrying for 12s"},
 		{name: "a request is repeated for a moment", signs: Signs{Trying: failed(changefeed.StageBroker, changefeed.CodeBrokerDown), TryingFor: 4 * time.Second}},
 		{name: "a lag is of the repeated request", signs: Signs{Trying: failed(changefeed.StageBroker, changefeed.CodeBrokerDown), TryingFor: 4 * time.Second,
 			Figures: behind(func(f *changefeed.Figures) { f.WaitSink = 0.9 })}, stage: changefeed.StageBroker, code: changefeed.CodeBrokerDown, reason: "it went wrong"},

@@ -200,7 +200,7 @@ func (m *Manager) count(c counted) {
 	case isUnknown(c.err):
 		n.partitions, n.askAgain = max(n.partitions, 1), time.Now().Add(30*time.Second)
 	default:
-		m.o.Logger.Warn("how many partitions a namespace has isn't known", "namespace", c.namespace, "err", c.err)
+		m.o.Logger.Warn("the number of a namespace's partitions is unknown", "namespace", c.namespace, "err", c.err)
 		n.askAgain = time.Now().Add(2 * time.Second)
 	}
 }

@@ -66,9 +66,9 @@ func whyEmptied(p *changefeed.Progress, r *changefeed.Resume) string {
 	case p.Position.IsZero() || p.Began != "":
 		return ""
 	case p.Store != "" && r.Store != "" && p.Store != r.Store:
-		return "the sink was deleted and made anew"
+		return "the sink was deleted and recreated"
 	case !r.Known && !r.Expired, r.InSnapshot && r.After.IsZero():
-		return "the sink has nothing any more"
+		return "the sink is empty"
 	}
 	return ""
 }
@@ -213,7 +213,8 @@ func parseUntil(spec *changefeed.Spec, partition uint32) (until, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, to)
 	if err != nil {
-		return until{}, badDefinition(spec, "to", fmt.Errorf("%q is no place to end: want a position as 2-1041, or a time as 2026-11-21T10:00:00Z", to))
+		return until{}, badDefinition(spec, "to", fmt.Errorf("invalid end %q: want a position as 2-1041, or a time "+
+			"as 2026-11-21T10:00:00Z", to))
 	}
 	return until{time: t.UnixNano()}, nil
 }

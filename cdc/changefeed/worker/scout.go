@@ -52,7 +52,7 @@ func (w *worker) updateHead(ctx context.Context) {
 	defer cancel()
 	head, err := w.o.Source.Head(ctx, w.spec.Namespace, w.partition)
 	if err != nil {
-		w.log.Debug("how far the log reaches isn't known", "err", err)
+		w.log.Debug("the end of the log is unknown", "err", err)
 		return
 	}
 	w.mu.Lock()
@@ -74,7 +74,8 @@ func (w *worker) checkLogEnd(now time.Time) {
 	}
 	h.beyond = &changefeed.Error{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeHistory, Final: waited > patience,
-		What: fmt.Sprintf("the log of %s-%d ends at %s, before the place to go on, %s", w.spec.Namespace, w.partition, applied, p),
+		What: fmt.Sprintf("the log of %s-%d ends at %s, before the changefeed's position, %s",
+			w.spec.Namespace, w.partition, applied, p),
 	}
 	if h.beyond.Final {
 		w.stopReading(h.beyond)

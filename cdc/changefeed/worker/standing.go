@@ -33,7 +33,7 @@ func Standing(f *changefeed.Feed, partition uint32, now time.Time) (changefeed.S
 		return changefeed.Warning, &changefeed.Trouble{
 			Stage: changefeed.StageOwner, Code: changefeed.CodeRegistry, Since: p.Updated,
 			Reason: fmt.Sprintf("%s runs it, but has saved nothing since %s", owner.Process, clock(p.Updated)),
-			Action: "see that that process is alive and reaches etcd",
+			Action: "check that that process is alive and reaches etcd",
 		}
 	case p.State == "" || p.State == changefeed.Paused || p.State == changefeed.Failed || p.State == changefeed.Finished:
 		return changefeed.Normal, nil // the saved state is from before this owner
@@ -49,10 +49,11 @@ func unowned(f *changefeed.Feed, p *changefeed.Progress, begun bool, now time.Ti
 	if now.Sub(time.Unix(0, since)) < unownedFor {
 		return changefeed.Normal, nil
 	}
-	action := "see that data nodes are up, reach etcd, and aren't told not to run changefeeds"
+	action := "check that data nodes are up, reach etcd, and aren't told not to run changefeeds"
 	switch {
 	case f.Spec.Runner == changefeed.RunBySyncer:
-		action = "start zankv-cdc sync with this cluster as its source and the sink's as its target; if it runs, look at its log"
+		action = "start zankv-cdc sync with this cluster as its source and the sink's as its target; if it runs, " +
+			"check its log"
 	case f.Spec.Runner != changefeed.RunByNodes && f.Spec.Runner != f.Spec.FittingRunner():
 		action = "remove the changefeed and create it again: a node of an earlier release has changed it and dropped the options that it doesn't know"
 	}

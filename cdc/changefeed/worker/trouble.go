@@ -17,44 +17,53 @@ var (
 	errLost      = errors.New("changefeed worker: the claim was lost")
 	errLate      = errors.New("changefeed worker: the sink didn't take everything in time")
 	errFinished  = errors.New("changefeed worker: the end was reached")
-	errCompacted = errors.New("changefeed worker: the place in the log was lost")
+	errCompacted = errors.New("changefeed worker: the position in the log was lost")
 )
 
 // actionAnew gives the complete state to the sink and to its readers.
-const actionAnew = "have it write the state into the same sink (zankv-cdc checkpoint set --partition all --snapshot), or name a new topic or folder (zankv-cdc changefeed update --sink-uri)"
+const actionAnew = "write a snapshot into the same sink (zankv-cdc checkpoint set --partition all --snapshot), or " +
+	"name a new topic or directory (zankv-cdc changefeed update --sink-uri)"
 
 // actions says what to do about a cause if the error itself doesn't.
 var actions = map[changefeed.Code]string{
-	changefeed.CodeSourceDown:      "see that the partition has replicas that serve: placedriver's view of it, and the nodes' logs",
-	changefeed.CodeHistory:         "the cluster was restored or rebuilt, or its namespace made anew: pause the changefeed, then " + actionAnew + ", and resume",
+	changefeed.CodeSourceDown: "check that the partition has replicas that serve: see placedriver ctl health, " +
+		"and the nodes' logs",
+	changefeed.CodeHistory: "the cluster was restored or rebuilt, or its namespace recreated: pause the " +
+		"changefeed, then " + actionAnew + ", and resume",
 	changefeed.CodeCorrupt:         "compare the partition's replicas, and restore the one that is damaged",
-	changefeed.CodeBrokerDown:      "see that the broker is up and can be reached from this process",
-	changefeed.CodeBrokerSlow:      "look at the broker: load, disk, replicas that are slow to follow",
+	changefeed.CodeBrokerDown:      "check that the broker is up and can be reached from this process",
+	changefeed.CodeBrokerSlow:      "check the broker: load, disk, replicas that are slow to follow",
 	changefeed.CodeBrokerThrottled: "raise the broker's quota of this client",
-	changefeed.CodeBrokerStorage:   "see that the broker's disks have room, and that enough replicas are in sync (min.insync.replicas)",
+	changefeed.CodeBrokerStorage: "check that the broker's disks have room, and that enough replicas are in sync " +
+		"(min.insync.replicas)",
 	changefeed.CodeBrokerAuth:      "correct the credentials, or the rights that the broker gives them, then resume",
 	changefeed.CodeTopic:           "create the topic as the changefeed wants it, or name another, then resume",
 	changefeed.CodeMessageTooLarge: "raise the topic's max.message.bytes, then resume",
 	changefeed.CodeSinkConfig:      "correct the sink URI, then resume",
-	changefeed.CodeSinkStorage:     "see that the files' disk has room and can be written",
+	changefeed.CodeSinkStorage:     "check that the files' disk has room and can be written",
 	changefeed.CodeSinkDiverged:    "pause the changefeed, then " + actionAnew + ", and resume",
-	changefeed.CodeTargetDown:      "see that the target cluster's nodes are up, that its partitions have leaders, and that this process can reach their gRPC port; it goes on trying",
-	changefeed.CodeTargetOverload:  "look at the target's nodes: load, disk, replicas that are slow to follow; give them more replay_memory_bytes if that is what they lack",
-	changefeed.CodeTargetWaits:     "nothing at first: the change comes by the third cluster's own syncer; see that it runs",
-	changefeed.CodeTargetGap:       "nothing, if it goes on by itself; else the target was restored: have it begin anew with a full sync (forget the sender there)",
-	changefeed.CodeTargetConfig:    "create the namespace in the target cluster, or correct the sink URI; it goes on trying",
-	changefeed.CodeTargetRefused:   "act as the target's message says; compare the versions of both clusters",
-	changefeed.CodeNeedsSync:       "nothing: a full sync follows by itself",
-	changefeed.CodeClock:           "set the clocks of both clusters' machines (NTP); max_clock_offset in the target is what it bears",
-	changefeed.CodeRegistry:        "see that etcd is up and can be reached from this process",
-	changefeed.CodeInternal:        "report it with the log of the process that ran it; resume to try again",
+	changefeed.CodeTargetDown: "check that the target's nodes are up, that its partitions have leaders, and " +
+		"that this process reaches their gRPC port; the changefeed keeps retrying",
+	changefeed.CodeTargetOverload: "check the target's nodes: load, disk, lagging replicas; raise " +
+		"replay_memory_bytes if they lack memory",
+	changefeed.CodeTargetWaits: "check that the third cluster's own syncer runs: it brings the missing change",
+	changefeed.CodeTargetGap: "nothing, if it continues by itself; otherwise the target was restored: forget " +
+		"the sender there, so that a full sync follows",
+	changefeed.CodeTargetConfig: "create the namespace in the target cluster, or correct the sink URI; it keeps " +
+		"retrying",
+	changefeed.CodeTargetRefused: "follow the target's message, and compare the releases of both clusters",
+	changefeed.CodeNeedsSync:     "nothing: a full sync follows by itself",
+	changefeed.CodeClock: "set the clocks of both clusters' machines (NTP); the target tolerates " +
+		"max_clock_offset",
+	changefeed.CodeRegistry: "check that etcd is up and can be reached from this process",
+	changefeed.CodeInternal: "report it with the log of the process that ran it; resume to try again",
 }
 
 // inboundActions replace other actions for a changefeed whose log is a topic.
 var inboundActions = map[changefeed.Code]string{
 	changefeed.CodeLogCompacted: "nothing now, a full sync follows if the producer runs; let the log's topic keep more " +
 		"(retention.ms, retention.bytes)",
-	changefeed.CodeSourceSlow: "look at the brokers, and at the network between them and this process",
+	changefeed.CodeSourceSlow: "check the brokers, and the network between them and this process",
 }
 
 // troubleOf converts an error for people.
@@ -95,13 +104,14 @@ func (w *worker) sourceError(err error) error {
 		// Restarted replicas may not know yet what they had committed. If it lasts, the log really
 		// ends there.
 		e.Code, e.Final = changefeed.CodeHistory, w.failingFor() > patience
-		e.What = fmt.Sprintf("the log of %s-%d ends before the place to go on", w.spec.Namespace, w.partition)
+		e.What = fmt.Sprintf("the log of %s-%d ends before the changefeed's position", w.spec.Namespace, w.partition)
 	case isUnknown(err):
 		e.Final = w.failingFor() > patience
 		e.What = fmt.Sprintf("%s-%d isn't known", w.spec.Namespace, w.partition)
 		e.Action = "create the namespace, or bring it back if it was deleted, then resume; or remove the changefeed"
 	case errors.Is(err, event.ErrCorrupt):
-		e.Code, e.What = changefeed.CodeCorrupt, fmt.Sprintf("the feed of %s-%d isn't what it should be", w.spec.Namespace, w.partition)
+		e.Code, e.What = changefeed.CodeCorrupt, fmt.Sprintf("the feed of %s-%d is invalid",
+			w.spec.Namespace, w.partition)
 	}
 	return e
 }

@@ -225,7 +225,7 @@ func (w *worker) failed(e *changefeed.Error) {
 	tries := h.tries
 	w.mu.Unlock()
 	if tries == 1 || tries == warnFailures || other {
-		w.log.Warn("a changefeed ran into something", "stage", string(e.Stage), "code", string(e.Code), "tries", tries,
+		w.log.Warn("a changefeed hit an error", "stage", string(e.Stage), "code", string(e.Code), "tries", tries,
 			"err", e, "action", troubleOf(w.spec.ID, e).Action)
 	}
 	w.wake()
@@ -305,7 +305,8 @@ func (w *worker) saveLast(p *changefeed.Progress) {
 		case <-ctx.Done():
 		}
 		timer.Stop()
-		w.log.Warn("a changefeed's last checkpoint wasn't saved; its next owner goes on from the one before", "err", err)
+		w.log.Warn("a changefeed's last checkpoint wasn't saved; its next owner continues from the previous one",
+			"err", err)
 		return
 	}
 }

@@ -15,11 +15,12 @@ import (
 const (
 	actionDown   = "Check that NATS runs, and that this node reaches the host and port in the sink's URI. A server that wants encryption needs tls=true there."
 	actionAuth   = "Check the login in the sink's URI, and the user's rights: to publish to the subject and to $JS.API.>, and to subscribe to _INBOX.>."
-	actionFenced = "Nothing, if the changefeed was taken over by another node. Else see that nothing else publishes to the subject. " +
-		"If the cluster's metadata was made anew, so that claims count from the beginning again, name another subject in the sink's URI."
+	actionFenced = "Nothing, if the changefeed was taken over by another node. Otherwise check that nothing else " +
+		"publishes to the subject. If the cluster's metadata was recreated, so that claims count from the " +
+		"beginning again, name another subject in the sink's URI."
 	actionConfig = "Correct the sink's URI."
 	actionRoom   = "Give JetStream more disk space, or the stream a limit at which it drops old messages (max-age, max-bytes)."
-	actionStream = "Look at the stream (nats stream info). Create it by hand, or let the changefeed do it (create=true)."
+	actionStream = "Check the stream (nats stream info). Create it manually, or let the changefeed do it (create=true)."
 )
 
 // storageCodes are those of JetStream's errors that say that there is no room.

@@ -21,16 +21,18 @@ func storage(err error, what string) error {
 		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkUnfit, Final: true, What: what, Err: err,
 			Action: s3.OverwritesRemedy}
 	}
-	action := "Look at the S3 server and the way to it; writing is tried again."
+	action := "Check the S3 server and the network to it; the write is retried."
 	if problem, ok := errors.AsType[*s3.Error](err); ok && problem.Final {
-		action = "Correct the bucket's name, or the credentials of the data nodes and their permissions; writing is tried again."
+		action = "Correct the bucket's name, or the credentials of the data nodes and their permissions; the write " +
+			"is retried."
 	}
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkStorage, What: what, Action: action, Err: err}
 }
 
 func fenced(what string, err error) error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeFenced, What: what, Err: err,
-		Action: "Nothing, if the partition has another owner. If another changefeed writes into the same folder, give it one of its own."}
+		Action: "Nothing, if the partition has another owner. If another changefeed writes into the same " +
+			"directory, give it one of its own."}
 }
 
 func unreadable(file string, err error) error {

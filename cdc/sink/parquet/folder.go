@@ -49,7 +49,7 @@ func (f *folder) takeOver(ctx context.Context, t *changefeed.Target) (message.Ta
 func (f *folder) findEnd(ctx context.Context) (tail message.Tail, err error) {
 	all, err := f.bucket.List(ctx, "")
 	if err != nil {
-		return tail, storage(err, "the partition's folder can't be listed")
+		return tail, storage(err, "the partition's directory can't be listed")
 	}
 	f.last, f.origin = 0, origin{}
 	for _, e := range all {

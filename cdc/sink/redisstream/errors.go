@@ -14,8 +14,9 @@ const (
 	actionDown   = "Check that Redis runs, and that this node reaches the host and port in the sink's URI. redis:// is without encryption, rediss:// with it."
 	actionAuth   = "Check user= and password-file= (or password-env=) in the sink's URI, and the user's rights: XADD, XDEL, XINFO, XREVRANGE, MULTI and EXEC for the stream."
 	actionRoom   = "Give Redis more memory or disk space, or say maxlen=ENTRIES in the sink's URI."
-	actionFenced = "Nothing, if the changefeed was taken over by another node. Else see that nothing else writes into the stream. " +
-		"If the cluster's metadata was made anew, so that claims count from the beginning again, name another stream in the sink's URI."
+	actionFenced = "Nothing, if the changefeed was taken over by another node. Otherwise check that nothing else " +
+		"writes into the stream. If the cluster's metadata was recreated, so that claims count from the " +
+		"beginning again, name another stream in the sink's URI."
 	actionConfig = "Correct the sink's URI."
 )
 

@@ -40,7 +40,7 @@ func ParseURI(uri string) (*Config, error) {
 	case u.User != nil:
 		return nil, fmt.Errorf("webhook: the URI has a login before its host, which everybody who lists changefeeds would see: say %stoken-file=FILE", prefix)
 	case u.Fragment != "":
-		return nil, errors.New("webhook: the URI has a fragment (#…): write %23 for the sign itself")
+		return nil, errors.New("webhook: the URI has a fragment (#…): write %23 for the character itself")
 	}
 	own := url.Values{}
 	query, err := url.ParseQuery(u.RawQuery)

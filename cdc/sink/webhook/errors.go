@@ -13,7 +13,7 @@ import (
 const (
 	actionDown   = "Check that the server runs, and that this node reaches it. A proxy is used if the node's environment names one (HTTPS_PROXY, NO_PROXY)."
 	actionConfig = "Correct the sink's URI."
-	actionServer = "Look at the server's log."
+	actionServer = "Check the server's log."
 )
 
 // secretError says that the secret or the token can't be read.

@@ -107,19 +107,19 @@ func run(c *cli.Context) error {
 	}
 	for _, name := range []string{"qps", "bytes-per-second", "parallel"} {
 		if c.Int64(name) < 0 {
-			return failure.Misuse(fmt.Errorf("--%s: want a number from 0 on", name))
+			return failure.Misuse(fmt.Errorf("--%s: want 0 or more", name))
 		}
 	}
 	format := c.String("format")
 	if format != "zankv" && format != "rdb" {
-		return failure.Misuse(fmt.Errorf("-format: %q is no format: want zankv or rdb", format))
+		return failure.Misuse(fmt.Errorf("--format: got %q, want zankv or rdb", format))
 	}
 	server, err := rdbServer(c)
 	if err != nil {
 		return err
 	}
 	if c.Bool("stale") && c.IsSet("archive") {
-		return failure.Misuse(errors.New("--archive needs the leaders, and --stale does without them: choose one"))
+		return failure.Misuse(errors.New("--archive and --stale contradict each other: choose one"))
 	}
 	if err := checkRegularFlags(c); err != nil {
 		return failure.Misuse(err)
@@ -174,7 +174,7 @@ func run(c *cli.Context) error {
 	}
 	if err := all.continues(c.Context, made); err != nil {
 		f := failure.Of(err)
-		f.Message = "the backup is complete, but not every later moment can be restored: " + f.Message
+		f.Message = "the backup is complete, but point-in-time recovery has a gap: " + f.Message
 		return f
 	}
 	if err := cluster.note(c, true); err != nil {

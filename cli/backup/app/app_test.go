@@ -28,16 +28,16 @@ func TestMisuse(t *testing.T) {
 		"-ns default -lookup x -type all,kv":          `"all" is no type`,
 		"-ns default -lookup x -type string":          `"string" is no type: want kv, hash, set, zset, list`,
 		"-ns default -lookup x -type ,":               "-type is empty",
-		"-ns default -lookup x -qps -1":               "-qps: want a number from 0 on",
+		"-ns default -lookup x -qps -1":               "-qps: want 0 or more",
 		"-ns default -lookup x":                       "missing port in address",
-		"-ns default -lookup x -format csv":           `-format: "csv" is no format: want zankv or rdb`,
+		"-ns default -lookup x -format csv":           `--format: got "csv", want zankv or rdb`,
 		"-format rdb --rdb-server redis6":             `unknown server "redis6"`,
 		"--rdb-skip":                                  "need --format rdb",
 		"everything":                                  `"everything" is neither an option nor a command`,
 		"print":                                       "print: name one file",
 		"-nonsense":                                   "nonsense",
-		"-ns default -lookup x -parallel=-3":          "-parallel: want a number from 0 on",
-		"-ns default -lookup x --bytes-per-second=-3": "-bytes-per-second: want a number from 0 on",
+		"-ns default -lookup x -parallel=-3":          "-parallel: want 0 or more",
+		"-ns default -lookup x --bytes-per-second=-3": "-bytes-per-second: want 0 or more",
 	} {
 		if code, stdout, stderr := command(t, strings.Fields(line)...); code != 2 || stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("%q: exit %d: %s%s", line, code, stdout, stderr)

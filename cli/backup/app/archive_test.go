@@ -69,7 +69,7 @@ func TestArchive(t *testing.T) {
 	if err := os.Rename(folder, folder+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr := night(uri); code != 4 || !strings.Contains(stderr, "not every later moment can be restored: ") || !strings.Contains(stderr, "has no archive of partition default-0") {
+	if code, _, stderr := night(uri); code != 4 || !strings.Contains(stderr, "point-in-time recovery has a gap: ") || !strings.Contains(stderr, "has no archive of partition default-0") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {
@@ -78,7 +78,7 @@ func TestArchive(t *testing.T) {
 	if _, err := client.Pause(t.Context(), "archive-default"); err != nil {
 		t.Fatal(err)
 	}
-	if code, stdout, stderr := night(uri); code != 1 || !strings.Contains(stdout, `"keys":1`) || !strings.Contains(stderr, "not every later moment can be restored: changefeed archive-default is paused") {
+	if code, stdout, stderr := night(uri); code != 1 || !strings.Contains(stdout, `"keys":1`) || !strings.Contains(stderr, "point-in-time recovery has a gap: changefeed archive-default is paused") {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
 }
@@ -266,7 +266,7 @@ func TestPruneArchive(t *testing.T) {
 // a partition without changes grows every five seconds.
 func restorable(t *testing.T, path string) (from, to time.Time) {
 	t.Helper()
-	pattern := regexp.MustCompile(`(?m)^restore --to can bring back any moment from (\S+) to (\S+), with file:///`)
+	pattern := regexp.MustCompile(`(?m)^restore --to can recover any point in time from (\S+) to (\S+), with file:///`)
 	var found [][]string
 	testkit.Await(t, "a moment that can be restored", func() error {
 		code, stdout, stderr := command(t, "verify", path)
@@ -331,7 +331,7 @@ func TestVerifyGap(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if code, stdout, stderr := command(t, "verify", data); code == 0 || strings.Count(stdout, "any moment") != 2 || !strings.Contains(stderr, "it goes on with a snapshot at") {
+	if code, stdout, stderr := command(t, "verify", data); code == 0 || strings.Count(stdout, "any point in time") != 2 || !strings.Contains(stderr, "and continues with a snapshot at") {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
 }

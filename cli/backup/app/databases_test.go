@@ -104,7 +104,7 @@ func TestBackupOfDatabases(t *testing.T) {
 		if err != nil || len(all) != 2 || all[1].Manifest.Archive.Changefeed != "archive-default_db3" {
 			t.Fatalf("%+v, %v", all, err)
 		}
-		if out := expect(t, []string{"verify", dir}, 0); strings.Count(out, "any moment") != 1 {
+		if out := expect(t, []string{"verify", dir}, 0); strings.Count(out, "any point in time") != 1 {
 			t.Error(out)
 		}
 		folder := strings.TrimPrefix(b.Manifest.Archive.URI, "file://")
@@ -127,7 +127,7 @@ func TestBackupOfDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		out := expect(t, []string{"verify", dir}, 4, "has no archive of partition default_db3-0")
-		if strings.Contains(out, "any moment") {
+		if strings.Contains(out, "any point in time") {
 			t.Error(out)
 		}
 	})

@@ -33,7 +33,7 @@ with the archives. The exit code is 1 if something is damaged or an archive has 
 
 func verify(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return failure.Misuse(errors.New("verify: name one folder or manifest"))
+		return failure.Misuse(errors.New("verify: name one directory or manifest"))
 	}
 	dir, all, err := listed(c.Args().First())
 	if err != nil {
@@ -69,9 +69,10 @@ func verify(c *cli.Context) error {
 	problem = cmp.Or(problem, unread)
 	for _, m := range moments {
 		from, to := m.From.UTC().Format(time.RFC3339), m.To.UTC().Format(time.RFC3339)
-		line := fmt.Sprintf("restore --to can bring back any moment from %s to %s, with %s", from, to, m.Archive)
+		line := fmt.Sprintf("restore --to can recover any point in time from %s to %s, with %s", from, to, m.Archive)
 		if m.To.Before(m.From) {
-			line = fmt.Sprintf("restore --to will bring back any moment from %s on; %s has only reached %s", from, m.Archive, to)
+			line = fmt.Sprintf("restore --to will recover any point in time from %s on; %s has only reached %s",
+				from, m.Archive, to)
 		}
 		if _, err := fmt.Fprintln(c.App.Writer, line); err != nil {
 			return err
@@ -194,7 +195,7 @@ func age(s string) (time.Duration, error) {
 
 func prune(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return failure.Misuse(errors.New("prune: name one folder"))
+		return failure.Misuse(errors.New("prune: name one directory"))
 	}
 	keep, err := age(c.String("keep"))
 	if err != nil {
@@ -204,7 +205,7 @@ func prune(c *cli.Context) error {
 	if isFolder, err := backupdir.IsFolder(dir); err != nil {
 		return err
 	} else if !isFolder {
-		return failure.Misuse(fmt.Errorf("prune: %s is no folder", dir))
+		return failure.Misuse(fmt.Errorf("prune: %s is no directory", dir))
 	}
 	old, err := backupdir.Old(dir, since)
 	if err != nil {

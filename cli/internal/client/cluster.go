@@ -110,7 +110,8 @@ func (c *Cluster) AtLeader(ctx context.Context, namespace string, number uint32,
 	if errors.Is(err, client.ErrNoLeader) {
 		why = "it has none at the moment"
 	}
-	return failure.New(failure.Unavailable, "see that a majority of the partition's nodes runs (/raft/stats?leader_only=false of any node)",
+	return failure.New(failure.Unavailable, "check that a majority of the partition's nodes runs "+
+		"(/raft/stats?leader_only=false of any node)",
 		"the leader of %s-%d in cluster %s: %s", namespace, number, c, why)
 }
 

@@ -77,7 +77,8 @@ func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*
 	if partly != nil {
 		return partly, nil
 	}
-	return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their HTTP port (12380 by default) can be reached from here",
+	return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their HTTP port (12380 by "+
+		"default) can be reached from here",
 		"no node of cluster %s answered %s /synceronly: %s", top.Cluster, method, strings.Join(failed, "; "))
 }
 

@@ -33,7 +33,7 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 				}
 				return err
 			})
-			return Wrong(fmt.Sprintf("the places of %s-%d in cluster %s", namespace, p.Number, top.Cluster), err)
+			return Wrong(fmt.Sprintf("the positions of %s-%d in cluster %s", namespace, p.Number, top.Cluster), err)
 		})
 	}
 	return all, group.Wait()

@@ -62,7 +62,8 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 		}
 		failed = append(failed, fmt.Sprintf("%s: %v", n.Redis, err))
 	}
-	return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their Redis port (12381 by default) can be reached from here",
+	return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their Redis port (12381 by "+
+		"default) can be reached from here",
 		"no node of cluster %s answered Redis commands: %s", top.Cluster, strings.Join(failed, "; "))
 }
 

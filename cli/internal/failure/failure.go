@@ -90,11 +90,11 @@ var sentinels = []struct {
 	code   Code
 	action string
 }{
-	{changefeed.ErrNotFound, NotFound, "zankv-cdc changefeed list names those that there are"},
-	{changefeed.ErrExists, Exists, "take another id, or update the one that is there"},
+	{changefeed.ErrNotFound, NotFound, "see zankv-cdc changefeed list"},
+	{changefeed.ErrExists, Exists, "choose another id, or update the existing changefeed"},
 	{changefeed.ErrTaken, Conflict, "pause the changefeed first, and wait until no process owns the partition"},
-	{changefeed.ErrFenced, Conflict, "somebody else changed it meanwhile: look at it again"},
-	{changefeed.ErrStale, Conflict, "somebody else changed it meanwhile: look at it again"},
+	{changefeed.ErrFenced, Conflict, "somebody else changed it meanwhile: check its state, and try again"},
+	{changefeed.ErrStale, Conflict, "somebody else changed it meanwhile: check its state, and try again"},
 	{errUnanswered, Unavailable, "check that --nodes names the gRPC addresses of running nodes"},
 }
 
@@ -131,11 +131,11 @@ func (f *Failure) ofChangefeed(problem *changefeed.Error) {
 
 // actions has the action for each error code of a node's answer whose message doesn't say it.
 var actions = map[admin.Code]string{
-	admin.Exists:       "take another id, or update the one that is there",
-	admin.NotFound:     "zankv-cdc changefeed list names the changefeeds that there are",
-	admin.Stale:        "somebody else changed it meanwhile: look at it again",
-	admin.Taken:        "try again when the process that has it has let go of it",
-	admin.NotPaused:    "zankv-cdc changefeed pause has it rest",
+	admin.Exists:       "choose another id, or update the existing changefeed",
+	admin.NotFound:     "see zankv-cdc changefeed list",
+	admin.Stale:        "somebody else changed it meanwhile: check its state, and try again",
+	admin.Taken:        "try again when its owner has released it",
+	admin.NotPaused:    "pause it with zankv-cdc changefeed pause",
 	admin.Unavailable:  "check that --nodes names the gRPC addresses of running nodes, and that these reach etcd",
 	admin.NotSupported: "ask a node of a newer version",
 }

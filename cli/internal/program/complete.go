@@ -37,7 +37,7 @@ _PROGRAM() {
   compadd -a found || _files
 }
 # zsh loads a file in $fpath as the body of the function.
-if [[ $funcstack[1] == _PROGRAM ]]; then _PROGRAM "$@"; else compdef _PROGRAM PROGRAM; fi
+if [[ $funcstack[1] == _PROGRAM ]]; then _PROGRAM "$@"; otherwise compdef _PROGRAM PROGRAM; fi
 `,
 }
 

@@ -38,7 +38,8 @@ func Confirm(c *cli.Context, question string) error {
 		return nil
 	}
 	if !term.Is(c.App.Reader) || !term.Is(c.App.ErrWriter) {
-		return failure.New(failure.Unconfirmed, "add --no-confirm if that is what you want", "%s: nobody can be asked here: %s", c.Command.Name, question)
+		return failure.New(failure.Unconfirmed, "to proceed, add --no-confirm",
+			"%s: can't ask for confirmation without a terminal: %s", c.Command.Name, question)
 	}
 	yes, err := term.Confirm(c.App.Reader, c.App.ErrWriter, question)
 	if err == nil && !yes {
@@ -53,7 +54,8 @@ func ConfirmName(c *cli.Context, name, warning string) error {
 	typed := c.String("yes")
 	if !c.IsSet("yes") {
 		if !term.Is(c.App.Reader) || !term.Is(c.App.ErrWriter) {
-			return failure.New(failure.Unconfirmed, "add --yes "+name+" if that is what you want", "%s: nobody can be asked here: %s", c.Command.Name, warning)
+			return failure.New(failure.Unconfirmed, "add --yes "+name+" to proceed",
+				"%s: can't ask for confirmation without a terminal: %s", c.Command.Name, warning)
 		}
 		var err error
 		if typed, err = term.Ask(c.App.Reader, c.App.ErrWriter, warning+"\nType its name to delete it: "); err != nil {

@@ -93,9 +93,9 @@ func run(c *cli.Context) (err error) {
 	case c.Args().Present():
 		return failure.Misuse(fmt.Errorf("%q isn't an option; see restore --help", c.Args().First()))
 	case c.String("data") == "":
-		return failure.Misuse(errors.New("--data is missing: name a folder with a backup, or a file"))
+		return failure.Misuse(errors.New("--data is missing: name a directory with a backup, or a file"))
 	case c.Int64("qps") < 0:
-		return failure.Misuse(errors.New("--qps: want a number from 0 on"))
+		return failure.Misuse(errors.New("--qps: want 0 or more"))
 	case c.IsSet("only") && c.String("only") == "":
 		return failure.Misuse(errors.New("--only is empty: name a table or keys, or leave it out"))
 	}
@@ -288,7 +288,7 @@ func (j *job) atMoment(p *part, to pitr.Moment, dir string) (*backupdir.Backup, 
 	for _, damage := range result.Damage {
 		j.lacks = append(j.lacks, p.prefix()+"the restore may lack the latest changes: "+damage.Error())
 	}
-	const unknown = "changes of libraries of functions since the backup may be missing, " +
+	const unknown = "changes of function libraries since the backup may be missing, " +
 		"and so may those of indexes, because "
 	switch why := result.LibrariesUnknown; {
 	case why == "":

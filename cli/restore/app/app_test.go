@@ -51,7 +51,7 @@ func TestMisuse(t *testing.T) {
 	}{
 		{nil, 2, "-data is missing"},
 		{[]string{"-data", path, "-lookup="}, 2, "-lookup is missing"},
-		{[]string{"-data", path, "-qps", "-1"}, 2, "-qps: want a number from 0 on"},
+		{[]string{"-data", path, "-qps", "-1"}, 2, "-qps: want 0 or more"},
 		{[]string{path}, 2, "isn't an option"},
 		{[]string{"-data", path + "x"}, 4, "no such file or directory"},
 		{[]string{"-data", t.TempDir()}, 2, "isn't a backup"},
@@ -280,7 +280,7 @@ func TestContinueOriginalFile(t *testing.T) {
 		t.Fatalf("exit %d: %s%s", code, out.String(), errs.String())
 	}
 	code, stdout, stderr := command(t, args[1:]...)
-	if code != 0 || !strings.HasPrefix(stdout, "200 keys restored") || !strings.Contains(stderr, "continuing the run that broke off after") {
+	if code != 0 || !strings.HasPrefix(stdout, "200 keys restored") || !strings.Contains(stderr, "resuming the run that was interrupted after") {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
 	if n := s.Client.DBSize(t.Context()).Val(); n != 200 {

@@ -55,7 +55,7 @@ func TestDamagedEnd(t *testing.T) {
 	if got := s.Client.Get(t.Context(), "k").Val(); got != "early" {
 		t.Errorf("got %q, want the value before the damage", got)
 	}
-	expect(t, to(early), 0, "1 key restored", "warning: changes of libraries")
+	expect(t, to(early), 0, "1 key restored", "warning: changes of function libraries")
 
 	b, err := backupdir.Open(data)
 	must(err)

@@ -55,6 +55,6 @@ func (j *job) inspectLatest(target lineage) error {
 		return nil
 	}
 	return failure.New(failure.Of(err).Code,
-		fmt.Sprintf("to restore the end of the archive of %s all the same, use --data %s", m.Cluster, j.chosen),
+		fmt.Sprintf("to restore the end of the archive of %s anyway, use --data %s", m.Cluster, j.chosen),
 		"--to latest may not be the latest state, so nothing was written: %w", err)
 }

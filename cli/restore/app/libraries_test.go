@@ -88,7 +88,7 @@ func TestLibrariesAtMoment(t *testing.T) {
 	// An earlier release writes the same archive without that folder.
 	must(client.Pause(ctx, spec.ID))
 	must(nil, os.RemoveAll(filepath.Join(folder, "default-0", ".libraries")))
-	const warning = "changes of libraries of functions since the backup may be missing"
+	const warning = "changes of function libraries since the backup may be missing"
 	if got, stderr := restore(moments[1], 0); got != "gone=1 kept=1" || !strings.Contains(stderr, warning) {
 		t.Errorf("without the folder: %q: %s", got, stderr)
 	}

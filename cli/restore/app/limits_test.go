@@ -119,6 +119,6 @@ func TestExtremes(t *testing.T) {
 		if err := os.WriteFile(backupfmt.FactsName(path), facts, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, from(filepath.Dir(path)), 0, "libraries of functions may be missing\n")
+		expect(t, from(filepath.Dir(path)), 0, "function libraries may be missing\n")
 	})
 }

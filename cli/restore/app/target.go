@@ -85,7 +85,7 @@ func (j *job) inspectIndexes(p *part) error {
 		defer cluster.Close()
 		first, err := cluster.FirstLibraries(j.c.Context, o.Namespace, indexesWithin)
 		if err != nil {
-			return failure.New(failure.Unavailable, "see that all partitions have a leader",
+			return failure.New(failure.Unavailable, "check that all partitions have a leader",
 				"it wasn't checked whether %s takes indexes: %w", o.Namespace, err)
 		}
 		o.Defined, format = first.Versions, first.IndexFormat
@@ -147,7 +147,8 @@ func (j *job) open(namespace string) error {
 	default:
 		err = errors.New(roles.Message)
 	}
-	return failure.New(failure.Unavailable, "see that all partitions have a leader, and that the HTTP port can be reached",
+	return failure.New(failure.Unavailable, "check that all partitions have a leader, and that the HTTP port can "+
+		"be reached",
 		"it wasn't checked whether %s is closed to clients: %w", namespace, err)
 }
 

@@ -37,7 +37,7 @@ func TestConsoleShowsWhatIsWrong(t *testing.T) {
 		consoleShows(c, "/", "node-down", "systemctl start zankv", fmt.Sprintf("(node %d)", down.ID()),
 			`class="cell warning" title=`, `id="nodes-up">2<`)
 		consoleShows(c, "/console/partitions", fmt.Sprintf("%d away", down.ID()))
-		consoleShows(c, "/console/changefeeds", "Incomplete", fmt.Sprintf("node %d is away", down.ID()))
+		consoleShows(c, "/console/changefeeds", "Incomplete", fmt.Sprintf("node %d is down", down.ID()))
 
 		c.Leader(0).Kill()
 		consoleShows(c, "/", "Needs attention", `class="cell critical" title=`, `id="led">0<`)

@@ -66,7 +66,7 @@ func TestDrainNamesTheNodeThatItWaitsFor(t *testing.T) {
 		spare := c.Add(nil)
 		c.Nodes[1].Stop()
 		c.Driver.Drain(c.Nodes[0])
-		awaitBlocked(c, fmt.Sprintf("node %d is away", c.Nodes[1].ID()))
+		awaitBlocked(c, fmt.Sprintf("node %d is down", c.Nodes[1].ID()))
 		c.Nodes[1].Start()
 		etcdReplace(c, c.Nodes[0], spare)
 		c.Green()

@@ -202,7 +202,7 @@ Example:
 				return client.Pause(ctx, id)
 			},
 				func(s *feeds.Status) error {
-					return say(c, "changefeed %s is paused, and nobody works on it", s.Spec.ID)
+					return say(c, "changefeed %s is paused, and its workers have stopped", s.Spec.ID)
 				})
 		},
 	}
@@ -223,7 +223,8 @@ Example:
 				return client.Resume(ctx, id)
 			},
 				func(s *feeds.Status) error {
-					return say(c, "changefeed %s runs again; zankv-cdc changefeed query -c %s shows how it is doing", s.Spec.ID, s.Spec.ID)
+					return say(c, "changefeed %s is resumed; zankv-cdc changefeed query -c %s shows its state",
+						s.Spec.ID, s.Spec.ID)
 				})
 		},
 	}
@@ -250,7 +251,8 @@ func remove(c *cli.Context) error {
 		return err
 	}
 	return call(c, func(ctx context.Context, client *admin.Client) error {
-		if err := program.Confirm(c, fmt.Sprintf("Remove changefeed %s? Its checkpoints are forgotten; what its sink has stays.", id)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Remove changefeed %s? Its checkpoints are deleted; the sink's "+
+			"content stays.", id)); err != nil {
 			return err
 		}
 		ctx, cancel := within(ctx)

@@ -48,7 +48,7 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if err := claim.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if out = must(t, "changefeed pause -c orders"); out != "changefeed orders is paused, and nobody works on it\n" {
+	if out = must(t, "changefeed pause -c orders"); out != "changefeed orders is paused, and its workers have stopped\n" {
 		t.Error(out)
 	}
 	if out = must(t, "checkpoint set -c orders --partition 0 --position 2-3"); !strings.Contains(out, "2-3") || !strings.Contains(out, "by hand") {
@@ -66,7 +66,7 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if out = must(t, "checkpoint show -c orders"); !strings.Contains(out, "2-3") {
 		t.Errorf("checkpoint show:\n%s", out)
 	}
-	if err := command(t, "changefeed remove -c orders").check(2, "", "nobody can be asked here: Remove changefeed orders?"); err != nil {
+	if err := command(t, "changefeed remove -c orders").check(2, "", "can't ask for confirmation without a terminal: Remove changefeed orders?"); err != nil {
 		t.Error(err)
 	}
 	if out = must(t, "changefeed remove -c orders --no-confirm"); out != "changefeed orders is removed\n" {
@@ -85,7 +85,7 @@ func TestOptionsChooseRecordsOfState(t *testing.T) {
 		"--schemas":             "with schemas",
 		"--old-value":           "what the key held before",
 		"--partitioner murmur2": "partitioner murmur2",
-		"--large reference --mask user:*:email,user:*:phone=hidden --drop-field user:*:password": "large       reference: what becomes of a value that is too large for a message\n" +
+		"--large reference --mask user:*:email,user:*:phone=hidden --drop-field user:*:password": "large       reference: how a value that is too large for a message is sent\n" +
 			"masked      user:*:email, by a hash\nmasked      user:*:phone, by \"hidden\"\ndropped     user:*:password\n",
 	} {
 		out := must(t, "changefeed create --sink-uri kafka://a:1/x "+options)

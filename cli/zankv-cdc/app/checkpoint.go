@@ -95,7 +95,7 @@ func setCheckpoint(c *cli.Context) error {
 					return err
 				}
 			}
-			return say(c, "it goes on from there when it is resumed: zankv-cdc changefeed resume -c %s",
+			return say(c, "it continues from there when it is resumed: zankv-cdc changefeed resume -c %s",
 				cmp.Or(s.Spec.Parent, s.Spec.ID))
 		})
 }
@@ -105,7 +105,8 @@ func checkpoint(c *cli.Context) (at admin.Checkpoint, err error) {
 	place := strings.TrimSpace(c.String("position"))
 	switch {
 	case place == "" && !c.Bool("snapshot"):
-		return at, misused(c, "position", errors.New("is missing: say where to go on after, as 2-1041; or --snapshot"))
+		return at, misused(c, "position", errors.New("is missing: give the position to continue after, as 2-1041; "+
+			"or --snapshot"))
 	case place != "" && c.Bool("snapshot"):
 		return at, misused(c, "snapshot", errors.New("contradicts --position: name one of them"))
 	}

@@ -101,7 +101,9 @@ Example:
 				if err != nil {
 					return err
 				}
-				if err := program.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? What it has yet to read may be truncated then.", id, term.Count(len(held), "partition"), c.String("namespace"))); err != nil {
+				if err := program.Confirm(c, fmt.Sprintf("Remove consumer %s of %s of %s? The log that it hasn't "+
+					"read may then be truncated.",
+					id, term.Count(len(held), "partition"), c.String("namespace"))); err != nil {
 					return err
 				}
 				for _, n := range held {
@@ -134,7 +136,8 @@ func holding(ctx context.Context, client *feed.Consumers, namespace string, numb
 		}
 	}
 	if len(held) == 0 {
-		return nil, failure.New(failure.NotFound, "zankv-cdc consumers list names all", "no partition of %s that was looked at has a consumer %s", namespace, id)
+		return nil, failure.New(failure.NotFound, "zankv-cdc consumers list names all",
+			"none of the selected partitions of %s has a consumer %s", namespace, id)
 	}
 	return held, nil
 }

@@ -96,7 +96,8 @@ Examples:
 
 func createCommand() *cli.Command {
 	flags := []cli.Flag{nodesFlag(), idFlag("`ID` of the changefeed; if omitted, one is generated"), namespaceFlag(),
-		&cli.StringFlag{Name: "records", DefaultText: "state for masks, old values, and in Kafka for debezium and compacted topics; else changes",
+		&cli.StringFlag{Name: "records", DefaultText: "state for masks, old values, and in Kafka for debezium and " +
+			"compacted topics; otherwise changes",
 			Usage: "`KIND` of records: changes (what a change wrote) or state (the key's whole value after it)"},
 		&cli.BoolFlag{Name: "schemas",
 			Usage: "add a schema to each state record, for Kafka Connect's JsonConverter with schemas.enable"},
@@ -152,7 +153,7 @@ func create(c *cli.Context) error {
 				return err
 			}
 		}
-		return say(c, "see how it is doing: zankv-cdc changefeed query -c %s", s.Spec.ID)
+		return say(c, "to see its state: zankv-cdc changefeed query -c %s", s.Spec.ID)
 	})
 }
 
@@ -284,7 +285,8 @@ func update(c *cli.Context) error {
 			return err
 		}
 		change.Generation = before.Spec.Generation
-		if err := program.Confirm(c, fmt.Sprintf("Change %s of changefeed %s? It begins anew from its checkpoints.", strings.Join(changed(c), ", "), id)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Change %s of changefeed %s? It restarts from its checkpoints.",
+			strings.Join(changed(c), ", "), id)); err != nil {
 			return err
 		}
 		ctx, cancel := within(ctx)
@@ -333,7 +335,7 @@ func changed(c *cli.Context) []string {
 func changes(c *cli.Context) (admin.Change, error) {
 	var change admin.Change
 	if len(changed(c)) == 0 {
-		return change, failure.Misuse(errors.New("update: nothing is to change: name at least one of --" + strings.Join(definitions, ", --")))
+		return change, failure.Misuse(errors.New("update: nothing to change: give at least one of --" + strings.Join(definitions, ", --")))
 	}
 	f, err := filter(c)
 	if err != nil {

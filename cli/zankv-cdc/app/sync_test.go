@@ -31,7 +31,7 @@ func TestSyncMisuse(t *testing.T) {
 		{ends + " --http nowhere:http:x", "", "--http"},
 		{" --config FILE", `{"sources": "a:1"}`, `unknown field "sources"; the keys are source`},
 		{" --config FILE", `{"source": 5}`, "want a text, or a list of texts"},
-		{" --config FILE", `{"source": "a:1"} {}`, "something stands behind"},
+		{" --config FILE", `{"source": "a:1"} {}`, "unexpected text after"},
 		{" --config FILE", `{"source": "a:1"}`, "--target is missing"},
 		{" --config FILE", `{"source": "a:1", "source": "b:1"}`, "key source stands there twice"},
 		{" --config FILE", `{`, "unexpected EOF"},
@@ -89,7 +89,7 @@ func TestSyncSettings(t *testing.T) {
 
 func TestSyncLine(t *testing.T) {
 	for want, p := range map[string]syncer.Progress{
-		"no partition is carried here at the moment":                                                          {},
+		"this process runs no partition at the moment":                                                        {},
 		"4 partitions: in step; 120 events/s, 3 MiB/s":                                                        {Partitions: 4, EventsPerSecond: 120, BytesPerSecond: 3 << 20},
 		"1 partition: 12 s behind, 700 entries, 70 KiB, caught up in 4 s; 0 events/s, 0 B/s; sink: sink-slow": {Partitions: 1, LagSeconds: 12, LagEntries: 700, LagBytes: 70 << 10, ETASeconds: 4, Trouble: &changefeed.Trouble{Stage: changefeed.StageSink, Code: changefeed.CodeSinkSlow}},
 		"4 partitions: full sync of 2, 10 MiB so far, 5 MiB/s, done in 1 min; 0 events/s, 0 B/s":              {Partitions: 4, Syncing: 2, FullBytes: 10 << 20, FullPerSecond: 5 << 20, FullETASeconds: 60},

@@ -147,7 +147,7 @@ func (s *settings) read(path string) error {
 			"operator-token-file", path, err)
 	}
 	if d.More() {
-		return fmt.Errorf("%s: something stands behind the object", path)
+		return fmt.Errorf("%s: unexpected text after the JSON object", path)
 	}
 	if err := textfile.CheckJSON(b, s); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -217,7 +217,7 @@ func checkNodes(c *cli.Context, flag string, all names) error {
 	}
 	for _, node := range all {
 		if host, port, err := net.SplitHostPort(node); err != nil || host == "" || port == "" {
-			return misused(c, flag, fmt.Errorf("%q: want HOST:PORT, of a node's gRPC", node))
+			return misused(c, flag, fmt.Errorf("%q: want HOST:PORT of a node's gRPC port", node))
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 // syncLine describes a syncer's progress in one line.
 func syncLine(p syncer.Progress) string {
 	if p.Partitions == 0 {
-		return "no partition is carried here at the moment"
+		return "this process runs no partition at the moment"
 	}
 	text := term.Count(p.Partitions, "partition") + ": "
 	switch {

@@ -168,7 +168,7 @@ func tailConfig(c *cli.Context) (cfg tail.Config, p tail.Finder, err error) {
 		return cfg, p, err
 	}
 	if c.Bool("heartbeats") && !c.Bool("follow") {
-		return cfg, p, misused(c, "heartbeats", errors.New("they come while it follows: add --follow"))
+		return cfg, p, misused(c, "heartbeats", errors.New("heartbeats need --follow"))
 	}
 	all, err := addresses(c)
 	if err != nil {

@@ -73,7 +73,8 @@ func bounded(action cli.ActionFunc) cli.ActionFunc {
 		}
 		f := failure.Of(err)
 		if f.Code == failure.Error {
-			f.Code, f.Action = failure.Unavailable, "--timeout is how long it may take; what was done is done, and isn't done twice when it is repeated"
+			f.Code, f.Action = failure.Unavailable, "raise --timeout, and repeat the command; finished work isn't "+
+				"repeated"
 		}
 		return f
 	}

@@ -86,7 +86,8 @@ func runApply(c *cli.Context) error {
 	}
 	defer o.Undo.Close()
 	if o.Undo.Ended {
-		return failure.New(failure.Conflict, "run diff again to see what differs now", "the plan was carried out already; %s undoes it", undo)
+		return failure.New(failure.Conflict, "run diff again to see what differs",
+			"the plan was already applied; %s undoes it", undo)
 	}
 	o.Further = map[int]apply.Sides{}
 	for _, number := range further {

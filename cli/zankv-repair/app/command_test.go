@@ -145,7 +145,7 @@ there, made in dc-a
 	if got := must(t, "conflicts show"+at+" --json "+d.ID.String()[:8]); !strings.HasPrefix(got, `{"kind":"diverged","namespace":"default","partition":1,"id":"`+d.ID.String()+`"`) {
 		t.Error(got)
 	}
-	if got := must(t, "conflicts show "+d.ID.String()[:8]+at); !strings.Contains(got, "2 events held something back") {
+	if got := must(t, "conflicts show "+d.ID.String()[:8]+at); !strings.Contains(got, "2 events was held back") {
 		t.Error(got)
 	}
 	if r := command(t, "conflicts show 303030"+at); r.code != 2 || !strings.Contains(r.stderr, "several") {
@@ -158,7 +158,7 @@ there, made in dc-a
 
 func TestPurge(t *testing.T) {
 	c, at := world(t)
-	if got := must(t, "conflicts purge --table users --dry-run"+at); got != "would remove 2 rows of the conflict log of cluster dc-b\n" || c.Rows() != 4 {
+	if got := must(t, "conflicts purge --table users --dry-run"+at); got != "would remove 2 rows from the conflict log of cluster dc-b\n" || c.Rows() != 4 {
 		t.Error(got, c.Rows())
 	}
 	if r := command(t, "conflicts purge --table users"+at); r.code != 2 || !strings.Contains(r.stderr, "Remove 2 rows") || c.Rows() != 4 {

@@ -118,7 +118,7 @@ func listConflicts(c *cli.Context) error {
 	}
 	limit := c.Int("limit")
 	if limit < 0 {
-		return misused(c, "limit", errors.New("want a number from 0 on"))
+		return misused(c, "limit", errors.New("want 0 or more"))
 	}
 	return open(c, func(ctx context.Context, log conflicts.Logs, cluster string) error {
 		if c.Bool("json") {
@@ -179,7 +179,7 @@ Example:
 		Action: func(c *cli.Context) error {
 			named, err := ids(c)
 			if err == nil && len(named) == 0 {
-				err = failure.Misuse(errors.New("show: which one? Name an id, as conflicts list shows it"))
+				err = failure.Misuse(errors.New("show: ID is missing: give an id from conflicts list"))
 			}
 			if err != nil {
 				return err
@@ -277,11 +277,12 @@ func purgeAfter(c *cli.Context, cluster string, count int, noun string, remove f
 		if c.Bool("json") {
 			return feeds.JSONLine(c.App.Writer, map[string]any{"would_remove": count})
 		}
-		_, err := fmt.Fprintf(c.App.Writer, "would remove %s of the conflict log of cluster %s\n", counted, cluster)
+		_, err := fmt.Fprintf(c.App.Writer, "would remove %s from the conflict log of cluster %s\n", counted, cluster)
 		return err
 	}
 	if count > 0 {
-		if err := program.Confirm(c, fmt.Sprintf("Remove %s of the conflict log of namespace %s of cluster %s? What they show can't be had again.", counted, c.String("namespace"), cluster)); err != nil {
+		if err := program.Confirm(c, fmt.Sprintf("Remove %s from the conflict log of namespace %s of cluster %s? "+
+			"This can't be undone.", counted, c.String("namespace"), cluster)); err != nil {
 			return err
 		}
 	}

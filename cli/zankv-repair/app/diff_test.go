@@ -61,7 +61,7 @@ func TestDiffAndApply(t *testing.T) {
 	if r.code != 0 || !strings.Contains(r.stdout, `"written":8`) {
 		t.Fatalf("%+v", r)
 	}
-	if r := command(t, "apply --no-confirm "+plan); r.code != 6 || !strings.Contains(r.stderr, "carried out already") {
+	if r := command(t, "apply --no-confirm "+plan); r.code != 6 || !strings.Contains(r.stderr, "already applied") {
 		t.Errorf("%+v", r)
 	}
 	r = command(t, "diff --json"+between)
@@ -212,7 +212,7 @@ func TestDiffSince(t *testing.T) {
 			t.Errorf("%s: %+v", since, r)
 		}
 	}
-	for since, want := range map[string]string{"2-4": "is of one partition", "0=2-4,7=2-4": "no partition 7", "soon": "no time"} {
+	for since, want := range map[string]string{"2-4": "belongs to one partition", "0=2-4,7=2-4": "no partition 7", "soon": "no time"} {
 		if r := command(t, "diff --since "+since+between); r.code != 2 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", since, r)
 		}

@@ -174,7 +174,7 @@ func withLostLibraries(action cli.ActionFunc) cli.ActionFunc {
 		if !c.IsSet("nodes") || !c.IsSet("survivor") {
 			has, err := hasLibraries(c)
 			if has {
-				say("the file has no libraries of functions and no indexes: compare them with diff")
+				say("the file has no function libraries and no indexes: compare them with diff")
 			}
 			return cmp.Or(err, found)
 		}

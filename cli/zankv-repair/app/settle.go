@@ -195,7 +195,7 @@ func showApplied(c *cli.Context, row *client.Row, r *conflicts.Result, purged ui
 	var said []string
 	switch {
 	case r.Command == nil:
-		said = append(said, "nothing to write: that is what the key has")
+		said = append(said, "nothing to write: the key already has that content")
 	case r.Written && r.Elsewhere:
 		said = append(said, "wrote in the other cluster, because clients may not write to this one: "+written(r))
 	case r.Written:
@@ -231,5 +231,6 @@ func written(r *conflicts.Result) string {
 	if r.Made == nil {
 		return r.Command.String()
 	}
-	return fmt.Sprintf("%s and %s, in one transaction: a removal that the other cluster hears of", r.Made, r.Command)
+	return fmt.Sprintf("%s and %s in one transaction, so that the deletion reaches the other cluster",
+		r.Made, r.Command)
 }

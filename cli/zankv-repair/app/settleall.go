@@ -87,7 +87,8 @@ func (m *settlingMany) dial(ctx context.Context) error {
 	m.otherLog = &conflicts.Log{Cluster: cluster, Namespace: m.log.Namespace}
 	top, err := cluster.Topology(ctx, m.log.Namespace)
 	if err == nil && top.Cluster == m.cluster {
-		err = failure.New(failure.Invalid, "name nodes of the other cluster", "--other is cluster %s, whose conflict log it is", m.cluster)
+		err = failure.New(failure.Invalid, "name nodes of the other cluster",
+			"--other is cluster %s, the same as --nodes", m.cluster)
 	}
 	if err == nil {
 		m.other = top.Cluster
@@ -131,7 +132,7 @@ func (m *settlingMany) run(ctx context.Context, all []*settlingMany) error {
 	case planned == 0:
 		return m.tell(0, 0, "settled ")
 	}
-	question := fmt.Sprintf("Settle %s in this way?", term.Count(planned, "key"))
+	question := fmt.Sprintf("Resolve %s in this way?", term.Count(planned, "key"))
 	if err := program.Confirm(m.c, question); err != nil {
 		return err
 	}
@@ -233,7 +234,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 				}))
 			}
 		case result.Command == nil:
-			t.Row(name, r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same")
+			t.Row(name, r.Diverged.Type.String(), side.String()+", "+of, "none: both clusters have the same content")
 		default:
 			t.Row(name, r.Diverged.Type.String(), side.String()+", "+of, written(result))
 		}

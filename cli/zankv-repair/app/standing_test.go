@@ -51,7 +51,7 @@ func TestStatus(t *testing.T) {
 		return a.State == switchover.WayIdle && a.Entries == 1 && a.Seconds > 0
 	})
 	s := standing(t, w)
-	if b := way(t, &s, "dc-b"); b.State != switchover.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever brought") {
+	if b := way(t, &s, "dc-b"); b.State != switchover.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever replicated") {
 		t.Errorf("%+v", b)
 	}
 	if s.Clusters[0].Clients != "open" || s.Clusters[1].Clients != "closed" {

@@ -228,7 +228,7 @@ func carryOut(c *cli.Context, o switchover.Options, plan planner, abort bool) er
 		p.Say(switchover.Line{State: switchover.Aborted, Message: "it was undone at " + r.Aborted() + ", see " + r.Options.File})
 		return nil
 	case abort && !r.Begun():
-		return failure.New(failure.NotFound, "see --state", "there is nothing to take back: %s doesn't say that a switch was begun", r.Options.File)
+		return failure.New(failure.NotFound, "see --state", "nothing to undo: %s records no switch", r.Options.File)
 	case abort:
 		return r.Abort(c.Context)
 	case done:

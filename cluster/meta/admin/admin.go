@@ -95,12 +95,15 @@ func candidates(ctx context.Context, s Store, ns meta.Namespace, atLeast int) (*
 	case err == nil && last.Namespaces[ns.Name] != nil:
 		return nil, nil, fmt.Errorf("create namespace %s: %w", ns.Name, meta.ErrExists)
 	case err == nil && len(holders(last, ns.Name)) > 0:
-		return nil, nil, fmt.Errorf("create namespace %s: %w: nodes %v hold data of it: zankv namespace restore brings it back. For an empty one of that name, "+
-			"stop each of these nodes, move its folders %s-<number> out of its data folder, and start it", ns.Name, ErrLost, holders(last, ns.Name), ns.Name)
+		return nil, nil, fmt.Errorf("create namespace %s: %w: nodes %v hold data of it: zankv namespace restore "+
+			"brings it back. For an empty one of that name, stop each of these nodes, move its directories "+
+			"%s-<number> out of its data directory, and start it",
+			ns.Name, ErrLost, holders(last, ns.Name), ns.Name)
 	case err == nil:
 		return last, fit, nil
 	case last == nil:
-		return nil, nil, fmt.Errorf("create namespace %s: the cluster's metadata was not reached: %w: is etcd running at the addresses given?", ns.Name, err)
+		return nil, nil, fmt.Errorf("create namespace %s: etcd didn't answer: %w: check that it runs at the given "+
+			"addresses", ns.Name, err)
 	default:
 		return nil, nil, fmt.Errorf("create namespace %s: %w: %d nodes are live, %d of them fit (tags, role), want %d: %w",
 			ns.Name, placement.ErrTooFewNodes, len(last.LiveNodes()), len(fit), atLeast, err)

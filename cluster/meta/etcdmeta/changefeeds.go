@@ -129,7 +129,7 @@ type vacant struct {
 // doesn't count: it comes from an earlier attempt whose answer was lost.
 func (r *Changefeeds) readVacant(ctx context.Context, at feedPartition, l *lease) (v vacant, err error) {
 	keys := r.store.keys
-	got, err := r.store.txn(ctx, "look at "+at.String(), nil, []clientv3.Op{
+	got, err := r.store.txn(ctx, "check "+at.String(), nil, []clientv3.Op{
 		clientv3.OpGet(keys.spec(at.id), clientv3.WithCountOnly()),
 		clientv3.OpGet(keys.owner(at)), clientv3.OpGet(keys.epoch(at)), clientv3.OpGet(keys.progress(at)),
 	}, nil)

@@ -112,8 +112,8 @@ func (c *compactor) alone() (bool, error) {
 	}
 	alone := !denied && r.Responses[0].GetResponseRange().Count == r.Responses[1].GetResponseRange().Count
 	if !alone && !c.shared {
-		c.log.Info("etcd holds keys of others, or this user may not see whether it does. So its history isn't compacted from here: see that it compacts itself " +
-			"(--auto-compaction-retention)")
+		c.log.Info("etcd holds keys of others, or this user may not see whether it does. So its history isn't " +
+			"compacted from here: check that it compacts itself (--auto-compaction-retention)")
 	}
 	c.shared = !alone
 	return alone, nil

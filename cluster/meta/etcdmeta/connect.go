@@ -61,7 +61,7 @@ func (s *Store) connect(config *clientv3.Config) {
 		s.refusal.Store(&err)
 		if err.Error() != trouble && s.ctx.Err() == nil {
 			trouble = err.Error()
-			s.log.Warn("no connection to etcd yet, trying on", "err", err)
+			s.log.Warn("no connection to etcd yet; retrying", "err", err)
 		}
 		select {
 		case <-s.ctx.Done():

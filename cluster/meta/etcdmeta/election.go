@@ -105,7 +105,7 @@ func (c *candidacy) report(life context.Context, err error) {
 	case life.Err() != nil || (err != nil) == c.trouble:
 		return
 	case err != nil:
-		c.log.Warn("this placement driver can't take part in elections, trying on", "err", err)
+		c.log.Warn("this placement driver can't take part in elections; retrying", "err", err)
 	default:
 		c.log.Info("this placement driver takes part in elections again")
 	}

@@ -119,7 +119,7 @@ func (ses *session) keep(life context.Context) {
 			close(ses.lost)
 			return
 		case err != nil && life.Err() == nil && well:
-			log.Warn("registration can't be renewed, trying on", "err", err)
+			log.Warn("registration can't be renewed; retrying", "err", err)
 			well = false
 		}
 	}

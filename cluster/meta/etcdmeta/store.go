@@ -245,7 +245,8 @@ func (s *Store) unavailable(what string, err error) error {
 		return fmt.Errorf("etcdmeta: %s: %w", what, meta.ErrClosed)
 	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return fmt.Errorf("etcdmeta: %s: %w: %w: make room in etcd (compact, defragment) and disarm its alarm NOSPACE", what, meta.ErrUnavailable, meta.ErrFull)
+		return fmt.Errorf("etcdmeta: %s: %w: %w: free space in etcd (compact, defragment) and disarm its alarm "+
+			"NOSPACE", what, meta.ErrUnavailable, meta.ErrFull)
 	}
 	return fmt.Errorf("etcdmeta: %s: %w: %w", what, meta.ErrUnavailable, err)
 }

@@ -91,7 +91,7 @@ func (f *follower) follow() {
 		}
 		if err = f.explain(err); err.Error() != f.trouble {
 			f.trouble = err.Error()
-			log.Warn("metadata can't be followed, going on with the last view", "err", err, "revision", f.revision)
+			log.Warn("metadata can't be followed, continuing with the last view", "err", err, "revision", f.revision)
 		}
 		select {
 		case <-f.ctx.Done():

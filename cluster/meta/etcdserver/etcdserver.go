@@ -73,10 +73,11 @@ type Server struct {
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("etcdserver: lock of the data folder: %w", err)
+		return nil, fmt.Errorf("etcdserver: lock of the data directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("etcdserver: data folder %s is in use by another process: %w", dir, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("etcdserver: data directory %s is in use by another process: %w",
+			dir, err), f.Close())
 	}
 	return f, nil
 }

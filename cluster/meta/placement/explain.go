@@ -153,9 +153,9 @@ func (b *board) reason(nd need) string {
 	case nd.node == none && len(p.voters) != p.space.Replicas:
 		return fmt.Sprintf("it has %s and should have %d", number(len(p.voters), "replica"), p.space.Replicas)
 	case nd.node == none:
-		return fmt.Sprintf("%s has a copy that was begun and isn't needed", b.name(p.joining[0]))
+		return fmt.Sprintf("%s has an unfinished copy that isn't needed", b.name(p.joining[0]))
 	case !slices.Contains(p.voters, nd.node):
-		return fmt.Sprintf("%s has a copy that was begun and can't be finished", b.name(nd.node))
+		return fmt.Sprintf("%s has a copy that can't be finished", b.name(nd.node))
 	default:
 		return b.state(p, nd.node)
 	}
@@ -168,11 +168,11 @@ func (b *board) state(p *part, n int) string {
 	case node.ReplaceBy != 0:
 		return fmt.Sprintf("node %d replaces node %d", node.ReplaceBy, node.ID)
 	case node.Draining:
-		return b.name(n) + " is being emptied"
+		return b.name(n) + " is being drained"
 	case !node.registered:
 		return b.name(n) + " isn't registered"
 	case !node.live:
-		return fmt.Sprintf("%s is away for %s", b.name(n), span(b.Now.Sub(node.AwaySince)))
+		return fmt.Sprintf("%s has been down for %s", b.name(n), span(b.Now.Sub(node.AwaySince)))
 	case slices.Contains(p.Lost, node.ID):
 		return b.name(n) + " has lost its replica"
 	case !p.space.has(n):
@@ -214,7 +214,7 @@ func (b *board) obstacle(p *part) string {
 	case others == 0:
 		return "there is no other node" + with
 	case usable == 0:
-		return "every other node" + with + " is away or being emptied"
+		return "every other node" + with + " is down or being drained"
 	default:
 		return fmt.Sprintf("no other node%s has room for %.1f GB on its disk", with, float64(p.Bytes)/1e9)
 	}

@@ -33,7 +33,7 @@ func (b *board) suspended() string {
 	case b.Settings.Upgrading:
 		return "the cluster is being upgraded"
 	case gone > 0 && 2*gone >= b.Settings.StableNodes:
-		return "half of the nodes or more are away"
+		return "half of the nodes or more are down"
 	default:
 		return ""
 	}

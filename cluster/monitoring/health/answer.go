@@ -76,7 +76,7 @@ func gaps(answers []Answer) (all []Finding) {
 			f.Action = "finish the upgrade. Until then damaged files, wrong clocks and the like may go unnoticed there"
 		default:
 			f.Code, f.Reason = Unreachable, fmt.Sprintf("%s is not checked: %v", a.Node.name(), a.Err)
-			f.Action = "see that the node runs, and that its HTTP port (12380 by default) can be reached"
+			f.Action = "check that the node runs, and that its HTTP port (12380 by default) can be reached"
 		}
 		all = append(all, f)
 	}
@@ -87,7 +87,7 @@ func gaps(answers []Answer) (all []Finding) {
 func OlderDriver() *Report {
 	return Merge([]*Report{{Findings: []Finding{{Code: NotChecked, Severity: Warning, Fails: true,
 		Reason: "the data nodes are not checked: the placement driver runs an older release",
-		Action: "upgrade the placement drivers. Until then zankv-cdc doctor shows what the nodes find"}}}})
+		Action: "upgrade the placement drivers. Until then zankv-cdc doctor shows the nodes' findings"}}}})
 }
 
 // Verdict combines the answers of a cluster's nodes, and the placement driver's own report if the
@@ -103,7 +103,7 @@ func Verdict(answers []Answer, more ...*Report) *Report {
 	if len(answers) == 0 {
 		missing = []Finding{{Code: NotChecked, Severity: Warning, Fails: true,
 			Reason: "the cluster is not checked: it has no node that could be asked",
-			Action: "start the data nodes, and see that they reach etcd"}}
+			Action: "start the data nodes, and check that they reach etcd"}}
 	}
 	return Merge(append(reports, &Report{Ready: true, Findings: missing}))
 }

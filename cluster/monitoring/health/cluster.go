@@ -62,7 +62,7 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 	if c.Leaderless {
 		found = append(found, Finding{Code: NoDriver, Severity: Warning, Fails: len(found) > 0,
 			Reason: "no placement driver is elected: no replica is repaired or moved",
-			Action: "see that the placement drivers reach etcd; their logs tell why none leads"})
+			Action: "check that the placement drivers reach etcd; their logs tell why none leads"})
 	}
 	if c.Suspended != "" {
 		found = append(found, c.suspension())
@@ -84,8 +84,8 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 
 func (c *Cluster) suspension() Finding {
 	f := Finding{Code: MovesSuspended, Severity: Warning, Fails: true, Reason: c.Suspended,
-		Action: "start the nodes that are away. If they are gone for good, tell how many nodes there are: " +
-			"placedriver ctl node stable NUMBER"}
+		Action: "start the nodes that are down. If they are gone for good, set the number of nodes: placedriver " +
+			"ctl node stable NUMBER"}
 	if c.Upgrading {
 		f.Action = "after the upgrade: placedriver ctl upgrade done"
 	}
@@ -102,15 +102,15 @@ func (f *Flaw) finding() Finding {
 		one.Action = "placedriver ctl steps list shows what it waits for; " +
 			"to give it up: placedriver ctl steps cancel " + f.Partition
 	case f.Stuck && f.Recoverable:
-		one.Action = "start the nodes that are away. If their data is lost for good: " +
+		one.Action = "start the nodes that are down. If their data is lost for good: " +
 			"placedriver ctl partition recover " + f.Partition
 	case f.Stuck:
-		one.Action = "start the nodes that are away, or another data node; if a node's disk is lost: " +
+		one.Action = "start the nodes that are down, or another data node; if a node's disk is lost: " +
 			"placedriver ctl node replace ID --by OTHER"
 	case f.Code == NoQuorum:
-		one.Action = "an election ends within seconds. If this lasts, see what else is found on the partition's nodes"
+		one.Action = "an election ends within seconds. If this lasts, check the other findings on the partition's nodes"
 	default:
-		one.Action = "wait: the cluster repairs this by itself. placedriver ctl steps list shows what is under way"
+		one.Action = "wait: the cluster repairs this by itself. placedriver ctl steps list shows the progress"
 	}
 	return one
 }

@@ -35,7 +35,7 @@ func (c *Comparison) conditions(p *Picture) (all []Finding) {
 	for _, node := range c.Odd {
 		all = append(all, Finding{
 			Code: ReplicaDiffers, Severity: Critical, Partition: c.Partition, Node: node,
-			Reason: fmt.Sprintf("the replica of %s on %s has other content than the others", c.Partition, p.node(node)),
+			Reason: fmt.Sprintf("the replica of %s on %s differs from the others", c.Partition, p.node(node)),
 			Action: "it is rebuilt after the comparison, if another one is right everywhere. Check that node's " +
 				"memory and disk; placedriver ctl partition compared names the key",
 		})
@@ -44,7 +44,7 @@ func (c *Comparison) conditions(p *Picture) (all []Finding) {
 		all = append(all, Finding{
 			Code: ReplicasDisagree, Severity: Critical, Partition: c.Partition,
 			Reason: fmt.Sprintf("the replicas of %s differ, and no majority decides%s", c.Partition, missing),
-			Action: "start the replicas that are away. If all are there, " + compare + " names the key: " +
+			Action: "start the replicas that are down. If all are there, " + compare + " names the key: " +
 				"write it again, or repeat the command with --keep and the node whose replica is right",
 		})
 	}

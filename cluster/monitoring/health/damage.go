@@ -73,11 +73,11 @@ func (d *Damaged) obstacle() (reason, action string) {
 			"its files are kept. Put back what is missing and restart the node, or restore the namespace from a " +
 				"backup or another cluster. The manual on disks has the steps"
 	case NoSource:
-		return "no other replica leads, so they are away or damaged too",
+		return "no other replica leads, so they are down or damaged too",
 			"start the other nodes; this replica's files are kept. If all replicas are damaged, create " +
 				filepath.Join(d.Dir, "keep-damaged") + " to serve what can be read, and restore from a backup"
 	case TooOften:
-		return "its disk has gone bad again and again",
+		return "its disk has failed repeatedly",
 			"replace the disk or the node. To try again at once, remove " + filepath.Join(d.Dir, "rebuilds")
 	}
 	return "the node can't prepare " + d.Dir + " for a copy", "the node's log says why, and what to do"

@@ -25,9 +25,9 @@ func (d *Pace) conditions(p *Picture) []Finding {
 	switch {
 	case d.Hung != "":
 		return []Finding{{Code: DiskHung, Severity: Critical, Node: p.Node, Since: d.Since,
-			Reason: fmt.Sprintf("the disk of %s doesn't answer: %s doesn't end", p.node(p.Node), d.Hung),
-			Action: "look at the disk of data_dir (dmesg, iostat -x). Other nodes take over where they have a majority. " +
-				"The node catches up by itself when the disk answers"}}
+			Reason: fmt.Sprintf("the disk of %s doesn't answer: %s hangs", p.node(p.Node), d.Hung),
+			Action: "check the disk of data_dir (dmesg, iostat -x). Other nodes take over where they have a " +
+				"majority. The node catches up by itself when the disk answers"}}
 	case d.Slow:
 		return []Finding{{Code: DiskSlow, Severity: Warning, Node: p.Node,
 			Reason: fmt.Sprintf("the disk of %s has stalled for seconds, several times: the node avoids leading", p.node(p.Node)),
@@ -44,5 +44,6 @@ func retentionCut(p *Picture) []Finding {
 	return []Finding{{Code: RetentionCut, Severity: Warning, Node: p.Node,
 		Reason: fmt.Sprintf("the disk of %s has room for only %s of log: older entries are dropped, even if consumers or followers need them",
 			p.node(p.Node), size(p.LogCutTo)),
-		Action: "make room or enlarge the disk, or lower wal_max_disk_bytes. A consumer that lost its place is told so, and reads a snapshot"}}
+		Action: "free disk space or enlarge the disk, or lower wal_max_disk_bytes. A consumer that lost its " +
+			"position gets an error, and reads a snapshot"}}
 }

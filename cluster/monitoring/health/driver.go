@@ -77,7 +77,7 @@ func (d *Driver) conditions(p *Picture) []Finding {
 	patience := int(driverSilence / max(p.Election, time.Millisecond))
 	return []Finding{{Code: NoDriver, Severity: Warning, Fails: true, patience: patience,
 		Reason: fmt.Sprintf("no placement driver of this release reports to %s, and %s", p.node(p.Node), work),
-		Action: "start a placement driver; see that it reaches etcd, and that allow of the nodes has its address"}}
+		Action: "start a placement driver; check that it reaches etcd, and that allow of the nodes has its address"}}
 }
 
 // missing returns a condition for each replica that the node should run and doesn't.
@@ -86,7 +86,8 @@ func missing(p *Picture) (all []Finding) {
 		all = append(all, Finding{Code: ReplicaMissing, Severity: Warning, Fails: true, Partition: name, Node: p.Node,
 			patience: patienceBehind,
 			Reason:   fmt.Sprintf("%s should have a replica of %s, and runs none that votes", p.node(p.Node), name),
-			Action:   "a replica that is being rebuilt comes back by itself; else the node's log tells why it isn't open"})
+			Action: "a replica that is being rebuilt comes back by itself; otherwise the node's log tells why it " +
+				"isn't open"})
 	}
 	return all
 }

@@ -60,7 +60,7 @@ func (e *Etcd) space() []Finding {
 	f := Finding{
 		Reason: fmt.Sprintf("etcd's database takes %s of its quota of %s, and %s of that hold content",
 			size(e.Size), size(e.Quota), size(e.Used)),
-		Action: "if little of it holds content, etcdctl defrag frees the rest; else compact it first, or raise " +
+		Action: "if little of it holds content, etcdctl defrag frees the rest; otherwise compact it first, or raise " +
 			"etcd's --quota-backend-bytes. After an alarm: etcdctl alarm disarm",
 	}
 	if len(e.Alarms) > 0 {

@@ -26,8 +26,9 @@ const (
 func conditions(p *Picture) (all []Finding) {
 	if p.Stalled {
 		all = append(all, Finding{Code: Stalled, Severity: Critical, Node: p.Node, patience: patienceElection,
-			Reason: p.node(p.Node) + " has finished no round of its partitions' consensus: mostly its disk doesn't answer",
-			Action: "look at the disk of data_dir (dmesg, iostat -x) and at the node's log; restart the node if the disk is well"})
+			Reason: p.node(p.Node) + " has stopped making progress in raft; the usual cause is a hung disk",
+			Action: "check the disk of data_dir (dmesg, iostat -x) and the node's log; restart the node if the " +
+				"disk is healthy"})
 	}
 	for i := range p.Replicas {
 		all = append(all, p.Replicas[i].conditions(p)...)
@@ -58,12 +59,14 @@ func membership(p *Picture) (all []Finding) {
 	for _, n := range p.Nodes {
 		if !n.Up {
 			all = append(all, Finding{Code: NodeDown, Severity: Warning, Node: n.ID, Reason: p.node(n.ID) + " isn't there",
-				Action: "start it, or mend its way to etcd. Until then its partitions have a replica less: one more node lost may stop them"})
+				Action: "start it, or repair its connection to etcd. Until then its partitions lack a replica, and " +
+					"another lost node may stop them"})
 		}
 	}
 	for _, name := range p.Unserved {
-		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no node is there that holds %s", name),
-			Action: "start the nodes that hold it: its data is on them, and nowhere else"})
+		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no "+
+			"live node holds %s", name),
+			Action: "start the nodes that hold it: only they have its data"})
 	}
 	return all
 }
@@ -89,7 +92,8 @@ func starting(p *Picture) []Finding {
 		return nil
 	}
 	return []Finding{{Code: Starting, Severity: Warning, Fails: true, Node: p.Node, Reason: p.node(p.Node) + " is starting: " + reason,
-		Action: "wait; the node's log tells how far it is. If etcd or the nodes that hold the same partitions don't run, start them"}}
+		Action: "wait; the node's log shows the progress. If etcd or the nodes that hold the same partitions are " +
+			"down, start them"}}
 }
 
 func (r *Replica) conditions(p *Picture) (all []Finding) {
@@ -98,20 +102,21 @@ func (r *Replica) conditions(p *Picture) (all []Finding) {
 	}
 	if r.LostHistory {
 		add(LostHistory, Critical, 0, 0, fmt.Sprintf("the replica of %s on %s lost writes that it had confirmed; it doesn't vote before it has them from the others", r.Partition, p.node(p.Node)),
-			"keep the other nodes that hold the partition running: they have what this one lost. If it lasts, see that all of them are there")
+			"keep the partition's other nodes running: they have the lost writes. If this lasts, check that all of "+
+				"them are up")
 	}
 	if r.Leader == 0 {
 		all = append(all, Finding{Code: NoLeader, Severity: Critical, Partition: r.Partition, patience: patienceElection,
 			Reason: fmt.Sprintf("%s knows no leader of %s: nobody can read or write it there", p.node(p.Node), r.Partition),
-			Action: "see that a majority of the nodes that hold it runs, and that they reach each other's raft port"})
+			Action: "check that a majority of the nodes that hold it runs, and that they reach each other's raft port"})
 	}
 	if r.Leader == p.Node && r.Last > r.Commit {
 		add(CommitStuck, Critical, patienceProgress, r.Commit, fmt.Sprintf("%d writes to %s wait, and no majority confirms them", r.Last-r.Commit, r.Partition),
-			"its other replicas answer, but take nothing: look at their disks, at what else was found there, and at their logs")
+			"its other replicas answer, but store nothing: check their disks, their findings and their logs")
 	}
 	if r.Commit > r.Applied {
 		add(ApplyStuck, Critical, patienceProgress, r.Applied, fmt.Sprintf("the replica of %s on %s applies nothing, and %d entries wait", r.Partition, p.node(p.Node), r.Commit-r.Applied),
-			"its store doesn't take them: look at the node's disk, at zankv_engine_compaction_pending_bytes and at its log")
+			"its store takes no writes: check the node's disk, zankv_engine_compaction_pending_bytes and its log")
 	}
 	if r.WriteStopped {
 		add(WriteStopped, Critical, patienceProgress, 0, fmt.Sprintf("the store of %s on %s takes no writes until compaction has caught up", r.Partition, p.node(p.Node)),
@@ -119,7 +124,8 @@ func (r *Replica) conditions(p *Picture) (all []Finding) {
 	}
 	if r.EngineErrors > 0 {
 		add(EngineError, Critical, 0, 0, fmt.Sprintf("the store of %s on %s had %d errors in the background", r.Partition, p.node(p.Node), r.EngineErrors),
-			"look at the node's log and its disk (dmesg). When the disk is well, restart the node: it writes from the log what is missing")
+			"check the node's log and its disk (dmesg). When the disk is healthy, restart the node: it replays the "+
+				"write-ahead log")
 	}
 	for i := range r.Followers {
 		if f, found := r.Followers[i].condition(r, p); found {
@@ -135,15 +141,16 @@ func (f *Follower) condition(r *Replica, p *Picture) (Finding, bool) {
 	case f.Heard.IsZero() || p.Now.Sub(f.Heard) > silentAfter*p.Election:
 		return Finding{Code: ReplicaSilent, Severity: Warning, Partition: r.Partition, Node: f.Node, Since: f.Heard, patience: patienceProgress,
 			Reason: fmt.Sprintf("the replica of %s on %s doesn't answer its leader, %s; it lacks %s", r.Partition, p.node(f.Node), p.node(p.Node), lacks),
-			Action: "start the node, or mend the network between the raft ports of the two"}, true
+			Action: "start the node, or repair the network between the two raft ports"}, true
 	case f.DiskFull && f.Entries > 0:
 		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceElection,
 			Reason: fmt.Sprintf("the replica of %s on %s takes no writes because its disk is full: it lacks %s", r.Partition, p.node(f.Node), lacks),
-			Action: "make room on that disk or enlarge it. The replica then catches up by itself"}, true
+			Action: "free space on that disk or enlarge it. The replica then catches up by itself"}, true
 	case f.Entries > 0 && (f.Bytes > behindBytes || f.Age > behindAfter*p.Election):
 		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceBehind,
 			Reason: fmt.Sprintf("the replica of %s on %s is %s behind: it lacks %s", r.Partition, p.node(f.Node), f.Age.Round(time.Second), lacks),
-			Action: "one that was away catches up by itself. If the figures grow, its disk or network is slower than what is written"}, true
+			Action: "a replica that was down catches up by itself. If the lag grows, its disk or network is too " +
+				"slow for the writes"}, true
 	}
 	return Finding{}, false
 }
@@ -152,13 +159,15 @@ func (d *Disk) conditions(p *Picture) []Finding {
 	if d.Unreadable {
 		return []Finding{{Code: NotChecked, Severity: Warning, Fails: true, Node: p.Node,
 			Reason: "the free space of " + p.node(p.Node) + " is not checked: its file system doesn't tell it",
-			Action: "see that data_dir is there and mounted, and look at its disk (dmesg)"}}
+			Action: "check that data_dir is there and mounted, and check its disk (dmesg)"}}
 	}
 	if d.Size == 0 {
 		return nil
 	}
-	f := Finding{Node: p.Node, Reason: fmt.Sprintf("%s of %s are free on the disk of %s, folder %s", size(d.Free), size(d.Size), p.node(p.Node), d.Folder),
-		Action: "make room, enlarge the disk or delete keys. The log gives up its space by itself before writes are refused"}
+	f := Finding{Node: p.Node, Reason: fmt.Sprintf("%s of %s are free on the disk of %s, directory %s",
+		size(d.Free), size(d.Size), p.node(p.Node), d.Folder),
+		Action: "free space, enlarge the disk or delete keys. The log gives up its space by itself before writes " +
+			"are refused"}
 	switch {
 	case d.Free < d.Full():
 		f.Code, f.Severity = DiskFull, Critical

@@ -11,7 +11,7 @@ func staleMetadata(p *Picture) (all []Finding) {
 			Reason: fmt.Sprintf("etcd has older metadata of namespace %s than %s: it was restored from a backup",
 				name, p.node(p.Node)),
 			Action: "the nodes correct etcd by themselves, and no replica moves until then. " +
-				"If it lasts, start the nodes that are down, and see that etcd takes writes"})
+				"If it lasts, start the nodes that are down, and check that etcd takes writes"})
 	}
 	return all
 }

@@ -27,8 +27,9 @@ func certificate(c *secure.Certificate, now time.Time, node uint64, process stri
 	if c.Problem != "" {
 		all = append(all, Finding{Code: TLSFiles, Severity: Warning, Fails: true, Node: node,
 			patience: patienceElection, // certificate and key are replaced one after the other
-			Reason:   fmt.Sprintf("%s can't use its TLS files, and goes on with the earlier ones: %s", process, c.Problem),
-			Action:   "repair the files; they are reloaded within a second. The process wouldn't start with them"})
+			Reason: fmt.Sprintf("%s can't use its TLS files, and continues with the earlier ones: %s",
+				process, c.Problem),
+			Action: "repair the files; they are reloaded within a second. The process wouldn't start with them"})
 	}
 	what, end := "the TLS certificate", c.Expires
 	soon := end.Sub(now) < min(expiryNotice, end.Sub(c.Issued)/4)

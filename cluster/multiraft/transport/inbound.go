@@ -165,7 +165,7 @@ func (in *inbound) handleMessages(conn net.Conn, h hello) {
 	}
 	if before != nil {
 		if before.process != s.process {
-			in.t.log.Info("peer has a new process; if this goes on, two processes run with its id",
+			in.t.log.Info("peer has a new process; if this continues, two processes run with its id",
 				"from", uint64(h.from), "addr", conn.RemoteAddr().String())
 		}
 		_ = before.conn.Close()

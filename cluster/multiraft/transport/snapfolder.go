@@ -152,6 +152,6 @@ func LeaveRest(dir string) error {
 
 func (rc *receiver) remove() {
 	if err := os.RemoveAll(rc.dir); err != nil {
-		rc.t.log.Error("directory of a failed snapshot can't be removed: remove it by hand", "dir", rc.dir, "err", err)
+		rc.t.log.Error("directory of a failed snapshot can't be removed: remove it manually", "dir", rc.dir, "err", err)
 	}
 }

@@ -222,9 +222,10 @@ func (c *chunkCall) refusal(held *knownSender) error {
 	case chunk.Life.follows(at):
 		return refusal(RefusedSuperseded, at, "the full sync is of history %s; the chunk is of %s", at.History, chunk.Life.History)
 	case sync == nil:
-		return refusal(RefusedSuperseded, at, "no full sync is under way: it is done, or a place was adopted")
+		return refusal(RefusedSuperseded, at, "no full sync is under way: it is done, or a position was adopted")
 	case sync.Base != chunk.Base, c.begun > 0 && sync != c.last:
-		return refusal(RefusedSuperseded, at, "the full sync goes on with the state at %s; the chunk is of that at %s", sync.Base, chunk.Base)
+		return refusal(RefusedSuperseded, at, "the full sync continues with the state at %s; the chunk is of that "+
+			"at %s", sync.Base, chunk.Base)
 	case c.begun > 0:
 		return nil
 	case bytes.Compare(chunk.After, sync.Through) > 0,

@@ -188,7 +188,8 @@ func fits(id store.SenderID, at *store.Sender, partitions uint32, hash string) e
 	if at.Partitions == partitions && at.Hash == hash {
 		return nil
 	}
-	return refusal(RefusedState, at, "%s is known with %d partitions cut by %s, and comes with %d cut by %s: if its namespace was made anew, forget the sender first",
+	return refusal(RefusedState, at, "%s is known with %d partitions (%s), but has %d (%s): if its namespace was "+
+		"recreated, forget the sender first",
 		id, at.Partitions, at.Hash, partitions, hash)
 }
 
@@ -241,13 +242,15 @@ func (all sources) needsSync(at *store.Sender, watermark int64) string {
 	case at.Reached.Position.IsZero():
 		return "there was no full sync yet"
 	case at.Time < watermark:
-		return fmt.Sprintf("its place, %s at time %d, is from before the tombstone watermark, %d: what was deleted here since isn't known any more, and could come back", at.Reached, at.Time, watermark)
+		return fmt.Sprintf("its position, %s at time %d, is older than the tombstone watermark, %d: keys that were "+
+			"deleted here could come back", at.Reached, at.Time, watermark)
 	}
 	return all.lost(at)
 }
 
 func anotherHistory(at *store.Sender, life Life) string {
-	return fmt.Sprintf("its place, %s, is of another history (%s) than the sender's (%s), which was rebuilt or restored: a full sync follows, which deletes nothing that the sender lost",
+	return fmt.Sprintf("its position, %s, belongs to another history (%s) than the sender's (%s), which was "+
+		"rebuilt or restored: a full sync follows, which deletes nothing that the sender lost",
 		at.Reached, cmp.Or(at.History.String(), "before ids"), life.History)
 }
 

@@ -40,7 +40,8 @@ const settleTries = 5
 
 // ErrUnsettled means that a watermark advanced during every attempt, so the checksums could not be
 // compared.
-var ErrUnsettled = errors.New("equal: the clusters' tombstone watermarks went on while they were compared, each time: try again")
+var ErrUnsettled = errors.New("equal: the clusters' tombstone watermarks continued while they were compared, each " +
+	"time: try again")
 
 // Compare compares the content of a namespace in two clusters.
 func Compare(ctx context.Context, a, b *Cluster, namespace string, o Options) (*Result, error) {

@@ -230,7 +230,8 @@ func (s *Server) Adopt(ctx context.Context, req *replaypb.AdoptRequest) (*replay
 		}
 		p, err := t.AdoptSender(ctx, sender.id, sender.partitions, sender.hash, sender.life, position, req.GetTime())
 		if err == nil {
-			s.opts.Logger.Info("a place was adopted", "partition", named(t.namespace, t.number), "sender", sender.id.String(), "position", position.String())
+			s.opts.Logger.Info("a position was adopted",
+				"partition", named(t.namespace, t.number), "sender", sender.id.String(), "position", position.String())
 		}
 		return p, err
 	})

@@ -72,7 +72,7 @@ func askAll[T any](ctx context.Context, c *Console, v *visit, target string,
 	view := c.opts.Meta.View()
 	for id, n := range view.Nodes {
 		if !n.Live && view.HasReplicas(id) {
-			missing = append(missing, fmt.Sprintf("node %d is away", id))
+			missing = append(missing, fmt.Sprintf("node %d is down", id))
 		}
 	}
 	slices.Sort(missing)

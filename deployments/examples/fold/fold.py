@@ -37,7 +37,7 @@ class Partition:
         if "takes_over" in line:  # another cluster continues the stream, with positions of its own
             self.history, self.last = None, (0, -1)
         if op != "snapshot-begin" and history and self.history and history != self.history:
-            raise ValueError(f"the partition was made anew, and no snapshot precedes {line['position']}")
+            raise ValueError(f"the partition was recreated, and no snapshot precedes {line['position']}")
         self.history = history or self.history
         at = (int(line["position"].split("-")[1]), line.get("seq", 0))
         if op == "snapshot-begin":  # the whole state follows

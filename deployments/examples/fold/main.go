@@ -84,7 +84,7 @@ func apply(namespaces map[string]map[uint32]*partition, text []byte) error {
 		*p = partition{keys: p.keys}
 	}
 	if l.Stamp.History.Differs(p.history) && l.Kind != event.LineSnapshotBegin {
-		return fmt.Errorf("the partition was made anew, and no snapshot precedes %s", l.Stamp.Position)
+		return fmt.Errorf("the partition was recreated, and no snapshot precedes %s", l.Stamp.Position)
 	}
 	p.history = cmp.Or(l.Stamp.History, p.history)
 	switch l.Kind {

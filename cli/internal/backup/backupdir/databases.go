@@ -49,7 +49,7 @@ func (b *Backup) OpenDatabase(d backupfmt.Database) (*Backup, error) {
 	one, err := openManifest(dir, d.Manifest)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, failure.New(failure.Invalid, "copy the folder "+DatabasesFolder+" with the backup",
+		return nil, failure.New(failure.Invalid, "copy the directory "+DatabasesFolder+" with the backup",
 			"the backup lacks database %d: %s is missing%w", d.Number, s3.Join(dir, d.Manifest), errLacking)
 	case err != nil:
 		return nil, err

@@ -136,7 +136,8 @@ func withoutManifest(dir string) (*Backup, error) {
 	}
 	if len(dates) > 1 {
 		slices.Sort(dates)
-		return nil, failure.New(failure.Invalid, "name one file, or put those of one day into a folder of their own", "%s has files of several days: %s", dir, some(dates))
+		return nil, failure.New(failure.Invalid, "name one file, or put those of one day into a directory of their "+
+			"own", "%s has files of several days: %s", dir, some(dates))
 	}
 	return b, nil
 }
@@ -144,7 +145,7 @@ func withoutManifest(dir string) (*Backup, error) {
 // Lacks tells the operator what is missing from files without a manifest.
 func (b *Backup) Lacks() string {
 	text := "there is no manifest (.json), so checksums aren't compared, " +
-		"and other files, databases, indexes and libraries of functions may be missing"
+		"and other files, databases, indexes and function libraries may be missing"
 	var bare []string
 	for _, f := range b.Files {
 		if f.Facts == "" {
@@ -197,7 +198,8 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 		f := &m.Files[i]
 		for _, file := range []string{f.Name, f.Facts.Name} {
 			if file != "" && filepath.Base(file) != file {
-				return nil, failure.New(failure.Invalid, "", "%s names a file in another folder: %q", s3.Join(dir, name), file)
+				return nil, failure.New(failure.Invalid, "",
+					"%s names a file in another directory: %q", s3.Join(dir, name), file)
 			}
 		}
 	}

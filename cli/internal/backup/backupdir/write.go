@@ -36,7 +36,8 @@ func Lock(dir string) (unlock func(), err error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, failure.New(failure.Conflict, "wait for its end, or use another folder", "another run is writing to %s", dir)
+			return nil, failure.New(failure.Conflict, "wait for its end, or use another directory",
+				"another run is writing to %s", dir)
 		}
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}

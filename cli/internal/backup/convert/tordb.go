@@ -56,7 +56,7 @@ func writeRDB(f *os.File, all []backupdir.Database, o ToOptions) error {
 	}
 	if left := w.left.String(); left != "" {
 		return failure.New(failure.Invalid,
-			"repeat with another -data_dir, and with another --rdb-server, or --rdb-skip to leave these out",
+			"repeat with another --data-dir, and with another --rdb-server, or --rdb-skip to leave these out",
 			"no RDB file was written, because %s can't load %s", o.Server.Name, left)
 	}
 	if err := out.Close(); err != nil {

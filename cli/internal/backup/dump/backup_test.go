@@ -363,7 +363,7 @@ func TestBeginAnew(t *testing.T) {
 			}
 		}, ""},
 		"a day later":       {func(_ *testing.T, w *world, _ string) { w.Now = func() time.Time { return today.Add(23 * time.Hour) } }, ""},
-		"another namespace": {func(_ *testing.T, w *world, _ string) { w.top.Hash = "murmur3" }, "the namespace was created anew"},
+		"another namespace": {func(_ *testing.T, w *world, _ string) { w.top.Hash = "murmur3" }, "the namespace was recreated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, collections(0), six(1))

@@ -89,7 +89,7 @@ func open(o *Options, top *replaypb.TopologyResponse) (*work, error) {
 		o.Say(fmt.Sprintf("continuing the backup that began at %s: %d of %d partitions are complete", old.Started.Format(time.RFC3339), len(old.Cuts), old.Partitions))
 		return w, nil
 	case errors.Is(err, errStale):
-		o.Say(fmt.Sprintf("the interrupted backup can't be continued, so it begins anew: %v", err))
+		o.Say(fmt.Sprintf("the interrupted backup can't be resumed, so it starts over: %v", err))
 		today := o.today(now)
 		if err := errors.Join(os.RemoveAll(w.dir), vacant(o, today)); err != nil {
 			return nil, err
@@ -128,7 +128,8 @@ func find(o *Options, now time.Time) (found *state, err error) {
 			continue
 		}
 		if day > today {
-			return nil, failure.New(failure.Refused, "set the clock, or use another folder", "this machine's clock says %s, but %s already has %s", today, o.Dir, e.Name())
+			return nil, failure.New(failure.Refused, "set the clock, or use another directory",
+				"this machine's clock says %s, but %s already has %s", today, o.Dir, e.Name())
 		}
 		if first != firstWord(o.Types) || e.Name() != backupfmt.FileName(first, date, o.Namespace, o.Table, workEnd) {
 			continue
@@ -184,7 +185,8 @@ func vacant(o *Options, date string) error {
 			return err
 		}
 		if len(there) > 0 {
-			return failure.New(failure.Exists, "use another folder, or remove that backup", "there is a backup of %s already: %s", date, there[0])
+			return failure.New(failure.Exists, "use another directory, or remove that backup",
+				"there is a backup of %s already: %s", date, there[0])
 		}
 	}
 	return nil
@@ -237,7 +239,7 @@ func stale(format string, args ...any) error {
 // what wasn't synced yet.
 func (w *work) resume(old *state, top *replaypb.TopologyResponse) error {
 	if old.Cluster != top.Cluster || old.Hash != top.Hash || old.Partitions != len(top.Partitions) {
-		return stale("the namespace was created anew")
+		return stale("the namespace was recreated")
 	}
 	w.state = *old
 	w.mu.clusters, w.mu.full = slices.Clone(old.Clusters), old.TablesFull

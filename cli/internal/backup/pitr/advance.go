@@ -73,7 +73,8 @@ type run struct {
 func Make(ctx context.Context, o Options) (Result, error) {
 	m := o.Base.Manifest
 	if m == nil {
-		return Result{}, failure.New(failure.Invalid, "", "%s has no manifest, so nobody knows from which moment it is", o.Base.Dir)
+		return Result{}, failure.New(failure.Invalid, "", "%s has no manifest, so its positions are unknown",
+			o.Base.Dir)
 	}
 	if o.Archive != nil && len(o.Base.Files) != len(m.Files) {
 		return Result{}, failure.New(failure.Invalid, "name the manifest (.json), and choose a table with --only", "the changes belong to the whole backup, and not to one of its files")

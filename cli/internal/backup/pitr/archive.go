@@ -76,7 +76,8 @@ func OpenArchive(ctx context.Context, o ArchiveOptions) (*Archive, error) {
 		err = archive.Check(&spec, o.Cluster)
 	}
 	if err != nil {
-		return nil, failure.New(failure.Invalid, "name the archive's place, as file:///backup/archive or s3://bucket/archive", "--archive: %w", err)
+		return nil, failure.New(failure.Invalid, "name the archive, as file:///backup/archive or "+
+			"s3://bucket/archive", "--archive: %w", err)
 	}
 	service, err := admin.Dial(o.Nodes)
 	if err != nil {
@@ -154,7 +155,8 @@ func (a *Archive) open(ctx context.Context) error {
 	}
 	a.spec = found
 	if !found.Filter.IsZero() || found.To != "" {
-		return failure.New(failure.Invalid, "name another folder", "changefeed %s writes to %s, but not all changes", found.ID, shown(found.SinkURI))
+		return failure.New(failure.Invalid, "name another directory",
+			"changefeed %s writes to %s, but not all changes", found.ID, shown(found.SinkURI))
 	}
 	return a.begin(ctx, false)
 }
@@ -270,7 +272,8 @@ func (a *Archive) begin(ctx context.Context, created bool) error {
 			}
 		}
 		if err == nil && late {
-			err = failure.New(failure.Unhealthy, "see that the nodes run changefeeds, and that all of them and this machine see the same folder",
+			err = failure.New(failure.Unhealthy, "check that the nodes run changefeeds, and that all of them and "+
+				"this machine see the same directory",
 				"%s still has nothing of partition %d", shown(a.spec.SinkURI), next)
 		}
 		if err == nil {

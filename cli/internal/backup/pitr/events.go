@@ -21,7 +21,8 @@ import (
 func Read(at *backupfmt.Archive, cluster, namespace string, partition uint32) (*archive.Reader, error) {
 	r, err := archive.Open(at.URI, namespace, partition, archive.ReadOptions{Cluster: cluster, Changefeed: at.Changefeed})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failure.New(failure.NotFound, "name the sink of a changefeed that has existed since before the backup. All nodes and this machine must see the same folder",
+		return nil, failure.New(failure.NotFound, "name the sink of a changefeed that has existed since before the "+
+			"backup. All nodes and this machine must see the same directory",
 			"%s has no archive of partition %s-%d", shown(at.URI), namespace, partition)
 	}
 	return r, err
@@ -64,7 +65,7 @@ func (s *events) unchanged() error {
 	_, h, err := s.archive.End()
 	if h.Differs(s.cut.History) {
 		return failure.New(failure.Mismatch, "name the archive that was written when the backup was made",
-			"it ends with another history than the backup's: the cluster was rebuilt, or the namespace made anew")
+			"its history differs from the backup's: the cluster was rebuilt, or the namespace recreated")
 	}
 	last, failed := s.archive.LastEvent()
 	if err = cmp.Or(err, failed); err == nil && last.Compare(s.cut.Position) > 0 {

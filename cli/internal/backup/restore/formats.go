@@ -66,7 +66,7 @@ func CheckFormats(o Options, contents []backupdir.Content, top *replaypb.Topolog
 			r.disconnect()
 		}
 		if _, silent := errors.AsType[*passing](err); silent {
-			return failure.New(failure.Unavailable, "see that all partitions have a leader",
+			return failure.New(failure.Unavailable, "check that all partitions have a leader",
 				"it wasn't checked whether %s takes %s: %w", o.Namespace, kind.name, err)
 		}
 		if err != nil {

@@ -105,7 +105,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		return j, nil
 	}
 	if old.Counts.Skipped > 0 && old.Limits != r.Limits {
-		r.Say("an earlier run skipped keys under other limits: beginning anew")
+		r.Say("an earlier run skipped keys under other limits: starting over")
 		return j, nil
 	}
 	there, err := r.anyExists(ctx, old.Witnesses)
@@ -113,10 +113,11 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		return nil, err
 	}
 	if !there {
-		r.Say("an earlier run broke off, but none of its keys is there any more: beginning anew")
+		r.Say("an earlier run was interrupted, but its keys are gone: starting over")
 		return j, nil
 	}
-	r.Say(fmt.Sprintf("continuing the run that broke off after %s; --anew begins at the first key", term.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
+	r.Say(fmt.Sprintf("resuming the run that was interrupted after %s; --anew starts over",
+		term.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
 	j.noted, j.Limits = old, r.Limits
 	return j, nil
 }
@@ -181,7 +182,7 @@ func (j *journal) save() error {
 		return err
 	}
 	if err = backupdir.Write(j.path, data); err != nil {
-		j.say(fmt.Sprintf("if this run breaks off, the next one begins anew: %v", err))
+		j.say(fmt.Sprintf("if this run is interrupted, the next one starts over: %v", err))
 		j.path = ""
 	}
 	j.saved = time.Now()

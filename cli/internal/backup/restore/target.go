@@ -30,7 +30,8 @@ func AskLimits(o Options, top *replaypb.TopologyResponse) (l Limits, err error) 
 			refused++
 		}
 		if err != nil {
-			silent = failure.New(failure.Unavailable, "see that the node runs, and that its Redis port can be reached",
+			silent = failure.New(failure.Unavailable, "check that the node runs, and that its Redis port can be "+
+				"reached",
 				"the limits of node %s weren't checked: %w", address, err)
 		}
 	}

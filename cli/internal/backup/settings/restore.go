@@ -82,7 +82,7 @@ func (r *Restorer) Run(ctx context.Context, service *admin.Client) (*Result, err
 func (r *Restorer) create(ctx context.Context, service *admin.Client, spec changefeed.Spec) error {
 	switch {
 	case spec.To != "":
-		return errors.New("it ends at a place in the earlier log")
+		return errors.New("it ends at a position in the earlier log")
 	case strings.Contains(spec.SinkURI, changefeed.Hidden):
 		return fmt.Errorf("no backup holds the secrets in its URI, %s", spec.SinkURI)
 	}

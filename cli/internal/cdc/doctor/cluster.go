@@ -28,7 +28,8 @@ func (r *Report) Cluster(ctx context.Context, c *client.Cluster, unlisted error)
 	var found []Finding
 	if unlisted != nil {
 		found = append(found, Finding{Stage: changefeed.StageOwner, Code: changefeed.CodeRegistry, Severity: health.Critical,
-			Reason: fmt.Sprintf("the changefeeds can't be listed: %v", unlisted), Action: "see what else is found here; mostly etcd can't be reached"})
+			Reason: fmt.Sprintf("the changefeeds can't be listed: %v", unlisted),
+			Action: "check the other findings; the usual cause is that etcd is unreachable"})
 	}
 	for _, f := range health.Verdict(answers).Findings {
 		found = append(found, ofCluster(&f))

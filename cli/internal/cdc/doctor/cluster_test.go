@@ -82,7 +82,7 @@ func TestCluster(t *testing.T) {
 cluster node 4: cluster, health-unreachable (warning)
 `
 	if got := b.String(); r.Well || !strings.HasPrefix(got, want) || strings.Count(got, "cluster node 9: cluster, node-down (note for 1 min)\n  what: gone\n") != 1 ||
-		!strings.HasSuffix(got, "0 changefeeds, 0 partitions: not all is well\n") || len(r.Findings) != 4 ||
+		!strings.HasSuffix(got, "0 changefeeds, 0 partitions: unhealthy\n") || len(r.Findings) != 4 ||
 		!strings.Contains(got, "cluster node 3: cluster, not-checked (warning)\n") {
 		t.Errorf("well: %v\n%s", r.Well, got)
 	}
@@ -112,7 +112,7 @@ func TestWriteAlike(t *testing.T) {
 	if err := r.Write(&b, now); err != nil {
 		t.Fatal(err)
 	}
-	if got := b.String(); strings.Count(got, "partition ") != 3 || !strings.Contains(got, "replica-silent: the same of 297 partitions more; --json names them\n") {
+	if got := b.String(); strings.Count(got, "partition ") != 3 || !strings.Contains(got, "replica-silent: the same for 297 partitions more; --json lists them\n") {
 		t.Error(got)
 	}
 }

@@ -94,12 +94,14 @@ func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 	name := fmt.Sprintf("%s-%d", s.Spec.Namespace, st.Partition)
 	if len(answered) == 0 {
 		return []Finding{of(s, st, changefeed.StageLogRead, changefeed.CodeSourceDown,
-			fmt.Sprintf("no replica of %s answers: %s", name, orNone(silent)), "start the nodes, or mend the network between here and them")}
+			fmt.Sprintf("no replica of %s answers: %s", name, orNone(silent)),
+			"start the nodes, or repair the network to them")}
 	}
 	var all []Finding
 	if look.Leader == "" {
 		all = append(all, of(s, st, changefeed.StageLogRead, changefeed.CodeSourceDown,
-			fmt.Sprintf("%s has no leader: nothing is written, and nothing new comes", name), "see that a majority of its replicas runs and reaches each other"))
+			fmt.Sprintf("%s has no leader, so it takes no writes", name),
+			"check that a majority of its replicas is running, and that they reach each other"))
 	}
 	var lost []Finding
 	if st.Begun && !st.Progress.Position.IsZero() {
@@ -112,7 +114,7 @@ func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 	if len(silent) > 0 {
 		f := of(s, st, changefeed.StageLogRead, changefeed.CodeSourceDown,
 			fmt.Sprintf("%d of %d replicas of %s don't answer: %s", len(silent), len(look.Logs), name, strings.Join(silent, ", ")),
-			"start the nodes, or mend the network between here and them; the feed goes on at the others meanwhile")
+			"start the nodes, or repair the network to them; the other replicas serve the feed meanwhile")
 		f.Note = true
 		all = append(all, f)
 	}
@@ -142,8 +144,10 @@ func resting(s *feeds.Status, st standing.Partition, name string, logs []client.
 			continue
 		}
 		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodePlaceAtRisk,
-			fmt.Sprintf("it is paused, %s behind in %s, and loses its place in the log %s", term.Bytes(int64(c.LagBytes)), name, left),
-			"resume it, or let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds); after that it goes on from "+from(&s.Spec))}
+			fmt.Sprintf("it is paused, %s behind in %s, and loses its position in the log %s",
+				term.Bytes(int64(c.LagBytes)), name, left),
+			"resume it, or let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds); after "+
+				"that it continues from "+from(&s.Spec))}
 	}
 	return nil
 }
@@ -158,10 +162,12 @@ func place(s *feeds.Status, st standing.Partition, name string, logs []client.Lo
 	case complete && at.Index > applied:
 		return []Finding{of(s, st, changefeed.StageLogRead, changefeed.CodeHistory,
 			fmt.Sprintf("the checkpoint %s of %s is beyond what any replica has applied, index %d", at, name, applied),
-			"if the cluster was restored or made anew, take the changefeed away and create it again; else wait until the replicas have caught up")}
+			"if the cluster was restored or recreated, remove the changefeed and create it again; otherwise wait "+
+				"until the replicas have caught up")}
 	case complete && oldest.Index > at.Index:
 		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodeLogCompacted,
-			fmt.Sprintf("the log of %s begins after %s on every replica, the checkpoint is %s: what lies between is gone", name, oldest, at), recovery(&s.Spec))}
+			fmt.Sprintf("the log of %s begins after %s on every replica, but the checkpoint is %s: the changes in "+
+				"between are gone", name, oldest, at), recovery(&s.Spec))}
 	}
 	return nil
 }
@@ -169,9 +175,10 @@ func place(s *feeds.Status, st standing.Partition, name string, logs []client.Lo
 // recovery says how a changefeed continues after it lost its position.
 func recovery(s *changefeed.Spec) string {
 	if s.Paused {
-		return "resume it: it goes on from " + from(s)
+		return "resume it: it continues from " + from(s)
 	}
-	return "it goes on by itself from " + from(s) + "; give the log more room (wal_consumer_bytes, wal_consumer_seconds) or the sink more speed"
+	return "it continues by itself from " + from(s) + "; keep more log (wal_consumer_bytes, wal_consumer_seconds), " +
+		"or speed up the sink"
 }
 
 func from(s *changefeed.Spec) string {
@@ -181,7 +188,7 @@ func from(s *changefeed.Spec) string {
 	if strings.HasPrefix(s.SinkURI, "zankv:") || strings.HasPrefix(s.SinkURI, changefeed.ToKafka+":") {
 		return "a full sync, which carries the whole state"
 	}
-	return "a snapshot of the state; --archive would spare it that"
+	return "a snapshot of the state; --archive would avoid that"
 }
 
 func orNone(addresses []string) string {
@@ -210,5 +217,6 @@ func Well(all []Finding) bool {
 // Missing returns the note for a node that the user named and that doesn't answer.
 func Missing(address string, err error) Finding {
 	return Finding{Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, Note: true,
-		Reason: fmt.Sprintf("node %s doesn't answer: %v", address, err), Action: "start it, or mend the network between here and it; or name another one by --nodes"}
+		Reason: fmt.Sprintf("node %s doesn't answer: %v", address, err),
+		Action: "start it, repair the network to it, or name another node with --nodes"}
 }

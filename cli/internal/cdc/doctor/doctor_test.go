@@ -51,7 +51,7 @@ func TestExamine(t *testing.T) {
 		*l = logs(80, 90)
 	}
 	s, look := status(), logs(0, 60)
-	if syncer(s, &look); !strings.Contains(Examine(s, map[uint32]Seen{0: look}, now)[0].Action, "a full sync, which carries the whole state; give the log more room") {
+	if syncer(s, &look); !strings.Contains(Examine(s, map[uint32]Seen{0: look}, now)[0].Action, "a full sync, which carries the whole state; keep more log") {
 		t.Errorf("what a syncer does: %+v", Examine(s, map[uint32]Seen{0: look}, now))
 	}
 	for name, c := range map[string]struct {
@@ -83,7 +83,7 @@ func TestExamine(t *testing.T) {
 		}, "normal log-read source-unreachable", "no replica of default-0 answers: n1, n2"},
 		"one doesn't answer": {func(_ *feeds.Status, l *Seen) { l.Logs[1].Err = errors.New("down") }, "note log-read source-unreachable", "1 of 2 replicas of default-0 don't answer: n2"},
 		"no leader":          {func(_ *feeds.Status, l *Seen) { l.Leader = "" }, "normal log-read source-unreachable", "no leader"},
-		"compacted":          {func(_ *feeds.Status, l *Seen) { *l = logs(51, 90) }, "normal compaction log-compacted", "begins after 2-51 on every replica, the checkpoint is 2-50"},
+		"compacted":          {func(_ *feeds.Status, l *Seen) { *l = logs(51, 90) }, "normal compaction log-compacted", "begins after 2-51 on every replica, but the checkpoint is 2-50"},
 		"one replica has it": {func(_ *feeds.Status, l *Seen) { *l = logs(51, 90); l.Logs[1].Oldest = at(50) }, "", ""},
 		"one that might have it doesn't answer": {func(_ *feeds.Status, l *Seen) {
 			*l = logs(51, 90)
@@ -99,8 +99,8 @@ func TestExamine(t *testing.T) {
 			s.Spec.Paused, s.Owners = true, nil
 			*l = logs(80, 90)
 		}, "paused compaction log-compacted", ""},
-		"paused, with little room left": {paused(100<<20, 20<<20, 24*time.Hour), "paused compaction place-at-risk", "loses its place in the log when 20 MiB more are written"},
-		"paused, with little time left": {paused(1<<20, 255<<20, time.Hour), "paused compaction place-at-risk", "1 MiB behind in default-0, and loses its place in the log in 1 h"},
+		"paused, with little room left": {paused(100<<20, 20<<20, 24*time.Hour), "paused compaction place-at-risk", "loses its position in the log when 20 MiB more are written"},
+		"paused, with little time left": {paused(1<<20, 255<<20, time.Hour), "paused compaction place-at-risk", "1 MiB behind in default-0, and loses its position in the log in 1 h"},
 		"paused, with room and time":    {paused(100<<20, 156<<20, 24*time.Hour), "", ""},
 		"paused, and its place is gone": {func(s *feeds.Status, l *Seen) {
 			*l = logs(80, 90)
@@ -186,9 +186,9 @@ func TestWrite(t *testing.T) {
 
 cluster: log-read, source-unreachable (note)
   what: node n3:1 doesn't answer: refused
-  do:   start it, or mend the network between here and it; or name another one by --nodes
+  do:   start it, repair the network to it, or name another node with --nodes
 
-2 changefeeds, 5 partitions: not all is well
+2 changefeeds, 5 partitions: unhealthy
 `
 	if b.String() != want {
 		t.Errorf("got\n%s", b.String())

@@ -53,7 +53,7 @@ func (l namespaceLinks) held(now time.Time) (found []Finding) {
 }
 
 func (l namespaceLinks) finding(direction, cluster string, since int64, restart string) Finding {
-	state := "has come only up to " + term.Time(since)
+	state := "has only reached " + term.Time(since)
 	if since == 0 {
 		state = "hasn't confirmed its first full sync"
 	}

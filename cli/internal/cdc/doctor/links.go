@@ -59,7 +59,7 @@ func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Stat
 			r.add([]Finding{{
 				Namespace: ns, Stage: stageCluster, Code: codeLinksUnread, Note: true,
 				Reason: fmt.Sprintf("its links to other clusters, and those of later namespaces, weren't checked: %v", err),
-				Action: "see that each partition has a leader",
+				Action: "check that each partition has a leader",
 			}})
 			return
 		}
@@ -80,11 +80,11 @@ func skipped(top *replaypb.TopologyResponse, namespace string, places []*replayp
 			Note: now.Sub(time.Unix(0, s.Latest)) < skippedFor && now.Sub(time.Unix(0, s.Have)) < unconfirmedFor,
 			Reason: fmt.Sprintf("%s has writes of %s up to %s, and they are here only up to %s",
 				s.Relay, s.Origin, term.Time(s.Latest), term.Time(s.Have)),
-			Action: fmt.Sprintf("see that the syncer from %s runs. If that cluster is gone for good, "+
+			Action: fmt.Sprintf("check that the syncer from %s runs. If that cluster is gone for good, "+
 				"a full sync from %s brings them after: %s", s.Origin, s.Relay, forget),
 		}
 		if s.Syncs {
-			f.Action = fmt.Sprintf("a full sync from %s brings them: see that its syncer runs", s.Relay)
+			f.Action = fmt.Sprintf("a full sync from %s brings them: check that its syncer runs", s.Relay)
 		}
 		found = append(found, f)
 	}
@@ -116,7 +116,7 @@ func unconfirmed(all []feeds.Status, namespace string, places []*replaypb.Places
 		return Finding{
 			Changefeed: spec.ID, Stage: changefeed.StageSink, Code: codeUnconfirmed, State: changefeed.Warning,
 			Note: now.Sub(time.Unix(0, max(since, spec.Created))) < unconfirmedFor, Reason: fmt.Sprintf(format, args...),
-			Action: "see that a consumer runs in the target's data centre, and run doctor there",
+			Action: "check that a consumer runs in the target's data centre, and run doctor there",
 		}
 	}
 	if len(targets) == 0 {

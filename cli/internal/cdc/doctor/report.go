@@ -40,7 +40,9 @@ func Run(ctx context.Context, addresses []string, all []feeds.Status, now func()
 			var err error
 			if look, err = Look(ctx, addresses, s.Spec.Namespace); err != nil {
 				r.Findings = append(r.Findings, Finding{Changefeed: s.Spec.ID, Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, State: s.State,
-					Reason: fmt.Sprintf("the partitions of %s can't be asked for: %v", s.Spec.Namespace, err), Action: "see that the namespace is there and that the nodes run"})
+					Reason: fmt.Sprintf("the partitions of %s can't be listed: %v",
+						s.Spec.Namespace, err),
+					Action: "check that the namespace is there and that the nodes run"})
 			}
 			seen[s.Spec.Namespace] = look
 		}
@@ -132,12 +134,12 @@ func (r *Report) Write(w io.Writer, now time.Time) error {
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(alike), func(a, b kind) int { return cmp.Or(cmp.Compare(a.code, b.code), cmp.Compare(a.node, b.node)) }) {
 		if more := alike[k] - alikeShown; more > 0 {
-			fmt.Fprintf(&b, "%s: the same of %s more; --json names them\n\n", k.code, term.Count(more, "partition"))
+			fmt.Fprintf(&b, "%s: the same for %s more; --json lists them\n\n", k.code, term.Count(more, "partition"))
 		}
 	}
 	verdict := "nothing holds them back"
 	if !r.Well {
-		verdict = "not all is well"
+		verdict = "unhealthy"
 	}
 	fmt.Fprintf(&b, "%s, %s: %s\n", term.Count(r.Changefeeds, "changefeed"), term.Count(r.Partitions, "partition"), verdict)
 	_, err := io.WriteString(w, b.String())

@@ -70,7 +70,7 @@ func Protects(s *changefeed.Spec) bool {
 func Remedy(s *changefeed.Spec, namespace string) string {
 	switch {
 	case s.AllDatabases:
-		return "the data nodes add it by themselves: see that they run this release and reach etcd"
+		return "the data nodes add it by themselves: check that they run this release and reach etcd"
 	case s.Runner == changefeed.RunBySyncer:
 		return "run zankv-cdc sync of this release, and read its log; if it runs, restart it"
 	case s.ValidateAllDatabases() != nil:

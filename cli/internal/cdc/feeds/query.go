@@ -40,9 +40,9 @@ func line(b *strings.Builder, name, format string, args ...any) {
 // meanings explains the states.
 var meanings = map[changefeed.State]string{
 	changefeed.Normal:   "it runs",
-	changefeed.Warning:  "something holds it back, and it tries again",
-	changefeed.Paused:   "it rests until it is resumed",
-	changefeed.Failed:   "it stopped, and trying again won't help before somebody acts",
+	changefeed.Warning:  "it is held back, and retries",
+	changefeed.Paused:   "it waits until it is resumed",
+	changefeed.Failed:   "it has stopped, and needs an operator",
 	changefeed.Finished: "it reached its end",
 }
 
@@ -113,7 +113,7 @@ func options(b *strings.Builder, s *changefeed.Spec) {
 		line(b, "old value", "each record also tells what the key held before")
 	}
 	if s.Large != "" {
-		line(b, "large", "%s: what becomes of a value that is too large for a message", s.Large)
+		line(b, "large", "%s: how a value that is too large for a message is sent", s.Large)
 	}
 	if s.Partitioner != "" {
 		line(b, "partitioner", "%s: by the record's key, as Java clients of Kafka choose", s.Partitioner)

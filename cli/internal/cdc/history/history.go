@@ -78,7 +78,7 @@ func Run(ctx context.Context, out io.Writer, cfg Config) error {
 		if !cfg.Until.IsZero() {
 			when = "older or later"
 		}
-		r.remark("No change of %s is there. If the key exists, its last change is %s.",
+		r.remark("No change of %s was found. If the key exists, its last change is %s.",
 			event.AppendKeyText(nil, cfg.Key), when)
 	}
 	if n := r.out.dropped; n > 0 {
@@ -209,7 +209,7 @@ func (r *run) archive(ctx context.Context) error {
 // where it lost its place in the log.
 func (r *run) archived(l *event.Line, names event.Names) error {
 	if l.Stamp.History.Differs(r.of) {
-		r.remark("The partition was made anew at %s: its positions begin again.", moment(l.Time))
+		r.remark("The partition was recreated at %s, so its positions start over.", moment(l.Time))
 		r.reached, r.next = event.Position{}, 0
 	}
 	r.of = cmp.Or(l.Stamp.History, r.of)

@@ -50,7 +50,7 @@ const (
 `
 	latest = `2026-11-21T10:00:05.000Z  2-5.1           hdel      age  the key is gone
 2026-11-21T10:00:06.000Z  2-6.1           range     all keys in [users:, users;)  the key is gone  by flushdb
-2026-11-21T10:00:08.000Z  2-8.1           expire    the key is gone: its time was over
+2026-11-21T10:00:08.000Z  2-8.1           expire    the key expired
 `
 )
 
@@ -82,7 +82,7 @@ func TestText(t *testing.T) {
 	if got, _ = printed(t, n, func(c *Config) { c.Since = time.Unix(0, feedtest.StartTime+5e9) }); got != latest {
 		t.Errorf("since a time:\n%s", got)
 	}
-	if got, _ = printed(t, n, func(c *Config) { c.Key = []byte("no one") }); got != first+"No change of \"no one\" is there. If the key exists, its last change is older.\n" {
+	if got, _ = printed(t, n, func(c *Config) { c.Key = []byte("no one") }); got != first+"No change of \"no one\" was found. If the key exists, its last change is older.\n" {
 		t.Errorf("no change:\n%s", got)
 	}
 }

@@ -80,7 +80,7 @@ func (r *run) change(l *event.Line, names event.Names, removed bool) error {
 func notes(m *event.Mutation, names event.Names, removed bool) (all []string) {
 	switch {
 	case m.Op == event.OpExpire:
-		all = append(all, "the key is gone: its time was over")
+		all = append(all, "the key expired")
 	case removed || m.Op == event.OpRange:
 		all = append(all, "the key is gone")
 	}

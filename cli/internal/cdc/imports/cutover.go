@@ -188,7 +188,7 @@ func (c *cutover) compareCounts(ctx context.Context) error {
 }
 
 func differs(format string, args ...any) error {
-	return failure.New(failure.Differ, "run the import with --abort, and start anew", format, args...)
+	return failure.New(failure.Differ, "run the import with --abort, and start over", format, args...)
 }
 
 // commit opens the namespace. The source keeps refusing writes whatever happens, because some partitions may

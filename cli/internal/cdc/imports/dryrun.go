@@ -111,7 +111,7 @@ func (d *dryRun) shard(ctx context.Context, s source.Shard) error {
 
 func (d *dryRun) settings(info source.Info) {
 	if size := info.Number("repl_backlog_size"); size < smallBacklog {
-		d.add(Note, "repl-backlog-size is %s: if clients write more while the importer is away, the import starts over",
+		d.add(Note, "repl-backlog-size is %s: if clients write more while the importer is down, the import starts over",
 			term.Bytes(size))
 	}
 	if policy := info["maxmemory_policy"]; info.Number("maxmemory") > 0 && policy != "noeviction" {

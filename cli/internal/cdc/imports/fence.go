@@ -63,7 +63,7 @@ func (f *fence) undo() string {
 }
 
 func (f *fence) warning() string {
-	return fmt.Sprintf("%s may refuse writes, because a cutover broke off. Repeat --cutover, or send it %s",
+	return fmt.Sprintf("%s may refuse writes, because a cutover was interrupted. Repeat --cutover, or send it %s",
 		f.Address, f.undo())
 }
 

@@ -171,7 +171,7 @@ func (im *importer) leave(ctx context.Context, err error) error {
 		f = failure.Of(failure.Interrupted(ctx.Err()))
 	}
 	if f.Action == "" && (f.Code == failure.Refused || f.Code == failure.Invalid) {
-		f.Action = "remove the cause. If repeating the command fails again, run it with --abort, and start anew"
+		f.Action = "remove the cause. If the command fails again, run it with --abort, and start over"
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpWithin)
 	defer cancel()

@@ -43,7 +43,7 @@ func ParseDatabasePlaces(s string, check func(string) error) (p DatabasePlaces, 
 	lists := map[int][]string{}
 	for pair := range strings.SplitSeq(s, ",") {
 		if !strings.Contains(pair, "=") {
-			return p, fmt.Errorf("%q: want partition=place, as in 0=2-1041,1=2-99,db1/0=2-7", pair)
+			return p, fmt.Errorf("%q: want PARTITION=POSITION, as in 0=2-1041,1=2-99,db1/0=2-7", pair)
 		}
 		number := 0
 		if label := databaseLabel.FindStringSubmatch(pair); label != nil {

@@ -37,7 +37,7 @@ func ParseNumbers(s string) (Numbers, error) {
 func parseNumber(s string) (uint32, error) {
 	n, err := strconv.ParseUint(strings.TrimSpace(s), 10, 32)
 	if errors.Is(err, strconv.ErrRange) {
-		return 0, fmt.Errorf("partition %s: there are not so many", strings.TrimSpace(s))
+		return 0, fmt.Errorf("partition %s doesn't exist", strings.TrimSpace(s))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%q is no partition: want a number from 0, a list as 0,2,5, or all", s)
@@ -62,7 +62,7 @@ func ParsePlaces(s string, check func(string) error) (Places, error) {
 	for pair := range strings.SplitSeq(s, ",") {
 		number, place, ok := strings.Cut(pair, "=")
 		if !ok {
-			return Places{}, fmt.Errorf("%q: want partition=place, as in 0=2-1041,1=2-99", pair)
+			return Places{}, fmt.Errorf("%q: want PARTITION=POSITION, as in 0=2-1041,1=2-99", pair)
 		}
 		n, err := parseNumber(number)
 		if err != nil {
@@ -91,7 +91,8 @@ func (p Places) of(n uint32) string {
 // partition only.
 func (p Places) Fit(numbers Numbers) error {
 	if _, _, err := event.ParsePositionOf(p.all); err == nil && len(numbers) != 1 {
-		return fmt.Errorf("position %s is of one partition: name one for each, as 0=%s,1=%s, or a time", p.all, p.all, p.all)
+		return fmt.Errorf("position %s belongs to one partition: give one for each, as 0=%s,1=%s, or a time",
+			p.all, p.all, p.all)
 	}
 	for n := range p.each {
 		if len(numbers) > 0 && !slices.Contains(numbers, n) {
@@ -123,7 +124,7 @@ func parseUntil(s string) (Until, error) {
 	if t, err := time.Parse(time.RFC3339Nano, s); err == nil && t.UnixNano() > 0 {
 		return Until{Time: t.UnixNano()}, nil
 	}
-	return Until{}, fmt.Errorf("%q is no place to end: want a position as 2-1041, or a time as 2026-11-21T10:00:00Z", s)
+	return Until{}, fmt.Errorf("invalid end %q: want a position as 2-1041, or a time as 2026-11-21T10:00:00Z", s)
 }
 
 // Fits returns an error if the places don't suit the partitions that were named.

@@ -213,7 +213,7 @@ func (r *run) settle(ctx context.Context, written []*plan.Entry) error {
 			return err
 		}
 		if pass == passes {
-			return failure.New(failure.Error, "look at them with conflicts list --diverged, and run diff again",
+			return failure.New(failure.Error, "check them with conflicts list --diverged, and run diff again",
 				"%d keys still differ after %d writes, the first is %.80q", len(differ), passes, differ[0])
 		}
 		for _, key := range differ {

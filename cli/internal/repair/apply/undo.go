@@ -78,7 +78,8 @@ func OpenUndo(path, planFile string, head plan.Head) (*Undo, error) {
 	u := &Undo{file: f, wrote: map[string]string{}}
 	if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, failure.New(failure.Conflict, "wait for it to end", "another process carries out this plan: it has locked %s", path)
+		return nil, failure.New(failure.Conflict, "wait for it to end",
+			"another process is applying this plan: it has locked %s", path)
 	}
 	if err = u.load(path, sum, head); err != nil {
 		f.Close()

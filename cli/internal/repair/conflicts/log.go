@@ -77,7 +77,8 @@ func (l Logs) Find(ctx context.Context, ids []string) ([]*client.Row, error) {
 	for i, id := range ids {
 		switch len(found[i]) {
 		case 0:
-			return nil, failure.New(failure.NotFound, "it was settled, purged or has expired; conflicts list shows what there is, and with --diverged the keys that have diverged",
+			return nil, failure.New(failure.NotFound, "it was resolved, was purged or has expired; see conflicts "+
+				"list, or conflicts list --diverged",
 				"no row of the conflict log of namespace %s has the id %s", l[0].Namespace, id)
 		case 1:
 			rows[i] = found[i][0]
@@ -100,7 +101,8 @@ func (l Logs) ambiguous(id string, rows []*client.Row) error {
 	for _, r := range rows {
 		all = append(all, r.ID().String())
 	}
-	return failure.New(failure.Invalid, "give more of its digits", "%s is the beginning of several: %s", id, strings.Join(all, ", "))
+	return failure.New(failure.Invalid, "give more of its digits",
+		"%s matches several ids: %s", id, strings.Join(all, ", "))
 }
 
 // Purge removes rows and returns how many of them still existed.

@@ -164,7 +164,7 @@ func Show(w io.Writer, r *client.Row, cluster string) error {
 		line("reason", "%s", d.Reason)
 		line("first", "%s, at %s", term.Time(d.FirstAt), place(&d.First))
 		line("last", "%s, at %s", term.Time(d.LastAt), place(&d.Last))
-		line("count", "%s held something back", term.Count(d.Count, "event"))
+		line("count", "%s was held back", term.Count(d.Count, "event"))
 		line("latest", "%s (%s)", d.Latest, term.Time(d.Latest.Time))
 	} else {
 		showRecord(&b, line, r, cluster)
@@ -196,7 +196,7 @@ func showRecord(b *strings.Builder, line func(name, format string, args ...any),
 
 func showSide(line func(name, format string, args ...any), s *conflict.Side, rec *conflict.Record) {
 	if s.Version == (conflict.Version{}) {
-		line("  version", "none: it was never written, or is forgotten")
+		line("  version", "none: the key was never written, or its tombstone is gone")
 	} else {
 		line("  version", "%s (%s)", s.Version, term.Time(s.Version.Time))
 	}

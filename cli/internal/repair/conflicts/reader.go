@@ -54,7 +54,7 @@ func (r reader) register(ctx context.Context, rec *conflict.Record) (content, er
 		}
 		return content{exists: err == nil, score: f}, err
 	}
-	return content{}, fmt.Errorf("an element of a %s can't be looked at by itself", rec.There.Type)
+	return content{}, fmt.Errorf("an element of a %s can't be read separately", rec.There.Type)
 }
 
 // fieldGone is the reply of HPEXPIRETIME for a field that doesn't exist.
@@ -91,7 +91,7 @@ func (r reader) key(ctx context.Context, key []byte) (content, error) {
 	}
 	v, err := rdb.Decode(whole.Dump, maxPayload)
 	if err != nil {
-		return content{}, fmt.Errorf("what DUMP gave of key %q: %w", clip(key), err)
+		return content{}, fmt.Errorf("DUMP of key %q: %w", clip(key), err)
 	}
 	return content{exists: true, kind: v.Type, value: v.String, items: v.Items, expireAt: whole.ExpireAt}, nil
 }

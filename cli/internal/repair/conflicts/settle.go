@@ -112,10 +112,12 @@ func explain(err error, row *client.Row) error {
 	what := fmt.Sprintf("key %q", clip(row.Key()))
 	switch {
 	case errors.Is(err, redis.TxFailedErr):
-		return failure.New(failure.Conflict, "look at it (conflicts show) and decide again", "%s was written by somebody else at this moment: nothing was changed", what)
+		return failure.New(failure.Conflict, "check it with conflicts show, and decide again",
+			"a client wrote %s at the same moment: nothing was changed", what)
 	case apply.Closed(err):
-		return failure.New(failure.Refused, "settle it in the cluster that clients write to (its conflict log, or its keys), or let clients write here first: POST /synceronly?enable=false",
-			"%s: clients may not write to this cluster now", what)
+		return failure.New(failure.Refused, "resolve it in the cluster that clients write to, or first open this "+
+			"one: POST /synceronly?enable=false",
+			"%s: this cluster is closed to clients", what)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }
@@ -172,7 +174,8 @@ func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 		return nil, err
 	}
 	if rec.Register == conflict.RegisterExpiry && !now.exists {
-		return nil, failure.New(failure.Refused, "remove the row: conflicts purge "+rec.ID.String(), "key %q isn't there any more: it can't get an expiry", clip(rec.Key))
+		return nil, failure.New(failure.Refused, "remove the row: conflicts purge "+rec.ID.String(),
+			"key %q doesn't exist, so it can't get an expiry", clip(rec.Key))
 	}
 	same := err == nil && now.is(stands, rec)
 	if !s.Force {
@@ -180,7 +183,8 @@ func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 		case err == nil && now.is(chosen, rec) && complete(chosen, rec) && now.expiryFits(chosen, rec):
 			return nil, nil
 		case !same && rec.Reason != conflict.Partly:
-			return nil, s.changed(fmt.Sprintf("%s is there now, where the conflict left %s", now.text(rec), sideText(stands, rec)))
+			return nil, s.changed(fmt.Sprintf("it holds %s, but the conflict left %s",
+				now.text(rec), sideText(stands, rec)))
 		case s.Side == standing && rec.Reason != conflict.Partly:
 			return nil, nil
 		}
@@ -193,7 +197,8 @@ func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 }
 
 func (s *settling) changed(how string) error {
-	return failure.New(failure.Refused, "look at it, and add --force to write all the same; or remove the row: conflicts purge "+s.Row.ID().String(),
+	return failure.New(failure.Refused, "check the key, and add --force to overwrite it; or remove the row: "+
+		"conflicts purge "+s.Row.ID().String(),
 		"key %q was changed since: %s", clip(s.Row.Key()), how)
 }
 
@@ -207,8 +212,9 @@ func (s *settling) content(ctx context.Context, side *conflict.Side, now content
 	case standing:
 		return now, nil
 	case s.Other == nil:
-		return content{}, failure.New(failure.Refused, "name the other cluster, --other HOST:GRPC: it is taken from there, if it is still the same",
-			"key %q: the row doesn't have what side %s had in full (%d bytes)", clip(rec.Key), s.Side, side.Size)
+		return content{}, failure.New(failure.Refused, "name the other cluster with --other HOST:GRPC; the content "+
+			"is read from there if it is unchanged",
+			"key %q: the row doesn't hold the whole content of side %s (%d bytes)", clip(rec.Key), s.Side, side.Size)
 	}
 	other, err := s.Other(ctx)
 	if err != nil {
@@ -219,8 +225,10 @@ func (s *settling) content(ctx context.Context, side *conflict.Side, now content
 		return content{}, fmt.Errorf("the other cluster: %w", err)
 	}
 	if !got.is(side, rec) && !s.Force {
-		return content{}, failure.New(failure.Refused, "look at it there; --force takes what is there now",
-			"key %q: the other cluster doesn't have what side %s had, %s, but %s", clip(rec.Key), s.Side, sideText(side, rec), got.text(rec))
+		return content{}, failure.New(failure.Refused, "check the key in the other cluster; --force takes its "+
+			"current content",
+			"key %q: side %s had %s, but the other cluster holds %s",
+			clip(rec.Key), s.Side, sideText(side, rec), got.text(rec))
 	}
 	return got, nil
 }
@@ -234,7 +242,8 @@ func (s *settling) command(rec *conflict.Record, c content) (*apply.Command, err
 	case rec.Register == conflict.RegisterExpiry && c.expireAt == 0:
 		return apply.NewCommand("PERSIST", key), nil
 	case c.expired() && !s.Force:
-		return nil, failure.New(failure.Refused, "--force removes the key", "key %q: what side %s had has expired by now (at %s)", clip(key), s.Side, instant(c.expireAt))
+		return nil, failure.New(failure.Refused, "--force removes the key",
+			"key %q: the content of side %s expired at %s", clip(key), s.Side, instant(c.expireAt))
 	case rec.Register == conflict.RegisterExpiry:
 		return apply.NewCommand("PEXPIREAT", key, decimal(c.expireAt)), nil
 	case !c.exists || c.expired():
@@ -275,11 +284,12 @@ func elementCommand(rec *conflict.Record, c content) *apply.Command {
 func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
 	key := s.Row.Key()
 	if s.Other == nil && (s.Side == There || s.Undo != nil) {
-		return nil, failure.New(failure.Refused, "name it: --other HOST:GRPC", "key %q has diverged: what side there has, all of it, is in the other cluster only", clip(key))
+		return nil, failure.New(failure.Refused, "name that cluster with --other HOST:GRPC",
+			"key %q has diverged, and only the other cluster has its whole content for --side there", clip(key))
 	}
 	here, err := apply.Read(ctx, s.here, key)
 	if err != nil {
-		return nil, fmt.Errorf("reading the whole key on side here: %w", err)
+		return nil, fmt.Errorf("read the whole key in this cluster: %w", err)
 	}
 	var there apply.Content
 	if s.Other != nil {
@@ -288,7 +298,7 @@ func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
 			return nil, err
 		}
 		if there, err = apply.Read(ctx, other, key); err != nil {
-			return nil, fmt.Errorf("reading the whole key on side there: %w", err)
+			return nil, fmt.Errorf("read the whole key in the other cluster: %w", err)
 		}
 		if s.same = there.Equal(&here); s.same && (s.Row.Diverged == nil || here.Dump == nil) {
 			return nil, nil

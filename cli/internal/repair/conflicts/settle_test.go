@@ -210,7 +210,7 @@ func TestChanged(t *testing.T) {
 	rec.Action = conflict.Ignore
 	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "has expired")
 	do(t, here, "del c")
-	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "isn't there any more")
+	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "doesn't exist")
 }
 
 // If the row has only a digest, the content comes from the other cluster, if it still matches the

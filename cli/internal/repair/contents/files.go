@@ -47,7 +47,7 @@ func OpenFiles(ctx context.Context, backup, changes, namespace string) (_ Files,
 			b, err = nothing(changes, name)
 		}
 		if err == nil && b == nil && number == 0 {
-			err = failure.New(failure.NotFound, "name the folder of a file:// changefeed, and check --namespace",
+			err = failure.New(failure.NotFound, "name the directory of a file:// changefeed, and check --namespace",
 				"%s has no archive of namespace %s", changes, namespace)
 		}
 		if err == nil && b != nil {

@@ -27,7 +27,7 @@ type Scope struct {
 type WatermarkError struct{ Own int64 }
 
 func (e *WatermarkError) Error() string {
-	return fmt.Sprintf("the tombstone watermark went on to %d while the contents were compared", e.Own)
+	return fmt.Sprintf("the tombstone watermark advanced to %d during the comparison", e.Own)
 }
 
 // Version is the time of a write and the cluster that made it.

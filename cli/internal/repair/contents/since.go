@@ -43,7 +43,7 @@ func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, e
 	}
 	if len(a) == 0 {
 		return since, failure.New(failure.Invalid, "give a time",
-			"--since: %.80q: a position is of a running cluster in --a", text)
+			"--since: %.80q: a position needs a running cluster in --a", text)
 	}
 	places, err := positions(text, a)
 	if err != nil {
@@ -119,7 +119,8 @@ func positions(text string, databases map[int]*Live) (map[int]map[uint32]Place, 
 			return nil, fmt.Errorf("--since: %.80q is no time, age or position, nor %s", text, LastSwitch)
 		}
 		if n := databases[0].Partitions(); !named && n > 1 {
-			return nil, fmt.Errorf("--since: position %s is of one partition: name one for each of the %d, as 0=%[1]s,1=%[1]s, or a time", position, n)
+			return nil, fmt.Errorf("--since: position %s belongs to one partition: give one for each of the %d, as "+
+				"0=%[1]s,1=%[1]s, or a time", position, n)
 		}
 		db, number, err := partition(strings.TrimSpace(name), databases)
 		if err != nil {
@@ -189,7 +190,7 @@ func lastSwitch(ctx context.Context, a, b map[int]*Live) (since Times, err error
 	}
 	if since == (Times{}) {
 		return since, failure.New(failure.NotFound, "give a time",
-			"clients were never let into or shut out of these clusters")
+			"these clusters were never opened or closed to clients")
 	}
 	return since, nil
 }

@@ -125,7 +125,8 @@ func (f *finder) add(line []byte) error {
 		return nil
 	}
 	if l.Kind == event.LineFiltered {
-		return failure.New(failure.Invalid, "export it again, without a filter", "event %s was exported with a filter: it isn't known what is missing", l.Stamp.Position)
+		return failure.New(failure.Invalid, "export it again, without a filter",
+			"event %s was exported with a filter, so the missing writes are unknown", l.Stamp.Position)
 	}
 	if err := f.begin(l); err != nil {
 		return err

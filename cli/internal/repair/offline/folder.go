@@ -59,7 +59,7 @@ type Partition struct {
 func Open(dir string) (*Folder, error) {
 	id, err := textfile.Read(filepath.Join(dir, "myid"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s isn't a node's data folder: it has no file myid%s", dir, suggest(dir))
+		return nil, fmt.Errorf("%s isn't a node's data directory: it has no file myid%s", dir, suggest(dir))
 	}
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func Create(path string, head Head, scope string) (*Writer, error) {
 
 // notes explain a plan to the person who edits it.
 var notes = []string{
-	"Each line is a key that differs. Its first words say what it gets in both clusters, and may be edited:",
+	"Each line is a key that differs. Its first words choose the content for both clusters, and may be edited:",
 	"  take A   the content of A",
 	"  take B   the content of B",
 	"  leave    nothing is done",
@@ -76,7 +76,8 @@ func (w *Writer) begin(head Head, scope string) error {
 	}
 	same := make([]byte, len(text))
 	if n, err := io.ReadFull(w.file, same); string(same[:n]) != string(text) {
-		return errors.Join(onlyRead(err), failure.New(failure.Conflict, "remove it to begin anew", "%s was begun for another comparison", w.file.Name()))
+		return errors.Join(onlyRead(err), failure.New(failure.Conflict,
+			"remove it to start over", "%s was begun for another comparison", w.file.Name()))
 	}
 	end, err := w.resume(int64(len(text)))
 	if err == nil {

@@ -157,7 +157,7 @@ const noteWithin = 3 * time.Second
 func carrySettings(ctx context.Context, r *Run, p *profiles) error {
 	from, to := r.From.Profile(p.namespace), r.To.Profile(p.namespace)
 	if err := profile.Carry(ctx, from, to, p.from, p.to); err != nil {
-		return r.refuseUnlessForced(failure.New(failure.Refused, "--force switches over all the same", "%w",
+		return r.refuseUnlessForced(failure.New(failure.Refused, "--force switches over anyway", "%w",
 			client.Wrong("carrying to "+p.to.Cluster, err)))
 	}
 	merged, err := to.Profile(ctx)
@@ -166,7 +166,7 @@ func carrySettings(ctx context.Context, r *Run, p *profiles) error {
 	}
 	merged.Groups, p.to = p.to.Groups, merged
 	if l := p.lack().Undelivered(); l != nil {
-		return r.refuseUnlessForced(failure.New(failure.Refused, l.Action+". --force switches over all the same",
+		return r.refuseUnlessForced(failure.New(failure.Refused, l.Action+". --force switches over anyway",
 			"%s", l))
 	}
 	return nil

@@ -36,7 +36,8 @@ func (r *Run) compareBefore(ctx context.Context) (string, error) {
 		}
 		c, err := r.open(ctx, ns)
 		if err != nil && failure.Of(err).Code == failure.NotSupported {
-			r.warn("%v: everything is compared while clients can write to neither cluster, which takes longer the more there is", err)
+			r.warn("%v: all data is compared while clients can write to neither cluster, so the downtime grows "+
+				"with the data", err)
 			r.Verify = VerifyFull
 			return "", nil
 		}
@@ -51,7 +52,7 @@ func (r *Run) compareBefore(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	return ", and they hold the same", nil
+	return ", and they have the same data", nil
 }
 
 func (r *Run) open(ctx context.Context, namespace string) (*diff.Recheck, error) {

@@ -35,13 +35,13 @@ func addChangefeedSteps(r *Run) error {
 	r.fresh.Application.Changefeeds = true
 	if i := slices.IndexFunc(r.steps, func(s Step) bool { return s.Name == stepVerify }); i >= 0 {
 		r.steps = slices.Insert(r.steps, i+1, Step{
-			Name: stepDrain, Title: "the first cluster's changefeeds deliver their last changes",
+			Name: stepDrain, Title: "let the old primary's changefeeds deliver their last changes",
 			Changes: true, Do: drainChangefeeds, Undo: resumeChangefeeds,
 			Plan: func(r *Run) string { return "pause at their ends: " + moving(r) },
 		})
 	}
 	r.steps = append(r.steps, Step{
-		Name: stepTakeOver, Title: "the second cluster continues the changefeeds' streams",
+		Name: stepTakeOver, Title: "continue the changefeeds in the new primary",
 		Changes: true, Do: takeOverChangefeeds,
 		Plan: func(r *Run) string { return "create in " + r.state.To.Cluster + ": " + moving(r) },
 	})

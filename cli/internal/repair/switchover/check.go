@@ -99,7 +99,8 @@ func (r *Run) undiverged(ctx context.Context) error {
 			if diverged == 0 {
 				continue
 			}
-			err = r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("bring them into line: zankv-repair conflicts list --diverged --nodes %s --namespace %s", one.cluster, ns),
+			err = r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("resolve them: zankv-repair "+
+				"conflicts list --diverged --nodes %s --namespace %s", one.cluster, ns),
 				"cluster %s has %s in namespace %s", one.id, term.Count(int(diverged), "diverged key"), ns))
 			if err != nil {
 				return err
@@ -123,7 +124,7 @@ func (r *Run) healthy(ctx context.Context, c *client.Cluster, namespace string) 
 		}
 	}
 	if len(dead) > 0 {
-		r.warn("cluster %s: nodes that are dead: %s", top.Cluster, strings.Join(dead, ", "))
+		r.warn("cluster %s has dead nodes: %s", top.Cluster, strings.Join(dead, ", "))
 	}
 	for _, p := range top.Partitions {
 		if p.Leader == "" {
@@ -131,7 +132,7 @@ func (r *Run) healthy(ctx context.Context, c *client.Cluster, namespace string) 
 		}
 	}
 	if len(headless) > 0 {
-		return failure.New(failure.Refused, "see that a majority of each one's nodes runs, and run it again",
+		return failure.New(failure.Refused, "check that a majority of each one's nodes runs, and run it again",
 			"cluster %s: partitions without a leader: %s", top.Cluster, strings.Join(headless, ", "))
 	}
 	// Call each leader, because a leader in the topology may be gone.
@@ -170,7 +171,9 @@ func (r *Run) clocks(ctx context.Context) error {
 	said := fmt.Sprintf("the clocks of %s and %s are %s apart", first.Node, last.Node, term.Seconds(apart.Seconds()))
 	switch {
 	case apart > clockMost:
-		return r.refuseUnlessForced(failure.New(failure.Refused, "set the clocks (NTP): what is written with a late clock loses against what an early one wrote", "%s", said))
+		return r.refuseUnlessForced(failure.New(failure.Refused,
+			"set the clocks (NTP): a write under a slow clock loses against an earlier one under a fast clock",
+			"%s", said))
 	case apart > clockTold:
 		r.warn("%s", said)
 	}
@@ -186,7 +189,7 @@ func (r *Run) roles(ctx context.Context) error {
 		}
 		if !to.Closed() {
 			err := r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("close it: POST /synceronly?enable=true&namespace=%s on a node of %s", ns, r.state.To.Cluster),
-				"clients can write to namespace %s of %s: what is written there and here can't be compared while it changes", ns, r.state.To.Cluster))
+				"clients can write to namespace %s of %s, so the clusters can't be compared", ns, r.state.To.Cluster))
 			if err != nil {
 				return err
 			}
@@ -217,8 +220,11 @@ func (r *Run) flowing(ctx context.Context) (string, error) {
 		behind = max(0, time.Since(time.Unix(0, all.time)))
 	}
 	if behind > r.MaxLag {
-		return "", r.refuseUnlessForced(failure.New(failure.Refused, "see that the syncer runs (zankv-cdc doctor --nodes "+r.From.String()+"), wait until it has caught up, or allow more with --max-lag: for so long nobody could write",
+		return "", r.refuseUnlessForced(failure.New(failure.Refused,
+			"check that the syncer runs (zankv-cdc doctor --nodes "+r.From.String()+"), "+
+				"wait until it has caught up, or raise --max-lag, which allows a longer write downtime",
 			"%s is %s and %s behind %s", r.state.To.Cluster, term.Seconds(behind.Seconds()), term.Count(all.entries, "entry"), r.state.From.Cluster))
 	}
-	return fmt.Sprintf("both clusters are well; %s is %s behind %s", r.state.To.Cluster, term.Count(all.entries, "entry"), r.state.From.Cluster), nil
+	return fmt.Sprintf("both clusters are healthy; %s is %s behind %s",
+		r.state.To.Cluster, term.Count(all.entries, "entry"), r.state.From.Cluster), nil
 }

@@ -140,7 +140,7 @@ func (r *Run) drain(ctx context.Context, t *Topic) error {
 	to := r.state.To.Cluster
 	if t.Unread != "" {
 		return r.refuseUnlessForced(failure.New(failure.Refused, "if this machine needs other addresses or "+
-			"credentials for Kafka, give them with --kafka URI; --force opens "+to+" all the same",
+			"credentials for Kafka, give them with --kafka URI; --force opens "+to+" anyway",
 			"changes may wait in Kafka: %s", t.Unread))
 	}
 	before, moved := map[string]string{}, time.Now()
@@ -160,7 +160,7 @@ func (r *Run) drain(ctx context.Context, t *Topic) error {
 		}
 		if time.Since(moved) > drainStall {
 			return r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("start or resume the consumer: "+
-				"zankv-cdc sync --source '%s' --target %s; --force opens %s all the same", t.uri, r.To, to),
+				"zankv-cdc sync --source '%s' --target %s; --force opens %s anyway", t.uri, r.To, to),
 				"%s", t.lacking(to)))
 		}
 		if !told {

@@ -46,7 +46,7 @@ type Comparison struct {
 func verify(ctx context.Context, r *Run) (string, error) {
 	switch r.Verify {
 	case VerifyNone:
-		return "left out (--verify none)", nil
+		return "skipped (--verify none)", nil
 	case VerifyFull:
 		return verifyFull(ctx, r)
 	}
@@ -69,9 +69,10 @@ func verify(ctx context.Context, r *Run) (string, error) {
 		}
 	}
 	if !same {
-		return "the clusters differ, and --force goes on", nil
+		return "the clusters differ; continuing because of --force", nil
 	}
-	return fmt.Sprintf("both clusters hold the same: %d keys that changed last were compared again", r.recent+compared), nil
+	return fmt.Sprintf("both clusters have the same data: %d recently changed keys were compared again",
+		r.recent+compared), nil
 }
 
 func planVerify(r *Run) string {
@@ -111,7 +112,8 @@ func (r *Run) lastLook(ctx context.Context, namespace string) (compared int, une
 
 func (r *Run) differ(namespace, keys string) *failure.Failure {
 	return failure.New(failure.Refused,
-		fmt.Sprintf("see the differences, and mend them: zankv-repair diff --a %s --b %s --namespace %s --plan FILE. --force switches over all the same", r.From, r.To, namespace),
+		fmt.Sprintf("see the differences, and repair them: zankv-repair diff --a %s --b %s --namespace %s --plan "+
+			"FILE. --force switches over anyway", r.From, r.To, namespace),
 		"namespace %s differs between %s and %s: %s", namespace, r.state.From.Cluster, r.state.To.Cluster, keys)
 }
 
@@ -153,7 +155,7 @@ func verifyFull(ctx context.Context, r *Run) (string, error) {
 		}
 	}
 	if !same {
-		return "the clusters differ, and --force goes on", nil
+		return "the clusters differ; continuing because of --force", nil
 	}
 	return "the checksums of all hash slots agree: " + term.Count(keys, "key"), nil
 }
@@ -170,14 +172,15 @@ func slots(all []uint16) string {
 // adopt prepares From for To's changes from here on.
 func adopt(ctx context.Context, r *Run) (string, error) {
 	if r.NoReverse { // both clusters would keep expired keys and tombstones for a link that may never run
-		return "left out (--no-reverse): a new link back begins with a full sync", nil
+		return "skipped (--no-reverse): a new reverse link starts with a full sync", nil
 	}
 	if r.flowsBack == "" {
 		if err := r.adoptAll(ctx); err != nil {
 			return "", err
 		}
 	}
-	return fmt.Sprintf("what is written to %s from now on goes to %s without a full sync", r.state.To.Cluster, r.state.From.Cluster), nil
+	return fmt.Sprintf("new writes to %s replicate to %s without a full sync",
+		r.state.To.Cluster, r.state.From.Cluster), nil
 }
 
 func (r *Run) adoptAll(ctx context.Context) error {

@@ -171,7 +171,8 @@ func restartFeeds(ctx context.Context, r *Run) (string, error) {
 func stopReverse(ctx context.Context, r *Run) (string, error) {
 	err := each(ctx, r.To, r.state.Resumed, (*admin.Client).Pause)
 	if err != nil || len(r.state.Resumed) == 0 {
-		return fmt.Sprintf("nothing was resumed in %s; a syncer that was started for the way back may be stopped", r.state.To.Cluster), err
+		return fmt.Sprintf("nothing was resumed in %s; you can stop a syncer that was started for the reverse link",
+			r.state.To.Cluster), err
 	}
 	said := "paused again: " + strings.Join(r.state.Resumed, ", ")
 	r.state.Resumed = nil
@@ -211,7 +212,7 @@ func startReverse(ctx context.Context, r *Run) (string, error) {
 		return r.flowsBack, nil
 	}
 	if r.NoReverse {
-		return "left out (--no-reverse). Later: " + r.syncCommand(), nil
+		return "skipped (--no-reverse). Later: " + r.syncCommand(), nil
 	}
 	service, err := admin.Dial(r.To.Nodes())
 	if err != nil {
@@ -267,7 +268,8 @@ func (r *Run) wayBack(ctx context.Context) error {
 			return err
 		}
 		if topic == "" && !slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns }) {
-			r.warn("no changefeed of %s leads back yet for namespace %s, and the switch waits for it. Have this ready, or add --no-reverse: %s",
+			r.warn("no changefeed of %s replicates namespace %s back yet, and the switch waits for one. Start "+
+				"this, or add --no-reverse: %s",
 				r.state.To.Cluster, ns, r.syncCommand())
 		}
 	}
@@ -341,10 +343,11 @@ func (r *Run) farewell() string {
 	if r.state.Kind == kindUnplanned {
 		return r.aftermath()
 	}
-	text := fmt.Sprintf("clients can write to %s, and no longer to %s. Point them there (%s); \"syncer_write_only\" in the nodes' configuration has no effect any more",
+	text := fmt.Sprintf("clients can write to %s, and %s is closed. Point them to %s; \"syncer_write_only\" in the "+
+		"nodes' configuration is overridden",
 		r.state.To.Cluster, r.state.From.Cluster, term.Count(len(r.named), "namespace"))
 	if r.NoReverse {
-		text += ". Nothing brings changes back yet: " + r.syncCommand()
+		text += ". No syncer replicates changes back yet: " + r.syncCommand()
 	}
 	return text
 }

@@ -70,7 +70,7 @@ func (r *Run) lag(ctx context.Context, namespace string, ends []event.Position) 
 		return lag{}, err
 	}
 	if int(from.Partitions) != len(ends) || len(sources) != len(ends) || int(to.Partitions) != len(places) {
-		return lag{}, fmt.Errorf("namespace %s was made anew while it was looked at", namespace)
+		return lag{}, fmt.Errorf("namespace %s was recreated during the check", namespace)
 	}
 	all := lag{time: math.MaxInt64}
 	for n, end := range ends {
@@ -81,8 +81,10 @@ func (r *Run) lag(ctx context.Context, namespace string, ends []event.Position) 
 				return lag{}, err
 			}
 			if there := event.History(s.Sender.GetHistory()); there.Differs(event.History(sources[n].GetHistory())) {
-				return lag{}, failure.New(failure.Refused, "see that a syncer runs, and wait for its full sync: zankv-cdc changefeed query --nodes "+r.From.String(),
-					"%s was rebuilt: what partition %s-%d of %s has of %s-%d is of the lost log", r.state.From.Cluster, namespace, target, r.state.To.Cluster, namespace, n)
+				return lag{}, failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: "+
+					"zankv-cdc changefeed query --nodes "+r.From.String(),
+					"%s was rebuilt: partition %s-%d of %s holds changes of %s-%d from the lost log",
+					r.state.From.Cluster, namespace, target, r.state.To.Cluster, namespace, n)
 			}
 			all.time = min(all.time, s.Time)
 			if reached := position(s.Reached.GetPosition()); behind(s.Reached, end) {
@@ -151,15 +153,17 @@ func (r *Run) usable(s *replaypb.SenderPlace, namespace string, n int, target ui
 	switch {
 	case s == nil:
 		return failure.New(failure.Refused, fmt.Sprintf("start it, and wait until it has caught up: zankv-cdc sync --source %s --target %s --namespace %s", r.From, r.To, namespace),
-			"no syncer has ever brought what partition %s-%d of %s holds to partition %s-%d of %s", namespace, n, r.state.From.Cluster, namespace, target, r.state.To.Cluster)
+			"no syncer has ever replicated partition %s-%d of %s to partition %s-%d of %s",
+			namespace, n, r.state.From.Cluster, namespace, target, r.state.To.Cluster)
 	case s.Base == nil && position(s.Reached.GetPosition()).IsZero() && s.Reached.GetDone() == 0 && s.Time == 0:
-		return failure.New(failure.Refused, "see that a syncer runs, and wait for its full sync: zankv-cdc changefeed query --nodes "+r.From.String(),
+		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: zankv-cdc "+
+			"changefeed query --nodes "+r.From.String(),
 			"the full sync of partition %s-%d of %s into %s-%d of %s hasn't begun", namespace, n, r.state.From.Cluster, namespace, target, r.state.To.Cluster)
 	case s.Base != nil:
 		return failure.New(failure.Refused, "wait until it is done: zankv-cdc changefeed query --nodes "+r.From.String(),
 			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n, r.state.From.Cluster, namespace, target, r.state.To.Cluster, s.Through)
 	case s.NeedsSync != "" && len(s.Missing) > 0:
-		return failure.New(failure.Refused, "see that a syncer runs, and wait for its full sync",
+		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync",
 			"%s-%d of %s needs a full sync from %s: %s",
 			namespace, target, r.state.To.Cluster, r.state.From.Cluster, s.NeedsSync)
 	}

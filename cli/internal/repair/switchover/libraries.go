@@ -67,7 +67,7 @@ func (r *Run) refuseLibraries(namespace string, names []string) error {
 	if slices.ContainsFunc(names, library.IsIndex) {
 		remedy += "Indexes need placedriver ctl upgrade formats in " + to + ". "
 	}
-	problem := failure.New(failure.Refused, remedy+"--force switches over all the same",
+	problem := failure.New(failure.Refused, remedy+"--force switches over anyway",
 		"namespace %s differs between %s and %s: %s", namespace, from, to, libraries.Named(names))
 	if r.Verify == VerifyNone {
 		r.warn("%s", problem.Message)
@@ -97,7 +97,7 @@ func verifyAll(ctx context.Context, r *Run) (string, error) {
 	}
 	found, err := verify(ctx, r)
 	if err == nil && !same && r.Verify != VerifyNone {
-		found = "the clusters differ, and --force goes on"
+		found = "the clusters differ; continuing because of --force"
 	}
 	return found, err
 }

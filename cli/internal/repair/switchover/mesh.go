@@ -146,7 +146,7 @@ func (s *survey) skipped(k *known, namespace string, skipped client.Skipped) {
 	direct := s.way(gap.Origin, k.id, namespace)
 	switch {
 	case skipped.Syncs:
-		gap.Action = fmt.Sprintf("a full sync from %s brings them: see that its syncer runs", gap.Holder)
+		gap.Action = fmt.Sprintf("a full sync from %s brings them: check that its syncer runs", gap.Holder)
 	case direct != nil && direct.State == WayRuns:
 		return
 	case s.find(gap.Origin) != nil:

@@ -165,7 +165,7 @@ func (r *Run) Missing() error {
 	}
 	to, lacks := r.state.To.Cluster, strings.Join(r.state.Missing, "; ")
 	if r.state.Finished == "" {
-		return failure.New(failure.Missing, "without --dry-run it is opened all the same",
+		return failure.New(failure.Missing, "without --dry-run it is opened anyway",
 			"%s lacks data of %s: %s", to, r.state.From.Cluster, lacks)
 	}
 	return failure.New(failure.Missing, "the failover is done; "+r.state.Report+".txt says how to get the data",

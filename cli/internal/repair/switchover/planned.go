@@ -25,30 +25,36 @@ const (
 // PlannedSteps returns the steps of a planned switch.
 func PlannedSteps() []Step {
 	return []Step{
-		{Name: stepCheck, Title: "both clusters are well, and changes go from the one to the other", Do: checkAll},
-		{Name: stepStop, Title: "clients may no longer write to the first cluster", Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
-		{Name: stepCatchUp, Title: "the second cluster gets all that was written to the first", Do: catchUp, Plan: func(r *Run) string {
+		{Name: stepCheck, Title: "both clusters are healthy, and the old primary replicates to the new one",
+			Do: checkAll},
+		{Name: stepStop, Title: "close the old primary to clients",
+			Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
+		{Name: stepCatchUp, Title: "wait until the new primary has all writes", Do: catchUp, Plan: func(r *Run) string {
 			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
 		}},
-		{Name: stepVerify, Title: "both clusters hold the same", Do: verifyAll, Plan: planVerify},
-		{Name: stepFeed, Title: "what carries changes from the first to the second keeps running", Do: keepFeeds, Plan: func(r *Run) string {
+		{Name: stepVerify, Title: "compare the data of both clusters", Do: verifyAll, Plan: planVerify},
+		{Name: stepFeed, Title: "keep the link from the old primary running", Do: keepFeeds, Plan: func(r *Run) string {
 			return fmt.Sprintf("nothing: the changefeeds of %s that lead to %s keep running", r.state.From.Cluster, r.state.To.Cluster)
 		}, Undo: restartFeeds},
-		{Name: stepAdopt, Title: "the way back begins where the second cluster is now, without a full sync", Do: adopt, Plan: func(r *Run) string {
-			if r.NoReverse {
-				return "nothing: --no-reverse"
-			}
-			return fmt.Sprintf("make the present positions of %s the places in %s from which changes come back", r.state.To.Cluster, r.state.From.Cluster)
-		}},
-		{Name: stepReverse, Title: "changes go from the second to the first", Changes: true, Do: startReverse, Plan: func(r *Run) string {
-			if r.NoReverse {
-				return "nothing: --no-reverse"
-			}
-			return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s", r.state.To.Cluster, r.state.From.Cluster, r.syncCommand())
-		}, Undo: stopReverse},
-		{Name: stepOpen, Title: "clients may write to the second cluster", Changes: true, Ready: stillClosed, Do: openTo, Plan: func(r *Run) string {
-			return fmt.Sprintf("POST /synceronly?enable=false, on a node of %s", r.state.To.Cluster)
-		}},
+		{Name: stepAdopt, Title: "start the reverse link at the new primary's positions, without a full sync",
+			Do: adopt, Plan: func(r *Run) string {
+				if r.NoReverse {
+					return "nothing: --no-reverse"
+				}
+				return fmt.Sprintf("record the current positions of %s in %s as the start of the reverse link",
+					r.state.To.Cluster, r.state.From.Cluster)
+			}},
+		{Name: stepReverse, Title: "replicate from the new primary to the old one",
+			Changes: true, Do: startReverse, Plan: func(r *Run) string {
+				if r.NoReverse {
+					return "nothing: --no-reverse"
+				}
+				return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s", r.state.To.Cluster, r.state.From.Cluster, r.syncCommand())
+			}, Undo: stopReverse},
+		{Name: stepOpen, Title: "open the new primary to clients",
+			Changes: true, Ready: stillClosed, Do: openTo, Plan: func(r *Run) string {
+				return fmt.Sprintf("POST /synceronly?enable=false, on a node of %s", r.state.To.Cluster)
+			}},
 	}
 }
 
@@ -125,7 +131,8 @@ func openState(ctx context.Context, o Options, fresh *State, steps []Step) (r *R
 		}
 	case len(o.Namespaces) > 0 && !slices.Equal(homes(nil, o.Namespaces), homes(nil, kept.Namespaces)):
 		r.Close()
-		return nil, false, failure.New(failure.Refused, "leave --namespace out to go on with it, or add --abort to take it back first",
+		return nil, false, failure.New(failure.Refused, "leave --namespace out to resume it, or first undo it with "+
+			"--abort",
 			"a %s of namespaces %s is under way, see %s", kept.Kind, strings.Join(kept.Namespaces, ", "), o.File)
 	default:
 		r.state = kept

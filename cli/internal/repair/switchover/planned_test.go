@@ -183,7 +183,7 @@ func TestRefused(t *testing.T) {
 	w.B.SetClosed(t, true)
 	refusal(t, planned(t.Context(), w.options(t, w.B, w.A, nil)), "clients can write to namespace default of dc-a")
 	w.A.SetClosed(t, true)
-	refusal(t, planned(t.Context(), w.options(t, w.B, w.A, nil)), "no syncer has ever brought")
+	refusal(t, planned(t.Context(), w.options(t, w.B, w.A, nil)), "no syncer has ever replicated")
 	o := w.options(t, w.A, w.A, nil)
 	if err := planned(t.Context(), o); failure.Of(err).Code != failure.Invalid {
 		t.Errorf("to itself: %v", err)
@@ -234,7 +234,7 @@ func TestOpenedMeanwhile(t *testing.T) {
 		}
 	})
 	o.NoReverse = true
-	refusal(t, planned(t.Context(), o), "was opened to clients since")
+	refusal(t, planned(t.Context(), o), "was reopened to clients")
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
 		t.Error("it isn't as before")
 	}

@@ -229,7 +229,8 @@ func (report *Report) write(path string) error {
 func (report *Report) text() string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Failover from %s to %s, %s\n\n", report.From, report.To, report.At)
-	fmt.Fprintf(&b, "%s has everything that was made in these partitions of %s up to %s, and of each what stands in its log up to these positions:\n\n", report.To, report.From, report.Until)
+	fmt.Fprintf(&b, "%s has all writes that were made in these partitions of %s up to %s, and each log up to these "+
+		"positions:\n\n", report.To, report.From, report.Until)
 	t := term.NewTable("PARTITION OF "+report.From, "UP TO", "TIME", "IN "+report.To)
 	for _, h := range report.Have {
 		var at []string
@@ -241,7 +242,7 @@ func (report *Report) text() string {
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
 	report.gaps(&b)
 	report.verdict(&b)
-	fmt.Fprintf(&b, "\nThe partitions of %s itself were at, and clients could write there after:\n\n", report.To)
+	fmt.Fprintf(&b, "\nThe partitions of %s were at these positions when it was opened to clients:\n\n", report.To)
 	t = term.NewTable("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
 	for _, o := range report.Own {
 		opened := term.None
@@ -274,15 +275,15 @@ func (report *Report) advice(b *bytes.Buffer) {
 	say("\nWhen %s is back:\n", report.From)
 	say("1. Keep its clients out, before its network is open to them. POST /synceronly?enable=true on one of its nodes does the same:")
 	say("     zankv-repair close --nodes %s --namespace %s", from, all)
-	say("2. See what it acknowledged and %s never got:", report.To)
+	say("2. List the writes that it acknowledged and %s never received:", report.To)
 	for _, ns := range report.namespaces {
 		say("     zankv-repair loss --nodes %s --survivor %s --namespace %s", from, to, ns)
 	}
-	say("   Save it, in case that %s dies again:", report.From)
+	say("   Save them, in case %s dies again:", report.From)
 	for _, ns := range report.namespaces {
 		say("     zankv-repair export unsent-%s.jsonl --nodes %s --survivor %s --namespace %[1]s", ns, from, to)
 	}
-	say("3. Have syncers carry the changes in both directions. Leave out those that run already:")
+	say("3. Start syncers in both directions, unless they are running:")
 	say("     zankv-cdc sync --source %s --target %s --namespace %s", from, to, all+report.linkOptions)
 	say("     zankv-cdc sync --source %s --target %s --namespace %s", to, from, all+report.linkOptions)
 	if len(report.Topics) > 0 {
@@ -295,17 +296,17 @@ func (report *Report) advice(b *bytes.Buffer) {
 	for _, id := range report.paused {
 		say("     zankv-cdc changefeed resume --nodes %s -c %s", to, id)
 	}
-	say("4. When each has the other's changes, find the keys that were changed in both, and bring them into line:")
+	say("4. When both have caught up, find the keys that were changed in both, and repair them:")
 	say("     zankv-repair status --clusters %s,%s", from, to)
 	for _, ns := range report.namespaces {
 		say("     zankv-repair diff --a %s --b %s --namespace %s --since last-switch --plan %[3]s.plan", from, to, ns)
 		say("     zankv-repair apply %s.plan", ns)
 	}
-	say("   Then nothing differs any more:")
+	say("   Check that nothing differs:")
 	for _, ns := range report.namespaces {
 		say("     zankv-repair diff --a %s --b %s --namespace %s", from, to, ns)
 	}
-	say("   If status still counts diverged keys, their contents are equal. Settle them:")
+	say("   If status still counts diverged keys, their contents are equal. Resolve them:")
 	for _, ns := range report.namespaces {
 		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", to, from, ns)
 		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", from, to, ns)

@@ -255,7 +255,7 @@ func (r *Run) refuseUnlessForced(problem *failure.Failure) error {
 	if !r.Force {
 		return problem
 	}
-	r.warn("%s (going on: --force)", problem.Message)
+	r.warn("%s (continuing because of --force)", problem.Message)
 	return nil
 }
 
@@ -312,9 +312,11 @@ func (r *Run) wayOut() string {
 	case r.state.done(stepOpen) != nil:
 		return fmt.Sprintf("Clients can write to %s: run the same command again to finish", r.state.To.Cluster)
 	case r.state.begun(stepOpen) != nil:
-		return fmt.Sprintf("Whether clients may write to %s isn't certain: run the same command again to go on", r.state.To.Cluster)
+		return fmt.Sprintf("It is unknown whether clients can write to %s: run the same command again to resume",
+			r.state.To.Cluster)
 	case r.state.begun(stepStop) != nil:
-		return fmt.Sprintf("Clients can write to neither cluster now. Go on: run the same command again. Go back, to %s as it was: add --abort", r.state.From.Cluster)
+		return fmt.Sprintf("Clients can write to neither cluster. To resume, run the same command again. To reopen "+
+			"%s, add --abort", r.state.From.Cluster)
 	}
 	return "Nothing was switched yet: run the same command again"
 }
@@ -364,7 +366,7 @@ func (r *Run) undoSteps(ctx context.Context) error {
 		if err != nil {
 			r.say(Line{Step: s.Name, State: Failed, Message: err.Error()})
 			f := failure.Of(fmt.Errorf("undoing step %s: %w", s.Name, err))
-			f.Action += " Run it again with --abort: what is undone isn't undone twice"
+			f.Action += " Run it again with --abort; finished steps aren't repeated"
 			return f
 		}
 		r.say(Line{Step: s.Name, State: Undone, Message: found})
@@ -389,8 +391,9 @@ func (r *Run) mayAbort(ctx context.Context) error {
 }
 
 func (r *Run) tooLate() error {
-	return failure.New(failure.Refused, fmt.Sprintf("go on with it (without --abort), and then switch back: zankv-repair switchover --from %s --to %s", r.To, r.From),
-		"clients can write to %s already: what they wrote there would be lost by going back", r.state.To.Cluster)
+	return failure.New(failure.Refused, fmt.Sprintf("finish the switch (without --abort), and then switch back: "+
+		"zankv-repair switchover --from %s --to %s", r.To, r.From),
+		"clients can already write to %s, and going back would lose those writes", r.state.To.Cluster)
 }
 
 func now() string { return time.Now().UTC().Format(time.RFC3339) }

@@ -97,7 +97,8 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 		}
 	}
 	if len(s.all) == 0 {
-		return nil, failure.New(failure.Unavailable, "see that the nodes run, and that their gRPC port (12382 by default) can be reached from here", "no node answers")
+		return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their gRPC port (12382 by "+
+			"default) can be reached from here", "no node answers")
 	}
 	if err := s.follow(ctx); err != nil {
 		return nil, err

@@ -188,9 +188,12 @@ func (f *file) read() (*State, error) {
 	var s State
 	switch err := json.Unmarshal(b, &s); {
 	case err != nil:
-		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away: without it a switch that was begun can't be gone on with", "%s is no state of a switch: %w", f.path, err)
+		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away; an "+
+			"unfinished switch can't be resumed without it",
+			"%s isn't the state file of a switch: %w", f.path, err)
 	case s.Format != stateFormat:
-		return nil, failure.New(failure.Invalid, "go on with the program that wrote it", "%s has format %d, this program knows %d", f.path, s.Format, stateFormat)
+		return nil, failure.New(failure.Invalid, "resume with the release that wrote it",
+			"%s has format %d, this program knows %d", f.path, s.Format, stateFormat)
 	}
 	return &s, nil
 }

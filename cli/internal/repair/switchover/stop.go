@@ -110,7 +110,7 @@ func stillClosed(ctx context.Context, r *Run) error {
 		at, err := positionsOf(roles)
 		if err != nil || !roles.Closed() || strings.Join(at, " ") != strings.Join(r.state.Closed[ns], " ") {
 			return failure.New(failure.Refused, "",
-				"namespace %s of %s was opened to clients since it was closed: what was found then doesn't count any more", ns, r.state.From.Cluster)
+				"namespace %s of %s was reopened to clients, so the earlier checks are void", ns, r.state.From.Cluster)
 		}
 	}
 	if r.state.begun(stepOpen) != nil {
@@ -139,14 +139,14 @@ func catchUp(ctx context.Context, r *Run) (string, error) {
 	var first, least uint64
 	for looks := 0; ; looks++ {
 		if same, err := r.same(ctx); same || err != nil {
-			return fmt.Sprintf("%s has all of %s", r.state.To.Cluster, r.state.From.Cluster), err
+			return fmt.Sprintf("%s has all writes of %s", r.state.To.Cluster, r.state.From.Cluster), err
 		}
 		left, err := r.left(ctx)
 		if err != nil {
 			return "", err
 		}
 		if len(left.missing) == 0 {
-			return fmt.Sprintf("%s has all of %s", r.state.To.Cluster, r.state.From.Cluster), nil
+			return fmt.Sprintf("%s has all writes of %s", r.state.To.Cluster, r.state.From.Cluster), nil
 		}
 		if looks == 0 || left.entries < least {
 			least, moved = left.entries, time.Now()
@@ -160,7 +160,8 @@ func catchUp(ctx context.Context, r *Run) (string, error) {
 		}
 		if time.Since(moved) > stall {
 			return "", failure.New(failure.Unavailable, "see what holds the syncer back: zankv-cdc doctor --nodes "+r.From.String(),
-				"nothing came for %s; still to come: %s: %s", term.Seconds(stall.Seconds()), term.Count(left.entries, "entry"), strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
+				"no progress for %s; still missing: %s: %s",
+				term.Seconds(stall.Seconds()), term.Count(left.entries, "entry"), strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
 		}
 		if err := wait.For(ctx, poll); err != nil {
 			return "", err

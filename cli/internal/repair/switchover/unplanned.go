@@ -19,13 +19,15 @@ const stepRecord = "record"
 // UnplannedSteps returns the steps of a switch away from a dead cluster.
 func UnplannedSteps() []Step {
 	return []Step{
-		{Name: stepCheck, Title: "the first cluster is dead, and the second is well", Do: checkDead},
-		{Name: stepRecord, Title: "what the second cluster has of the first is written down", Changes: true, Do: record, Plan: func(r *Run) string {
-			return "write " + r.reportFile() + ".json and .txt"
-		}},
-		{Name: stepOpen, Title: "clients may write to the second cluster", Changes: true, Do: openAfterRecord, Plan: func(r *Run) string {
-			return fmt.Sprintf("POST /synceronly?enable=false, on a node of %s", r.state.To.Cluster)
-		}},
+		{Name: stepCheck, Title: "the old primary is dead, and the standby is healthy", Do: checkDead},
+		{Name: stepRecord, Title: "record which writes of the old primary the standby has",
+			Changes: true, Do: record, Plan: func(r *Run) string {
+				return "write " + r.reportFile() + ".json and .txt"
+			}},
+		{Name: stepOpen, Title: "open the new primary to clients",
+			Changes: true, Do: openAfterRecord, Plan: func(r *Run) string {
+				return fmt.Sprintf("POST /synceronly?enable=false, on a node of %s", r.state.To.Cluster)
+			}},
 	}
 }
 
@@ -95,7 +97,8 @@ func sourceOf(o Options, to string, sources map[string]bool) (string, error) {
 	case o.FromID != "":
 		return "", failure.New(failure.NotFound, "check --from and --namespace", "cluster %s has nothing of a cluster %q", to, o.FromID)
 	}
-	return "", failure.New(failure.NotFound, "if clients shall write there all the same: POST /synceronly?enable=false on one of its nodes", "cluster %s never got changes of another cluster: there is nothing to fail over from", to)
+	return "", failure.New(failure.NotFound, "to open it anyway: POST /synceronly?enable=false on one of its nodes",
+		"cluster %s never received changes from another cluster, so there is nothing to fail over from", to)
 }
 
 const (
@@ -126,7 +129,9 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 			return "", failure.New(failure.Invalid, "", "--from-nodes are of cluster %s, not of %s", top.Cluster, r.state.From.Cluster)
 		case err == nil:
 			r.answering = top
-			err := r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("switch over as planned: zankv-repair switchover --from %s --to %s. --force opens %s all the same: what is written to both then meets as conflicts",
+			err := r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("use a planned switchover: "+
+				"zankv-repair switchover --from %s --to %s. --force opens %s anyway, and writes to both "+
+				"clusters can then conflict",
 				r.From, r.To, r.state.To.Cluster), "cluster %s answers", r.state.From.Cluster))
 			if err != nil {
 				return "", err
@@ -149,7 +154,7 @@ func checkDead(ctx context.Context, r *Run) (string, error) {
 			return "", err
 		}
 	}
-	return fmt.Sprintf("%s is well, and nothing comes from %s", r.state.To.Cluster, r.state.From.Cluster), nil
+	return fmt.Sprintf("%s is healthy, and no changes arrive from %s", r.state.To.Cluster, r.state.From.Cluster), nil
 }
 
 // checkSilent refuses the switch if changes still arrive from From.
@@ -185,7 +190,7 @@ func (r *Run) checkSilent(ctx context.Context) error {
 func (r *Run) stillSends(sign string, within time.Duration) *failure.Failure {
 	from := r.state.From.Cluster
 	return failure.New(failure.Refused, fmt.Sprintf("close %s to clients first (POST /synceronly?enable=true there), "+
-		"or stop its syncer; --force opens %s all the same", from, r.state.To.Cluster),
+		"or stop its syncer; --force opens %s anyway", from, r.state.To.Cluster),
 		"%s still sends: %s within %s", from, sign, within)
 }
 
@@ -208,7 +213,8 @@ func (r *Run) checkpoints(ctx context.Context, direct bool) (all map[string]stri
 					continue
 				}
 				if s.Sender.GetCluster() == r.state.From.Cluster && s.Sender.GetNamespace() == ns {
-					at := fmt.Sprintf("the place of %s/%s-%d in %s-%d", r.state.From.Cluster, ns, s.Sender.GetPartition(), ns, n)
+					at := fmt.Sprintf("the position of %s/%s-%d in %s-%d",
+						r.state.From.Cluster, ns, s.Sender.GetPartition(), ns, n)
 					last = max(last, s.Time)
 					all[at] = fmt.Sprint(position(s.Reached.GetPosition()), s.Reached.GetDone(), s.Time, position(s.Base), s.Through)
 				}
@@ -228,10 +234,12 @@ func record(ctx context.Context, r *Run) (string, error) {
 		return "", fmt.Errorf("the report: %w", err)
 	}
 	r.state.Report = r.reportFile()
-	text := fmt.Sprintf("%s.json and .txt say what %s has of %s, up to %s", r.reportFile(), report.To, report.From, report.Until)
+	text := fmt.Sprintf("%s.json and .txt list the writes that %s has of %s, up to %s",
+		r.reportFile(), report.To, report.From, report.Until)
 	text += ". Not checked: " + strings.Join(report.Unchecked, "; ")
 	if report.Incomplete {
-		r.warn("a full sync of %s was under way: what %s holds of it isn't one state, see the report", report.From, report.To)
+		r.warn("a full sync of %s was under way, so the data in %s is incomplete: see the report",
+			report.From, report.To)
 	}
 	if len(report.Unreplicated) > 0 {
 		r.warn("%s", report.neverReached())
@@ -273,6 +281,7 @@ func (r *Run) aftermath() string {
 			"shows that, with the remedy", strings.Join(r.state.Others, ", "), dead, to)
 	}
 	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, follow the steps in %s.txt. "+
-		"These tell what %[2]s took with it, and later what still differs: zankv-repair loss --nodes %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
+		"These list the unreplicated writes of %[2]s, and the keys that still differ: zankv-repair loss "+
+		"--nodes %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
 		r.state.To.Cluster, dead, r.state.Report, from, to) + others
 }

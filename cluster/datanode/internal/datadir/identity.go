@@ -18,10 +18,10 @@ import (
 func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock of the data folder: %w", err)
+		return nil, fmt.Errorf("lock of the data directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("data folder %s is in use by another process: %w", dir, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("data directory %s is in use by another process: %w", dir, err), f.Close())
 	}
 	return f, nil
 }
@@ -80,7 +80,8 @@ func CheckRole(dir, role string) error {
 		return Write(dir, roleFile, role+"\n")
 	}
 	if have := strings.TrimSpace(string(b)); have != role {
-		return fmt.Errorf("data folder %s belongs to a node with learner_role %q, not %q: give this node a folder of its own", dir, have, role)
+		return fmt.Errorf("data directory %s belongs to a node with learner_role %q, not %q: give this node a "+
+			"directory of its own", dir, have, role)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ type ReplicaID struct{ Raft, Group uint64 }
 func (id ReplicaID) String() string { return fmt.Sprintf("%d %d\n", id.Raft, id.Group) }
 
 // ErrOtherReplica is the refusal of CheckReplica.
-var ErrOtherReplica = errors.New("the folder belongs to another replica of the partition")
+var ErrOtherReplica = errors.New("the directory belongs to another replica of the partition")
 
 // ReadReplica returns the zero value if the folder doesn't say which replica it belongs to.
 func ReadReplica(dir string) (id ReplicaID, err error) {
@@ -57,8 +57,9 @@ func CheckReplica(dir string, id ReplicaID) error {
 	case have == ReplicaID{}:
 		return Write(dir, ReplicaFile, id.String())
 	case have != id:
-		return fmt.Errorf("%w: %s has replica %d of group %d, and metadata places replica %d of group %d here. If etcd was restored from an older backup, "+
-			"restore a newer one. Otherwise move the folder away and restart the node",
+		return fmt.Errorf("%w: %s has replica %d of group %d, and metadata places replica %d of group %d here. If "+
+			"etcd was restored from an older backup, restore a newer one. Otherwise move the directory away "+
+			"and restart the node",
 			ErrOtherReplica, dir, have.Raft, have.Group, id.Raft, id.Group)
 	}
 	return nil

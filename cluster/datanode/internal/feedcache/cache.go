@@ -141,7 +141,7 @@ func (c *Cache) Correct(ctx context.Context) error {
 		}
 		err := errors.Join(errs...)
 		if err != nil && again == nil && ctx.Err() == nil {
-			c.logger.Warn("the changefeeds in etcd can't be corrected, trying on", "err", err)
+			c.logger.Warn("the changefeeds in etcd can't be corrected; retrying", "err", err)
 		}
 		if again = nil; err != nil {
 			again = time.After(retryEvery)

@@ -68,10 +68,13 @@ var (
 	consumerEntries  = metric.Desc("cdc_consumer_lag_entries", "Entries that a registered consumer hasn't read", "partition", "consumer")
 	consumerBytes    = metric.Desc("cdc_consumer_lag_bytes", "Bytes of these", "partition", "consumer")
 	consumerLag      = metric.Desc("cdc_consumer_lag_seconds", "Age of the oldest of these", "partition", "consumer")
-	consumerLeft     = metric.Desc("cdc_consumer_headroom_bytes", "Bytes that may be written to the partition before the consumer's place is lost", "partition", "consumer")
-	consumerLeftDisk = metric.Desc("cdc_consumer_headroom_disk_bytes", "Bytes that may be written to the node's log before the consumer's place is lost", "partition", "consumer")
-	consumerLeftTime = metric.Desc("cdc_consumer_headroom_seconds", "Time before the consumer's place is lost", "partition", "consumer")
-	consumerLost     = metric.Desc("cdc_consumer_lost", "1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
+	consumerLeft     = metric.Desc("cdc_consumer_headroom_bytes",
+		"Bytes that may be written to the partition before the consumer's position is lost", "partition", "consumer")
+	consumerLeftDisk = metric.Desc("cdc_consumer_headroom_disk_bytes",
+		"Bytes that may be written to the node's log before the consumer's position is lost", "partition", "consumer")
+	consumerLeftTime = metric.Desc("cdc_consumer_headroom_seconds",
+		"Time before the consumer's position is lost", "partition", "consumer")
+	consumerLost = metric.Desc("cdc_consumer_lost", "1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
 )
 
 // collectConsumers exports the consumers of a partition that is led here. A follower's log may hold a

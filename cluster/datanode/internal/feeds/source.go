@@ -170,7 +170,7 @@ func (s *nearStream) Next(ctx context.Context) (*changefeed.Item, error) {
 		if err == nil || ctx.Err() != nil || final(err) {
 			return item, err
 		}
-		s.source.feeds.o.Logger.Info("a changefeed goes on at another replica",
+		s.source.feeds.o.Logger.Info("a changefeed continues at another replica",
 			"partition", s.replica.Name(), "after", s.at.After.String(), "reason", err)
 		s.local.Close()
 		s.local = nil

@@ -120,7 +120,7 @@ func (l *learner) run(ctx context.Context, placed <-chan struct{}) error {
 		}
 		if err.Error() != said {
 			said = err.Error()
-			l.o.Logger.Warn("no changes are sent to the other cluster; it is tried again and again", "err", err)
+			l.o.Logger.Warn("no changes are sent to the other cluster; retrying", "err", err)
 		}
 		_ = wait.For(ctx, syncerPause) // the loop looks at ctx
 	}

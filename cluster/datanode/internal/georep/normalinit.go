@@ -70,8 +70,9 @@ type initRequest struct {
 func parseInit(req *http.Request) (r initRequest, err error) {
 	query := req.URL.Query()
 	if query.Get("source") == "" {
-		return r, errors.New("source is missing: give HOST:GRPC of a node of the cluster whose changes are to be taken from here on, as both hold the same: " +
-			"POST /syncer/normalinit?source=10.0.0.1:12382&namespace=default[&force=true]. It is an operation, no switch: there is nothing to turn off afterwards")
+		return r, errors.New("source is missing: give HOST:GRPC of a node of the cluster that has the same data, " +
+			"and whose later changes this one should receive: POST " +
+			"/syncer/normalinit?source=10.0.0.1:12382&namespace=default[&force=true]")
 	}
 	r.source, r.namespace = strings.Split(query.Get("source"), ","), query.Get("namespace")
 	if r.namespace == "" {
@@ -148,6 +149,7 @@ func (c *Clusters) dialSelf() (*equal.Cluster, error) {
 // could skip changes, or need entries that are gone.
 func setIndex(w http.ResponseWriter, req *http.Request) {
 	nodeapi.Refuse(w, http.StatusNotImplemented,
-		fmt.Errorf("a place of cluster %.80q can't be set by hand. If both clusters hold the same, "+
-			"POST /syncer/normalinit?source=HOST:GRPC&namespace=NAME takes over where it is; otherwise its syncer does a full sync by itself", req.PathValue("cluster")))
+		fmt.Errorf("a position of cluster %.80q can't be set manually. If both clusters have the same data, POST "+
+			"/syncer/normalinit?source=HOST:GRPC&namespace=NAME adopts its current positions; otherwise its "+
+			"syncer does a full sync", req.PathValue("cluster")))
 }

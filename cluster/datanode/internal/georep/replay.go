@@ -157,7 +157,8 @@ type target struct {
 func (t target) owns(ms []event.Mutation) error {
 	for i := range ms {
 		if key := ms[i].Key; ms[i].Op != event.OpRange && t.cut.PartitionOf(key) != t.number {
-			return fmt.Errorf("%w: key %.64q is partition %d's, of %d by %s here: ask how the namespace is cut", intake.ErrMalformed, key, t.cut.PartitionOf(key), t.cut.Partitions, t.cut.Hash)
+			return fmt.Errorf("%w: key %.64q belongs to partition %d of %d (%s) here: ask for the namespace's "+
+				"topology", intake.ErrMalformed, key, t.cut.PartitionOf(key), t.cut.Partitions, t.cut.Hash)
 		}
 	}
 	return nil

@@ -173,8 +173,9 @@ func summarize(all []nodeapi.Role) nodeapi.Roles {
 	r := nodeapi.Roles{Partitions: all, SyncerWriteOnly: closed > 0 && closed == len(all)}
 	r.Complete = len(failed) == 0 && (closed == 0 || closed == len(all))
 	if len(failed) > 0 {
-		r.Message = fmt.Sprintf("%d of %d partitions have no leader that answers, their role isn't known: %s. The others are as listed. "+
-			"See that a majority of each one's nodes runs (/raft/stats?leader_only=false), and repeat the request: what is done isn't done twice",
+		r.Message = fmt.Sprintf("%d of %d partitions have no leader that answers, so their role is unknown: %s. "+
+			"The others are as listed. Check that a majority of each one's nodes runs "+
+			"(/raft/stats?leader_only=false), and repeat the request; that is safe",
 			len(failed), len(all), strings.Join(failed, ", "))
 	}
 	return r

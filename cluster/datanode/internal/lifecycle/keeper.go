@@ -228,7 +228,8 @@ func checkMagic(dir string, code int64, known bool) error {
 	have, err := datadir.ReadMagic(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist) && known:
-		return fmt.Errorf("%w: the log knows the partition's raft group, and the folder %s is missing", multiraft.ErrStateLost, dir)
+		return fmt.Errorf("%w: the log knows the partition's raft group, and the directory %s is missing",
+			multiraft.ErrStateLost, dir)
 	case errors.Is(err, os.ErrNotExist):
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -237,7 +238,8 @@ func checkMagic(dir string, code int64, known bool) error {
 	case err != nil:
 		return err
 	case have != code:
-		return fmt.Errorf("%w: %s has magic code %d, metadata has %d: move the folder away and restart the node", errOtherNamespace, dir, have, code)
+		return fmt.Errorf("%w: %s has magic code %d, metadata has %d: move the directory away and restart the node",
+			errOtherNamespace, dir, have, code)
 	}
 	return nil
 }

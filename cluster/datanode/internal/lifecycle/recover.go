@@ -57,7 +57,8 @@ func (s *shared) recoverIn(p *meta.Placement, saved bool) uint64 {
 
 // noteRecovered completes the recovery of a replica.
 func (k *Keeper) noteRecovered(dir string, p *meta.Placement, group uint64) error {
-	k.o.Logger.Warn("a partition that had lost its quorum goes on with this node's replica alone; what only the others had is lost",
+	k.o.Logger.Warn("a partition that had lost its quorum continues with only this node's replica; writes that "+
+		"only the others had are lost",
 		"partition", p.Partition.String(), "replica", p.Recovery.Replica)
 	return datadir.Write(dir, datadir.ReplicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }

@@ -28,15 +28,16 @@ func (j *Rejoin) openLogOnce() error {
 	dir := j.o.DataDir
 	partitions, err := hasPartitions(dir)
 	if err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	j.Asked, err = datadir.Exists(filepath.Join(dir, datadir.RejoinFile))
 	if err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	bound := filepath.Join(dir, datadir.BoundFile)
 	if j.Asked {
-		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until the other replicas have brought them up to date",
+		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until they have "+
+			"caught up",
 			"file", filepath.Join(dir, datadir.RejoinFile))
 		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("log: %w", err)
@@ -59,11 +60,12 @@ func (j *Rejoin) withRemedy(err error) error {
 	damaged, _ := errors.AsType[*wal.CorruptError](err)
 	switch {
 	case damaged != nil && damaged.File == filepath.Join(j.o.DataDir, datadir.BoundFile):
-		return fmt.Errorf("%w. If nothing in this folder was lost or restored from a copy, remove the file and start again", err)
+		return fmt.Errorf("%w. If nothing in this directory was lost or restored from a copy, remove the file and "+
+			"start again", err)
 	case errors.Is(err, wal.ErrLost), errors.Is(err, multiraft.ErrLogLost), errors.Is(err, multiraft.ErrStateLost):
 		return fmt.Errorf("%w. Put back what is missing, as it was when the node stopped. If that is lost for good, create the file %s and start again: %s", err, marker, take)
 	case damaged != nil:
-		return fmt.Errorf("%w. Check the disk. Then move the folder %s away, create the file %s and start again: %s",
+		return fmt.Errorf("%w. Check the disk. Then move the directory %s away, create the file %s and start again: %s",
 			err, filepath.Join(j.o.DataDir, datadir.LogFolder), marker, take)
 	}
 	return err

@@ -66,7 +66,8 @@ func (a *Announcer) Run(ctx context.Context, registry meta.Store, logger *slog.L
 		}
 		if err != nil {
 			if well {
-				logger.Warn("can't announce leaders, trying on; clients of other nodes may be forwarded once more", "error", err)
+				logger.Warn("can't announce leaders; retrying; clients of other nodes may be forwarded once more",
+					"error", err)
 			}
 			time.AfterFunc(retryMeta, a.poke)
 		} else if !well {

@@ -164,8 +164,9 @@ func (k *Cache) startAlone() {
 	case k.saved.Revision == 0:
 		k.logger.Warn("waiting for etcd: this node has saved no placement yet, so it can't know which partitions it holds")
 	default:
-		k.logger.Warn("etcd doesn't answer: going on with the placement that this node saved. Data is served as soon as enough replicas run; "+
-			"namespaces can't be created or changed, and changefeeds stand still, until etcd is back", "revision", k.saved.Revision)
+		k.logger.Warn("etcd doesn't answer: continuing with the placement that this node saved. Data is served as "+
+			"soon as enough replicas run; namespaces can't be created or changed, and changefeeds stand still, "+
+			"until etcd is back", "revision", k.saved.Revision)
 		k.views.Publish(k.saved.view())
 	}
 }

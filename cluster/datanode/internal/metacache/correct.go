@@ -25,7 +25,7 @@ func (k *Cache) noteBehind(behind map[string]correction) {
 	for name, c := range behind {
 		if _, said := before[name]; !said {
 			k.logger.Warn("etcd has older metadata than this node: it was restored from a backup. "+
-				"The node goes on with what it knows, and corrects etcd",
+				"The node continues with what it knows, and corrects etcd",
 				"namespace", name, "partitions", len(c.partitions), "settings", c.settings, "missing", c.missing)
 		}
 	}
@@ -55,7 +55,7 @@ func (k *Cache) Correct(ctx context.Context) error {
 		}
 		err := errors.Join(errs...)
 		if err != nil && !trouble && ctx.Err() == nil {
-			k.logger.Warn("etcd's metadata can't be corrected, trying on", "err", err)
+			k.logger.Warn("etcd's metadata can't be corrected; retrying", "err", err)
 		}
 		if trouble, again = err != nil, nil; len(behind) > 0 {
 			again = time.After(retryMeta)
