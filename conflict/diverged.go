@@ -89,3 +89,9 @@ func Row(id, value []byte) (rec *Record, d *Diverged, err error) {
 	}
 	return rec, d, err
 }
+
+// NeedsWholeKey reports whether the conflict can be resolved only by writing the whole key.
+func (rec *Record) NeedsWholeKey() bool {
+	timed := rec.Rule == RuleTimestamp && rec.Register != RegisterKey
+	return rec.Action == Diverge && !timed || rec.There.Type == event.TypeBitmap && rec.Register == RegisterElement
+}

@@ -21,11 +21,23 @@ func AppendText(dst []byte, st *Stamp, ev *Event, i int, names Names) []byte {
 // AppendEffectText appends what m did to its key: the value or the elements as in AppendText, and the
 // expiry. With full, nothing is cut.
 func AppendEffectText(dst []byte, m *Mutation, full bool) []byte {
-	limits, start := brief, len(dst)
 	if full {
-		limits = everything
+		return everything.trimmedEffect(dst, m)
 	}
-	dst = limits.effect(dst, m)
+	return brief.trimmedEffect(dst, m)
+}
+
+// AppendEffectTextWith is AppendEffectText without full. If plain accepts a value, its text stands in
+// place of the quoted value.
+func AppendEffectTextWith(dst []byte, m *Mutation, plain func(value []byte) (text string, ok bool)) []byte {
+	limits := brief
+	limits.plain = plain
+	return limits.trimmedEffect(dst, m)
+}
+
+func (l textLimits) trimmedEffect(dst []byte, m *Mutation) []byte {
+	start := len(dst)
+	dst = l.effect(dst, m)
 	return append(dst[:start], bytes.TrimLeft(dst[start:], " ")...)
 }
 
@@ -69,11 +81,14 @@ func appendChangeText(dst []byte, st *Stamp, at int64, seq uint64, op string, m 
 }
 
 // textLimits limit what a line shows: the bytes of a value and the elements of a collection.
-type textLimits struct{ bytes, elements int }
+type textLimits struct {
+	bytes, elements int
+	plain           func(value []byte) (text string, ok bool) // see AppendEffectTextWith; may be nil
+}
 
 var (
-	brief      = textLimits{128, 3}
-	everything = textLimits{math.MaxInt, math.MaxInt}
+	brief      = textLimits{bytes: 128, elements: 3}
+	everything = textLimits{bytes: math.MaxInt, elements: math.MaxInt}
 )
 
 func (l textLimits) effect(dst []byte, m *Mutation) []byte {
@@ -183,6 +198,11 @@ func (l textLimits) key(dst, key []byte) []byte {
 
 // quoted appends a value in quotes, without bytes that a terminal would obey.
 func (l textLimits) quoted(dst, value []byte) []byte {
+	if l.plain != nil {
+		if text, ok := l.plain(value); ok {
+			return append(dst, text...)
+		}
+	}
 	left := 0
 	if len(value) > l.bytes {
 		cut := l.bytes

@@ -452,7 +452,7 @@ func TestSnapshotOfAReaderThatStalls(t *testing.T) {
 				t.Fatal("a state that nobody reads is still open after a minute")
 			}
 		})
-		if err := readAll(r, &event.Fold{}); !errors.Is(err, feed.ErrSnapshotLost) || !strings.Contains(err.Error(), "took nothing") {
+		if err := readAll(r, &event.Fold{}); !errors.Is(err, feed.ErrSnapshotLost) || !strings.Contains(err.Error(), "read nothing") {
 			t.Errorf("%v: want ErrSnapshotLost, and why", err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/auth/access"
@@ -144,6 +145,6 @@ func serve(c *cli.Context) (err error) {
 		Audit:         changes,
 		OperatorToken: token,
 		LearnerRole:   conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
-		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling,
+		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling, Doctor: doctor.ForConsole,
 	}).Run(c.Context)
 }

@@ -41,6 +41,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/placedriver"
+	"github.com/zankv/zankv/cluster/placedriver/console"
 	_ "github.com/zankv/zankv/replay"          // the sink zankv://
 	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka
 )
@@ -99,6 +100,8 @@ type Options struct {
 	// MemoryBytes is the memory from which the nodes derive their caches and buffers together. 0 means
 	// the container's limit, or else the machine's memory.
 	MemoryBytes int64
+	// Doctor checks the changefeeds and links for the web console. It may be nil.
+	Doctor console.Doctor
 	// OwnsProcess says that the process runs nothing but this cluster. Then the cluster also sets Go's
 	// memory limit, and watches the size of the process.
 	OwnsProcess bool
@@ -217,7 +220,7 @@ func (c *Cluster) startDriver(running context.Context) error {
 		ClusterID: c.opts.ClusterID, Meta: c.metas[0], Drivers: c.metas[0].Drivers(), Listener: listener, Logger: c.opts.Logger.With("component", "placedriver"),
 		Self:   meta.Driver{ID: c.driver, BroadcastAddr: c.advertised, HTTPPort: listener.Addr().(*net.TCPAddr).Port, Version: c.opts.Version},
 		Window: placedriver.Window{From: 0, To: 23}, LogLevel: c.opts.LogLevel, Audit: changes,
-		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow, SampleEvery: placedriver.UsualSampling,
+		TLS: keys, TLSMode: c.tlsMode(), Allow: c.allow, SampleEvery: placedriver.UsualSampling, Doctor: c.opts.Doctor,
 	})
 	c.group.Go(func() error { return driver.Run(running) })
 	return nil

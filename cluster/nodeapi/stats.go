@@ -56,9 +56,10 @@ type PartitionStats struct {
 	SyncerWriteOnly bool   `json:"syncer_write_only"`
 	RolePosition    string `json:"role_position,omitempty"`
 	Backlog         int64  `json:"backlog_bytes"`
-	// DiskBytes is the size of the replica's store. IncomingBytes is what has arrived of a snapshot
-	// that the replica is receiving.
+	// DiskBytes is the size of the store's files, and MemtableBytes that of the data that isn't flushed.
+	// IncomingBytes is what has arrived of a snapshot that the replica is receiving.
 	DiskBytes     uint64   `json:"disk_bytes_usage"`
+	MemtableBytes uint64   `json:"memtable_bytes"`
 	IncomingBytes int64    `json:"incoming_bytes,omitempty"`
 	Log           LogStats `json:"log"`
 	// Consumers are the registered readers that the log is kept for, within the limits in Log.

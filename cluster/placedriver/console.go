@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/tablestats"
@@ -18,6 +19,7 @@ func (d *Driver) newConsole() *console.Console {
 	return console.New(console.Options{
 		Driver: forConsole{d}, Meta: o.Meta, ClusterID: o.ClusterID, Version: o.Self.Version, Address: o.Self.ID,
 		HTTP: d.client.http, Dial: o.Dial, Token: o.OperatorToken, SampleEvery: o.SampleEvery, Logger: o.Logger,
+		Doctor: o.Doctor, DialPeer: direct.Dial(d.gate.DialAny(nil)),
 	})
 }
 
@@ -26,6 +28,7 @@ type forConsole struct{ d *Driver }
 
 // Cluster implements console.Driver.
 func (f forConsole) Cluster(ctx context.Context) (*console.Cluster, error) {
+	f.d.survey.renewSizes(ctx)
 	now, err := f.d.verdict(ctx)
 	if err != nil {
 		return nil, err
@@ -44,6 +47,7 @@ func (f forConsole) Cluster(ctx context.Context) (*console.Cluster, error) {
 	}
 	for i := range h.Partitions {
 		if p := consolePartition(&h.Partitions[i]); !now.view.Namespaces[p.ID.Namespace].Deleted() {
+			p.Closed = now.stored(p.ID).closed
 			c.Partitions = append(c.Partitions, p)
 		}
 	}

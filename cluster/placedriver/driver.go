@@ -51,6 +51,8 @@ type Options struct {
 	Interval time.Duration
 	// SampleEvery is the time between two points of the console's plots. With 0 there are no plots.
 	SampleEvery time.Duration
+	// Doctor checks the changefeeds and links for the console. With nil, the console says that nobody does.
+	Doctor console.Doctor
 	// LearnerRole makes the driver place the learners of this role, and nothing else. Drivers must
 	// be those of the role.
 	LearnerRole string

@@ -82,7 +82,7 @@ func (s *situation) successor(dead *meta.NodeView) meta.NodeID {
 
 func (s *situation) partition(p *meta.Placement) placement.Partition {
 	part := s.groups[p.Partition].partition(p)
-	part.Bytes = s.bytes(p.Partition)
+	part.Bytes = s.stored(p.Partition).bytes
 	if id := s.toRebuild(p); p.Has(id) {
 		part.Lost = append(part.Lost, id)
 	}

@@ -65,19 +65,25 @@ func describes(r *nodeapi.RaftGroup, v *meta.View, id meta.PartitionID) bool {
 type nodeSizes struct {
 	at         time.Time
 	disk, free int64
-	partitions map[uint64]int64 // those that it leads, by group id
+	partitions map[uint64]stored // those that it leads, by group id
 }
 
-// bytes returns the size of a partition's replica, as its last known leader reported it.
-func (s *survey) bytes(id meta.PartitionID) (size int64) {
+// stored describes the store of a partition's leader.
+type stored struct {
+	bytes  int64 // in files and memtables
+	closed bool  // to clients
+}
+
+// stored returns what a partition's last known leader has reported.
+func (s *survey) stored(id meta.PartitionID) (last stored) {
 	var at time.Time
 	gid := groupID(s.view, id)
 	for _, n := range s.sizes {
-		if bytes, ok := n.partitions[gid]; ok && n.at.After(at) {
-			size, at = bytes, n.at
+		if one, ok := n.partitions[gid]; ok && n.at.After(at) {
+			last, at = one, n.at
 		}
 	}
-	return size
+	return last
 }
 
 // surveyor makes surveys. All methods may be called from any goroutine.
@@ -86,6 +92,8 @@ type surveyor struct {
 	meta     meta.Watcher
 	interval time.Duration
 	last     atomic.Pointer[survey]
+	// sizesFrom is the time before which sizes are out of date, in ns since 1970.
+	sizesFrom atomic.Int64
 	// making holds a token while a survey is made. That may take a request's timeout, and a goroutine
 	// that waits for a mutex would stop the virtual clock of a test.
 	making chan struct{}
@@ -108,6 +116,14 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 		return last
 	}
 	return s.makeLocked(ctx)
+}
+
+// renewSizes makes a survey with new sizes, for somebody who watches them. It does so once a second at most.
+func (s *surveyor) renewSizes(ctx context.Context) {
+	from, now := s.sizesFrom.Load(), time.Now().UnixNano()
+	if now-from >= int64(time.Second) && s.sizesFrom.CompareAndSwap(from, now) {
+		s.fresh(ctx)
+	}
 }
 
 // fresh makes a survey.
@@ -165,7 +181,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	if before == nil {
 		before = &nodeSizes{}
 	}
-	if !answers || time.Since(before.at) < sizesEvery {
+	if !answers || time.Since(before.at) < sizesEvery && before.at.UnixNano() >= s.sizesFrom.Load() {
 		return before
 	}
 	view := s.meta.View()
@@ -174,10 +190,10 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 		return before
 	}
 	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
-	now.partitions = map[uint64]int64{}
+	now.partitions = map[uint64]stored{}
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
-			now.partitions[groupID(view, id)] = int64(p.DiskBytes)
+			now.partitions[groupID(view, id)] = stored{int64(p.DiskBytes + p.MemtableBytes), p.SyncerWriteOnly}
 		}
 	}
 	return now

@@ -86,7 +86,7 @@ func TestAuthBindsToANamespace(t *testing.T) {
 		shared.want("+OK\r\n", "SET", "any key", "v")
 		shared.want("$1\r\nv\r\n", "GET", "any key")
 		shared.want("+RESET\r\n", "RESET")
-		shared.want("-invalid redis key : ERR handle command GET\r\n", "GET", "any key")
+		shared.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", "any key")
 		shared.want("+OK\r\n", "AUTH", "default", "any")
 		shared.want("$-1\r\n", "GET", "any key")
 

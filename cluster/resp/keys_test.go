@@ -36,7 +36,7 @@ func TestKeysThatArgumentsTell(t *testing.T) {
 		shared.want(":3\r\n", "GETNOLOCK", "2", t1, t2)
 		bound.want(":3\r\n", "GETNOLOCK", "2", "t:{1}a", "t:{1}b")
 		shared.want("-invalid arguments : ERR handle command GETNOLOCK, other:t:k\r\n", "GETNOLOCK", "2", t1, "other:t:k")
-		shared.want("-invalid redis key : ERR handle command GETNOLOCK\r\n", "GETNOLOCK", "2", t1, "k")
+		shared.want("-invalid redis key : ERR handle command GETNOLOCK"+keyHint, "GETNOLOCK", "2", t1, "k")
 		// the key is returned as the client sent it
 		shared.want(popped(t1, "1"), "SETIFEQ", "1", "2", t1, t2)
 		shared.want(popped(t2, "23"), "DELIFEQ", t2, "1")

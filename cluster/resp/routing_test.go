@@ -262,8 +262,8 @@ func TestSharedPort(t *testing.T) {
 		c.want("$1\r\nw\r\n", "GET", "other:t:1")
 		c.want("*2\r\n$1\r\nv\r\n$1\r\nv\r\n", "MGET", "default:t:1", "default:t:2")
 		c.want("-invalid arguments : ERR handle command MGET, other:t:1\r\n", "MGET", "default:t:1", "other:t:1")
-		c.want("-invalid redis key : ERR handle command GET\r\n", "GET", "nocolon")
-		c.want("-invalid redis key : ERR handle command GET\r\n", "GET", ":t:k")
+		c.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", "nocolon")
+		c.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", ":t:k")
 		c.want("-invalid table name : ERR handle command GET, default:k\r\n", "GET", "default:k")
 		c.want("-"+unboundCommand+"\r\n", "DBSIZE")
 		c.want("-"+noClusterMode+"\r\n", "CLUSTER", "SLOTS")
@@ -349,3 +349,7 @@ func TestScanCursors(t *testing.T) {
 		}
 	})
 }
+
+// keyHint ends the error for a plain key at the shared port.
+const keyHint = " (this port serves all namespaces: write the key as namespace:table:key, send AUTH <namespace> " +
+	"<password> first, or use the namespace's own port)\r\n"

@@ -187,7 +187,7 @@ func TestTableScanErrors(t *testing.T) {
 			bound.want(invalid, "advscan", "t:"+bad, "KV")
 		}
 		bound.want(invalid, "fullscan", "t:"+b64("0:"+b64("a:b:c")+";"), "HASH")
-		shared.want("-invalid redis key : ERR handle command scan\r\n", "scan", "default")
+		shared.want("-invalid redis key : ERR handle command scan"+keyHint, "scan", "default")
 		shared.want("-invalid table name : ERR handle command scan, default:t\r\n", "scan", "default:t")
 		bound.want("-invalid table name : ERR handle command revscan, t\r\n", "revscan", "t")
 		bound.want("-invalid table name : ERR handle command revscan, :\r\n", "revscan", ":")

@@ -152,7 +152,7 @@ func TestTransactionInOnePartition(t *testing.T) {
 		shared.want("+QUEUED\r\n", "DELIFEQ", "default:t:k", "0")
 		shared.want("*2\r\n+OK\r\n"+popped("default:t:k", "v"), "EXEC")
 		shared.want("+OK\r\n", "MULTI")
-		shared.want("-invalid redis key : ERR handle command GET\r\n", "GET", "k")
+		shared.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", "k")
 		shared.want("-"+execAbort+"\r\n", "EXEC")
 		shared.want("+OK\r\n", "MULTI")
 		shared.want("-"+unboundCommand+"\r\n", "DBSIZE")

@@ -127,8 +127,8 @@ func TestWrongCommands(t *testing.T) {
 			command("set", "wrong:largest", strings.Repeat("v", 8<<20), "px", "60000"): "+OK",
 		},
 		"shared": {
-			command("GET", "nocolon"):            "-invalid redis key" + aboutKey + "GET",
-			command("get", ":t:k"):               "-invalid redis key" + aboutKey + "get",
+			command("GET", "nocolon"):            "-invalid redis key" + aboutKey + "GET" + keyHint,
+			command("get", ":t:k"):               "-invalid redis key" + aboutKey + "get" + keyHint,
 			command("get"):                       "-ERR wrong number of arguments for 'get' command",
 			command("get", "default:"):           "-invalid table name" + aboutKey + "get, default:",
 			command("get", "default::k"):         "-invalid table name" + aboutKey + "get, default::k",
@@ -205,3 +205,6 @@ func TestClientsThatDontRead(t *testing.T) {
 		t.Errorf("the node grew from %d to %d MiB, want at most %d more", before>>20, most>>20, limit>>20)
 	}
 }
+
+const keyHint = " (this port serves all namespaces: write the key as namespace:table:key, send AUTH <namespace> " +
+	"<password> first, or use the namespace's own port)"

@@ -15,10 +15,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 )
 
-// answerWithin bounds a call to the cluster. Pausing takes the longest, because it waits until the
-// workers have stopped.
-const answerWithin = 30 * time.Second
-
 func idFlag(usage string) cli.Flag {
 	return &cli.StringFlag{Name: "changefeed-id", Aliases: []string{"c"}, Usage: usage}
 }
@@ -70,9 +66,9 @@ func call(c *cli.Context, f func(ctx context.Context, client *admin.Client) erro
 	return f(c.Context, client)
 }
 
-// within returns a context for one call to the cluster, which ends after answerWithin.
+// within returns a context for one call to the cluster, which ends after feeds.AnswerWithin.
 func within(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, answerWithin)
+	return context.WithTimeout(ctx, feeds.AnswerWithin)
 }
 
 // changefeedID returns the changefeed id in -c.
@@ -174,7 +170,7 @@ func query(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		databases, err := newCoverage(c, client).of(ctx, &s)
+		databases, err := databasesOf(ctx, c, client, &s)
 		if err != nil {
 			return err
 		}

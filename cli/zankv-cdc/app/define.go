@@ -138,7 +138,7 @@ func create(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		databases := newCoverage(c, client).afterChange(c.Context, &s)
+		databases := databasesAfterChange(c, client, &s)
 		warnOfLibraries(c, &s.Spec)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
@@ -295,7 +295,7 @@ func update(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		databases := newCoverage(c, client).afterChange(c.Context, &s)
+		databases := databasesAfterChange(c, client, &s)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}

@@ -1,15 +1,12 @@
 package app
 
 import (
-	"context"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
-	nodes "github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 )
@@ -37,7 +34,7 @@ It names each database that a changefeed of its namespace omits. That is a probl
 another cluster or is an archive of all changes. It is a note for other sinks, and for a database that was never
 written.
 
-It also names another cluster's writes that arrived only through a third cluster, targets that don't apply a
+It also names diverged keys, another cluster's writes that arrived only through a third cluster, targets that don't apply a
 Kafka topic, and the users, settings, changefeeds and __cdc__ groups that a linked cluster lacks.
 
 Examples:
@@ -67,67 +64,30 @@ func doctorCommand() *cli.Command {
 	}
 }
 
-func runDoctor(c *cli.Context) error {
-	return call(c, func(ctx context.Context, client *admin.Client) error {
-		all, err := patients(ctx, c, client)
-		asked, _ := addresses(c)
-		var covered []doctor.Coverage
-		if err == nil {
-			all, covered, err = withDatabases(ctx, newCoverage(c, client), all)
-		}
-		report := doctor.Run(ctx, asked, all, time.Now)
-		report.Databases(ctx, asked, covered, program.List(c.StringSlice("leave-out"), false))
-		if !c.IsSet("changefeed-id") {
-			report.Links(ctx, asked, all, time.Now())
-			cluster := nodes.Dial(asked)
-			defer cluster.Close()
-			err = report.Cluster(ctx, cluster, err)
-		}
-		if err != nil {
+func runDoctor(c *cli.Context) (err error) {
+	if err := program.NoArguments(c); err != nil {
+		return err
+	}
+	exam := doctor.Exam{LeaveOut: program.List(c.StringSlice("leave-out"), false)}
+	if exam.Nodes, err = addresses(c); err != nil {
+		return err
+	}
+	if c.IsSet("changefeed-id") {
+		if exam.Changefeed, err = changefeedID(c); err != nil {
 			return err
 		}
-		if c.Bool("json") {
-			err = feeds.JSON(c.App.Writer, report)
-		} else {
-			err = report.Write(c.App.Writer, time.Now())
-		}
-		if err == nil && !report.Well {
-			err = &failure.Failure{Code: failure.Unhealthy} // the report has the details
-		}
-		return err
-	})
-}
-
-// withDatabases returns the changefeeds together with their children, and the databases of each.
-func withDatabases(ctx context.Context, v *coverage, all []feeds.Status) ([]feeds.Status, []doctor.Coverage, error) {
-	var covered []doctor.Coverage
-	checked := map[string]bool{}
-	for _, s := range all {
-		databases, err := v.of(ctx, &s)
-		if err != nil {
-			return all, covered, err
-		}
-		covered, checked[s.Spec.ID] = append(covered, doctor.Coverage{Spec: &s.Spec, Databases: databases}), true
 	}
-	for _, s := range v.others {
-		if checked[s.Spec.Parent] && !checked[s.Spec.ID] {
-			all = append(all, s)
-		}
-	}
-	return all, covered, nil
-}
-
-// patients returns the changefeeds to check: the one in -c, or all.
-func patients(ctx context.Context, c *cli.Context, client *admin.Client) ([]feeds.Status, error) {
-	if !c.IsSet("changefeed-id") {
-		ctx, cancel := within(ctx)
-		defer cancel()
-		return client.List(ctx, "")
-	}
-	id, err := changefeedID(c)
+	report, err := exam.Run(c.Context)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s, err := get(ctx, client, id)
-	return []feeds.Status{s}, err
+	if c.Bool("json") {
+		err = feeds.JSON(c.App.Writer, report)
+	} else {
+		err = report.Write(c.App.Writer, time.Now())
+	}
+	if err == nil && !report.Well {
+		err = &failure.Failure{Code: failure.Unhealthy} // the report has the details
+	}
+	return err
 }

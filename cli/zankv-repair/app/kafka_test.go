@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/processes"
@@ -29,11 +30,13 @@ func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now = doctor.Run(t.Context(), []string{s.GRPC}, all, time.Now)
+	nodes := client.Dial([]string{s.GRPC})
+	defer nodes.Close()
+	now = doctor.Run(t.Context(), nodes, all, time.Now)
 	late = now
 	late.Findings = slices.Clone(now.Findings)
-	now.Links(t.Context(), []string{s.GRPC}, all, time.Now())
-	late.Links(t.Context(), []string{s.GRPC}, all, time.Now().Add(time.Hour))
+	now.Links(t.Context(), nodes, all, time.Now(), client.Dial)
+	late.Links(t.Context(), nodes, all, time.Now().Add(time.Hour), client.Dial)
 	return now, late
 }
 

@@ -159,7 +159,9 @@ func TestLastWritesReachTheThird(t *testing.T) {
 	a.Stop()
 
 	var report doctor.Report
-	report.Links(t.Context(), []string{c.GRPC}, nil, time.Now().Add(time.Hour))
+	nodes := client.Dial([]string{c.GRPC})
+	defer nodes.Close()
+	report.Links(t.Context(), nodes, nil, time.Now().Add(time.Hour), client.Dial)
 	// An hour later every link looks as if it stood still.
 	held := func(f doctor.Finding) bool { return f.Code == "expired-keys-held" && !f.Note }
 	if !slices.ContainsFunc(report.Findings, held) {

@@ -31,7 +31,7 @@ func changeOf(item *feed.Item, m *event.Mutation) change {
 		Namespace: item.Stamp.Namespace, Partition: item.Stamp.Partition, Position: item.Stamp.Position.String(),
 		At: time.Unix(0, item.Event.Time), Op: m.Op.String(), Type: m.Type.String(), Command: m.Command,
 		Key: string(m.Key), Linked: m.Op != event.OpRange && len(m.Key) <= longestLink,
-		Effect: strings.TrimPrefix(string(event.AppendEffectText(nil, m, false)), "=  "),
+		Effect: strings.TrimPrefix(string(event.AppendEffectTextWith(nil, m, jsonText)), "=  "),
 	}
 	if !c.Linked {
 		c.Key = text(c.Key)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/database"
@@ -18,9 +20,10 @@ import (
 
 // changefeedsPage is the data of the template "changefeeds".
 type changefeedsPage struct {
-	Feeds   []feedRow
-	Links   []link
-	Missing []string
+	Feeds    []feedRow
+	Links    []link
+	Problems []problemGroup
+	Missing  []string
 }
 
 type feedRow struct {
@@ -30,6 +33,19 @@ type feedRow struct {
 	standing.Totals
 	Trouble *changefeed.Trouble
 	Command string // for the trouble
+	// Lag is in seconds; -1 if a partition hasn't begun. Unlike LagSeconds, it grows while no worker runs.
+	Lag float64
+
+	root    string // the id of the changefeed, or of its parent
+	inbound bool   // it brings another cluster's changes
+}
+
+// leadsTo reports whether the changefeed is a syncer's direct link to a cluster, or its link through Kafka from it.
+func (r *feedRow) leadsTo(cluster string) bool {
+	if r.inbound {
+		return strings.HasSuffix(r.root, "-from-"+cluster)
+	}
+	return strings.HasPrefix(r.Sink, "zankv://") && strings.HasSuffix(r.root, "-to-"+cluster)
 }
 
 // link sums up the changes that go one way between this cluster and another one.
@@ -49,51 +65,76 @@ func (v *visit) family() []string {
 }
 
 func (c *Console) changefeeds(v *visit) (any, error) {
-	nodes, err := grpcAddresses(v.view)
-	if err != nil {
+	if _, err := grpcAddresses(v.view); err != nil {
 		return nil, err
 	}
-	p := &changefeedsPage{}
-	p.Links, p.Missing = c.links(v)
-	if p.Feeds, err = c.listFeeds(v, nodes); err != nil {
-		p.Missing = append(p.Missing, "The changefeeds: "+err.Error())
+	p, family := &changefeedsPage{}, v.family()
+	var problems []Problem
+	var unchecked, unlisted error
+	var asking sync.WaitGroup
+	asking.Go(func() { problems, unchecked = c.exams.recent(v.Context()) })
+	p.Links, p.Missing = c.links(v.Context(), v, family)
+	p.Missing = append(p.Missing, c.unled(v, "Links")...)
+	if p.Feeds, unlisted = c.listFeeds(v.Context(), v, family); unlisted != nil {
+		p.Missing = append(p.Missing, "The changefeeds: "+unlisted.Error())
 	}
+	if asking.Wait(); unchecked != nil && c.opts.Doctor != nil {
+		p.Missing = append(p.Missing, "The findings: "+unchecked.Error())
+	}
+	others := func(p Problem) bool { return !slices.Contains(family, p.Namespace) }
+	p.Problems = groupProblems(v.view, slices.DeleteFunc(slices.Clone(problems), others), func(string) bool { return true })
 	return p, nil
 }
 
-func (c *Console) listFeeds(v *visit, nodes []string) (rows []feedRow, err error) {
+// listFeeds lists the changefeeds of some namespaces, where "" stands for all. v may be nil.
+func (c *Console) listFeeds(ctx context.Context, v *visit, namespaces []string) (rows []feedRow, err error) {
+	nodes, err := grpcAddresses(c.opts.Meta.View())
+	if err != nil {
+		return nil, err
+	}
 	service, err := admin.Dial(nodes, c.opts.Dial.Option())
 	if err != nil {
 		return nil, err
 	}
 	defer service.Close()
-	ctx, cancel := context.WithTimeout(c.callContext(v.Context(), v), 3*askWithin)
+	ctx, cancel := context.WithTimeout(c.callContext(ctx, v), 2*askWithin)
 	defer cancel()
-	for _, name := range v.family() {
+	for _, name := range namespaces {
 		all, err := service.List(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		for i := range all {
-			s := &all[i]
-			parts := standing.Of(s, time.Now())
-			row := feedRow{
-				ID: s.Spec.ID, Namespace: name, Sink: s.Spec.SinkURI, State: standing.State(s, parts),
-				Partitions: standing.Count(s), Totals: standing.Total(parts), Trouble: standing.Worst(parts),
-			}
-			step := "query"
-			if row.State == changefeed.Paused {
-				step = "resume"
-			}
-			row.Command = shell.Command("zankv-cdc", "changefeed", step, "--nodes", nodes[0], "-c", cmp.Or(s.Spec.Parent, s.Spec.ID))
-			rows = append(rows, row)
+			rows = append(rows, feedRowOf(&all[i], nodes[0], time.Now()))
 		}
 	}
 	return rows, nil
 }
 
-func (c *Console) links(v *visit) (all []link, missing []string) {
-	family, found := v.family(), map[link]*link{}
+func feedRowOf(s *admin.Status, node string, now time.Time) feedRow {
+	parts := standing.Of(s, now)
+	row := feedRow{
+		ID: s.Spec.ID, Namespace: s.Spec.Namespace, Sink: s.Spec.SinkURI, State: standing.State(s, parts),
+		Partitions: standing.Count(s), Totals: standing.Total(parts), Trouble: standing.Worst(parts),
+		root: cmp.Or(s.Spec.Parent, s.Spec.ID), inbound: s.Spec.Inbound(),
+	}
+	switch row.Lag = row.LagSeconds; {
+	case row.Time == 0:
+		row.Lag = -1
+	case row.Owned < int(row.Partitions) && row.State != changefeed.Finished:
+		row.Lag = max(row.Lag, now.Sub(time.Unix(0, row.Time)).Seconds())
+	}
+	step := "query"
+	if row.State == changefeed.Paused {
+		step = "resume"
+	}
+	row.Command = shell.Command("zankv-cdc", "changefeed", step, "--nodes", node, "-c", row.root)
+	return row
+}
+
+// links sums up the links of some namespaces. v may be nil.
+func (c *Console) links(ctx context.Context, v *visit, family []string) (all []link, missing []string) {
+	found := map[link]*link{}
 	add := func(partition string, incoming bool, p *nodeapi.LogSynced) {
 		if id, err := meta.ParsePartitionID(partition); err == nil && slices.Contains(family, id.Namespace) {
 			key := link{Cluster: p.Cluster, Incoming: incoming}
@@ -109,7 +150,7 @@ func (c *Console) links(v *visit) (all []link, missing []string) {
 			add(p.Name, false, &nodeapi.LogSynced{Cluster: p.Cluster, LagSeconds: p.LagSeconds})
 		}
 	}
-	missing = askAll(v.Context(), c, v, "/logsync/stats", fromJSON[nodeapi.LogSync], take)
+	missing = askAll(ctx, c, v, "/logsync/stats", fromJSON[nodeapi.LogSync], take)
 	for l := range maps.Values(found) {
 		all = append(all, *l)
 	}
@@ -119,15 +160,11 @@ func (c *Console) links(v *visit) (all []link, missing []string) {
 		}
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), 1)
 	})
-	return all, append(missing, c.unled(v, "Links")...)
+	return all, missing
 }
 
 func (l *link) add(p *nodeapi.LogSynced) {
-	if l.Lag < 0 || p.LagSeconds < 0 {
-		l.Lag = -1
-	} else {
-		l.Lag = max(l.Lag, p.LagSeconds)
-	}
+	l.Lag = higherLag(l.Lag, p.LagSeconds)
 	if p.NeedsSync {
 		l.NeedSync++
 	}

@@ -33,7 +33,8 @@ type Partition struct {
 	ID       meta.PartitionID
 	Leader   meta.NodeID // 0 if none answers
 	Quorum   bool
-	Bytes    int64
+	Closed   bool  // to clients: only syncers write
+	Bytes    int64 // in files and memtables
 	Replicas []Replica
 	Problem  string // "" if it is healthy
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -16,39 +15,42 @@ import (
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/conflict"
 )
 
-const (
-	// shownConflicts bounds the rows of the page, and shownParts the elements of a side.
-	shownConflicts = 50
-	shownParts     = 5
-)
+// shownConflicts bounds the rows of the page.
+const shownConflicts = 50
 
 // conflictsPage is the data of the template "conflicts".
 type conflictsPage struct {
-	Rows []conflictRow // the newest first
+	Rows []conflictRow // diverged keys first, then the newest first
 	// More says that there are further rows. List is the command that prints all.
 	More    bool
 	List    string
 	Missing []string
 }
 
-// conflictRow is a conflict, or a diverged key. The latter has no sides.
-type conflictRow struct {
-	Namespace, Key, Element string
-	Source, Reason, Action  string
-	At                      time.Time
-	Sides                   []side
-	Held                    uint64 // events with a write to a diverged key
-	Command                 string // for a diverged key
+// dispute is a conflict, or a key together with all its conflicts.
+type dispute struct {
+	namespace string
+	partition uint32
+	diverged  *conflict.Diverged // nil if the key hasn't diverged, or not any more
+	// records has the conflict, or those about the whole key. For a diverged key it may be empty.
+	records []*conflict.Record
 }
 
-type side struct {
-	Title, Version string
-	Content        []string
-	Command        string // makes this side the key's content
+// whole reports whether the dispute is about the whole key.
+func (d *dispute) whole() bool { return d.diverged != nil || d.last().NeedsWholeKey() }
+
+func (d *dispute) last() *conflict.Record { return d.records[len(d.records)-1] }
+
+// head returns the dispute's summary, as that of a diverged key.
+func (d *dispute) head() conflict.Diverged {
+	if d.diverged != nil {
+		return *d.diverged
+	}
+	r := d.last()
+	return conflict.Diverged{ID: r.ID, Key: r.Key, Source: r.Source.Cluster, Reason: r.Reason, LastAt: r.DecidedAt}
 }
 
 func (c *Console) conflicts(v *visit) (any, error) {
@@ -58,9 +60,22 @@ func (c *Console) conflicts(v *visit) (any, error) {
 	}
 	cluster := client.New(client.Options{Nodes: nodes, Dial: c.opts.Dial, AskWithin: askWithin, Patience: time.Second})
 	defer cluster.Close()
+	p := &conflictsPage{
+		List: shell.Command("zankv-repair", "conflicts", "list", "--nodes", nodes[0], "--namespace", v.ns.Name),
+	}
+	disputes := c.readDisputes(v, cluster, p)
+	if len(disputes) > 0 {
+		judge := c.newJudge(v, cluster)
+		defer judge.close()
+		p.Rows = judge.rows(disputes)
+	}
+	return p, nil
+}
+
+// readDisputes reads the conflict logs of the visit's family, and notes in p what it leaves out.
+func (c *Console) readDisputes(v *visit, cluster *client.Client, p *conflictsPage) (all []dispute) {
 	ctx, cancel := context.WithTimeout(c.callContext(v.Context(), v), 3*askWithin)
 	defer cancel()
-	p := &conflictsPage{List: shell.Command("zankv-repair", "conflicts", "list", "--nodes", nodes[0], "--namespace", v.ns.Name)}
 	var unread []string
 	var why error
 	var mu sync.Mutex
@@ -69,12 +84,15 @@ func (c *Console) conflicts(v *visit) (any, error) {
 	for _, name := range v.family() {
 		for number := range uint32(len(v.view.Namespaces[name].Partitions)) {
 			asking.Go(func() error {
-				rows, err := conflictsOf(ctx, cluster, name, number)
+				found, cut, err := disputesOf(ctx, cluster, name, number)
 				mu.Lock()
 				defer mu.Unlock()
-				if p.add(rows); err != nil {
+				if err != nil {
 					unread, why = append(unread, fmt.Sprintf("%s-%d", name, number)), err
 				}
+				all = append(all, found...)
+				slices.SortFunc(all, byUrgency)
+				all, p.More = all[:min(len(all), shownConflicts)], p.More || cut || len(all) > shownConflicts
 				return nil
 			})
 		}
@@ -83,114 +101,74 @@ func (c *Console) conflicts(v *visit) (any, error) {
 	if slices.Sort(unread); why != nil {
 		p.Missing = []string{fmt.Sprintf("The conflict logs of %s: %v", some(unread), why)}
 	}
-	return p, nil
+	return all
 }
 
-func (p *conflictsPage) add(rows []conflictRow) {
-	p.Rows = append(p.Rows, rows...)
-	slices.SortFunc(p.Rows, func(a, b conflictRow) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Key, b.Key)) })
-	if len(p.Rows) > shownConflicts {
-		p.Rows, p.More = p.Rows[:shownConflicts], true
+func byUrgency(a, b dispute) int {
+	if (a.diverged == nil) != (b.diverged == nil) {
+		if a.diverged != nil {
+			return -1
+		}
+		return 1
 	}
+	x, y := a.head(), b.head()
+	return cmp.Or(cmp.Compare(y.LastAt, x.LastAt), slices.Compare(x.Key, y.Key))
 }
 
-// conflictsOf reads the first conflicts and diverged keys of a partition. It reads one more than a page
-// shows, so that the page knows that there are more.
-func conflictsOf(ctx context.Context, cluster *client.Client, namespace string, number uint32) (rows []conflictRow, err error) {
+// disputesOf reads the first diverged keys and conflicts of a partition. cut says that there may be more.
+func disputesOf(ctx context.Context, cluster *client.Client, namespace string, number uint32,
+) (all []dispute, cut bool, err error) {
 	call := client.Call{Namespace: namespace, Partition: number, Within: askWithin}
 	err = cluster.AtLeader(ctx, call, func(ctx context.Context, n client.Node) error {
-		rows = nil
-		for _, diverged := range []bool{false, true} {
-			stream, err := replaypb.NewConflictsClient(n.Conn).List(ctx, &replaypb.ListRequest{
-				Namespace: namespace, Partition: number, Filter: &replaypb.Filter{Diverged: diverged}, Limit: shownConflicts + 1,
+		all, cut = nil, false
+		for _, diverged := range []bool{true, false} {
+			rows, err := listRows(ctx, n, &replaypb.ListRequest{
+				Namespace: namespace, Partition: number, Filter: &replaypb.Filter{Diverged: diverged},
+				Limit: shownConflicts + 1,
 			})
-			for err == nil {
-				var part *replaypb.ListResponse
-				part, err = stream.Recv()
-				for _, r := range part.GetRows() {
-					row, err := conflictRowOf(r, namespace, n.Address)
-					if err != nil {
-						return err
-					}
-					rows = append(rows, row)
-				}
-			}
-			if !errors.Is(err, io.EOF) {
+			if err != nil {
 				return err
+			}
+			cut = cut || len(rows) > shownConflicts
+			for _, r := range rows {
+				record, key, err := conflict.Row(r.Id, r.Value)
+				if err != nil {
+					return err
+				}
+				all = addRow(all, dispute{namespace: namespace, partition: number, diverged: key}, record)
 			}
 		}
 		return nil
 	})
+	return all, cut, err
+}
+
+// addRow adds the diverged key d, or the record, to the disputes. A record joins the dispute about its whole key.
+func addRow(all []dispute, d dispute, record *conflict.Record) []dispute {
+	if record == nil {
+		return append(all, d)
+	}
+	i := slices.IndexFunc(all, func(known dispute) bool {
+		head := known.head()
+		joins := known.diverged != nil || known.whole() && record.NeedsWholeKey()
+		return joins && slices.Equal(head.Key, record.Key) && head.Source == record.Source.Cluster
+	})
+	if i < 0 {
+		i, all = len(all), append(all, d)
+	}
+	all[i].records = append(all[i].records, record)
+	return all
+}
+
+func listRows(ctx context.Context, n client.Node, req *replaypb.ListRequest) (rows []*replaypb.Row, err error) {
+	stream, err := replaypb.NewConflictsClient(n.Conn).List(ctx, req)
+	for err == nil {
+		var part *replaypb.ListResponse
+		part, err = stream.Recv()
+		rows = append(rows, part.GetRows()...)
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
 	return rows, err
-}
-
-func conflictRowOf(r *replaypb.Row, namespace, node string) (conflictRow, error) {
-	record, diverged, err := conflict.Row(r.Id, r.Value)
-	if err != nil {
-		return conflictRow{}, err
-	}
-	repair := func(verb string, id conflict.ID, more ...string) string {
-		words := []string{"zankv-repair", "conflicts", verb, id.String()[:12], "--nodes", node, "--namespace", namespace}
-		return shell.Command(append(words, more...)...)
-	}
-	if d := diverged; d != nil {
-		return conflictRow{
-			Namespace: namespace, Key: string(d.Key), Source: d.Source, Reason: d.Reason.String(), At: time.Unix(0, d.LastAt),
-			Held: d.Count, Command: repair("apply", d.ID, "--side", "here"),
-		}, nil
-	}
-	row := conflictRow{
-		Namespace: namespace, Key: string(record.Key), Source: record.Source.Cluster, Reason: record.Reason.String(),
-		Action: record.Action.String(), At: time.Unix(0, record.DecidedAt),
-	}
-	if record.Register == conflict.RegisterElement {
-		row.Element = text(string(record.Sub))
-	}
-	row.Sides = []side{
-		{"Was stored here", versionOf(&record.Here), content(&record.Here, record), repair("apply", record.ID, "--side", "here")},
-		{"Came from " + row.Source, versionOf(&record.There), content(&record.There, record),
-			repair("apply", record.ID, "--side", "there")},
-	}
-	return row, nil
-}
-
-func versionOf(s *conflict.Side) string {
-	if s.Version == (conflict.Version{}) {
-		return ""
-	}
-	return s.Version.String()
-}
-
-// content describes one side of a conflict, in lines.
-func content(s *conflict.Side, record *conflict.Record) (lines []string) {
-	switch {
-	case record.Register == conflict.RegisterExpiry && s.ExpireAt == 0:
-		return []string{"(no expiry)"}
-	case record.Register == conflict.RegisterExpiry:
-		return []string{"(expires " + time.UnixMilli(s.ExpireAt).UTC().Format(time.RFC3339) + ")"}
-	case !s.Exists:
-		return []string{"(absent)"}
-	case len(s.Digest) > 0:
-		return []string{fmt.Sprintf("(%s, more than the conflict log keeps)", byteSize(float64(s.Size)))}
-	case s.Count == 0 && len(s.Parts) == 0:
-		return []string{value(s.Type, s.Value, s.Score)}
-	}
-	for _, p := range s.Parts[:min(len(s.Parts), shownParts)] {
-		if s.Type == event.TypeList {
-			lines = append(lines, text(string(p.Value)))
-		} else {
-			lines = append(lines, text(string(p.Sub))+"  "+value(s.Type, p.Value, p.Score))
-		}
-	}
-	return append(lines, fmt.Sprintf("(%s of %d)", s.Type, max(s.Count, uint64(len(s.Parts)))))
-}
-
-func value(t event.Type, bytes []byte, score float64) string {
-	switch t {
-	case event.TypeZSet:
-		return "(score " + strconv.FormatFloat(score, 'g', -1, 64) + ")"
-	case event.TypeSet:
-		return "(member)"
-	}
-	return text(string(bytes))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
@@ -32,6 +33,10 @@ type Options struct {
 	HTTP  *http.Client
 	Dial  direct.Dial
 	Token string
+	// DialPeer reaches the data nodes of other clusters.
+	DialPeer direct.Dial
+	// Doctor checks the changefeeds and links. It may be nil.
+	Doctor Doctor
 	// SampleEvery is the time between two points of the plots. With 0 there are no plots.
 	SampleEvery time.Duration
 	Logger      *slog.Logger
@@ -45,12 +50,26 @@ const mostReaders = 8
 type Console struct {
 	opts    Options
 	samples samples
+	exams   *examiner
 	readers chan struct{} // holds a token for each reader of logs
 }
 
-// New returns a console. Its plots stay empty until Run.
+// New returns a console. Its plots stay empty, and its changefeeds unchecked, until Run.
 func New(opts Options) *Console {
-	return &Console{opts: opts, readers: make(chan struct{}, mostReaders)}
+	c := &Console{opts: opts, readers: make(chan struct{}, mostReaders)}
+	c.exams = newExaminer(c.examine)
+	return c
+}
+
+// Run takes samples, and makes the doctor's checks when pages ask for them, until ctx ends. Then it returns nil.
+func (c *Console) Run(ctx context.Context) error {
+	var group sync.WaitGroup
+	group.Go(func() { c.exams.run(ctx) })
+	if c.opts.SampleEvery != 0 {
+		c.sample(ctx)
+	}
+	group.Wait()
+	return nil
 }
 
 // Routes adds the pages to a mux.

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"html/template"
 	"math"
@@ -83,4 +85,22 @@ func text(s string) string {
 		s = strconv.Quote(s)
 	}
 	return s + more
+}
+
+// jsonText returns a JSON object or array on one line, without the quotes and escapes of other text.
+func jsonText(value []byte) (string, bool) {
+	var line bytes.Buffer
+	trimmed := bytes.TrimSpace(value)
+	if len(trimmed) == 0 || trimmed[0] != '{' && trimmed[0] != '[' || json.Compact(&line, trimmed) != nil {
+		return "", false
+	}
+	return text(line.String()), true
+}
+
+// valueText is text for a value, which may be JSON.
+func valueText(value []byte) string {
+	if shown, ok := jsonText(value); ok {
+		return shown
+	}
+	return text(string(value))
 }

@@ -4,21 +4,27 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cdc/base/shell"
 )
 
 // overviewPage is the data of the template "overview".
 type overviewPage struct {
 	*Cluster
-	Level, Headline string
-	NodesUp, Led    int
-	Bytes           int64
-	Findings        []findingGroup
-	DCs             []dataCentre
-	Namespaces      []namespace
-	Plots           []plot
+	Headline, Clients verdict
+	NodesUp, Led      int
+	Bytes             int64
+	Findings          []findingGroup
+	Problems          []problemGroup
+	// Unchecked says why the changefeeds and links weren't checked completely.
+	Unchecked  string
+	Map        flowMap
+	Create     string // the command for a first namespace
+	DCs        []dataCentre
+	Namespaces []namespace
+	Plots      []plot
 	// PlotsLack names the nodes that the latest sample lacks.
 	PlotsLack []string
 }
@@ -36,12 +42,23 @@ type namespace struct {
 }
 
 func (c *Console) overview(v *visit) (any, error) {
+	p := &overviewPage{Create: shell.Command("placedriver", "ctl", "namespace", "create", "default",
+		"--partitions", "1", "--driver", c.opts.Address)}
+	var problems []Problem
+	var unchecked error
+	var asking sync.WaitGroup
+	asking.Go(func() { problems, unchecked = c.exams.recent(v.Context()) })
+	asking.Go(func() { p.Map = c.flows(v.Context()) })
 	cluster, err := c.opts.Driver.Cluster(v.Context())
-	if err != nil {
+	if asking.Wait(); err != nil {
 		return nil, err
 	}
-	p := &overviewPage{Cluster: cluster, Findings: c.findings(cluster), Namespaces: byNamespace(cluster.Partitions)}
-	p.Level, p.Headline = headline(cluster.Verdict)
+	p.Cluster, p.Findings, p.Namespaces = cluster, c.findings(cluster), byNamespace(cluster.Partitions)
+	p.Headline, p.Clients = headline(cluster.Verdict, problems, unchecked != nil), writability(v.view, cluster)
+	p.Problems = groupProblems(v.view, problems, func(namespace string) bool { return c.mayReadUnasked(v, namespace) })
+	if unchecked != nil {
+		p.Unchecked = unchecked.Error()
+	}
 	byDC := map[string][]Node{}
 	for _, n := range cluster.Nodes {
 		byDC[n.DC] = append(byDC[n.DC], n)
@@ -63,16 +80,6 @@ func (c *Console) overview(v *visit) (any, error) {
 		p.PlotsLack = points[len(points)-1].missing
 	}
 	return p, nil
-}
-
-func headline(verdict *health.Report) (level, text string) {
-	switch {
-	case !verdict.Healthy():
-		return string(health.Critical), "Needs attention"
-	case len(verdict.Findings) > 0:
-		return string(health.Warning), "Serving, with warnings"
-	}
-	return "ok", "Healthy"
 }
 
 func byNamespace(partitions []Partition) (all []namespace) {

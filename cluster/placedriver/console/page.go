@@ -118,6 +118,17 @@ func (c *Console) mayRead(v *visit) error {
 	return nil
 }
 
+// mayReadUnasked reports whether the visitor may see a namespace's keys without that namespace's login. The login
+// for another one would count as a wrong password.
+func (c *Console) mayReadUnasked(v *visit, namespace string) bool {
+	r := v.Request
+	if _, _, ok := v.login(); ok {
+		r = r.Clone(r.Context())
+		r.Header.Del("Authorization")
+	}
+	return c.opts.Driver.MayRead(r, namespace) == nil
+}
+
 // guarded lets only those build a page who may see the namespace's keys.
 func (c *Console) guarded(build builder) builder {
 	return func(v *visit) (any, error) {

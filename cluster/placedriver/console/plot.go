@@ -1,8 +1,10 @@
 package console
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,6 +20,9 @@ type plot struct {
 	Title, Top, Middle string
 	Period             string
 	Lines              []line
+	Wide               bool
+	// Points is JSON for the script, which shows the values under the pointer: [x, time, a text for each line].
+	Points string
 }
 
 // line is one figure over time. Path and Area are in SVG's syntax.
@@ -29,12 +34,17 @@ type figure struct {
 	of   func(*sample) float64
 }
 
-var plotKinds = []struct {
+type plotKind struct {
 	title   string
 	format  func(float64) string
 	top     func(most float64) float64
 	figures []figure
-}{
+}
+
+// lagTitle is the title of the plot that has only the lines of the links and sinks that exist.
+const lagTitle = "Lag"
+
+var plotKinds = []plotKind{
 	{"Throughput", func(v float64) string { return rate(v) + "/s" }, func(v float64) float64 { return roundUp(max(v, 10)) },
 		[]figure{{"commands", func(s *sample) float64 { return s.throughput }}}},
 	{"Latency", seconds, func(v float64) float64 { return roundUp(max(v, 0.001)) }, []figure{
@@ -47,6 +57,11 @@ var plotKinds = []struct {
 	{"Memory", byteSize, func(v float64) float64 { return math.Exp2(math.Ceil(math.Log2(max(v, 1<<20)))) }, []figure{
 		{"largest node", func(s *sample) float64 { return s.mostMemory }},
 		{"mean", func(s *sample) float64 { return s.meanMemory }},
+	}},
+	{lagTitle, seconds, func(v float64) float64 { return roundUp(max(v, 1)) }, []figure{
+		{"to clusters", func(s *sample) float64 { return s.lagOut }},
+		{"from clusters", func(s *sample) float64 { return s.lagIn }},
+		{"to sinks", func(s *sample) float64 { return s.lagSinks }},
 	}},
 }
 
@@ -68,29 +83,51 @@ func plots(points []sample, now time.Time, every time.Duration) (all []plot) {
 	}
 	period := min(max(now.Sub(points[0].at), shortestPlot), plotted)
 	for _, kind := range plotKinds {
-		most := 0.0
-		for i := range points {
-			if v := kind.figures[0].of(&points[i]); v > most { // the first figure is the highest
-				most = v
-			}
-		}
-		top := kind.top(most)
-		p := plot{
-			Title: kind.title, Top: kind.format(top), Middle: kind.format(top / 2),
-			Period: seconds(period.Seconds()),
-		}
-		for _, f := range kind.figures {
-			l := draw(points, f, every, func(s *sample) (x, y float64) {
-				return plotWidth * (1 - now.Sub(s.at).Seconds()/period.Seconds()), plotHeight * (1 - f.of(s)/top)
+		if kind.title == lagTitle {
+			kind.figures = slices.DeleteFunc(slices.Clone(kind.figures), func(f figure) bool {
+				return !slices.ContainsFunc(points, func(s sample) bool { return !math.IsNaN(f.of(&s)) })
 			})
-			if l.Latest = "–"; !math.IsNaN(f.of(&points[len(points)-1])) {
-				l.Latest = kind.format(f.of(&points[len(points)-1]))
-			}
-			p.Lines = append(p.Lines, l)
 		}
-		all = append(all, p)
+		if len(kind.figures) > 0 {
+			all = append(all, kind.plot(points, now, period, every))
+		}
 	}
 	return all
+}
+
+func (kind plotKind) plot(points []sample, now time.Time, period, every time.Duration) plot {
+	xOf := func(s *sample) float64 { return plotWidth * (1 - now.Sub(s.at).Seconds()/period.Seconds()) }
+	most := 0.0
+	var shown [][]any
+	for i := range points {
+		s := &points[i]
+		point := []any{math.Round(10*xOf(s)) / 10, s.at.UTC().Format(time.TimeOnly)}
+		for _, f := range kind.figures {
+			if point = append(point, kind.text(f.of(s))); f.of(s) > most {
+				most = f.of(s)
+			}
+		}
+		shown = append(shown, point)
+	}
+	top := kind.top(most)
+	encoded, _ := json.Marshal(shown) // finite numbers and strings
+	p := plot{
+		Title: kind.title, Top: kind.format(top), Middle: kind.format(top / 2), Period: seconds(period.Seconds()),
+		Wide: kind.title == lagTitle, Points: string(encoded),
+	}
+	for _, f := range kind.figures {
+		l := draw(points, f, every, func(s *sample) (x, y float64) { return xOf(s), plotHeight * (1 - f.of(s)/top) })
+		l.Latest = kind.text(f.of(&points[len(points)-1]))
+		p.Lines = append(p.Lines, l)
+	}
+	return p
+}
+
+func (kind plotKind) text(v float64) string {
+	if math.IsNaN(v) {
+		return "–"
+	}
+	return kind.format(v)
 }
 
 // draw leaves a gap in the line where the figure isn't known, or where samples are missing.

@@ -30,11 +30,12 @@ type reading struct {
 
 // sample is one point of all plots. A figure that isn't known is NaN.
 type sample struct {
-	at                     time.Time
-	throughput, p50, p99   float64
-	mostDisk, meanDisk     float64
-	mostMemory, meanMemory float64
-	missing                []string
+	at                      time.Time
+	throughput, p50, p99    float64
+	mostDisk, meanDisk      float64
+	mostMemory, meanMemory  float64
+	lagIn, lagOut, lagSinks float64
+	missing                 []string
 }
 
 // samples holds those of the last hour, the oldest first.
@@ -55,20 +56,19 @@ func (s *samples) all() []sample {
 	return slices.Clone(s.points)
 }
 
-// Run samples the nodes' metrics until ctx ends. Then it returns nil.
-func (c *Console) Run(ctx context.Context) error {
-	if c.opts.SampleEvery == 0 {
-		return nil
-	}
+// sample takes samples until ctx ends.
+func (c *Console) sample(ctx context.Context) {
 	var before map[meta.NodeID]reading
 	for {
 		now := map[meta.NodeID]reading{}
 		missing := askAll(ctx, c, nil, "/metrics?brief=true", parseReading, func(id meta.NodeID, r reading) { now[id] = r })
 		one := sampleOf(before, now)
+		m := c.flows(ctx)
+		one.lagIn, one.lagOut, one.lagSinks = m.lagIn, m.lagOut, m.lagSinks
 		one.at, one.missing = time.Now(), missing
 		c.samples.add(one)
 		if before = now; wait.For(ctx, c.opts.SampleEvery) != nil {
-			return nil
+			return
 		}
 	}
 }

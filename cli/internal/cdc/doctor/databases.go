@@ -22,7 +22,7 @@ type Coverage struct {
 // Databases adds a finding for each database that a changefeed leaves out. It is a problem if the
 // changefeed protects data or should have the database, and otherwise a note. It is a note too if
 // the database was never written, or is among those left out on purpose.
-func (r *Report) Databases(ctx context.Context, addresses []string, all []Coverage, onPurpose []string) {
+func (r *Report) Databases(ctx context.Context, cluster *client.Cluster, all []Coverage, onPurpose []string) {
 	var found []Finding
 	unwritten := map[string]bool{}
 	for _, c := range all {
@@ -31,7 +31,7 @@ func (r *Report) Databases(ctx context.Context, addresses []string, all []Covera
 				continue
 			}
 			if _, known := unwritten[d.Namespace]; !known {
-				seen, err := Look(ctx, addresses, d.Namespace)
+				seen, err := Look(ctx, cluster, d.Namespace)
 				unwritten[d.Namespace] = err == nil && neverWritten(seen)
 			}
 			wanted := slices.Contains(onPurpose, d.Namespace)

@@ -155,15 +155,15 @@ func TestRun(t *testing.T) {
 	other := status()
 	other.Spec.ID, other.Spec.Namespace = "other", "nowhere"
 	clock := func() time.Time { return now }
-	r := Run(t.Context(), []string{n.Address}, []feeds.Status{*status()}, clock)
+	r := Run(t.Context(), dial(t, n.Address), []feeds.Status{*status()}, clock)
 	if !r.Well || len(r.Findings) != 0 || r.Changefeeds != 1 || r.Partitions != 1 || r.Findings == nil {
 		t.Errorf("%+v", r)
 	}
-	r = Run(t.Context(), []string{dead.Address, n.Address}, []feeds.Status{*status()}, clock)
+	r = Run(t.Context(), dial(t, dead.Address, n.Address), []feeds.Status{*status()}, clock)
 	if !r.Well || len(r.Findings) != 1 || !r.Findings[0].Note || !strings.Contains(r.Findings[0].Reason, dead.Address) {
 		t.Errorf("%+v", r)
 	}
-	r = Run(t.Context(), []string{n.Address, dead.Address}, []feeds.Status{*status(), *other}, clock)
+	r = Run(t.Context(), dial(t, n.Address, dead.Address), []feeds.Status{*status(), *other}, clock)
 	if r.Well || len(r.Findings) != 2 || r.Findings[0].Changefeed != "other" || !r.Findings[1].Note {
 		t.Errorf("%+v", r)
 	}

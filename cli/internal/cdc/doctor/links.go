@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -25,6 +24,8 @@ const (
 	codeSkipped changefeed.Code = "origin-changes-missing"
 	// codeUnconfirmed means that a target doesn't confirm the changes in a Kafka topic.
 	codeUnconfirmed changefeed.Code = "target-behind"
+	// codeDiverged means that keys differ from another cluster's, and take no more of its writes.
+	codeDiverged changefeed.Code = "keys-diverged"
 	// codeLinksUnread means that a namespace's links to other clusters can't be read.
 	codeLinksUnread changefeed.Code = "links-unread"
 
@@ -39,11 +40,12 @@ const (
 )
 
 // Links adds what no changefeed shows about the links to other clusters: changes that only a relay
-// has, targets that don't apply what a producer writes to Kafka, links that hold expired keys back, and what
-// an application would miss after a switch.
-func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Status, now time.Time) {
-	c := client.Dial(addresses)
-	defer c.Close()
+// has, diverged keys, targets that don't apply what a producer writes to Kafka, links that hold expired keys
+// back, and what an application would miss after a switch. dialTarget reaches other clusters; with nil, they
+// aren't asked.
+func (r *Report) Links(ctx context.Context, c *client.Cluster, all []feeds.Status, now time.Time,
+	dialTarget func(nodes []string) *client.Cluster,
+) {
 	top, err := c.Topology(ctx, "")
 	if err != nil {
 		return // Cluster reports that
@@ -65,10 +67,28 @@ func (r *Report) Links(ctx context.Context, addresses []string, all []feeds.Stat
 		}
 		r.add(skipped(top, ns, places, now))
 		r.add(unconfirmed(all, ns, places, now))
-		links := namespaceLinks{top, strings.Join(addresses, ","), ns, places, all}
+		links := namespaceLinks{top, c.String(), ns, places, all}
 		r.add(links.held(now))
-		r.add(links.lacks(ctx, c, now))
+		r.add(links.diverged())
+		r.add(links.lacks(ctx, c, dialTarget, now))
 	}
+}
+
+// diverged returns a finding if the namespace has diverged keys.
+func (l namespaceLinks) diverged() []Finding {
+	var keys uint64
+	for _, p := range l.places {
+		keys += p.Diverged
+	}
+	if keys == 0 {
+		return nil
+	}
+	return []Finding{{
+		Namespace: l.namespace, Stage: stageCluster, Code: codeDiverged, State: changefeed.Warning,
+		Reason: term.Count(keys, "key") + " diverged: another cluster has other content, and its writes are held back",
+		Action: fmt.Sprintf("choose a side with conflicts apply. This lists the keys: "+
+			"zankv-repair conflicts list --diverged --nodes %s --namespace %s", l.nodes, l.namespace),
+	}}
 }
 
 func skipped(top *replaypb.TopologyResponse, namespace string, places []*replaypb.PlacesResponse, now time.Time,

@@ -25,7 +25,9 @@ const (
 )
 
 // lacks returns findings about what this cluster lacks of its sources, and what its direct targets lack.
-func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, now time.Time) (found []Finding) {
+func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, dialTarget func([]string) *client.Cluster,
+	now time.Time,
+) (found []Finding) {
 	if clusterclient.DatabaseOf(l.top, l.namespace).Number != 0 || len(l.places) == 0 || !l.places[0].Replicates {
 		return nil
 	}
@@ -38,10 +40,10 @@ func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, now time.T
 	}
 	for _, peer := range l.places[0].Peers {
 		spec, nodes := l.feedTo(peer.Cluster)
-		if spec == nil {
+		if spec == nil || dialTarget == nil {
 			continue
 		}
-		target := client.Dial(clusterclient.Split(nodes))
+		target := dialTarget(clusterclient.Split(nodes))
 		theirs, noted, err := l.readProfile(ctx, target)
 		target.Close()
 		if err != nil {

@@ -30,15 +30,15 @@ type Report struct {
 }
 
 // Run checks changefeeds and nodes. A failed request becomes a finding.
-func Run(ctx context.Context, addresses []string, all []feeds.Status, now func() time.Time) Report {
-	r := Report{Changefeeds: len(all), Findings: append([]Finding{}, missing(ctx, addresses)...)}
+func Run(ctx context.Context, c *client.Cluster, all []feeds.Status, now func() time.Time) Report {
+	r := Report{Changefeeds: len(all), Findings: append([]Finding{}, missing(ctx, c)...)}
 	seen := map[string]map[uint32]Seen{}
 	for i := range all {
 		s := &all[i]
 		look, known := seen[s.Spec.Namespace]
 		if !known {
 			var err error
-			if look, err = Look(ctx, addresses, s.Spec.Namespace); err != nil {
+			if look, err = Look(ctx, c, s.Spec.Namespace); err != nil {
 				r.Findings = append(r.Findings, Finding{Changefeed: s.Spec.ID, Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, State: s.State,
 					Reason: fmt.Sprintf("the partitions of %s can't be listed: %v",
 						s.Spec.Namespace, err),
@@ -72,9 +72,8 @@ func weight(f Finding) int {
 
 // missing returns a note for each node that doesn't answer. It matters with several nodes: if a
 // single one is down, the requests before this have already failed.
-func missing(ctx context.Context, addresses []string) []Finding {
-	c := client.Dial(addresses)
-	defer c.Close()
+func missing(ctx context.Context, c *client.Cluster) []Finding {
+	addresses := c.Nodes()
 	errs := make([]error, len(addresses))
 	var group sync.WaitGroup
 	for i, address := range addresses {
@@ -94,9 +93,7 @@ func missing(ctx context.Context, addresses []string) []Finding {
 const looksAtOnce = 16
 
 // Look asks the nodes for a namespace's partitions, and all replicas for the state of their logs.
-func Look(ctx context.Context, addresses []string, namespace string) (map[uint32]Seen, error) {
-	c := client.Dial(addresses)
-	defer c.Close()
+func Look(ctx context.Context, c *client.Cluster, namespace string) (map[uint32]Seen, error) {
 	partitions, err := c.Partitions(ctx, namespace)
 	if err != nil {
 		return nil, err

@@ -131,14 +131,7 @@ type settling struct {
 }
 
 // Whole reports whether a row is settled by writing the whole key.
-func Whole(row *client.Row) bool {
-	rec := row.Record
-	if rec == nil {
-		return true
-	}
-	timed := rec.Rule == conflict.RuleTimestamp && rec.Register != conflict.RegisterKey
-	return rec.Action == conflict.Diverge && !timed || rec.There.Type == event.TypeBitmap && rec.Register == conflict.RegisterElement
-}
+func Whole(row *client.Row) bool { return row.Record == nil || row.Record.NeedsWholeKey() }
 
 // plan returns the change that settles the row, or nil if none is needed.
 func (s *settling) plan(ctx context.Context) (*apply.Change, error) {

@@ -76,7 +76,7 @@ func statsOf(r *partition.Replica, now time.Time) (nodeapi.PartitionStats, bool)
 	}
 	p.Stored, p.Answered = r.WriteStats()
 	engine, _ := r.EngineMetrics()
-	p.DiskBytes, p.IncomingBytes = engine.DiskBytes, r.IncomingBytes()
+	p.DiskBytes, p.MemtableBytes, p.IncomingBytes = engine.DiskBytes, engine.MemtableBytes, r.IncomingBytes()
 	if role, ok := r.Role(); ok {
 		p.SyncerWriteOnly, p.RolePosition = role.SyncerOnly, georep.Since(role)
 	}

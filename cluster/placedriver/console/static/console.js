@@ -26,6 +26,28 @@ function copy(button) {
   });
 }
 
+/** Where the pointer is in the window, or null if it has left. */
+let pointer = /** @type {{x: number, y: number} | null} */ (null);
+
+/** Lets each plot's caption show the values under the pointer, or else the latest ones.
+ * @returns {void} */
+function showValues() {
+  for (const plot of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll(".plot"))) {
+    const part = (/** @type {string} */ selector) => /** @type {Element} */ (plot.querySelector(selector));
+    const box = part("svg").getBoundingClientRect();
+    const at = pointer ?? { x: -1, y: -1 };
+    const inside = at.x >= box.left && at.x <= box.right && at.y >= box.top && at.y <= box.bottom;
+    if (!inside && !part(".when").textContent) continue;
+    const wanted = inside ? (1000 * (at.x - box.left)) / box.width : 1001;
+    /** @type {[number, string, ...string[]][]} */
+    const points = JSON.parse(plot.dataset.points ?? "");
+    const [x, time, ...values] = points.reduce((a, b) => (Math.abs(b[0] - wanted) < Math.abs(a[0] - wanted) ? b : a));
+    part(".when").textContent = inside ? "at " + time : "";
+    part(".cursor").setAttribute("d", inside ? `M${x} 0V100` : "M0 0");
+    plot.querySelectorAll(".series b").forEach((shown, i) => (shown.textContent = values[i]));
+  }
+}
+
 /** Repeats the page's request. The content stays while the user selects text in it.
  * @param {HTMLElement} main @returns {Promise<void>} */
 async function refresh(main) {
@@ -35,6 +57,7 @@ async function refresh(main) {
       const fresh = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("main");
       element("stale").hidden = fresh !== null;
       if (fresh && !getSelection()?.toString()) main.replaceChildren(...fresh.childNodes);
+      showValues();
       if (answer.status === 401) return; // each further request would count as a wrong password
     }
   } catch {
@@ -88,6 +111,14 @@ addEventListener("DOMContentLoaded", () => {
   });
   addEventListener("change", ({ target }) => {
     if (target instanceof HTMLSelectElement && target.matches("[data-submit]")) target.form?.submit();
+  });
+  addEventListener("pointermove", ({ clientX: x, clientY: y }) => {
+    pointer = { x, y };
+    showValues();
+  });
+  root.addEventListener("pointerleave", () => {
+    pointer = null;
+    showValues();
   });
   const main = /** @type {HTMLElement} */ (document.querySelector("main"));
   if (main.dataset.refresh) setTimeout(refresh, 1000 * Number(main.dataset.refresh), main);
