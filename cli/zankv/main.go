@@ -70,7 +70,11 @@ func app() *cli.App {
 
 To try ZanKV, start a whole cluster in one process:
 
-   zankv local`,
+   zankv local
+
+To watch two data centres replicate, conflict and switch over:
+
+   zankv demo`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "run a data node with the settings in this JSON `FILE`"},
 			&cli.StringFlag{Name: "log-level", Usage: loglevel.Usage},
@@ -78,6 +82,6 @@ To try ZanKV, start a whole cluster in one process:
 		}, append(program.ServerFlags(), program.OriginalFlags("logage")...)...),
 		Action:          runNode,
 		HideHelpCommand: true,
-		Commands:        []*cli.Command{localCommand(), certsCommand(), namespace, etcdCommand(), inspect},
+		Commands:        []*cli.Command{localCommand(), demoCommand(), certsCommand(), namespace, etcdCommand(), inspect},
 	})
 }
