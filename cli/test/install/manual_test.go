@@ -20,7 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
-// TestManual follows three-machines.md, and then partitions.md in the same shell.
+// TestManual follows three-machines.md, and then users.md and partitions.md in the same shell.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	if !apart(t) {
@@ -40,6 +40,7 @@ func TestManual(t *testing.T) {
 	want(t, sh.follow(three[drill:]), `\b1 key restored into drill`)
 	checkSecure(t, sh)
 	checkArchive(t, sh)
+	checkLeak(t, sh)
 
 	move := readPage(t, "partitions.md")
 	link, switchOver, retire := move.find(t, "3."), move.find(t, "4."), move.find(t, "5.")
@@ -94,10 +95,12 @@ func checkSecure(t *testing.T, sh *shell) {
 		"redis-cli -h $b -p 16379 get cart:1":                                    "requires TLS",
 		"redis-cli --tls --cacert $ZANKV_TLS_CA -h $b -p 16379 get cart:1":       "NOAUTH",
 		"redis $b cart get orders:1":                                             "NOPERM",
+		"redis $b cart function flush":                                           "NOPERM",
 		"ZANKV_TLS_CERT= ZANKV_TLS_KEY= placedriver ctl namespace create second": "operator",
 	} {
 		want(t, sh.run(command+" || true"), refusal)
 	}
+	want(t, sh.run(`printf 'ping\nselect 1\nmulti\nexec\n' | redis $b cart`), `\APONG\nOK\nOK\n\n\z`)
 	const etcd = "curl -s -o /dev/null -w '%{http_code} ' --cacert tls/dc-a-etcd/ca.crt https://$b:2379/version"
 	want(t, sh.run(etcd+" --cert tls/dc-a-etcd/node-$a.crt --key tls/dc-a-etcd/node-$a.key\n"+
 		etcd+" --cert $ZANKV_TLS_CERT --key $ZANKV_TLS_KEY || "+etcd+" || true"), `\A200 000 000 \z`)
@@ -110,8 +113,19 @@ func checkArchive(t *testing.T, sh *shell) {
 	t.Helper()
 	want(t, sh.run(`redis $b cart set cart:2 pen
 on $a 'set -a; . /etc/zankv/backup-shop.env
-  until restore -lookup $LOOKUP -data $DIRECTORY -ns drill --to latest | grep "^2 keys"; do sleep 0.5; done'`),
+  until restore --nodes $LOOKUP --data $DIRECTORY --namespace drill --to latest | grep "^2 keys"; do sleep 0.5; done'`),
 		"2 keys restored into drill")
+}
+
+// checkLeak replaces both passwords as users.md says, and checks that only the new ones work.
+func checkLeak(t *testing.T, sh *shell) {
+	t.Helper()
+	sh.run("mkdir leaked && cp *.password leaked")
+	sh.follow(readPage(t, "users.md"))
+	for _, user := range []string{"cart", "shop"} {
+		want(t, sh.run("redis $c "+user+" get cart:1"), `\Abook\n\z`)
+		want(t, sh.run("(cd leaked; ZANKV_TLS_CA=../$ZANKV_TLS_CA; redis $c "+user+" get cart:1) || true"), "WRONGPASS")
+	}
 }
 
 // client returns a client of the user cart that knows the Sentinel ports of some machines.
