@@ -12,20 +12,35 @@ import (
 	"github.com/zankv/zankv/cdc/event/limits"
 )
 
-// rows are the cells of a page's tables, by the first one.
-func rows(t *testing.T, file string) map[string][]string {
+// row is a table's row: its cells by their columns' headings.
+type row map[string]string
+
+// rows returns the rows of a page's tables, by each name in their first cell. A name's first row counts.
+func rows(t *testing.T, file string) map[string]row {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := map[string][]string{}
+	found := map[string]row{}
+	var headings []string
 	for line := range strings.Lines(string(text)) {
-		if cells := strings.Split(strings.TrimSpace(line), "|"); len(cells) > 3 {
-			for i := range cells {
-				cells[i] = strings.Trim(cells[i], " `")
+		cells := strings.Split(strings.TrimSpace(line), "|")
+		if len(cells) < 3 || cells[0] != "" {
+			headings = nil
+			continue
+		}
+		if headings == nil {
+			headings = cells
+		}
+		r := row{}
+		for i, cell := range cells[:min(len(cells), len(headings))] {
+			r[strings.TrimSpace(headings[i])] = strings.TrimSpace(cell)
+		}
+		for name := range strings.SplitSeq(cells[1], "`, `") {
+			if name = strings.Trim(name, " `"); found[name] == nil {
+				found[name] = r
 			}
-			found[cells[1]] = cells[2:]
 		}
 	}
 	return found
@@ -66,19 +81,23 @@ func with(key string, value int64) error {
 func TestManualOfConfiguration(t *testing.T) {
 	table := rows(t, "../../../deployments/manual/configuration.md")
 	for key, want := range settings(reflect.ValueOf(*Default()), "") {
-		cells := table[key]
-		if len(cells) < 4 || cells[3] == "" {
+		r := table[key]
+		if r["meaning"] == "" {
 			t.Errorf("%s isn't in the manual", key)
 			continue
 		}
-		if cells[0] != want && cells[0] != "required" {
-			t.Errorf("%s: the default is %q, the manual says %q", key, want, cells[0])
+		if r["default"] != want && r["default"] != "required" {
+			t.Errorf("%s: the default is %q, the manual says %q", key, want, r["default"])
 		}
-		for i, beyond := range []int64{-1, 1} { // least and most
-			bound, err := strconv.ParseInt(cells[1+i], 10, 64)
+		if r["range"] == "" {
+			continue
+		}
+		for i, text := range strings.Split(strings.TrimPrefix(r["range"], "≥"), "–") { // ≥MIN or MIN–MAX
+			bound, err := strconv.ParseInt(text, 10, 64)
 			if err != nil {
-				continue // there is none
+				t.Fatalf("%s: %v", key, err)
 			}
+			beyond := []int64{-1, 1}[i]
 			if err := with(key, bound); err != nil {
 				t.Errorf("%s: the manual allows %d: %v", key, bound, err)
 			}
@@ -97,8 +116,8 @@ func TestManualOfLimits(t *testing.T) {
 		"memory for changes of other clusters, at least": limits.Replay(limits.DefaultEvent), "message between nodes": limits.Message,
 		"waiting for one node": limits.Queue, "sent from the log to one node and not acknowledged": limits.CatchUp,
 	} {
-		if cells := table[name]; len(cells) == 0 || cells[0] != fmt.Sprint(want) {
-			t.Errorf("%s: it is %d, the manual says %q", name, want, cells)
+		if got := table[name]["bytes"]; got != fmt.Sprint(want) {
+			t.Errorf("%s: it is %d, the manual says %q", name, want, got)
 		}
 	}
 }
