@@ -22,7 +22,7 @@ func (c *cluster) alive() bool    { return c.clients != nil }
 
 // build creates an empty cluster.
 func (d *drill) build(id string, partitions int) *cluster {
-	port := map[string]int{"dc-a": 12380, "dc-b": 13380}[id]
+	port := map[string]int{"dc-a": 12380, "dc-b": 12480}[id]
 	c := &cluster{Cluster: &virtual.Cluster{
 		ID: id, Host: d.host, HTTP: fmt.Sprint("127.0.0.1:", port), GRPC: fmt.Sprint("127.0.0.1:", port+2),
 		Partitions: partitions,

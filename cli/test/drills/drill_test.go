@@ -77,7 +77,7 @@ func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 		defer func() {
 			if t.Failed() {
 				<-d.spawn("zankv-cdc doctor --nodes 127.0.0.1:12382").done
-				<-d.spawn("zankv-cdc doctor --nodes 127.0.0.1:13382").done
+				<-d.spawn("zankv-cdc doctor --nodes 127.0.0.1:12482").done
 				t.Log("\n", d.story.String())
 			}
 		}()

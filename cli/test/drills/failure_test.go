@@ -43,7 +43,7 @@ func (d *drill) comeBack() {
 
 // listLoss checks that loss names each key with unsent writes, and saves them. It returns the file.
 func (d *drill) listLoss() string {
-	said := d.run(d.command("loss --cluster"), 1).String()
+	said := d.run(d.command("loss --nodes"), 1).String()
 	for n := range d.unsent {
 		if !strings.Contains(said, " "+n.key+" ") {
 			d.Fatalf("loss doesn't name %s", n)
@@ -108,8 +108,8 @@ func (d *drill) reunite(choose func()) {
 	d.unsent = nil
 	d.verify()
 	d.run(d.command("diff"))
-	d.run(d.command("--prefer newest --cluster 127.0.0.1:13382"))
-	d.run(d.command("--prefer newest --cluster 127.0.0.1:12382"))
+	d.run(d.command("--prefer newest --nodes 127.0.0.1:12482"))
+	d.run(d.command("--prefer newest --nodes 127.0.0.1:12382"))
 }
 
 // chosen gives a choice to the model.
@@ -182,7 +182,7 @@ func (d *drill) rebuild(partitions int, fromBackup bool) {
 	d.reconnect(d.standby) // with Sentinel peers it closes itself, and then refuses a restore
 	if fromBackup {
 		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
-		d.run("restore -lookup "+d.standby.GRPC+" -data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)
+		d.run("restore --nodes "+d.standby.GRPC+" --data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)
 	}
 	d.run(d.command("close"))
 	d.linkBoth()

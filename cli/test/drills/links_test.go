@@ -18,7 +18,7 @@ func (d *drill) other(c *cluster) *cluster {
 
 // link starts the syncers from a cluster to the other one, except those that run.
 func (d *drill) link(from *cluster) {
-	lines := []string{d.command("sync --source 127.0.0.1:13382")}
+	lines := []string{d.command("sync --source 127.0.0.1:12482")}
 	if from == d.standby {
 		lines[0] = d.command("sync --source 127.0.0.1:12382")
 	}

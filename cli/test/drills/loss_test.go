@@ -35,13 +35,13 @@ func TestReplayAfterTheOldDeadline(t *testing.T) {
 		for _, key := range keys {
 			d.do("persist " + key)
 		}
-		d.run("zankv-repair close --cluster " + d.primary.GRPC)
+		d.run("zankv-repair close --nodes " + d.primary.GRPC)
 		d.primary, d.standby = d.standby, d.primary
 		d.run("curl -X POST http://" + d.primary.HTTP + "/synceronly?enable=false")
 		pass(time.Second)
 		d.do("set superseded new ex 1")
 		pass(200 * time.Second)
-		d.run(d.command("loss --cluster")+" --replay", 1)
+		d.run(d.command("loss --nodes")+" --replay", 1)
 		got := d.do("hgetall h; ttl h; get s; lrange l 0 -1; zscore z a; smembers set; bitcount b; exists superseded")
 		if want := "[[cart book seen now user ada] -1 seat [b] 1 [a] 2 0]"; got != want {
 			d.Errorf("got %s, want %s", got, want)
@@ -55,7 +55,7 @@ func TestOtherNamespacesAreNamed(t *testing.T) {
 		d.link(d.standby)
 		d.catchUp()
 		d.standby.CreateNamespace(d.T, "billing")
-		for _, command := range []string{"diff", "loss --cluster", "export"} {
+		for _, command := range []string{"diff", "loss --nodes", "export"} {
 			for flag, want := range map[string]string{"": "for: billing\n", " --json": `{"unchecked_namespaces":["billing"]}`} {
 				if d.remove("unsent"); !strings.Contains(d.run(d.command(command)+flag).String(), want) {
 					d.Errorf("%s%s doesn't say %q", command, flag, want)

@@ -92,7 +92,7 @@ func (d *drill) recoverAtRandom() {
 	default:
 		d.comeBack()
 		if d.listLoss(); d.oneIn(2) {
-			d.replay(d.command("loss --cluster") + " --replay")
+			d.replay(d.command("loss --nodes") + " --replay")
 		}
 		d.reunite(choose)
 	}

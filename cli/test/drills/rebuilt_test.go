@@ -13,7 +13,7 @@ func TestRestoredWithOtherPartitions(t *testing.T) {
 		d.backUp()
 		d.failOver()
 		d.standby = d.build(d.standby.ID, d.standby.Partitions+1)
-		d.run("restore -lookup " + d.standby.GRPC + " -data data/backup")
+		d.run("restore --nodes " + d.standby.GRPC + " --data data/backup")
 		d.link(d.standby)
 		pass(15 * time.Second)
 		d.discardIfAsked()

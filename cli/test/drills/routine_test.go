@@ -34,7 +34,7 @@ func (d *drill) backUp() {
 	if d.primary.backedUp {
 		d.night()
 	}
-	d.run(d.command("backup -lookup"))
+	d.run(d.command("backup --nodes"))
 	d.primary.backedUp, d.standby.backedUp, d.hasBackup = true, false, true
 }
 
@@ -80,7 +80,7 @@ func (d *drill) undoMistake() {
 	}
 	pass(archiveLag)
 	maps.DeleteFunc(then, func(_ name, s state) bool { return !s.exists() }) // restore leaves those keys alone
-	d.run("restore -lookup " + d.primary.GRPC + " -data data/backup -qps 0 --to " + to)
+	d.run("restore --nodes " + d.primary.GRPC + " --data data/backup --qps 0 --to " + to)
 	for n, s := range then {
 		d.keys[n] = s.rewritten(d.next())
 	}

@@ -39,7 +39,7 @@ func (r *runbook) unused() []string {
 	return slices.DeleteFunc(slices.Clone(r.commands), func(command string) bool { return r.used[command] })
 }
 
-var swapClusters = strings.NewReplacer("dc-a", "dc-b", "dc-b", "dc-a", ":1238", ":1338", ":1338", ":1238")
+var swapClusters = strings.NewReplacer("dc-a", "dc-b", "dc-b", "dc-a", ":1238", ":1248", ":1248", ":1238")
 
 // command returns the manual's command that contains a text. There B is the primary after the failover, so the
 // clusters swap their names while A is. If the operator follows the report of failover, its commands come first.
