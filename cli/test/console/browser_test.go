@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/local"
@@ -39,7 +40,7 @@ func start(t *testing.T, tls bool) *local.Cluster {
 	testkit.NeedsProcess(t)
 	c, err := local.Start(t.Context(), local.Options{
 		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, DriverPort: 1, FreePorts: true,
-		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, TLS: tls,
+		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, TLS: tls, Doctor: doctor.ForConsole,
 	})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })

@@ -55,6 +55,9 @@ func TestPlotsKeepAnHourAndShowGaps(t *testing.T) {
 		!strings.HasPrefix(l.Path, "M0.0 25.0") || !strings.HasSuffix(l.Path, "L1000.0 25.0") {
 		t.Errorf("got %+v", p)
 	}
+	if !strings.HasSuffix(p.Points, `[1000,"13:46:40","150/s"]]`) || !strings.Contains(p.Points, `[500,"13:16:40","–"]`) {
+		t.Errorf("the values for the pointer are %s", p.Points)
+	}
 	if l := all[1].Lines[0]; l.Path != "" || l.Latest != "–" {
 		t.Errorf("a figure that was never known: %+v", l)
 	}

@@ -61,12 +61,21 @@ const scenes = {
     const page = await open(browser, { colorScheme: "dark" });
     await page.goto(CONSOLE);
     await shows(page, "h1", /Healthy|Serving/); // the machine's disk may cause a warning
+    await shows(page, "#clients", "Can write");
+    await shows(page, "#map .in", "dc-b");
+    await shows(page, "#map .out", /paused\s*resting/);
     await shows(page, "#nodes-up", "1 of 1");
     await page.locator(".cells .cell.ok").nth(1).waitFor();
     // The page refreshes itself until the second sample has come.
     await page.locator(".plot", { hasText: /commands [\d.]+k?\/s/ }).waitFor();
     await shows(page, ".plot", /largest node [\d.]+ [MG]iB/);
     await shows(page, ".plot", /fullest node \d+%/);
+    // The first sample has no throughput, and it is the nearest one to the plot's left edge.
+    const throughput = page.locator(".plot", { hasText: "Throughput" });
+    await throughput.locator("svg").hover({ position: { x: 2, y: 50 } });
+    await throughput.filter({ hasText: /at \d\d:\d\d:\d\d\s*commands –/ }).waitFor();
+    await page.mouse.move(0, 0);
+    await throughput.filter({ hasText: /Throughput\s*commands [\d.]+k?\/s/ }).waitFor();
     await seen(page, "overview");
     await page.emulateMedia({ colorScheme: "dark" });
 
