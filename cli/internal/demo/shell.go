@@ -60,7 +60,7 @@ func (sh *shell) heading(text string) {
 
 // indented prints the output of a command.
 func (sh *shell) indented(text string) {
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.TrimRight(text, "\n")) {
 		sh.say("%s", strings.TrimRight("  "+line, " \n"))
 	}
 }

@@ -92,10 +92,14 @@ func (s *story) link(ctx context.Context) error {
 	if err := s.startSyncers(); err != nil {
 		return err
 	}
-	if err := s.awaitLinks(ctx); err != nil {
-		return err
+	// status exits with 0 when both first full syncs are done. A write during one would be logged as a conflict.
+	err := until(ctx, "both links run", func() bool {
+		_, err := s.quietly(ctx, 0, s.status()...)
+		return err == nil
+	})
+	if err == nil {
+		_, err = s.run(ctx, 0, s.status()...)
 	}
-	_, err := s.run(ctx, 0, s.status()...)
 	return err
 }
 
@@ -132,11 +136,7 @@ func (s *story) awaitLinks(ctx context.Context) error {
 	return until(ctx, "both links have caught up", func() bool {
 		inB, _ := s.ask(ctx, s.b, "GET", "demo:"+s.a.id) // a failure shows as a missing mark
 		inA, _ := s.ask(ctx, s.a, "GET", "demo:"+s.b.id)
-		if inA != mark || inB != mark {
-			return false
-		}
-		_, err := s.quietly(ctx, 0, s.status()...)
-		return err == nil
+		return inA == mark && inB == mark
 	})
 }
 
