@@ -85,7 +85,7 @@ func liveNodes(c *cli.Context, d *drivers) (all []*meta.NodeView) {
 			Own   map[string]int `json:"namespace_ports"`
 		} `json:"nodes"`
 	}
-	if d.ask(c.Context, "/datanodes", &answer) != nil {
+	if d.ask(c.Context, "/datanodes?ports=true", &answer) != nil {
 		return nil
 	}
 	for _, n := range answer.Nodes {
@@ -109,7 +109,7 @@ func setNamespace(c *cli.Context, d *drivers) error {
 }
 
 func undeleteNamespace(c *cli.Context, d *drivers) error {
-	return changeNamespace(c, d, "/cluster/namespace/undelete", params("namespace", namespaceOf(c)), 0, "back")
+	return changeNamespace(c, d, "/cluster/namespace/undelete", params("namespace", namespaceOf(c)), 0, "restored")
 }
 
 // changeNamespace creates or changes a namespace. With --wait, it waits until the drivers see the
@@ -146,7 +146,7 @@ func deleteNamespace(c *cli.Context, d *drivers) error {
 		return err
 	}
 	if !c.Bool("wait") {
-		return say(c, answer, "namespace %s: deleted; its data is kept until %s, and until then the command undelete brings it back", name, answer["kept_until"])
+		return say(c, answer, "namespace %s: deleted; its data is kept until %s; until then placedriver ctl namespace undelete restores it", name, answer["kept_until"])
 	}
 	if err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) { return purged(h, name) }); err != nil {
 		return err

@@ -98,5 +98,5 @@ func setStableNodes(c *cli.Context, d *drivers) error {
 	if err := d.change(c.Context, "POST", "/stable/nodenum", params("number", c.Args().First()), &answer); err != nil {
 		return err
 	}
-	return say(c, answer, "the cluster counts as complete with %s nodes", c.Args().First())
+	return say(c, answer, "the expected number of nodes is %s", c.Args().First())
 }

@@ -19,7 +19,7 @@ type dataNode struct {
 	GRPCPort         string `json:"grpc_port"`
 	Version          string `json:"version"`
 	DC               string `json:"dc_info"`
-	// NamespacePorts is set only in the list of all nodes.
+	// NamespacePorts is set only for /datanodes?ports=true.
 	NamespacePorts map[string]int `json:"namespace_ports,omitempty"`
 }
 
@@ -52,7 +52,7 @@ func (d *Driver) namespaces(*http.Request) (any, error) {
 }
 
 // dataNodes lists the live data nodes that hold data, or those of the driver's learner role.
-func (d *Driver) dataNodes(*http.Request) (any, error) {
+func (d *Driver) dataNodes(r *http.Request) (any, error) {
 	v, err := d.known()
 	if err != nil {
 		return nil, err
@@ -61,7 +61,9 @@ func (d *Driver) dataNodes(*http.Request) (any, error) {
 	for _, n := range v.LiveNodes() {
 		if n.Role == d.opts.LearnerRole {
 			node := describe(n)
-			node.NamespacePorts = n.NamespacePorts
+			if r.FormValue("ports") == "true" {
+				node.NamespacePorts = n.NamespacePorts
+			}
 			nodes = append(nodes, node)
 		}
 	}

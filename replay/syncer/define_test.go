@@ -102,7 +102,7 @@ func TestDiffers(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err := open(t, a, b, nil)
-	kind(t, err, Differs, "data nodes run it, not zankv-cdc sync; its sink is file:///x, no cluster")
+	kind(t, err, Differs, "data nodes run it, not zankv-cdc sync; its sink is file:///x, which isn't a cluster")
 	mustOpen(t, a, b, func(o *Options) { o.Redefine = true })
 	if spec = a.registry.View().Feeds[id].Spec; !spec.Paused || spec.Runner != changefeed.RunBySyncer || spec.SinkURI != "zankv://"+b.address {
 		t.Errorf("redefined it is %+v", spec)

@@ -368,7 +368,7 @@ func TestSetCheckpoint(t *testing.T) {
 		"history":               {At: "3=9-2"},
 		"one partition":         {At: "2-2"},
 		"invalid start":         {At: "3=never"},
-		"named twice":           {At: "3=2-2", Partitions: []uint32{3}},
+		"given twice":           {At: "3=2-2", Partitions: []uint32{3}},
 		"partition 7":           {At: "7=2-2"},
 		"namespace default has": {At: "latest", Partitions: []uint32{4}},
 	} {
@@ -460,7 +460,7 @@ func TestClientNeverRepeats(t *testing.T) {
 	go func() { done <- g.Serve(l) }()
 	c := dial(t, l.Addr().String(), b.address)
 	_, err = c.Create(t.Context(), metatest.Changefeed("f"))
-	wantCode(t, err, Unavailable, "isn't known")
+	wantCode(t, err, Unavailable, "is unknown")
 	if v := b.store.Changefeeds().View(); len(v.Feeds) != 0 {
 		t.Fatal("another node was asked to do it again")
 	}

@@ -63,7 +63,7 @@ func TestArchive(t *testing.T) {
 	if code, stdout, stderr := night(uri + "/"); code != 0 || stderr != "" {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
-	if code, _, stderr := night("file://" + t.TempDir()); code != 6 || !strings.Contains(stderr, "changefeed archive-default archives to another place") {
+	if code, _, stderr := night("file://" + t.TempDir()); code != 6 || !strings.Contains(stderr, "changefeed archive-default has another archive URI") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 	if err := os.Rename(folder, folder+".away"); err != nil {

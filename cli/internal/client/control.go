@@ -32,8 +32,7 @@ func Etcd(ctx context.Context, nodes string) (cluster string, endpoints []string
 		return "", nil, err
 	}
 	// The loopback address of another machine would lead to this machine's etcd.
-	remote := slices.ContainsFunc(top.Nodes, func(n *replaypb.Node) bool { return !isLoopback(n.Grpc) })
-	if remote {
+	if !slices.ContainsFunc(top.Nodes, func(n *replaypb.Node) bool { return isThisMachine(ctx, n.Grpc) }) {
 		top.Etcd = slices.DeleteFunc(top.Etcd, isLoopback)
 	}
 	if len(top.Etcd) == 0 {
@@ -57,4 +56,14 @@ func isLoopback(address string) bool {
 	address = strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://")
 	host, _, _ := net.SplitHostPort(address)
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+func isThisMachine(ctx context.Context, address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	named, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is another machine's
+	own, _ := net.InterfaceAddrs()
+	return isLoopback(address) || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && slices.ContainsFunc(named, network.IP.Equal)
+	})
 }

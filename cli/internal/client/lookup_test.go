@@ -91,7 +91,7 @@ func TestLookupNamespace(t *testing.T) {
 		t.Errorf("%q, %v, %v", nodes, top, err)
 	}
 	_, _, err = LookupNamespace(t.Context(), cluster.Addresses[0], "nope")
-	if f, ok := errors.AsType[*failure.Failure](err); !ok || f.Code != failure.NotFound || f.Action != "check -ns" {
+	if f, ok := errors.AsType[*failure.Failure](err); !ok || f.Code != failure.NotFound || f.Action != "check --namespace" {
 		t.Error(err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 // The commands of app fail, so exit code 0 shows that none has run.
 func TestCompletionRequests(t *testing.T) {
 	for line, want := range map[string]string{
-		"x":                     "find feed completion",
+		"x":                     "find feed version completion",
 		"x feed":                "show",
 		"x --":                  "--help --version",
 		"x feed show --f":       "--from",

@@ -45,7 +45,7 @@ func (c certificates) options(holder string) []string {
 func TestAllCommandsTakeTLS(t *testing.T) {
 	t.Parallel()
 	// These connect to no cluster, and servers take no variables.
-	others := []string{"zankv local", "zankv certs", "zankv etcd members", "zankv etcd replace"}
+	others := []string{"zankv local", "zankv demo", "zankv certs", "zankv etcd members", "zankv etcd replace"}
 	servers := []string{"zankv", "placedriver"}
 	listed := regexp.MustCompile(`(?m)^   ([a-z][a-z-]*)(, [a-z-]+)*  `)
 	walked := 0
@@ -56,7 +56,7 @@ func TestAllCommandsTakeTLS(t *testing.T) {
 		_, commands, group := strings.Cut(help, "\nCOMMANDS:\n")
 		commands, _, _ = strings.Cut(commands, "OPTIONS:\n")
 		for _, match := range listed.FindAllStringSubmatch(commands, -1) {
-			if match[1] != "help" && match[1] != "completion" {
+			if !slices.Contains([]string{"help", "version", "completion"}, match[1]) {
 				walk(slices.Concat(line, match[1:2]))
 			}
 		}

@@ -57,7 +57,7 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if out = must(t, "changefeed update -c orders --no-filter --to 2030-01-01T00:00:00Z --no-confirm"); !strings.Contains(out, "filter      none") || !strings.Contains(out, "to 2030-01-01") {
 		t.Errorf("update:\n%s", out)
 	}
-	if out = must(t, "changefeed resume -c orders"); !strings.HasPrefix(out, "changefeed orders runs again") {
+	if out = must(t, "changefeed resume -c orders"); !strings.HasPrefix(out, "changefeed orders is resumed") {
 		t.Error(out)
 	}
 	if err := command(t, "checkpoint set -c orders --partition 0 --position 2-3").check(6, "", "only while it is paused"); err != nil {
@@ -72,7 +72,7 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if out = must(t, "changefeed remove -c orders --no-confirm"); out != "changefeed orders is removed\n" {
 		t.Error(out)
 	}
-	if err := command(t, "changefeed query -c orders").check(4, "", "changefeed list names"); err != nil {
+	if err := command(t, "changefeed query -c orders").check(4, "", "see zankv-cdc changefeed list"); err != nil {
 		t.Error(err)
 	}
 }

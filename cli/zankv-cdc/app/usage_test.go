@@ -23,7 +23,7 @@ func TestMisuse(t *testing.T) {
 		{"tail" + at + " --partition all --from 2-7", "give one for each"},
 		{"tail" + at + " --partition 0 --from 1=2-7", "isn't among those"},
 		{"tail" + at + " --until soon", "invalid end"},
-		{"tail" + at + " --heartbeats", "add --follow"},
+		{"tail" + at + " --heartbeats", "need --follow"},
 		{"tail" + at + " --op steal", "steal"},
 		{"tail" + at + " --table ,", "names nothing"},
 		{"history" + at, "KEY is missing"},
@@ -94,7 +94,7 @@ func TestHelp(t *testing.T) {
 	var walk func(path string, commands []*cli.Command)
 	walk = func(path string, commands []*cli.Command) {
 		for _, c := range commands {
-			if c.Name == "completion" { // package program tests it
+			if c.Name == "completion" || c.Name == "version" { // package program tests them
 				continue
 			}
 			name := strings.TrimSpace(path + " " + c.Name)

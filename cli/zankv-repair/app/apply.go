@@ -71,7 +71,8 @@ func runApply(c *cli.Context) error {
 	defer done()
 	into := []*contents.Live{o.A, o.B}[o.Through].Cluster()
 	if !c.Bool("json") {
-		fmt.Fprintf(c.App.ErrWriter, "%s from %s, %d from %s, %d from the file; %d are left alone. All writes go into %s\n",
+		fmt.Fprintf(c.App.ErrWriter, "the plan takes %s from %s, %d from %s and %d from its file, and skips %d. "+
+			"All writes go to %s\n",
 			term.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.Plan.Head.B.Cluster, counts[plan.Put], counts[plan.Leave], into)
 	}
 	if c.Bool("dry-run") {

@@ -131,7 +131,7 @@ decided     1970-01-01T00:00:03Z, by the timestamp rule: overwrite (later)
 came        as set by set, from dc-a/3 2-40, group 0
 here, stored in dc-b
   version   1000000000@dc-b (1970-01-01T00:00:01Z)
-  position  not kept; tail --key finds it by the time, while the log has it
+  position  not recorded; zankv-cdc history shows it while the log has it
   has       old
 there, made in dc-a
   version   2000000000@dc-a (1970-01-01T00:00:02Z)

@@ -127,7 +127,7 @@ func TestRepairDatabases(t *testing.T) {
 	}
 	undo := filepath.Join(dir, "undo")
 	r := command(t, "conflicts apply --all --prefer here --no-confirm --undo "+undo+" --other "+b.GRPC+at)
-	if r.code != 0 || !strings.Contains(r.stdout, "settled 1 key") {
+	if r.code != 0 || !strings.Contains(r.stdout, "resolved 1 key") {
 		t.Fatalf("%+v", r)
 	}
 	testkit.Eventually(t, "a1 in dc-b", func() bool { return do(t, b1, "lrange tags 0 -1") == "[a1]" })

@@ -86,7 +86,7 @@ func TestLoss(t *testing.T) {
 	}
 	w.A.Stop() // it is gone again
 	r := command(t, "loss --replay --no-confirm --file "+file+survivor)
-	if r.code != 1 || !strings.Contains(r.stdout, "the writes of 10 keys are sent, those of 4 left alone") {
+	if r.code != 1 || !strings.Contains(r.stdout, "sent the writes of 10 keys, and skipped those of 4") {
 		t.Errorf("%+v", r)
 	}
 	for words, want := range map[string]string{

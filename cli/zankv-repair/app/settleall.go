@@ -128,9 +128,9 @@ func (m *settlingMany) run(ctx context.Context, all []*settlingMany) error {
 	case err != nil:
 		return err
 	case m.c.Bool("dry-run"):
-		return m.tell(planned, 0, "would settle ")
+		return m.tell(planned, 0, "would resolve ")
 	case planned == 0:
-		return m.tell(0, 0, "settled ")
+		return m.tell(0, 0, "resolved ")
 	}
 	question := fmt.Sprintf("Resolve %s in this way?", term.Count(planned, "key"))
 	if err := program.Confirm(m.c, question); err != nil {
@@ -142,7 +142,7 @@ func (m *settlingMany) run(ctx context.Context, all []*settlingMany) error {
 		return err
 	})
 	if err == nil {
-		err = m.tell(settled, left, "settled ")
+		err = m.tell(settled, left, "resolved ")
 	}
 	if err != nil {
 		return err
@@ -248,14 +248,14 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 		}
 		if same > 0 && err == nil && !m.c.Bool("json") {
 			_, err = fmt.Fprintf(m.c.App.Writer, "nothing is restored for %s with the same content in both clusters. "+
-				"Settling removes the records, which may have the last copy of a held-back write: see conflicts show\n",
+				"Resolving removes the records, which may have the last copy of a held-back write: see conflicts show\n",
 				term.Count(same, "key"))
 		}
 		return done, left, err
 	}
 	for _, log := range []*conflicts.Log{m.log, m.otherLog} {
 		if _, err := log.PurgeKeys(ctx, settled, m.since.UnixNano()); err != nil {
-			return done, left, fmt.Errorf("%s settled, but rows of the conflict log are still there: %w", term.Count(done, "key"), err)
+			return done, left, fmt.Errorf("%s resolved, but rows of the conflict log are still there: %w", term.Count(done, "key"), err)
 		}
 	}
 	return done, left, nil

@@ -43,7 +43,7 @@ func TestApplyMany(t *testing.T) {
 	if r := command(t, words+" --prefer newest --all"); r.code != 2 || !strings.Contains(r.stderr, "Settle 4 keys") || strings.Count(r.stdout, "there, dc-b") != 4 {
 		t.Errorf("unconfirmed: %+v", r)
 	}
-	if got := must(t, words+" --prefer here --table jobs --dry-run"); !strings.Contains(got, "would settle 2 keys") || !strings.Contains(got, "here, dc-a") || strings.Contains(got, "work") {
+	if got := must(t, words+" --prefer here --table jobs --dry-run"); !strings.Contains(got, "would resolve 2 keys") || !strings.Contains(got, "here, dc-a") || strings.Contains(got, "work") {
 		t.Error(got)
 	}
 	if got := must(t, words+" --prefer here --table jobs --dry-run --json"); strings.Count(got, `"side":"here","written":false`) != 2 || !strings.Contains(got, `"RESTORE","jobs:1"`) || !strings.Contains(got, `"keys":2`) {
@@ -52,10 +52,10 @@ func TestApplyMany(t *testing.T) {
 	if n := divergedIn(t, w.A); n != 4 {
 		t.Errorf("%d keys are diverged, and nothing was confirmed", n)
 	}
-	if got := must(t, words+" --prefer here --key jobs:* --no-confirm"); !strings.Contains(got, "settled 2 keys") {
+	if got := must(t, words+" --prefer here --key jobs:* --no-confirm"); !strings.Contains(got, "resolved 2 keys") {
 		t.Error(got)
 	}
-	if got := must(t, words+" --prefer newest --all --no-confirm"); !strings.Contains(got, "settled 2 keys") {
+	if got := must(t, words+" --prefer newest --all --no-confirm"); !strings.Contains(got, "resolved 2 keys") {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
@@ -67,7 +67,7 @@ func TestApplyMany(t *testing.T) {
 	if got := must(t, "conflicts list --cluster "+w.A.GRPC); !strings.Contains(got, "0 conflicts") {
 		t.Error(got)
 	}
-	if got := must(t, words+" --prefer newest --all --no-confirm"); got != "settled 0 keys\n" {
+	if got := must(t, words+" --prefer newest --all --no-confirm"); got != "resolved 0 keys\n" {
 		t.Error(got)
 	}
 }
@@ -80,7 +80,7 @@ func TestApplyWhereClosed(t *testing.T) {
 	diverge(t, w, "jobs", "same")
 	w.B.SetClosed(t, true)
 	words := "conflicts apply --all --prefer here --no-confirm --cluster " + w.B.GRPC + " --other " + w.A.GRPC
-	if got := must(t, words+" --key jobs"); !strings.Contains(got, "settled 1 key") {
+	if got := must(t, words+" --key jobs"); !strings.Contains(got, "resolved 1 key") {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -144,7 +145,8 @@ func describeGap(g *switchover.Gap) string {
 func writeStanding(w io.Writer, s *switchover.Standing) error {
 	t := term.NewTable("CLUSTER", "CLIENTS", "CONFLICTS", "DIVERGED KEYS", "CLOCK AHEAD")
 	for _, one := range s.Clusters {
-		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged), fmt.Sprintf("%+.0f s", one.Clock))
+		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged),
+			fmt.Sprintf("%+d s", int64(math.Round(one.Clock))))
 	}
 	for _, id := range s.Unreachable {
 		t.Row(id, "no answer", term.None, term.None, term.None)

@@ -150,8 +150,8 @@ func TestErrors(t *testing.T) {
 		`{` + least + `,"allow":["10.1.0.1",null]}`:                        "key allow[] has a null",
 		`{` + least + `,"tick_ms":50,"TICK_MS":60}`:                        "key TICK_MS stands there twice",
 		`{` + least + `,"tags":null,"local_raft_addr":"a/b:1"}`:            `host "a/b": want a host name`,
-		`{"broadcast_addr":"127.0.0.1:15667"}`:                             `broadcast_addr "127.0.0.1:15667": want a host name`,
-		`{"broadcast_addr":"http://db1"}`:                                  `broadcast_addr "http://db1"`,
+		`{"broadcast_addr":"127.0.0.1:15667"}`:                             `broadcast_address "127.0.0.1:15667": want a host name`,
+		`{"broadcast_addr":"http://db1"}`:                                  `broadcast_address "http://db1"`,
 		`{` + least + `,"election_tick":4}`:                                "election_tick is 4",
 		`{` + least + `,"redis_api_port":70000}`:                           "redis_api_port is 70000",
 		`{` + least + `,"redis_api_port":12380}`:                           "redis_api_port has that port",
@@ -194,7 +194,7 @@ func TestErrors(t *testing.T) {
 		`{"server_conf":{` + least + `},"other":1}`:                        "keys beside server_conf: other",
 		`{"cluster_id":"a b"}`:                                             `cluster id "a b"`,
 		`{"etcd_cluster_addresses":["nope"]}`:                              `etcd_cluster_addresses "nope"`,
-		`{"cluster_id":"c","etcd_cluster_addresses":"h:1","data_dir":"d"}`: "broadcast_addr is missing",
+		`{"cluster_id":"c","etcd_cluster_addresses":"h:1","data_dir":"d"}`: "broadcast_address is missing",
 	} {
 		_, err := Parse([]byte(text))
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -210,5 +210,16 @@ func TestBroadcastInterface(t *testing.T) {
 	c := &Config{BroadcastInterface: "no such interface"}
 	if _, err := c.Broadcast(); err == nil || !strings.Contains(err.Error(), "broadcast_interface") {
 		t.Fatalf("got %v", err)
+	}
+}
+
+func TestAddressHasTwoNames(t *testing.T) {
+	c, err := Parse([]byte("{" + strings.Replace(least, "broadcast_addr", "broadcast_address", 1) + "}"))
+	if err != nil || c.BroadcastAddr != "10.0.0.1" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	_, err = Parse([]byte("{" + least + `,"broadcast_address":"10.0.0.2"}`))
+	if err == nil || !strings.Contains(err.Error(), "the same key") {
+		t.Errorf("two different addresses: %v", err)
 	}
 }

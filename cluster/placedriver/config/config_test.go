@@ -71,3 +71,12 @@ func TestWrongAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressHasTwoNames(t *testing.T) {
+	for _, key := range []string{"broadcast_addr", "broadcast_address"} {
+		c, err := load(t, `{"cluster_id":"c","cluster_leadership_addresses":"h:1","`+key+`":"10.0.0.1"}`)
+		if err != nil || c.BroadcastAddress != "10.0.0.1" {
+			t.Errorf("%s: got %+v, %v", key, c, err)
+		}
+	}
+}

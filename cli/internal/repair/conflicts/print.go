@@ -203,7 +203,7 @@ func showSide(line func(name, format string, args ...any), s *conflict.Side, rec
 	if s.Place != (conflict.Place{}) {
 		line("  position", "%s", place(&s.Place))
 	} else {
-		line("  position", "not kept; tail --key finds it by the time, while the log has it")
+		line("  position", "not recorded; zankv-cdc history shows it while the log has it")
 	}
 	line("  has", "%s", summary(s, rec))
 	if len(s.Digest) > 0 {

@@ -140,7 +140,7 @@ func readFiles(path string) (*fileSet, error) {
 		}
 	}
 	if len(s.lines) == 0 {
-		return nil, failure.New(failure.Invalid, "", "%s is empty: nothing was missing when it was exported", path)
+		return nil, failure.New(failure.Invalid, "", "%s has no writes; export leaves a file empty if none is missing", path)
 	}
 	return s, nil
 }

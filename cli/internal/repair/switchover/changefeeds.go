@@ -37,7 +37,7 @@ func addChangefeedSteps(r *Run) error {
 		r.steps = slices.Insert(r.steps, i+1, Step{
 			Name: stepDrain, Title: "let the old primary's changefeeds deliver their last changes",
 			Changes: true, Do: drainChangefeeds, Undo: resumeChangefeeds,
-			Plan: func(r *Run) string { return "pause at their ends: " + moving(r) },
+			Plan: func(r *Run) string { return "pause after their last change: " + moving(r) },
 		})
 	}
 	r.steps = append(r.steps, Step{

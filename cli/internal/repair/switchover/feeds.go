@@ -233,9 +233,9 @@ func startReverse(ctx context.Context, r *Run) (string, error) {
 		case err != nil:
 			return "", err
 		case len(idle) == 0 && topic != "":
-			return "run: the link through Kafka topic " + topic, nil
+			return "running: the link through Kafka topic " + topic, nil
 		case len(idle) == 0:
-			return "run: " + names(all), nil
+			return "running: " + names(all), nil
 		}
 		if time.Since(told) >= 10*tell {
 			told = time.Now()
@@ -343,8 +343,8 @@ func (r *Run) farewell() string {
 	if r.state.Kind == kindUnplanned {
 		return r.aftermath()
 	}
-	text := fmt.Sprintf("clients can write to %s, and %s is closed. Point them to %s; \"syncer_write_only\" in the "+
-		"nodes' configuration is overridden",
+	text := fmt.Sprintf("clients can write to %s, and %s is closed (%s). Point them there. "+
+		"The switch overrides syncer_write_only in the nodes' configuration",
 		r.state.To.Cluster, r.state.From.Cluster, term.Count(len(r.named), "namespace"))
 	if r.NoReverse {
 		text += ". No syncer replicates changes back yet: " + r.syncCommand()

@@ -30,11 +30,11 @@ func PlannedSteps() []Step {
 		{Name: stepStop, Title: "close the old primary to clients",
 			Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
 		{Name: stepCatchUp, Title: "wait until the new primary has all writes", Do: catchUp, Plan: func(r *Run) string {
-			return fmt.Sprintf("wait until %s has all events of %s up to there", r.state.To.Cluster, r.state.From.Cluster)
+			return fmt.Sprintf("wait until %s has all writes of %s", r.state.To.Cluster, r.state.From.Cluster)
 		}},
 		{Name: stepVerify, Title: "compare the data of both clusters", Do: verifyAll, Plan: planVerify},
 		{Name: stepFeed, Title: "keep the link from the old primary running", Do: keepFeeds, Plan: func(r *Run) string {
-			return fmt.Sprintf("nothing: the changefeeds of %s that lead to %s keep running", r.state.From.Cluster, r.state.To.Cluster)
+			return fmt.Sprintf("leave the changefeeds from %s to %s running", r.state.From.Cluster, r.state.To.Cluster)
 		}, Undo: restartFeeds},
 		{Name: stepAdopt, Title: "start the reverse link at the new primary's positions, without a full sync",
 			Do: adopt, Plan: func(r *Run) string {

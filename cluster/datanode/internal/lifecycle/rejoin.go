@@ -119,7 +119,7 @@ func (rs *Rebuilds) MaybeRejoined() error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	rs.o.Logger.Info("all replicas of this node have what they lost, and vote again", "removed", path)
+	rs.o.Logger.Info("all replicas of this node have caught up, and vote again", "removed", path)
 	return durable.SyncDir(rs.o.DataDir)
 }
 
