@@ -276,7 +276,7 @@ func (w *Writer) stumbled(l *lane, p *request, err error) bool {
 	if at, ok := problem.Of(err); ok && at.Kind == problem.Gap && p.chunk {
 		err = l.overtaken(at.Place.GetThrough(), l.more().through)
 	}
-	e := failure(err, "partition %d of %s: sending what %s has up to %s", l.n, w.sink.where(), w.id, p.to)
+	e := failure(err, "partition %d of %s: sending %s up to %s", l.n, w.sink.where(), w.id, p.to)
 	s := l.more()
 	s.problem, s.at = e.Error(), time.Now()
 	wait, patient := w.sink.client.cluster.Pause(&s.tries)

@@ -147,7 +147,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if t.Meter == nil {
 		t.Meter = new(changefeed.Meter)
 	}
-	told := func(err error) { t.Meter.Trying.Store(failure(err, "%s: opening it is repeated", s.where())) }
+	told := func(err error) { t.Meter.Trying.Store(failure(err, "%s can't be opened", s.where())) }
 	if err := s.openChild(ctx, t.Spec, told); err != nil {
 		return nil, err
 	}

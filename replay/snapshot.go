@@ -172,7 +172,7 @@ func ended(ctx context.Context, w *Writer, err error) error {
 func (w *Writer) beginLane(ctx context.Context, l *lane, base *changefeed.Base) error {
 	req := &replaypb.BeginRequest{Namespace: w.sink.namespace, Partition: l.n, Sender: w.sender, Base: pbPosition(base.Stamp.Position), Time: base.Time, Horizons: base.Horizons, Gaps: gapsPB(base.Gaps)}
 	told := func(err error) {
-		w.meter.Trying.Store(failure(err, "partition %d of %s: beginning a full sync is repeated", l.n, w.sink.where()))
+		w.meter.Trying.Store(failure(err, "partition %d of %s: the full sync can't begin", l.n, w.sink.where()))
 	}
 	r, err := w.sink.client.openCall(ctx, req.Namespace, l.n, told, func(ctx context.Context, rc replaypb.ReplayClient) (*replaypb.OpenResponse, error) {
 		return rc.Begin(ctx, req)

@@ -95,7 +95,7 @@ func (u *uploader) create(ctx context.Context, name string, data []byte) error {
 			return err
 		}
 		u.meter.Retries.Add(1)
-		trying, _ := errors.AsType[*changefeed.Error](storage(err, "an upload is repeated"))
+		trying, _ := errors.AsType[*changefeed.Error](storage(err, "an upload failed"))
 		u.meter.Trying.Store(trying)
 		if err := backoff.Wait(ctx); err != nil {
 			return err

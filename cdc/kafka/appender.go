@@ -215,7 +215,7 @@ func (s *stream) persist(ctx context.Context, do func(context.Context) error) er
 func (s *stream) retrying(err error) {
 	s.leader = ""
 	s.meter.Retries.Add(1)
-	s.meter.Trying.Store(problem(err, "partition %d of topic %s: a request is repeated", s.partition, s.topic))
+	s.meter.Trying.Store(problem(err, "partition %d of topic %s: a request failed", s.partition, s.topic))
 	s.sink.log.Debug("kafka: a request is repeated", "topic", s.topic, "partition", s.partition, "error", err)
 }
 

@@ -165,7 +165,7 @@ func (s *Sink) open(ctx context.Context, t changefeed.Target) (*stream, *tail, e
 // shapeOf looks a topic up, or creates it.
 func (s *Sink) shapeOf(ctx context.Context, t *changefeed.Target, topic string) (shape, error) {
 	shape, err := s.cluster.ensureTopic(ctx, s.config, topic, s.least(t.Partitions), t.Partitions, func(err error) {
-		t.Meter.Trying.Store(problem(err, "topic %s: looking it up is repeated", topic))
+		t.Meter.Trying.Store(problem(err, "topic %s can't be looked up", topic))
 	})
 	if n := int(s.learned.Load()); n != 0 {
 		shape.limit = min(shape.limit, n)

@@ -142,7 +142,7 @@ func TestConflictsAndTheirCommands(t *testing.T) {
 	for _, command := range commands(page) {
 		run(t, command+" --dry-run", 0)
 	}
-	a.shows("/", `Needs attention`, `keys-diverged Namespace default: \d keys diverged`)
+	a.shows("/", `Needs attention`, `keys-diverged Namespace default \d keys diverged`)
 	run(t, "zankv-cdc doctor --nodes "+a.GRPC, 1)
 	a.shows("/console/history?key=doc:1", `doc:1 {"of":"a"}`)
 	a.shows("/console/history?key=text:1", `text:1 {"of":"a"}`)
@@ -184,10 +184,10 @@ func TestOverviewTellsTheTruth(t *testing.T) {
 
 	b.Stop()
 	do(t, a.Side, "set unreplicated:1 v")
-	a.shows("/", `Needs attention`, `Changefeed sync-default-to-dc-b: `, `· target-\w+ dc-b cluster`)
+	a.shows("/", `Needs attention`, `Changefeed sync-default-to-dc-b `, `· target-\w+ dc-b cluster`)
 
 	run(t, "zankv-cdc changefeed create --nodes "+a.GRPC+" -c orders --sink-uri kafka://127.0.0.1:1/orders", 0)
-	a.shows("/", `Changefeed orders: `, `· broker-\w+ orders Kafka topic`)
+	a.shows("/", `Changefeed orders `, `· broker-\w+ orders Kafka topic`)
 
 	defineFeeds(t, a.GRPC)
 	ran := 0
@@ -232,7 +232,7 @@ func TestOverviewNamesWhatItLeavesOut(t *testing.T) {
 			continue
 		}
 		run(t, "zankv-cdc changefeed create -c orders --sink-uri kafka://127.0.0.1:1/secret --nodes "+c.Addresses()[0].GRPC, 0)
-		s.shows("/", "Changefeed orders: .*secret")
+		s.shows("/", "Changefeed orders .*secret")
 		// A page under a foreign name has no rights, as one from another machine.
 		req, err := http.NewRequest(http.MethodGet, s.url, nil)
 		must(t, err)

@@ -76,7 +76,9 @@ func heldBack(records []*conflict.Record) (lines []string) {
 		if r.Register == conflict.RegisterElement {
 			head += " " + text(string(r.Sub))
 		}
-		for _, line := range content(&r.There, r) {
+		written := r.There
+		written.Count = 0 // that of the whole key there, at that time
+		for _, line := range content(&written, r) {
 			lines = append(lines, head+"  "+line)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -15,9 +14,9 @@ import (
 const (
 	// shownFlows bounds each side of the map.
 	shownFlows = 8
-	// lateAfter is the lag, in seconds, from which a link without a changefeed here counts as late. That of an idle
-	// link through Kafka gets to about a minute.
-	lateAfter = float64(3 * time.Minute / time.Second)
+	// A link counts as late from this lag on, in seconds. An idle direct link reports every 10 seconds, and one
+	// through Kafka about every minute.
+	directLateAfter, kafkaLateAfter = 30, 180
 )
 
 // flowMap is the data of the template "map": where the cluster's changes come from, and where they go. It has
@@ -69,7 +68,11 @@ func mapOf(links []link, feeds []feedRow) (m flowMap) {
 		}
 	}
 	for _, l := range links {
-		f := flowOfLink(l)
+		lateAfter := float64(kafkaLateAfter)
+		if l.Incoming && !slices.ContainsFunc(feeds, func(r feedRow) bool { return r.inbound && r.leadsTo(l.Cluster) }) {
+			lateAfter = directLateAfter
+		}
+		f := flowOfLink(l, lateAfter)
 		switch {
 		case l.Incoming:
 			m.In = merge(m.In, f)
@@ -83,6 +86,13 @@ func mapOf(links []link, feeds []feedRow) (m flowMap) {
 	m.In, m.MoreIn = worstFlows(m.In)
 	m.Out, m.MoreOut = worstFlows(m.Out)
 	return m
+}
+
+// troubled reports whether the map has a warning, or worse.
+func (m *flowMap) troubled() bool {
+	return slices.ContainsFunc(slices.Concat(m.In, m.Out), func(f flow) bool {
+		return f.Level == string(health.Warning) || f.Level == string(health.Critical)
+	})
 }
 
 func flowOfFeed(r *feedRow, links []link) flow {
@@ -110,7 +120,7 @@ func flowOfFeed(r *feedRow, links []link) flow {
 	return f
 }
 
-func flowOfLink(l link) flow {
+func flowOfLink(l link, lateAfter float64) flow {
 	f := flow{Name: l.Cluster, Kind: "cluster", Cluster: true, Lag: l.Lag, Level: string(health.Warning)}
 	switch {
 	case l.InSync > 0:

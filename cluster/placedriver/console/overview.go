@@ -54,7 +54,8 @@ func (c *Console) overview(v *visit) (any, error) {
 		return nil, err
 	}
 	p.Cluster, p.Findings, p.Namespaces = cluster, c.findings(cluster), byNamespace(cluster.Partitions)
-	p.Headline, p.Clients = headline(cluster.Verdict, problems, unchecked != nil), writability(v.view, cluster)
+	p.Headline = headline(cluster.Verdict, problems, unchecked != nil, &p.Map)
+	p.Clients = writability(v.view, cluster)
 	p.Problems = groupProblems(v.view, problems, func(namespace string) bool { return c.mayReadUnasked(v, namespace) })
 	if unchecked != nil {
 		p.Unchecked = unchecked.Error()

@@ -28,6 +28,7 @@ type side struct {
 	Content        []string
 	// Command makes this side the key's content. If there is none, Instead says why.
 	Command, Instead string
+	other            string // the nodes of the other cluster, if the command needs them
 }
 
 // judge adds to disputes what their keys hold now, and the commands that resolve them. It shows no command that
@@ -85,7 +86,7 @@ func (j *judge) row(d *dispute) conflictRow {
 	}
 	for i, name := range []string{"here", "there"} {
 		if s := &row.Sides[i]; s.Instead == "" {
-			s.Command = j.command(d, name, row.Changed)
+			s.Command = j.command(d, name, s.other, row.Changed)
 		}
 	}
 	return row
@@ -96,15 +97,18 @@ func (j *judge) compareKeys(row *conflictRow, d *dispute, now *comparepb.State) 
 	head := d.head()
 	here, there := &row.Sides[0], &row.Sides[1]
 	*here = side{Title: "In " + j.self + ", this cluster", Content: keyContent(now)}
-	*there = side{Title: "In " + head.Source}
+	*there = side{Title: "In " + head.Source, other: j.peers.nodes(head.Source)}
+	if j.closed[d.namespace] { // the key is written in the other cluster then
+		here.other = there.other
+	}
 	row.Changed = lastWrite(now) > head.LastAt
 	if theirs := j.peers.readKey(head.Source, d.namespace, head.Key); theirs != nil {
 		there.Content = keyContent(theirs)
 	} else {
 		there.Title = "Held back from " + head.Source
-		there.Content = append(heldBack(d.records), "(the whole key can't be read from there)")
+		there.Content = append(heldBack(d.records), "(the console can't read the key in "+head.Source+")")
 	}
-	if j.peers.nodes(head.Source) == "" {
+	if there.other == "" {
 		there.Instead = "No link from here names the nodes of " + head.Source + ". To keep this side, run " +
 			"zankv-repair conflicts apply " + shortID(head.ID) + " --side there, with one of them in --other."
 		if j.closed[d.namespace] {
@@ -145,13 +149,13 @@ func (j *judge) compareWrites(row *conflictRow, d *dispute, now *comparepb.State
 	}
 }
 
-func (j *judge) command(d *dispute, side string, changed bool) string {
+func (j *judge) command(d *dispute, side, other string, changed bool) string {
 	head := d.head()
 	words := []string{
 		"zankv-repair", "conflicts", "apply", shortID(head.ID), "--side", side,
 		"--nodes", j.here.Nodes()[0], "--namespace", d.namespace,
 	}
-	if other := j.peers.nodes(head.Source); other != "" && d.whole() {
+	if other != "" {
 		words = append(words, "--other", other)
 	}
 	if changed {

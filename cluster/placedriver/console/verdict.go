@@ -12,14 +12,14 @@ import (
 // verdict is a tile's text, with the level that colours it.
 type verdict struct{ Level, Text, Detail string }
 
-// headline sums up the driver's findings and the doctor's. unchecked says that the latter are incomplete.
-func headline(found *health.Report, problems []Problem, unchecked bool) verdict {
+// headline sums up the driver's findings, the doctor's, and the map. unchecked says that the doctor's are incomplete.
+func headline(found *health.Report, problems []Problem, unchecked bool, m *flowMap) verdict {
 	switch {
 	case !found.Healthy() || slices.ContainsFunc(problems, func(p Problem) bool { return p.Serious }):
 		return verdict{Level: string(health.Critical), Text: "Needs attention"}
 	case unchecked:
 		return verdict{Level: "unknown", Text: "Not fully checked"}
-	case len(found.Findings)+len(problems) > 0:
+	case len(found.Findings)+len(problems) > 0 || m.troubled():
 		return verdict{Level: string(health.Warning), Text: "Serving, with warnings"}
 	}
 	return verdict{Level: "ok", Text: "Healthy"}
@@ -55,7 +55,7 @@ func writability(view *meta.View, c *Cluster) verdict {
 	case len(all) == 0:
 		return verdict{Level: "unknown", Text: "No namespace"}
 	case len(closed) >= len(all):
-		return verdict{string(health.Warning), "Can't write", "closed, as a standby is"}
+		return verdict{string(health.Warning), "Can't write", "closed: only syncers write"}
 	case failing:
 		return verdict{string(health.Critical), "Writes may fail", "see the findings"}
 	case len(closed) > 0:
