@@ -119,6 +119,6 @@ func (g *gauges) namespaces(h *Health) {
 		g.add("partitions_without_leader", "Partitions whose leader doesn't answer", int64(ns.Partitions-ns.Led), name)
 		g.add("partitions_unhealthy", "Partitions without a leader or a quorum, or with a finding",
 			int64(ns.Partitions-ns.Well), name)
-		g.add("namespace_bytes", "Disk space of one replica of each partition", ns.Bytes, name)
+		g.add("namespace_bytes", "Files and memtables of one replica of each partition", ns.Bytes, name)
 	}
 }
