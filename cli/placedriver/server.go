@@ -145,6 +145,6 @@ func serve(c *cli.Context) (err error) {
 		Audit:         changes,
 		OperatorToken: token,
 		LearnerRole:   conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
-		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling, Doctor: doctor.ForConsole,
+		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling, Doctor: doctor.ForConsole{},
 	}).Run(c.Context)
 }

@@ -131,7 +131,7 @@ func runLocal(c *cli.Context) error {
 		Replication: partition.Replication{MaxClockOffset: c.Duration("max-clock-offset"), TombstoneTTL: c.Duration("tombstone-ttl")},
 		SDKRouting:  c.Bool("sdk-routing"), ExpirationPolicy: c.String("expiration-policy"),
 		Host: c.String("host"), Advertise: c.String("advertise"), Allow: c.String("allow"),
-		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true, Doctor: doctor.ForConsole,
+		MemoryBytes: c.Int64("memory-bytes"), OwnsProcess: true, Doctor: doctor.ForConsole{},
 		ClockOffset: offset, Version: program.Version(), Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
 	})
 	if err != nil {

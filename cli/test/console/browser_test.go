@@ -40,7 +40,7 @@ func start(t *testing.T, tls bool) *local.Cluster {
 	testkit.NeedsProcess(t)
 	c, err := local.Start(t.Context(), local.Options{
 		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, DriverPort: 1, FreePorts: true,
-		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, TLS: tls, Doctor: doctor.ForConsole,
+		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, TLS: tls, Doctor: doctor.ForConsole{},
 	})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })

@@ -221,7 +221,7 @@ func TestOverviewNamesWhatItLeavesOut(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 		}
 		if checked {
-			o.Doctor = doctor.ForConsole
+			o.Doctor = doctor.ForConsole{}
 		}
 		c, err := local.Start(t.Context(), o)
 		must(t, err)

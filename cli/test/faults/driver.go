@@ -33,7 +33,7 @@ func (d *Driver) Start() {
 	opts := placedriver.Options{
 		ClusterID: clusterID, Meta: p.etcd, Drivers: p.etcd.Drivers(), Listener: p.listen(driverPort), Logger: p.log,
 		Self:   meta.Driver{ID: d.HTTPAddress(), BroadcastAddr: "127.0.0.1", HTTPPort: driverPort, Version: "test"},
-		Window: placedriver.Window{From: 0, To: 23}, Dial: p.dial, Doctor: doctor.ForConsole,
+		Window: placedriver.Window{From: 0, To: 23}, Dial: p.dial, Doctor: doctor.ForConsole{},
 	}
 	if tune := d.c.opts.Driver; tune != nil {
 		tune(&opts)

@@ -9,9 +9,12 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 )
 
-// Doctor checks the changefeeds and links of the cluster whose data nodes have the given gRPC addresses. With an
-// error, the problems are incomplete.
-type Doctor func(ctx context.Context, nodes []string, dial direct.Dial) ([]Problem, error)
+// Doctor checks changefeeds and links.
+type Doctor interface {
+	// Problems checks the cluster whose data nodes have the given gRPC addresses. With an error, the
+	// problems are incomplete.
+	Problems(ctx context.Context, nodes []string, dial direct.Dial) ([]Problem, error)
+}
 
 // Problem is a finding of a Doctor.
 type Problem struct {
@@ -96,6 +99,6 @@ func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.callContext(ctx, nil), examWithin)
 	defer cancel()
-	problems, err := c.opts.Doctor(ctx, nodes, c.opts.Dial)
+	problems, err := c.opts.Doctor.Problems(ctx, nodes, c.opts.Dial)
 	return problems, errors.Join(err, ctx.Err())
 }

@@ -33,9 +33,12 @@ func (e Exam) Run(ctx context.Context) (Report, error) {
 	return report, err
 }
 
-// ForConsole implements console.Doctor. It leaves out the nodes' health, which the console has. It asks no
+// ForConsole is the console's doctor. It leaves out the nodes' health, which the console has. It asks no
 // other cluster, because ctx may carry this cluster's token.
-func ForConsole(ctx context.Context, nodes []string, dial direct.Dial) ([]console.Problem, error) {
+type ForConsole struct{}
+
+// Problems implements console.Doctor.
+func (ForConsole) Problems(ctx context.Context, nodes []string, dial direct.Dial) ([]console.Problem, error) {
 	cluster := client.DialThrough(dial, nodes)
 	defer cluster.Close()
 	report, all, err := Exam{Nodes: nodes}.changefeeds(ctx, cluster, dial)
