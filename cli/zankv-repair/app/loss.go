@@ -117,9 +117,6 @@ func showLoss(c *cli.Context, lost *loss.Lost) error {
 		}
 	}
 	if missing == 0 {
-		if unread == nil && !c.Bool("json") {
-			fmt.Fprintf(c.App.ErrWriter, "no write is missing in %s\n", lost.Survivor)
-		}
 		return unread
 	}
 	if !c.Bool("json") {
@@ -199,7 +196,8 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 	if c.Bool("json") {
 		err = feeds.JSONLine(c.App.Writer, map[string]any{"sent": sent, "left": left})
 	} else {
-		_, err = fmt.Fprintf(c.App.Writer, "sent the writes of %s, and skipped those of %d\n", term.Count(sent, "key"), left)
+		_, err = fmt.Fprintf(c.App.Writer, "sent the writes of %s, and skipped those of %d\n",
+			term.Count(sent, "key"), left)
 	}
 	if err == nil && left > 0 {
 		err = &failure.Failure{Code: failure.Differ}
