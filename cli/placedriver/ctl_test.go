@@ -114,7 +114,7 @@ func TestCtl(t *testing.T) {
 		{"namespace create orders --partitions 3 --replicas 1 --wait", 0, `^namespace orders: created: 3 partitions × 1 replica\n$`},
 		{"namespace list", 0, `(?m)^NAMESPACE +PARTITIONS +REPLICAS +SIZE +WELL +STATE\ndefault +2 +3 .* 2 +ok\norders +3 +1 .* 3 +ok$`},
 		// The nodes warn if this machine's disk is nearly full.
-		{"health", 0, `^3 of 3 data nodes live, 5 of 5 partitions well\n((.* are free on the disk .*\n    → .*\n)+warning: disk-low \(\d\)\n)?$`},
+		{"health", 0, `^3 of 3 data nodes live, 5 of 5 partitions healthy\n((.* are free on the disk .*\n    → .*\n)+warning: disk-low \(\d\)\n)?$`},
 		{"node list", 0, `(?m)^ *NODE +ADDRESS +DC +REPLICAS +LEADERS +FREE +DISK +STATE\n( *\d+ +127.0.0.1:\d+ .* ok\n){3}$`},
 		{"partition list", 0, `(?m)^default-0 +\d+ +\d+, \d+, \d+ .* ok$`},
 		{"partition list --namespace orders", 0, `^PARTITION +LEADER +REPLICAS +SIZE +STATE\norders-0 +\d+ +\d+ +.* ok\norders-1 .*\norders-2 .*\n$`},
@@ -127,7 +127,7 @@ func TestCtl(t *testing.T) {
 		{"balance status", 0, `^balancing is off, in the hours 22,5; upgrade mode is on; the cluster has 3 nodes when it is complete\n$`},
 		{"health", 1, `^$`},
 		{"upgrade done", 0, `upgrade mode is off`},
-		{"node stable 2", 0, `complete with 2 nodes`},
+		{"node stable 2", 0, `expected number of nodes is 2`},
 		{"node stable 9", 2, `want 1 to`},
 		{"node safe-to-stop 7", 4, `no data node 7`},
 		{"node safe-to-stop 7 --driver 127.0.0.1:1", 5, `no placement driver answers`},

@@ -131,7 +131,7 @@ func TestOptimizeWithTrouble(t *testing.T) {
 		}
 	}
 	check("", 1, `(?s)^[^\n]*node 3 answers .* 404.*nothing was done.*upgrade`)
-	check("--node 1,2", 5, `(?s)^node 2: .*away.*--node 1\n`)
+	check("--node 1,2", 5, `(?s)^node 2: .*are down.*--node 1\n`)
 	endless.Store(true)
 	check("--node 2", 1, `(?s)interrupted.*--node 2\n`)
 	if !stopped.Load() {

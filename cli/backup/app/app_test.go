@@ -23,8 +23,8 @@ func command(t *testing.T, args ...string) (code int, stdout, stderr string) {
 
 func TestMisuse(t *testing.T) {
 	for line, want := range map[string]string{
-		"-ns=":                                        "-ns is missing",
-		"-lookup=":                                    "-lookup is missing",
+		"-ns=":                                        "--namespace is missing",
+		"-lookup=":                                    "--nodes is missing",
 		"-ns default -lookup x -type all,kv":          `"all" is no type`,
 		"-ns default -lookup x -type string":          `"string" is no type: want kv, hash, set, zset, list`,
 		"-ns default -lookup x -type ,":               "-type is empty",
@@ -57,7 +57,7 @@ func TestInterrupted(t *testing.T) {
 
 func TestNobodyAnswers(t *testing.T) {
 	code, _, stderr := command(t, "-ns", "default", "-lookup", "127.0.0.1:1", "-data_dir", t.TempDir())
-	want := "backup: --lookup: nothing listens at 127.0.0.1:1: is the node up? the gRPC port of a data node is 12382 by default\n"
+	want := "backup: --nodes: nothing listens at 127.0.0.1:1: is the node up? the gRPC port of a data node is 12382 by default\n"
 	if code != 5 || stderr != want {
 		t.Errorf("exit %d: %s", code, stderr)
 	}

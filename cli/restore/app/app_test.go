@@ -50,7 +50,7 @@ func TestMisuse(t *testing.T) {
 		want string
 	}{
 		{nil, 2, "-data is missing"},
-		{[]string{"-data", path, "-lookup="}, 2, "-lookup is missing"},
+		{[]string{"-data", path, "-lookup="}, 2, "--nodes is missing"},
 		{[]string{"-data", path, "-qps", "-1"}, 2, "-qps: want 0 or more"},
 		{[]string{path}, 2, "isn't an option"},
 		{[]string{"-data", path + "x"}, 4, "no such file or directory"},
@@ -96,7 +96,7 @@ func TestRestoreRDB(t *testing.T) {
 	if err := os.WriteFile(path, data.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr := command(t, "-lookup", s.GRPC, "-data", path); code != 2 || !strings.Contains(stderr, "-ns is missing") {
+	if code, _, stderr := command(t, "-lookup", s.GRPC, "-data", path); code != 2 || !strings.Contains(stderr, "--namespace is missing") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 	if code, stdout, stderr := command(t, "-lookup", s.GRPC, "-data", path, "-ns", "default"); code != 0 || !strings.HasPrefix(stdout, "2 keys restored into default") {

@@ -134,7 +134,7 @@ func TestToolsFindALocalCluster(t *testing.T) {
 	check(0, "1 key", built.Restore, "-data "+backup)
 
 	check(2, "SOURCE is missing", built.CDC, "verify")
-	check(2, "--cluster is missing", built.Repair, "close")
+	check(2, "--nodes is missing", built.Repair, "close")
 	check(1, "--etcd needs --cluster-id", built.Zankv, "namespace set --etcd 127.0.0.1:2379 --name default --replicas 1")
 	p.Kill()
 	startOnDefaultPorts(t, dataDir(t), "--nodes", "1", "--replicas", "1", "--cluster-id", "dc-a")

@@ -193,14 +193,14 @@ func TestPurgeMany(t *testing.T) {
 func TestMisuse(t *testing.T) {
 	for words, want := range map[string]string{
 		"nonsense":                                                      `no command "nonsense"`,
-		"conflicts purge --all":                                         "--cluster is missing",
-		"conflicts list --cluster=":                                     "--cluster is missing",
+		"conflicts purge --all":                                         "--nodes is missing",
+		"conflicts list --cluster=":                                     "--nodes is missing",
 		"conflicts list x --cluster h:1":                                "want only options",
 		"conflicts list --cluster h:1 --since soon":                     "is no time",
 		"conflicts list --cluster h:1 --reason bad":                     "is none of",
 		"conflicts list --cluster h:1 --table ,":                        "names nothing",
-		"conflicts list --cluster h:1 --limit -1":                       "from 0 on",
-		"conflicts show --cluster h:1":                                  "which one",
+		"conflicts list --cluster h:1 --limit -1":                       "--limit: want 0 or more",
+		"conflicts show --cluster h:1":                                  "ID is missing",
 		"conflicts show xyz --cluster h:1":                              "is no id",
 		"conflicts apply --cluster h:1":                                 "name one id",
 		"conflicts apply abcdef --cluster h:1":                          "want here or there",

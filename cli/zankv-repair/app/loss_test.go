@@ -98,7 +98,7 @@ func TestLoss(t *testing.T) {
 		}
 	}
 	again := command(t, "loss --replay --no-confirm --file "+file+survivor)
-	if again.code != 1 || !strings.Contains(again.stdout, "the writes of 0 keys are sent") {
+	if again.code != 1 || !strings.Contains(again.stdout, "sent the writes of 0 keys") {
 		t.Errorf("once more: %+v", again)
 	}
 	if _, err := os.Stat(file + ".part"); err == nil {
@@ -112,7 +112,7 @@ func TestAfterFailure(t *testing.T) {
 	t.Parallel()
 	w := losing(t)
 	between := " --a " + w.A.GRPC + " --b " + w.B.GRPC
-	if r := command(t, "loss --replay --no-confirm --cluster "+w.A.GRPC+" --survivor "+w.B.GRPC); r.code != 1 || !strings.Contains(r.stdout, "the writes of 10 keys are sent") {
+	if r := command(t, "loss --replay --no-confirm --cluster "+w.A.GRPC+" --survivor "+w.B.GRPC); r.code != 1 || !strings.Contains(r.stdout, "sent the writes of 10 keys") {
 		t.Fatalf("%+v", r)
 	}
 	pairtest.AdoptDiffering(t, w.B, w.A)

@@ -40,7 +40,7 @@ func TestApplyMany(t *testing.T) {
 	w := pairtest.New(t)
 	diverge(t, w, "jobs:1", "jobs:2", "work:1", "work:2")
 	words := "conflicts apply --cluster " + w.A.GRPC + " --other " + w.B.GRPC
-	if r := command(t, words+" --prefer newest --all"); r.code != 2 || !strings.Contains(r.stderr, "Settle 4 keys") || strings.Count(r.stdout, "there, dc-b") != 4 {
+	if r := command(t, words+" --prefer newest --all"); r.code != 2 || !strings.Contains(r.stderr, "Resolve 4 keys") || strings.Count(r.stdout, "there, dc-b") != 4 {
 		t.Errorf("unconfirmed: %+v", r)
 	}
 	if got := must(t, words+" --prefer here --table jobs --dry-run"); !strings.Contains(got, "would resolve 2 keys") || !strings.Contains(got, "here, dc-a") || strings.Contains(got, "work") {

@@ -104,7 +104,7 @@ func TestLossOfAnotherSurvivor(t *testing.T) {
 	stopC()
 	a.Stop()
 
-	clusters := " --cluster " + c.GRPC + " --survivor " + b.GRPC
+	clusters := " --nodes " + c.GRPC + " --survivor " + b.GRPC
 	r := command(t, "status --clusters "+b.GRPC+","+c.GRPC)
 	if r.code != 5 || !strings.Contains(r.stderr, "not checked: cluster dc-a") ||
 		!strings.Contains(r.stdout, "zankv-repair loss"+clusters) {

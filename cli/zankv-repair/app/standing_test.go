@@ -90,7 +90,7 @@ func TestReport(t *testing.T) {
 		do(t, w.A, words)
 	}
 	said := must(t, "failover --force --from dc-a --from-nodes "+w.A.GRPC+" --to "+w.B.GRPC)
-	for _, next := range []string{"zankv-repair loss --cluster " + w.A.GRPC + " --survivor " + w.B.GRPC, "zankv-repair diff --a " + w.A.GRPC + " --b " + w.B.GRPC} {
+	for _, next := range []string{"zankv-repair loss --nodes " + w.A.GRPC + " --survivor " + w.B.GRPC, "zankv-repair diff --a " + w.A.GRPC + " --b " + w.B.GRPC} {
 		if !strings.Contains(said, next) {
 			t.Errorf("failover doesn't name %s: %s", next, said)
 		}

@@ -208,7 +208,7 @@ func TestChanged(t *testing.T) {
 
 	rec.Register, rec.Op, rec.Here, rec.There = conflict.RegisterExpiry, event.OpExpireAt, conflict.Side{Exists: true}, conflict.Side{Exists: true, ExpireAt: 1}
 	rec.Action = conflict.Ignore
-	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "has expired")
+	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "expired at")
 	do(t, here, "del c")
 	refused(t, Options{Row: row(rec), Side: There}, failure.Refused, "doesn't exist")
 }
@@ -325,7 +325,7 @@ func TestMeanwhile(t *testing.T) {
 		do(t, here, "sadd v meanwhile")
 		return there, nil
 	}}
-	refused(t, o, failure.Conflict, "somebody else")
+	refused(t, o, failure.Conflict, "a client wrote key")
 	if got := do(t, here, "sismember v meanwhile"); got != "1" {
 		t.Error("written over")
 	}

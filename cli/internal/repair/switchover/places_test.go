@@ -127,7 +127,7 @@ func TestReport(t *testing.T) {
 		"default-0          2-40   1970-01-01T00:00:08Z  default-0: 2-41, default-1: 2-40.2",
 		`default-0: 0-0 (a full sync at 2-70 was under way, up to key "m")`,
 		"default-1          4-5         4-5      5-7",
-		"zankv-repair export unsent-default.jsonl --cluster NODE-OF-dc-a:12382 --survivor b:1 --namespace default",
+		"zankv-repair export unsent-default.jsonl --nodes NODE-OF-dc-a:12382 --survivor b:1 --namespace default",
 		"synceronly?enable=true",
 	} {
 		if !bytes.Contains(text, []byte(want)) {

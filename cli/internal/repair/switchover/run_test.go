@@ -192,7 +192,7 @@ func TestFailureIsUndone(t *testing.T) {
 func TestLastStepFails(t *testing.T) {
 	w, file := newWorld(), filepath.Join(t.TempDir(), "state")
 	w.fails = stepOpen
-	if f := failure.Of(w.run(t, file, "")); strings.Contains(f.Action, "--abort") || !strings.Contains(f.Action, "isn't certain") {
+	if f := failure.Of(w.run(t, file, "")); strings.Contains(f.Action, "--abort") || !strings.Contains(f.Action, "It is unknown whether") {
 		t.Errorf("%+v", f)
 	}
 }

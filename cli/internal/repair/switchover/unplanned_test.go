@@ -136,7 +136,7 @@ func TestFailover(t *testing.T) {
 	if short != 1 {
 		t.Errorf("one of the partitions has lost something: %s; they ended at %v", b, ends)
 	}
-	if text, err := os.ReadFile(filepath.Join(w.dir, "failover.report.txt")); err != nil || !strings.Contains(string(text), "zankv-repair loss --cluster "+w.A.GRPC+" --survivor "+w.B.GRPC+" --namespace default") {
+	if text, err := os.ReadFile(filepath.Join(w.dir, "failover.report.txt")); err != nil || !strings.Contains(string(text), "zankv-repair loss --nodes "+w.A.GRPC+" --survivor "+w.B.GRPC+" --namespace default") {
 		t.Errorf("%v: %s", err, text)
 	}
 	if done, err := unplanned(t.Context(), w.failover(t, nil)); err != nil || !done {
