@@ -279,5 +279,6 @@ func (l *lane) gap(at, from store.MutationPosition) *changefeed.Error {
 func (l *lane) overtaken(at, want []byte) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeFenced,
 		Action: "nothing, if it continues by itself; otherwise check that one process alone carries the partition",
-		What:   fmt.Sprintf("partition %d of %s has the state of %s up to key %.40q, and not %.40q: another owner carries it, too", l.n, l.w.sink.where(), l.w.id, at, want)}
+		What: fmt.Sprintf("partition %d of %s has the state of %s up to key %.40q, and not %.40q: "+
+			"another owner carries it, too", l.n, l.w.sink.where(), l.w.id, at, want)}
 }

@@ -116,8 +116,8 @@ func (l *lane) begunThrough() []byte {
 // until the target has everything that was sent before.
 func (w *Writer) BeginSnapshot(ctx context.Context, base *changefeed.Base) error {
 	if w.snap.begun && !w.snap.done {
-		return w.fail(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, What: fmt.Sprintf("the "+
-			"snapshot of %s was restarted before its end", w.id),
+		return w.fail(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal,
+			What:   fmt.Sprintf("the snapshot of %s was restarted before its end", w.id),
 			Action: "nothing: it continues with another writer"})
 	}
 	if err := w.until(ctx, w.emptyLocked); err != nil {

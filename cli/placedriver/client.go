@@ -175,7 +175,8 @@ func explain(ctx context.Context, err error) error {
 	}
 	why, answered := errors.AsType[*refused](err)
 	if !answered {
-		return failure.New(failure.Unavailable, "name a data node with --nodes, or a placement driver with --driver", "no placement driver answers: %w", err)
+		return failure.New(failure.Unavailable, "name a data node with --nodes, or a placement driver with --driver",
+			"no placement driver answers: %w", err)
 	}
 	codes := map[int]failure.Code{
 		http.StatusNotFound: failure.NotFound, http.StatusConflict: failure.Conflict, http.StatusBadRequest: failure.Invalid, http.StatusServiceUnavailable: failure.Unavailable,

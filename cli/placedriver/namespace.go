@@ -60,7 +60,8 @@ func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
 	if err := nsflags.SetPassword(c, ns); err != nil {
 		return err
 	}
-	p := params("namespace", namespaceOf(c), "partition_num", strconv.Itoa(ns.Partitions), "replicator", strconv.Itoa(ns.Replicas))
+	p := params("namespace", namespaceOf(c), "partition_num", strconv.Itoa(ns.Partitions),
+		"replicator", strconv.Itoa(ns.Replicas))
 	defaults := meta.DefaultNamespace()
 	for i := range meta.Options {
 		if o := &meta.Options[i]; o.Text(ns) != o.Text(&defaults) || o.Fixed != "" && c.IsSet(o.Flag) {
@@ -123,8 +124,8 @@ func changeNamespace(c *cli.Context, d *drivers, path string, p url.Values, repl
 	err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) {
 		for _, ns := range h.Namespaces {
 			if ns.Name == name {
-				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas), fmt.Sprintf("%d of "+
-					"%s healthy", ns.Well, term.Count(ns.Partitions, "partition"))
+				return ns.Well == ns.Partitions && (replicas == 0 || ns.Replicas == replicas),
+					fmt.Sprintf("%d of %s healthy", ns.Well, term.Count(ns.Partitions, "partition"))
 			}
 		}
 		return false, "the placement driver doesn't know the namespace yet"
@@ -146,7 +147,8 @@ func deleteNamespace(c *cli.Context, d *drivers) error {
 		return err
 	}
 	if !c.Bool("wait") {
-		return say(c, answer, "namespace %s: deleted; its data is kept until %s; until then placedriver ctl namespace undelete restores it", name, answer["kept_until"])
+		return say(c, answer, "namespace %s: deleted; its data is kept until %s; "+
+			"until then placedriver ctl namespace undelete restores it", name, answer["kept_until"])
 	}
 	if err := await(c, d, obstaclesIn(name), func(h *placedriver.Health) (bool, string) { return purged(h, name) }); err != nil {
 		return err

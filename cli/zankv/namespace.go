@@ -33,7 +33,8 @@ and returns when each partition has a leader.
 Example:
    zankv namespace create --nodes 10.1.0.1:12382 --namespace orders --partitions 16 --replicas 3`,
 			Flags: slices.Concat(namespaceFlags(), []cli.Flag{
-				&cli.StringFlag{Name: "namespace", Aliases: []string{"name"}, Destination: &ns.Name, Required: true, Usage: "`NAME` of letters, digits and underscores"},
+				&cli.StringFlag{Name: "namespace", Aliases: []string{"name"}, Destination: &ns.Name, Required: true,
+					Usage: "`NAME` of letters, digits and underscores"},
 			}, nsflags.Flags(&ns), []cli.Flag{
 				&cli.IntFlag{Name: "min-nodes", DefaultText: "the number of replicas",
 					Usage: "`NUMBER` of live nodes to wait for; at least the number of replicas"},
@@ -48,7 +49,9 @@ Example:
 			Usage: "change a namespace's settings; nodes apply them at once",
 			Description: `Example:
    zankv namespace set --nodes 10.1.0.1:12382 --namespace orders --conflict-policy element`,
-			Flags: slices.Concat(namespaceFlags(), []cli.Flag{&cli.StringFlag{Name: "namespace", Aliases: []string{"name"}, Required: true, Usage: "`NAME` of the namespace"}}, nsflags.Changes()),
+			Flags: slices.Concat(namespaceFlags(), []cli.Flag{&cli.StringFlag{
+				Name: "namespace", Aliases: []string{"name"}, Required: true, Usage: "`NAME` of the namespace",
+			}}, nsflags.Changes()),
 			Action: func(c *cli.Context) error {
 				return withCluster(c, func(_ context.Context, store *etcdmeta.Store) error { return setNamespace(c, store) })
 			},

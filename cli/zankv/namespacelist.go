@@ -54,7 +54,8 @@ func listNamespaces(c *cli.Context, store *etcdmeta.Store) error {
 		return fmt.Errorf("etcd at %s didn't answer: check that it runs, and check --etcd", c.String("etcd"))
 	}
 	if len(view.Nodes)+len(view.Namespaces) == 0 {
-		return fmt.Errorf("etcd at %s knows no cluster %s: check --cluster-id", c.String("etcd"), c.String("cluster-id"))
+		return fmt.Errorf("etcd at %s knows no cluster %s: check --cluster-id",
+			c.String("etcd"), c.String("cluster-id"))
 	}
 	all := namespacesOf(view)
 	if c.Bool("json") {

@@ -115,7 +115,8 @@ func printHints(w io.Writer, c *cli.Context, cluster *local.Cluster) {
 	fmt.Fprintf(w, "  %s tail%s --nodes %s --namespace %s --partition all --from earliest\n",
 		sibling("zankv-cdc"), options, shell.Word(first.GRPC), local.Namespace)
 	if cluster.DriverAddress() != "" {
-		fmt.Fprintf(w, "  %s ctl partition list%s --nodes %s\n", sibling("placedriver"), options, shell.Word(first.GRPC))
+		fmt.Fprintf(w, "  %s ctl partition list%s --nodes %s\n",
+			sibling("placedriver"), options, shell.Word(first.GRPC))
 	}
 }
 

@@ -44,13 +44,16 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "nodes", Aliases: []string{"lookup"}, Value: program.LocalNode,
 				Usage: "`HOST:PORT[,…]` of data nodes (gRPC), or of placement drivers"},
-			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, Value: "default", Usage: "`NAMESPACE` to back up, with all its databases"},
+			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, Value: "default",
+				Usage: "`NAMESPACE` to back up, with all its databases"},
 			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
-			&cli.StringFlag{Name: "data-dir", Aliases: []string{"data_dir"}, Value: "data", Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
+			&cli.StringFlag{Name: "data-dir", Aliases: []string{"data_dir"}, Value: "data",
+				Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "read at most this `NUMBER` of keys per second; 0: no limit"},
 			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this `NUMBER` of bytes per second; 0: no limit"},
-			&cli.Int64Flag{Name: "parallel", Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if --qps is low"},
+			&cli.Int64Flag{Name: "parallel",
+				Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if --qps is low"},
 			&cli.BoolFlag{Name: "stale", DisableDefaultText: true,
 				Usage: "don't ask the leaders for their positions. Use it for partitions that lost their quorum; the " +
 					"latest writes may be missing"},
@@ -139,7 +142,8 @@ func run(c *cli.Context) error {
 	}
 	began := time.Now()
 	manifest, _, err := dump.Run(c.Context, dump.Options{
-		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"), Types: kinds, Dir: c.String("data-dir"),
+		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"), Types: kinds,
+		Dir:           c.String("data-dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
 		Settings: settings,

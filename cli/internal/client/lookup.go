@@ -18,7 +18,8 @@ import (
 func Lookup(ctx context.Context, lookup string) ([]string, error) {
 	all := client.Split(lookup)
 	if len(all) == 0 {
-		return nil, failure.Misuse(errors.New("--nodes is missing: want a data node's gRPC address, as 127.0.0.1:12382"))
+		return nil, failure.Misuse(errors.New(
+			"--nodes is missing: want a data node's gRPC address, as 127.0.0.1:12382"))
 	}
 	for i := range all {
 		all[i], _ = direct.HostPort(all[i])

@@ -54,15 +54,17 @@ func (s *story) startClusters(ctx context.Context) error {
 	}
 	var clusters []*process
 	for _, at := range []*site{s.a, s.b} {
-		p, err := s.start(at.id+".log", "zankv", "local", "--cluster-id", at.id, "--data-dir", at.id, "--partitions", "1",
-			"--port-offset", strconv.Itoa(at.offset), "--sentinel-port", strconv.Itoa(at.port(sentinelPort)))
+		p, err := s.start(at.id+".log", "zankv", "local", "--cluster-id", at.id, "--data-dir", at.id,
+			"--partitions", "1", "--port-offset", strconv.Itoa(at.offset),
+			"--sentinel-port", strconv.Itoa(at.port(sentinelPort)))
 		if err != nil {
 			return err
 		}
 		clusters = append(clusters, p)
 	}
 	starts := func(p *process) bool { return !strings.Contains(p.output(), "ready: web console") }
-	if err := until(ctx, "the clusters are ready", func() bool { return !slices.ContainsFunc(clusters, starts) }); err != nil {
+	ready := func() bool { return !slices.ContainsFunc(clusters, starts) }
+	if err := until(ctx, "the clusters are ready", ready); err != nil {
 		return err
 	}
 	for _, pair := range [][2]*site{{s.a, s.b}, {s.b, s.a}} {
@@ -208,7 +210,8 @@ func (s *story) switchOver(ctx context.Context) error {
 		return err
 	}
 	switched := s.app.orders.Load()
-	if err := until(ctx, "the application follows", func() bool { return s.app.orders.Load() > switched+1 }); err != nil {
+	follows := func() bool { return s.app.orders.Load() > switched+1 }
+	if err := until(ctx, "the application follows", follows); err != nil {
 		return err
 	}
 	orders, keys := s.app.orders.Load(), []any{"EXISTS"}
@@ -224,10 +227,11 @@ func (s *story) switchOver(ctx context.Context) error {
 }
 
 func (s *story) backUp(ctx context.Context) error {
-	if _, err := s.run(ctx, 0, "backup", "--nodes", s.b.nodes(), "--namespace", "default", "--data-dir", "backups"); err != nil {
+	_, err := s.run(ctx, 0, "backup", "--nodes", s.b.nodes(), "--namespace", "default", "--data-dir", "backups")
+	if err != nil {
 		return err
 	}
-	_, err := s.run(ctx, 0, "backup", "verify", "backups")
+	_, err = s.run(ctx, 0, "backup", "verify", "backups")
 	return err
 }
 

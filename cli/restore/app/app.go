@@ -57,7 +57,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "data",
 				Usage: "`PATH` of a directory with one backup, of a manifest, of a single file, or of redis-server's " +
 					"dump.rdb; the first three may be in a bucket: s3://BUCKET/PREFIX"},
-			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, DefaultText: "the backup's", Usage: "`NAMESPACE` to restore into"},
+			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, DefaultText: "the backup's",
+				Usage: "`NAMESPACE` to restore into"},
 			&cli.StringFlag{Name: "table", DefaultText: "the backup's", Usage: "`TABLE` to restore into"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "write at most this `NUMBER` of keys per second; 0: no limit"},
 			&cli.StringFlag{Name: "to",

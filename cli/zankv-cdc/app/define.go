@@ -335,7 +335,8 @@ func changed(c *cli.Context) []string {
 func changes(c *cli.Context) (admin.Change, error) {
 	var change admin.Change
 	if len(changed(c)) == 0 {
-		return change, failure.Misuse(errors.New("update: nothing to change: give at least one of --" + strings.Join(definitions, ", --")))
+		return change, failure.Misuse(errors.New(
+			"update: nothing to change: give at least one of --" + strings.Join(definitions, ", --")))
 	}
 	f, err := filter(c)
 	if err != nil {

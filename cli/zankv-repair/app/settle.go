@@ -20,9 +20,12 @@ import (
 
 func settleCommand() *cli.Command {
 	return &cli.Command{
-		Name:      "apply",
-		Usage:     "resolve conflicts: write one side's content as a new change, which replicates like any other",
-		UsageText: "zankv-repair conflicts apply ID --side here|there --nodes HOST:GRPC[,…] [--namespace NAME] [--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\nzankv-repair conflicts apply [--all | filters] --prefer newest|here|there --nodes HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
+		Name:  "apply",
+		Usage: "resolve conflicts: write one side's content as a new change, which replicates like any other",
+		UsageText: "zankv-repair conflicts apply ID --side here|there --nodes HOST:GRPC[,…] [--namespace NAME] " +
+			"[--other HOST:GRPC[,…]] [--force] [--undo FILE] [--dry-run] [--json]\n" +
+			"zankv-repair conflicts apply [--all | filters] --prefer newest|here|there " +
+			"--nodes HOST:GRPC[,…] --other HOST:GRPC[,…] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
 		Description: `"here" is the content that the cluster with the conflict log had stored, and "there" is the
 incoming content. A string, field, member or expiry is written by its own command, with the content in the row. A
 diverged key, or a held-back change to one, is resolved by writing the whole key as it currently is in the chosen

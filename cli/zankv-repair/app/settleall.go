@@ -214,7 +214,8 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 			left++
 			continue
 		default:
-			return done, left, fmt.Errorf("after %s: %w", term.Count(done, "key"), err)
+			return done, left, fmt.Errorf("after %s: %w",
+				term.Count(done, "key"), err)
 		}
 		if done++; result.Same {
 			same++
@@ -255,7 +256,8 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 	}
 	for _, log := range []*conflicts.Log{m.log, m.otherLog} {
 		if _, err := log.PurgeKeys(ctx, settled, m.since.UnixNano()); err != nil {
-			return done, left, fmt.Errorf("%s resolved, but rows of the conflict log are still there: %w", term.Count(done, "key"), err)
+			return done, left, fmt.Errorf("%s resolved, but rows of the conflict log are still there: %w",
+				term.Count(done, "key"), err)
 		}
 	}
 	return done, left, nil

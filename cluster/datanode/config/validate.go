@@ -45,7 +45,8 @@ func (c *Config) Validate() error {
 		bad("data_dir is missing")
 	}
 	if c.BroadcastAddr == "" && c.BroadcastInterface == "" {
-		bad("broadcast_address is missing: give the address by which the other nodes and clients reach this one (or broadcast_interface)")
+		bad("broadcast_address is missing: " +
+			"give the address by which the other nodes and clients reach this one (or broadcast_interface)")
 	}
 	if err := meta.ValidateHost(c.BroadcastAddr); err != nil && c.BroadcastAddr != "" {
 		bad("broadcast_address %w", err)

@@ -64,8 +64,8 @@ func membership(p *Picture) (all []Finding) {
 		}
 	}
 	for _, name := range p.Unserved {
-		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name, Reason: fmt.Sprintf("no "+
-			"live node holds %s", name),
+		all = append(all, Finding{Code: NoReplica, Severity: Critical, Partition: name,
+			Reason: fmt.Sprintf("no live node holds %s", name),
 			Action: "start the nodes that hold it: only they have its data"})
 	}
 	return all

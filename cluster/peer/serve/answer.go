@@ -31,8 +31,8 @@ func (t *led) problem(err error) error {
 	var named *problem.Error
 	var refused *intake.ReplayError
 	outcome := func() error {
-		return &problem.Error{Kind: problem.Outcome, What: fmt.Sprintf("replay: %v: the outcome is unknown: open "+
-			"again to learn the position", err)}
+		return &problem.Error{Kind: problem.Outcome,
+			What: fmt.Sprintf("replay: %v: the outcome is unknown: open again to learn the position", err)}
 	}
 	switch {
 	case err == nil, errors.As(err, &named):

@@ -82,7 +82,8 @@ func (c *Console) changefeeds(v *visit) (any, error) {
 		p.Missing = append(p.Missing, "The findings: "+unchecked.Error())
 	}
 	others := func(p Problem) bool { return !slices.Contains(family, p.Namespace) }
-	p.Problems = groupProblems(v.view, slices.DeleteFunc(slices.Clone(problems), others), func(string) bool { return true })
+	own := slices.DeleteFunc(slices.Clone(problems), others)
+	p.Problems = groupProblems(v.view, own, func(string) bool { return true })
 	return p, nil
 }
 

@@ -69,7 +69,8 @@ func mapOf(links []link, feeds []feedRow) (m flowMap) {
 	}
 	for _, l := range links {
 		lateAfter := float64(kafkaLateAfter)
-		if l.Incoming && !slices.ContainsFunc(feeds, func(r feedRow) bool { return r.inbound && r.leadsTo(l.Cluster) }) {
+		carries := func(r feedRow) bool { return r.inbound && r.leadsTo(l.Cluster) }
+		if l.Incoming && !slices.ContainsFunc(feeds, carries) {
 			lateAfter = directLateAfter
 		}
 		f := flowOfLink(l, lateAfter)

@@ -79,7 +79,8 @@ func groupProblems(view *meta.View, problems []Problem, mayRead func(namespace s
 	nodes, _ := grpcAddresses(view) // without nodes there is no command
 	for _, p := range problems {
 		i := slices.IndexFunc(groups, func(g problemGroup) bool {
-			return g.Code == p.Code && g.Namespace == p.Namespace && g.Changefeed == p.Changefeed && g.Serious == p.Serious
+			return g.Code == p.Code && g.Namespace == p.Namespace && g.Changefeed == p.Changefeed &&
+				g.Serious == p.Serious
 		})
 		if i >= 0 {
 			groups[i].More++

@@ -227,7 +227,8 @@ func (a *Archive) create(ctx context.Context) (err error) {
 		_, err = a.client.Create(ctx, a.spec)
 	}
 	if e, ok := errors.AsType[*admin.Error](err); ok && e.Code == admin.Exists {
-		return failure.New(failure.Exists, "use its URI, or remove it with zankv-cdc changefeed remove", "changefeed %s has another archive URI", a.spec.ID)
+		return failure.New(failure.Exists, "use its URI, or remove it with zankv-cdc changefeed remove",
+			"changefeed %s has another archive URI", a.spec.ID)
 	}
 	if err != nil {
 		return err

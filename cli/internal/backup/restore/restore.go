@@ -99,7 +99,8 @@ func (c *Counts) Add(d Counts) {
 func Namespace(contents []backupdir.Content) (string, error) {
 	for _, c := range contents {
 		if c.Header.Namespace != contents[0].Header.Namespace {
-			return "", failure.New(failure.Invalid, "name the target with --namespace, or restore one file after the other", "the files come from several namespaces: %s and %s", contents[0].Header.Namespace, c.Header.Namespace)
+			return "", failure.New(failure.Invalid, "name the target with --namespace, or restore one file after the other",
+				"the files come from several namespaces: %s and %s", contents[0].Header.Namespace, c.Header.Namespace)
 		}
 	}
 	if len(contents) == 0 {
@@ -209,7 +210,8 @@ func (r *run) functions() error {
 func (o *Options) Validate(contents []backupdir.Content) error {
 	for i, c := range contents {
 		if o.Table != "" && c.Header.Table != contents[0].Header.Table {
-			return failure.New(failure.Invalid, "restore one table after the other", "--table would mix the tables %q and %q", contents[0].Header.Table, c.Header.Table)
+			return failure.New(failure.Invalid, "restore one table after the other",
+				"--table would mix the tables %q and %q", contents[0].Header.Table, c.Header.Table)
 		}
 		if f := &o.Backup.Files[i]; f.Facts == "" && c.Header.Type != backupfmt.KV {
 			return fmt.Errorf("%s has no facts file, so a collection may be in several places", f.Name)

@@ -207,7 +207,7 @@ func (s *settling) content(ctx context.Context, side *conflict.Side, now content
 	case s.Other == nil:
 		return content{}, failure.New(failure.Refused, "name the other cluster with --other HOST:GRPC; the content "+
 			"is read from there if it is unchanged",
-			"key %q: the row doesn't hold the whole content of side %s (%d bytes)", clip(rec.Key), s.Side, side.Size)
+			"key %q: the row doesn't hold the whole content for --side %s (%d bytes)", clip(rec.Key), s.Side, side.Size)
 	}
 	other, err := s.Other(ctx)
 	if err != nil {
@@ -236,7 +236,7 @@ func (s *settling) command(rec *conflict.Record, c content) (*apply.Command, err
 		return apply.NewCommand("PERSIST", key), nil
 	case c.expired() && !s.Force:
 		return nil, failure.New(failure.Refused, "--force removes the key",
-			"key %q: the content of side %s expired at %s", clip(key), s.Side, instant(c.expireAt))
+			"key %q: the content for --side %s expired at %s", clip(key), s.Side, instant(c.expireAt))
 	case rec.Register == conflict.RegisterExpiry:
 		return apply.NewCommand("PEXPIREAT", key, decimal(c.expireAt)), nil
 	case !c.exists || c.expired():

@@ -140,7 +140,8 @@ func readFiles(path string) (*fileSet, error) {
 		}
 	}
 	if len(s.lines) == 0 {
-		return nil, failure.New(failure.Invalid, "", "%s has no writes; export leaves a file empty if none is missing", path)
+		return nil, failure.New(failure.Invalid, "",
+			"%s has no writes; export leaves a file empty if none is missing", path)
 	}
 	return s, nil
 }

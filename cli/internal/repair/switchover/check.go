@@ -99,8 +99,9 @@ func (r *Run) undiverged(ctx context.Context) error {
 			if diverged == 0 {
 				continue
 			}
-			err = r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("resolve them: zankv-repair "+
-				"conflicts list --diverged --nodes %s --namespace %s", one.cluster, ns),
+			err = r.refuseUnlessForced(failure.New(failure.Refused,
+				fmt.Sprintf("resolve them: zankv-repair conflicts list --diverged --nodes %s --namespace %s",
+					one.cluster, ns),
 				"cluster %s has %s in namespace %s", one.id, term.Count(int(diverged), "diverged key"), ns))
 			if err != nil {
 				return err

@@ -49,7 +49,8 @@ func PlannedSteps() []Step {
 				if r.NoReverse {
 					return "nothing: --no-reverse"
 				}
-				return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s", r.state.To.Cluster, r.state.From.Cluster, r.syncCommand())
+				return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s",
+					r.state.To.Cluster, r.state.From.Cluster, r.syncCommand())
 			}, Undo: stopReverse},
 		{Name: stepOpen, Title: "open the new primary to clients",
 			Changes: true, Ready: stillClosed, Do: openTo, Plan: func(r *Run) string {

@@ -161,7 +161,8 @@ func catchUp(ctx context.Context, r *Run) (string, error) {
 		if time.Since(moved) > stall {
 			return "", failure.New(failure.Unavailable, "see what holds the syncer back: zankv-cdc doctor --nodes "+r.From.String(),
 				"no progress for %s; still missing: %s: %s",
-				term.Seconds(stall.Seconds()), term.Count(left.entries, "entry"), strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
+				term.Seconds(stall.Seconds()), term.Count(left.entries, "entry"),
+				strings.Join(left.missing[:min(len(left.missing), 4)], "; "))
 		}
 		if err := wait.For(ctx, poll); err != nil {
 			return "", err

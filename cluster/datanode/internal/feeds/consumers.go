@@ -74,7 +74,8 @@ var (
 		"Bytes that may be written to the node's log before the consumer's position is lost", "partition", "consumer")
 	consumerLeftTime = metric.Desc("cdc_consumer_headroom_seconds",
 		"Time before the consumer's position is lost", "partition", "consumer")
-	consumerLost = metric.Desc("cdc_consumer_lost", "1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
+	consumerLost = metric.Desc("cdc_consumer_lost",
+		"1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
 )
 
 // collectConsumers exports the consumers of a partition that is led here. A follower's log may hold a
