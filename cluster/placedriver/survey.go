@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -21,6 +22,8 @@ const (
 	// sizesEvery is the time between two questions for a node's sizes, which cost more than the
 	// state of its groups.
 	sizesEvery = time.Minute
+	// renewalGap is the least time between two surveys that the console's visitors cause.
+	renewalGap = 250 * time.Millisecond
 )
 
 // survey is an immutable picture of the cluster: the metadata, and what the data nodes say.
@@ -118,11 +121,18 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 	return s.makeLocked(ctx)
 }
 
-// renewSizes makes a survey with new sizes, for somebody who watches them. It does so once a second at most.
+// renewSizes waits for a survey with new sizes that began after the call, so that a page shows what its
+// visitor has just changed. Callers that wait together share one survey.
 func (s *surveyor) renewSizes(ctx context.Context) {
-	from, now := s.sizesFrom.Load(), time.Now().UnixNano()
-	if now-from >= int64(time.Second) && s.sizesFrom.CompareAndSwap(from, now) {
-		s.fresh(ctx)
+	called := time.Now().UnixNano()
+	if wait.For(ctx, time.Duration(s.sizesFrom.Load()-called)+renewalGap) != nil {
+		return
+	}
+	s.making <- struct{}{}
+	defer func() { <-s.making }()
+	if s.sizesFrom.Load() <= called {
+		s.sizesFrom.Store(time.Now().UnixNano())
+		s.makeLocked(ctx)
 	}
 }
 

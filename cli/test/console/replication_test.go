@@ -179,6 +179,9 @@ func TestOverviewTellsTheTruth(t *testing.T) {
 	a.shows("/", `Data, one replica [3-9][.\d]* MiB`)
 
 	a.SetClosed(t, true)
+	if page := a.get("/"); !strings.Contains(page, "closed: only syncers write") {
+		t.Errorf("right after the cluster was closed: %s", page)
+	}
 	a.shows("/", `Clients Can't write closed`)
 	a.SetClosed(t, false)
 
