@@ -181,9 +181,9 @@ func TestSnapshotIsWholeOrFails(t *testing.T) {
 	// Each word is a writer and a frame. Writer x answers another request, and - loses the frame.
 	for story, want := range map[string]string{
 		"1b xb 2b 1r xr 2r 2e 1r 1e 3a": "2 rows: EOF",
-		"1b 1r -r 1e":                   "1 rows: the snapshot of n-0 in topic TOPIC broke off: a part",
+		"1b 1r -r 1e":                   "1 rows: the snapshot of n-0 in topic TOPIC was interrupted: a part",
 		"1b 1r 1e":                      "1 rows: topic TOPIC has a record that can't be read",
-		"1b 1r 2a":                      "1 rows: the snapshot of n-0 in topic TOPIC broke off: stopped",
+		"1b 1r 2a":                      "1 rows: the snapshot of n-0 in topic TOPIC was interrupted: stopped",
 	} {
 		result := make(chan string, 1)
 		go func() { result <- s.snapshot() }()

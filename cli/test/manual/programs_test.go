@@ -63,7 +63,7 @@ echo "${COMPREPLY[*]}"`
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	further := map[string]map[string]string{
-		"zankv":       {"local --parti": "--partitions --partition-hash", "namespace ": "create set restore"},
+		"zankv":       {"local --parti": "--partitions --partition-hash", "namespace ": "list create set restore"},
 		"placedriver": {"ctl node re": "remove replace", "--config ": ""},
 		"zankv-cdc":   {"tail --nodes a:1 --foll": "--follow"},
 	}

@@ -220,7 +220,7 @@ func (s *settling) content(ctx context.Context, side *conflict.Side, now content
 	if !got.is(side, rec) && !s.Force {
 		return content{}, failure.New(failure.Refused, "check the key in the other cluster; --force takes its "+
 			"current content",
-			"key %q: side %s had %s, but the other cluster holds %s",
+			"key %q: --side %s stands for %s, but the other cluster holds %s",
 			clip(rec.Key), s.Side, sideText(side, rec), got.text(rec))
 	}
 	return got, nil
