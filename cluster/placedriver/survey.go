@@ -95,8 +95,8 @@ type surveyor struct {
 	meta     meta.Watcher
 	interval time.Duration
 	last     atomic.Pointer[survey]
-	// sizesFrom is the time before which sizes are out of date, in ns since 1970.
-	sizesFrom atomic.Int64
+	// sizesFrom is the time before which sizes are out of date.
+	sizesFrom atomic.Pointer[time.Time]
 	// making holds a token while a survey is made. That may take a request's timeout, and a goroutine
 	// that waits for a mutex would stop the virtual clock of a test.
 	making chan struct{}
@@ -106,6 +106,7 @@ func (s *surveyor) init(c *client, m meta.Watcher, interval time.Duration) {
 	s.client, s.meta, s.interval = c, m, interval
 	s.making = make(chan struct{}, 1)
 	s.last.Store(&survey{view: m.View()})
+	s.sizesFrom.Store(&time.Time{})
 }
 
 // recent returns a survey that isn't older than the interval. It makes one if necessary.
@@ -124,14 +125,14 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 // renewSizes waits for a survey with new sizes that began after the call, so that a page shows what its
 // visitor has just changed. Callers that wait together share one survey.
 func (s *surveyor) renewSizes(ctx context.Context) {
-	called := time.Now().UnixNano()
-	if wait.For(ctx, time.Duration(s.sizesFrom.Load()-called)+renewalGap) != nil {
+	called := time.Now()
+	if wait.For(ctx, s.sizesFrom.Load().Add(renewalGap).Sub(called)) != nil {
 		return
 	}
 	s.making <- struct{}{}
 	defer func() { <-s.making }()
-	if s.sizesFrom.Load() <= called {
-		s.sizesFrom.Store(time.Now().UnixNano())
+	if !s.sizesFrom.Load().After(called) {
+		s.sizesFrom.Store(new(time.Now()))
 		s.makeLocked(ctx)
 	}
 }
@@ -191,7 +192,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	if before == nil {
 		before = &nodeSizes{}
 	}
-	if !answers || time.Since(before.at) < sizesEvery && before.at.UnixNano() >= s.sizesFrom.Load() {
+	if !answers || time.Since(before.at) < sizesEvery && !before.at.Before(*s.sizesFrom.Load()) {
 		return before
 	}
 	view := s.meta.View()
