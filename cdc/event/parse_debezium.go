@@ -61,7 +61,7 @@ func (p *Parser) parseDebezium(line []byte, l *Line) error {
 	}
 	same := bytes.Equal(bytes.TrimSuffix(p.reencoded, []byte("\n")), line)
 	if !same && (!Reordered(line) || !sameJSON(p.reencoded, line)) {
-		return errors.New("an envelope that isn't as it was written: its parts contradict each other, or it was written anew")
+		return errors.New("the envelope was altered: its parts contradict each other, or it was re-encoded")
 	}
 	return nil
 }

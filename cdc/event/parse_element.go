@@ -185,7 +185,7 @@ func (p *Parser) finishElements(m *Mutation, c *content) error {
 		}
 	}
 	if p.repeats() {
-		return errors.New("an element is there twice")
+		return errors.New("an element appears twice")
 	}
 	if err := p.finishExpiries(m, c); err != nil {
 		return err

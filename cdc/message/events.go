@@ -89,7 +89,7 @@ func (w *Writer) checkContinues(st *event.Stamp) (skip bool, err error) {
 	case w.snap.open || e.resume.InSnapshot:
 		return false, w.misuse("event " + at.String() + " within a snapshot")
 	case e.open && at != e.partial.position:
-		return false, w.doesntJoin(st, fmt.Sprintf("of event %s only a part is there, and it didn't come again", e.partial.position))
+		return false, w.doesntJoin(st, fmt.Sprintf("event %s is incomplete, and wasn't repeated", e.partial.position))
 	case e.open && !e.partial.chain.IsZero() && e.partial.chain != st.Chain:
 		return false, w.doesntJoin(st, fmt.Sprintf("it has chain %s, but what the sink has of it has %s", st.Chain, e.partial.chain))
 	case at.Index <= e.beat.Position.Index:

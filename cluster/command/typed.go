@@ -39,7 +39,7 @@ func typedSpecs() (specs []*Spec) {
 			one(f.letter+"clear", "key", 2, Write|Fast, (*Context).typedClear, "RM delete", "Removes a "+f.noun+".")
 		}
 		if f.fix {
-			one(f.letter+"fixkey", "key", 2, Write|Fast, (*Context).typedFix, "RW update", "Answers OK: what ZanKV had to mend by it can't come about here.")
+			one(f.letter+"fixkey", "key", 2, Write|Fast, (*Context).typedFix, "RW update", "Answers OK: the damage that it repaired in the original ZanKV can't occur.")
 		}
 		if f.many {
 			specs = append(specs, &Spec{

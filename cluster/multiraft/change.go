@@ -57,7 +57,7 @@ type waitingChange struct {
 // begin is called when the term or the role changes. last is the last index in the log.
 func (c *changes) begin(last uint64) {
 	for _, w := range c.waiting {
-		w.done(Conf{}, fmt.Errorf("%w any more; it isn't known whether the change takes place", ErrNotLeader))
+		w.done(Conf{}, fmt.Errorf("%w; the outcome of the change is unknown", ErrNotLeader))
 	}
 	*c = changes{need: last + 1, commits: [2]uint64{last, last}}
 }

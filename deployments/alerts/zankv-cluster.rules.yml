@@ -244,7 +244,7 @@ groups:
           severity: critical
         annotations:
           summary: "The replicas of {{ $labels.partition }} differ, and no majority says which is right"
-          action: "Start the replicas that are down. If all are there, choose the right one with placedriver ctl partition compare --keep."
+          action: "Start the replicas that are down. If all are up, choose the right one with placedriver ctl partition compare --keep."
 
       - alert: ZanKVComparisonOverdue
         expr: max by (partition) (zankv_health_finding{code="comparison-overdue"}) > 0

@@ -77,7 +77,7 @@ func shows(f *changefeed.Feed, progress map[uint32]changefeed.Progress) bool {
 func (s *Server) wanted(spec *changefeed.Spec, r *adminpb.SetCheckpointRequest) (map[uint32]string, error) {
 	partitions, ok := s.opts.Partitions(spec.Namespace)
 	if !ok {
-		return nil, failure(NotFound, "changefeed %s: there is no namespace %q in this cluster any more", spec.ID, spec.Namespace)
+		return nil, failure(NotFound, "changefeed %s: this cluster has no namespace %q", spec.ID, spec.Namespace)
 	}
 	if spec.Inbound() {
 		return nil, failure(Invalid, "changefeed %s brings another cluster's changes, and continues where this cluster's "+

@@ -142,8 +142,8 @@ func run(c *cli.Context) error {
 	}
 	began := time.Now()
 	manifest, _, err := dump.Run(c.Context, dump.Options{
-		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"), Types: kinds,
-		Dir:           c.String("data-dir"),
+		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"),
+		Types: kinds, Dir: c.String("data-dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
 		Settings: settings,

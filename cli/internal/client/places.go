@@ -29,7 +29,7 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 			err := c.AtLeader(ctx, namespace, p.Number, func(conn *grpc.ClientConn) (err error) {
 				all[p.Number], err = replaypb.NewReplayClient(conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: p.Number})
 				if err == nil && !all[p.Number].Leading {
-					err = problem.New(problem.Elsewhere, "it doesn't lead it any more")
+					err = problem.New(problem.Elsewhere, "the node lost the partition's leadership")
 				}
 				return err
 			})

@@ -2,8 +2,9 @@ package program
 
 import (
 	_ "embed" // for VERSION
-	"github.com/urfave/cli/v2"
 	"strings"
+
+	"github.com/urfave/cli/v2"
 )
 
 // release is embedded, and not set by the linker, so that `go install` has it too.

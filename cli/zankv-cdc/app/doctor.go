@@ -34,8 +34,8 @@ It names each database that a changefeed of its namespace omits. That is a probl
 another cluster or is an archive of all changes. It is a note for other sinks, and for a database that was never
 written.
 
-It also names diverged keys, another cluster's writes that arrived only through a third cluster, targets that don't apply a
-Kafka topic, and the users, settings, changefeeds and __cdc__ groups that a linked cluster lacks.
+It also names diverged keys, another cluster's writes that arrived only through a third cluster, targets that don't
+apply a Kafka topic, and the users, settings, changefeeds and __cdc__ groups that a linked cluster lacks.
 
 Examples:
    zankv-cdc doctor --nodes 10.0.0.1:12382

@@ -278,7 +278,7 @@ func (r *reader) check(v *Value) {
 	for i := range v.Items {
 		item := &v.Items[i]
 		if _, twice := seen[string(item.Name)]; twice {
-			r.fail("a field or member is there twice")
+			r.fail("a field or member appears twice")
 		}
 		seen[string(item.Name)] = struct{}{}
 		if math.IsNaN(item.Score) {

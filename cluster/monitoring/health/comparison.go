@@ -44,7 +44,7 @@ func (c *Comparison) conditions(p *Picture) (all []Finding) {
 		all = append(all, Finding{
 			Code: ReplicasDisagree, Severity: Critical, Partition: c.Partition,
 			Reason: fmt.Sprintf("the replicas of %s differ, and no majority decides%s", c.Partition, missing),
-			Action: "start the replicas that are down. If all are there, " + compare + " names the key: " +
+			Action: "start the replicas that are down. If all are up, " + compare + " names the key: " +
 				"write it again, or repeat the command with --keep and the node whose replica is right",
 		})
 	}

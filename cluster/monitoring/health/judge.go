@@ -58,7 +58,7 @@ func conditions(p *Picture) (all []Finding) {
 func membership(p *Picture) (all []Finding) {
 	for _, n := range p.Nodes {
 		if !n.Up {
-			all = append(all, Finding{Code: NodeDown, Severity: Warning, Node: n.ID, Reason: p.node(n.ID) + " isn't there",
+			all = append(all, Finding{Code: NodeDown, Severity: Warning, Node: n.ID, Reason: p.node(n.ID) + " is down",
 				Action: "start it, or repair its connection to etcd. Until then its partitions lack a replica, and " +
 					"another lost node may stop them"})
 		}
@@ -159,7 +159,7 @@ func (d *Disk) conditions(p *Picture) []Finding {
 	if d.Unreadable {
 		return []Finding{{Code: NotChecked, Severity: Warning, Fails: true, Node: p.Node,
 			Reason: "the free space of " + p.node(p.Node) + " is not checked: its file system doesn't tell it",
-			Action: "check that data_dir is there and mounted, and check its disk (dmesg)"}}
+			Action: "check that data_dir exists and is mounted, and check its disk (dmesg)"}}
 	}
 	if d.Size == 0 {
 		return nil

@@ -42,7 +42,7 @@ func Run(ctx context.Context, c *client.Cluster, all []feeds.Status, now func() 
 				r.Findings = append(r.Findings, Finding{Changefeed: s.Spec.ID, Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, State: s.State,
 					Reason: fmt.Sprintf("the partitions of %s can't be listed: %v",
 						s.Spec.Namespace, err),
-					Action: "check that the namespace is there and that the nodes run"})
+					Action: "check that the namespace exists and that the nodes run"})
 			}
 			seen[s.Spec.Namespace] = look
 		}

@@ -171,7 +171,7 @@ func (c *Recheck) look(ctx context.Context, begin bool) (ends [2][]place, err er
 		if begin {
 			c.logs[i] = ends[i]
 		} else if len(ends[i]) != len(c.logs[i]) {
-			return ends, failure.New(failure.Refused, "begin anew",
+			return ends, failure.New(failure.Refused, "repeat the command",
 				"namespace %s of %s was recreated during the comparison", c.sides[i].Namespace, c.sides[i].Cluster())
 		}
 	}

@@ -122,7 +122,7 @@ func (c *Recheck) readLog(ctx context.Context, side int, number uint32, at *plac
 func send(ctx context.Context, mutations []event.Mutation, changes chan<- string) error {
 	for i := range mutations {
 		if mutations[i].Op == event.OpRange { // only a namespace that doesn't replicate has it
-			return failure.New(failure.Refused, "begin anew", "a range of keys was removed while the clusters were compared")
+			return failure.New(failure.Refused, "repeat the command", "a range of keys was removed while the clusters were compared")
 		}
 		select {
 		case changes <- string(mutations[i].Key):
@@ -136,7 +136,7 @@ func send(ctx context.Context, mutations []event.Mutation, changes chan<- string
 // lost explains that a log no longer has the changes since the last comparison.
 func lost(err error) error {
 	if gone, ok := errors.AsType[*feed.Error](err); ok && (gone.Kind == feed.Compacted || gone.Kind == feed.Mismatch) {
-		return failure.New(failure.Unavailable, "begin anew", "%w", err)
+		return failure.New(failure.Unavailable, "repeat the command", "%w", err)
 	}
 	return err
 }

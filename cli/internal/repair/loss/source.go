@@ -49,7 +49,7 @@ func (r Running) retainsEvents(ctx context.Context) error {
 		retains := func(l client.Log) bool { return l.Last.IsZero() || l.Oldest.Compare(l.Last) < 0 }
 		if len(logs) > 0 && !slices.ContainsFunc(logs, retains) {
 			return failure.New(failure.Compacted, "compare the contents with diff instead",
-				"the log of partition %d has none of its writes any more, and all are missing", p.Number)
+				"all writes of partition %d are missing, and its log has dropped them", p.Number)
 		}
 	}
 	return nil
