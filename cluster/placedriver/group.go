@@ -41,6 +41,13 @@ func newGroup(leader meta.NodeID, r *nodeapi.RaftGroup) *group {
 	return g
 }
 
+// unheard reports whether the leader has followers, and none has answered a heartbeat. That lasts for a
+// tick after an election, or else until the leader steps down.
+func (g *group) unheard() bool {
+	answers := func(id uint64) bool { return id != g.replica && g.progress[id].Active }
+	return len(g.voters) > 1 && !slices.ContainsFunc(g.voters, answers)
+}
+
 // lag returns how many committed entries a replica lacks.
 func (g *group) lag(id uint64) uint64 {
 	if id == g.replica {

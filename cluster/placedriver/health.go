@@ -112,6 +112,7 @@ func (d *Driver) look(ctx context.Context) (*situation, error) {
 	if !recent.covers(d.opts.Meta.View()) {
 		recent = d.survey.fresh(ctx)
 	}
+	recent = d.survey.settled(ctx, recent)
 	s := recent.with(d.opts.Meta.View()) // so that changes of the metadata show at once
 	if l := d.leading.Load(); l != nil {
 		return l.situation(s), nil

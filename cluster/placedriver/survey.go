@@ -24,6 +24,8 @@ const (
 	sizesEvery = time.Minute
 	// renewalGap is the least time between two surveys that the console's visitors cause.
 	renewalGap = 250 * time.Millisecond
+	// A new leader's first heartbeat takes a tick, which is 100 ms by default.
+	settlePause, settleTries = 150 * time.Millisecond, 2
 )
 
 // survey is an immutable picture of the cluster: the metadata, and what the data nodes say.
@@ -120,6 +122,19 @@ func (s *surveyor) recent(ctx context.Context) *survey {
 		return last
 	}
 	return s.makeLocked(ctx)
+}
+
+// settled returns a survey for people. If the given one was made right after an election, it would show a
+// healthy partition without a quorum. So settled repeats it, unless silent nodes would make that slow.
+func (s *surveyor) settled(ctx context.Context, now *survey) *survey {
+	for range settleTries {
+		elected := slices.ContainsFunc(slices.Collect(maps.Values(now.groups)), (*group).unheard)
+		if !elected || len(now.silent) > 0 || wait.For(ctx, settlePause) != nil {
+			break
+		}
+		now = s.fresh(ctx)
+	}
+	return now
 }
 
 // renewSizes waits for a survey with new sizes that began after the call, so that a page shows what its

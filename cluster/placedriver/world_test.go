@@ -47,6 +47,7 @@ type world struct {
 	told     map[meta.NodeID][]health.Finding // by the driver
 	older    meta.NodeID                      // runs the last release
 	unfit    meta.NodeID                      // refuses to lead
+	beatsAt  time.Time                        // no follower answers a heartbeat before
 	slow     bool                             // new replicas don't catch up
 	least    int                              // voters that every removal must leave
 	changes  int                              // changes of groups so far
@@ -235,7 +236,8 @@ func (w *world) progress(g *raftGroup) map[uint64]any {
 			g.match[r] += 2000
 		}
 		all[r] = nodeapi.Follower{
-			Match: g.match[r], State: "StateReplicate", Active: !w.silent[g.node[r]], Unfit: g.node[r] == w.unfit,
+			Match: g.match[r], State: "StateReplicate", Unfit: g.node[r] == w.unfit,
+			Active: !w.silent[g.node[r]] && (r == g.leader || !time.Now().Before(w.beatsAt)),
 		}
 	}
 	return all
