@@ -12,7 +12,7 @@ import (
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-// BenchmarkBackup restores a million small keys of all types in four tables, and backs them up again.
+// BenchmarkBackup restores a million small keys of five types in four tables, and backs them up again.
 // Then it does so with ten million. Time should grow with the keys, and memory shouldn't:
 //
 //	go test -run - -bench Backup -benchtime 1x -timeout 2h ./cli/test/e2e
@@ -67,8 +67,9 @@ func makeBackup(dir string, keys int) error {
 		backupfmt.ZSet: {{Name: []byte("one"), Score: 1}, {Name: []byte("two"), Score: 2.5}},
 		backupfmt.List: {{Name: []byte("first")}, {Name: []byte("last")}},
 	}
+	kinds := []backupfmt.Type{backupfmt.KV, backupfmt.Hash, backupfmt.Set, backupfmt.ZSet, backupfmt.List}
 	for i := range keys {
-		kind, facts := backupfmt.Types[i%len(backupfmt.Types)], &backupfmt.Facts{}
+		kind, facts := kinds[i%len(kinds)], &backupfmt.Facts{}
 		if i%2 == 0 {
 			facts = &expiring
 		}
