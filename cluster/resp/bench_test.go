@@ -2,6 +2,7 @@ package resp
 
 import (
 	"math"
+	"net"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -118,7 +119,9 @@ func redisBenchmark(b *testing.B, addr, test, pipeline string) float64 {
 // the clock and the sums. The shared counters are updated once in 16 commands.
 func BenchmarkTrace(b *testing.B) {
 	cl := newCluster(b, 1, nil, oneNamespace(1))
-	c := newConn(cl.nodes[0].srv, nil, NamespacePort, "default")
+	socket, _ := net.Pipe()
+	defer socket.Close()
+	c := newConn(cl.nodes[0].srv, socket, NamespacePort, "default")
 	c.srv.slowFrom.Store(math.MaxInt64) // on a busy machine some commands would count as slow
 	args := [][]byte{[]byte("GET"), []byte("k")}
 	spec := command.Lookup(args[0])
