@@ -122,7 +122,7 @@ func TestAfterFailure(t *testing.T) {
 	if r := command(t, "diff --since last-switch --plan "+plan+between); r.code != 1 {
 		t.Fatalf("%+v", r)
 	}
-	if r := command(t, "apply --no-confirm "+plan); r.code != 0 || !strings.Contains(r.stderr, "All writes go into dc-b") {
+	if r := command(t, "apply --no-confirm "+plan); r.code != 0 || !strings.Contains(r.stderr, "All writes go to dc-b") {
 		t.Fatalf("%+v", r)
 	}
 	if r := command(t, "diff"+between); r.code != 0 {
