@@ -387,6 +387,9 @@ const (
 	// OwnImport is the mark or a checkpoint of an import from Redis. cluster/store (imports.go) draws both. An
 	// entry that changes the mark needs ImportFormat.
 	OwnImport OwnKind = 23
+	// OwnSwitch is a namespace's record of its role among clusters, or a partition's mark of that record.
+	// cluster/store (switch.go) draws both. The entry needs SwitchFormat.
+	OwnSwitch OwnKind = 24
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -41,9 +41,12 @@ const IndexOptionsFormat = 8
 // RestoredFormat is the format of entries with an OwnRestored change. Only replicas have to know it, too.
 const RestoredFormat = IndexOptionsFormat
 
-// ImportFormat is the format of entries that change the mark of an import, and the newest that Decode
-// reads. Only replicas have to know it, too.
+// ImportFormat is the format of entries that change the mark of an import. Only replicas have to know it, too.
 const ImportFormat = 9
+
+// SwitchFormat is the format of entries with an OwnSwitch change, and the newest that Decode reads. Only
+// replicas have to know it, too.
+const SwitchFormat = 10
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -226,5 +229,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, ImportFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, SwitchFormat)
 }

@@ -140,7 +140,7 @@ func (n *Node) openStreams() (err error) {
 		return fmt.Errorf("changefeeds: %w", err)
 	}
 	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
-	n.roles = georep.NewRoles(n.id, n.known, n.table, n.peers)
+	n.roles = georep.NewRoles(n.id, o.ClusterID, n.known, n.table, n.peers)
 	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
 	n.databases = &databases.Catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,

@@ -77,6 +77,7 @@ func (n *Node) routes() http.Handler {
 	n.keeper.Routes(mux)
 	n.feeds.Routes(mux)
 	n.roles.Routes(mux)
+	n.roles.Switches.Routes(mux)
 	n.primary.Routes(mux)
 	n.clusters.Routes(mux)
 	n.databases.Routes(mux)

@@ -47,7 +47,7 @@ func (h replicaHost) Settings(m *meta.Namespace) partition.Settings {
 		Retention: h.n.opts.Retention, Replication: h.n.opts.Replication,
 		// A node that joins after the cluster has switched to a format that it doesn't know still writes
 		// events that it can read.
-		EventFormat: byte(min(m.EventFormat, event.ImportFormat)),
+		EventFormat: byte(min(m.EventFormat, event.SwitchFormat)),
 	}
 	s.Replication.Policy, s.LocalDeletion = policyOf(m), m.LocalDeletion()
 	if m.TombstoneSeconds > 0 {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/event"
 )
 
 // UserLogFormat is the value of Namespace.EventFormat from which on a store may keep the users apart from
@@ -12,7 +14,7 @@ import (
 const UserLogFormat = 9
 
 // NewestFormat is Node.EventFormat of this release.
-const NewestFormat = UserLogFormat
+const NewestFormat = event.SwitchFormat
 
 // UserChange is the state of one user after a change.
 type UserChange struct {

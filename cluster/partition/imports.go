@@ -11,7 +11,7 @@ import (
 )
 
 // Import is a partition's part in an import from Redis. cdc/client/import.proto describes its methods. Each
-// change is a barrier, so it sees all earlier ones in the store. Errors are ImportRefusal and those of SetRole,
+// change is a barrier, so it sees all earlier ones in the store. Errors are ImportRefusal and those of Switch.Serve,
 // and each call may be repeated.
 type Import struct{ r *Replica }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -93,7 +94,7 @@ func TestImportSuspendsExpiryAndOpening(t *testing.T) {
 		}
 
 		r := c.leader().replica
-		_, err = r.SetRole(t.Context(), RoleSwitch{})
+		_, err = setRole(t.Context(), r, primacy.ByHand(false, 0))
 		wantRefusal(t, err, "an import from Redis is under way")
 		must(t, r.Import().Note(t.Context(), store.ImportMark{Owner: importOwner, Finished: true}))
 		must(t, r.Import().Note(t.Context(), store.ImportMark{Owner: importOwner}))

@@ -81,7 +81,7 @@ type Options struct {
 
 	// Settings can be replaced with Configure.
 	Settings
-	// SyncerOnly is the initial role of a partition whose role was never switched (see SetRole).
+	// SyncerOnly is the initial role of a partition whose role was never switched (see Switch).
 	SyncerOnly bool
 	// HomeRole is nil unless the partition belongs to a database of another namespace. It returns that
 	// namespace's role, which goes before SyncerOnly. It must not block, and its result may change only

@@ -1,12 +1,10 @@
 package partition
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -27,37 +25,11 @@ const (
 // NoteHomeRole tells the replica that Options.HomeRole has its result.
 func (r *Replica) NoteHomeRole() { r.box.call(r.lead.giveRole) }
 
-// RoleSwitch is the argument of SetRole.
-type RoleSwitch struct {
-	SyncerOnly bool
-	// Generation, unless it is 0, is that of a sole primary. An opening makes this cluster that primary. A
-	// closing yields to it, so it doesn't happen if this partition was opened with the same or a higher one.
-	Generation int64
-}
-
-// SetRole switches who may write. With SyncerOnly, clients' writes are refused with
-// command.ErrSyncerOnly. The switch is a barrier: all earlier writes are settled before it is
-// proposed, and later ones are evaluated after it is applied. So no client's write takes effect
-// between the Since of the returned Role and the next switch. Blocked commands get the error at the
-// switch. Keys continue to expire.
-//
-// If the partition was already switched to that role, nothing is written, and the returned Role has
-// the position of the earlier switch. Errors are ErrNotLeader, ErrUnknownOutcome and ErrClosed, and
-// the call can be repeated after each. If ctx ends before the switch's turn, the switch isn't made.
-func (r *Replica) SetRole(ctx context.Context, to RoleSwitch) (store.Role, error) {
-	var role store.Role
-	return r.roleAfter(ctx, r.lead.switchTask(to, &role), &role)
-}
-
 // LeaderRole returns the partition's current role, after confirming that this replica leads. If the
-// partition is about to get a role, it waits for that. Errors are SetRole's.
+// partition is about to get a role, it waits for that. Errors are those of Switch.Serve.
 func (r *Replica) LeaderRole(ctx context.Context) (store.Role, error) {
-	var role store.Role
-	given := func() bool { return !r.lead.roleless }
-	return r.roleAfter(ctx, &task{spec: readTask, free: given, run: func(l *lane, req *command.Request) {
-		role = r.lead.role
-		r.lead.answerRead(l, req)
-	}}, &role)
+	s, err := r.Switch().Serve(ctx, primacy.Request{})
+	return s.Role, err
 }
 
 // Role returns the role as applied by this replica, or false if the replica is closed. Any
@@ -68,45 +40,6 @@ func (a *applier) Role() (role store.Role, ok bool) {
 		return err
 	})
 	return role, err == nil
-}
-
-// roleAfter runs a task and returns the role that it has found.
-func (r *Replica) roleAfter(ctx context.Context, e *task, found *store.Role) (store.Role, error) {
-	if err := r.runTask(ctx, e); err != nil {
-		return store.Role{}, fmt.Errorf("partition %s: role: %w", r.name, err)
-	}
-	return *found, nil
-}
-
-// switchTask returns a task that switches the role, and stores the resulting role in found. Nothing
-// is in flight when it runs.
-func (ld *leader) switchTask(to RoleSwitch, found *store.Role) *task {
-	return &task{spec: switchRole, run: func(l *lane, req *command.Request) {
-		*found = ld.role
-		outdated := to.Generation != 0 && to.Generation <= ld.role.Generation.Number
-		switches := ld.role.Since.IsZero() || ld.role.SyncerOnly != to.SyncerOnly
-		raises := !to.SyncerOnly && to.Generation != 0 && !outdated
-		if !switches && !raises || to.SyncerOnly && outdated {
-			ld.answerRead(l, req)
-			return
-		}
-		if err := ld.mayOpen(); err != nil && !to.SyncerOnly {
-			ld.refuseTask(l, req, err)
-			return
-		}
-		b := ld.evaluator.openBatch()
-		if switches {
-			b.Put(store.RoleChange(to.SyncerOnly))
-		}
-		if !to.SyncerOnly {
-			number := cmp.Or(to.Generation, time.Duration(b.Event.Time).Milliseconds())
-			b.Put(store.GenerationChange(store.Generation{
-				Number: max(number, ld.role.Generation.Number+1), Sole: to.Generation != 0,
-			}))
-		}
-		b.role = found
-		ld.proposer.answerWithBatch(l, req, b)
-	}}
 }
 
 // mayOpen returns an error if the partition must stay closed for clients.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -110,10 +111,10 @@ func TestRoleWaitsForPages(t *testing.T) {
 // newRoleLane returns a lane that lets only the syncer write, and the role that it will find.
 func (c *cluster) newRoleLane() (*lane, *store.Role, chan struct{}) {
 	l, done := newLane(&command.Request{Spec: switchRole})
-	found := &store.Role{}
-	l.task = c.leader().replica.lead.switchTask(RoleSwitch{SyncerOnly: true}, found)
+	found := new(Switched)
+	l.task = c.leader().replica.Switch().task(primacy.Request{Call: primacy.ByHand(true, 0)}, found)
 	l.task.ctx = c.t.Context()
-	return l, found, done
+	return l, &found.Role, done
 }
 
 // A switch has an entry of its own, and is proposed when nothing is in flight. So an earlier write
@@ -158,7 +159,7 @@ func TestRoleCallerGone(t *testing.T) {
 			r.lead.runLane(l)
 			r.proposer.closeBatch() // in flight, so the switch waits
 			go func() {
-				_, err := m.replica.SetRole(ctx, RoleSwitch{SyncerOnly: true})
+				_, err := setRole(ctx, m.replica, primacy.ByHand(true, 0))
 				result <- err
 			}()
 			arrived := func() bool {

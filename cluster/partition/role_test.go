@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -21,7 +23,7 @@ const closedToClients = "-" + command.ErrSyncerOnly + "\r\n"
 func (c *cluster) setRole(syncerOnly bool) (role store.Role) {
 	c.t.Helper()
 	testkit.Eventually(c.t, "the role is switched", func() bool {
-		got, err := c.leader().replica.SetRole(c.t.Context(), RoleSwitch{SyncerOnly: syncerOnly})
+		got, err := setRole(c.t.Context(), c.leader().replica, primacy.ByHand(syncerOnly, 0))
 		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknownOutcome) {
 			c.t.Fatal(err)
 		}
@@ -81,7 +83,7 @@ func TestRoleRepeats(t *testing.T) {
 		expect(t, "a write", c.do("set", "k", "w"), "+OK\r\n")
 		c.agreeOnRole(open)
 		for _, other := range c.members {
-			if _, err := other.replica.SetRole(t.Context(), RoleSwitch{SyncerOnly: true}); other != m && !errors.Is(err, ErrNotLeader) {
+			if _, err := setRole(t.Context(), other.replica, primacy.ByHand(true, 0)); other != m && !errors.Is(err, ErrNotLeader) {
 				t.Errorf("node %d: %v, want ErrNotLeader", other.id, err)
 			}
 		}
@@ -128,7 +130,7 @@ func TestRoleProposedAlone(t *testing.T) {
 		last := old.replica.log.LastIndex()
 		result := make(chan error, 1)
 		go func() {
-			_, err := old.replica.SetRole(t.Context(), RoleSwitch{SyncerOnly: true})
+			_, err := setRole(t.Context(), old.replica, primacy.ByHand(true, 0))
 			result <- err
 		}()
 		testkit.Eventually(t, "the switch is in the log", func() bool { return old.replica.log.LastIndex() > last })
@@ -308,22 +310,27 @@ func TestRoleYieldsToHigherGeneration(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.do("set", "k", "v")
 		for _, step := range []struct {
-			to     RoleSwitch
+			to     *primacy.Call
 			closed bool
 			stored int64
 		}{
-			{RoleSwitch{Generation: 20}, false, 20},
-			{RoleSwitch{SyncerOnly: true, Generation: 10}, false, 20},
-			{RoleSwitch{SyncerOnly: true, Generation: 20}, false, 20},
-			{RoleSwitch{Generation: 30}, false, 30},
-			{RoleSwitch{SyncerOnly: true, Generation: 40}, true, 30},
-			{RoleSwitch{Generation: 5}, false, 31},
+			{primacy.ByHand(false, 20), false, 20},
+			{primacy.ByHand(true, 10), false, 20},
+			{primacy.ByHand(true, 20), false, 20},
+			{primacy.ByHand(false, 30), false, 30},
+			{primacy.ByHand(true, 40), true, 30},
+			{primacy.ByHand(false, 5), false, 31},
 		} {
-			got, err := c.leader().replica.SetRole(t.Context(), step.to)
+			got, err := setRole(t.Context(), c.leader().replica, step.to)
 			if err != nil || got.SyncerOnly != step.closed || got.Generation != (store.Generation{Number: step.stored, Sole: true}) {
 				t.Fatalf("%+v: got %+v, %v", step, got, err)
 			}
 			c.agreeOnRole(got)
 		}
 	})
+}
+
+func setRole(ctx context.Context, r *Replica, call *primacy.Call) (store.Role, error) {
+	s, err := r.Switch().Serve(ctx, primacy.Request{Call: call})
+	return s.Role, err
 }

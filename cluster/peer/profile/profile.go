@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -122,9 +123,9 @@ func (p *Profile) WithoutSecrets() *Profile {
 	return &c
 }
 
-// Plain reports whether the namespace has nothing but defaults, and was never opened by a switch.
+// Plain reports whether the namespace is open, has nothing but defaults, and was never opened by a switch.
 func (p *Profile) Plain() bool {
-	return len(p.Settings)+len(p.Changefeeds)+len(p.Groups) == 0 && !p.Sole
+	return len(p.Settings)+len(p.Changefeeds)+len(p.Groups) == 0 && !p.Sole && p.Open
 }
 
 // HasClearPassword reports whether the password has no hash, so that no profile holds it.
@@ -141,7 +142,12 @@ func (p *Profile) Changed() (last int64) {
 }
 
 // Replaces reports whether p's cluster has become the sole primary since own's was opened.
-func (p *Profile) Replaces(own *Profile) bool { return p.Open && p.Sole && p.Number > own.Number }
+func (p *Profile) Replaces(own *Profile) bool { return p.Open && p.Sole && p.Rank().Above(own.Rank()) }
+
+// Rank returns that of the cluster's last opening.
+func (p *Profile) Rank() primacy.Rank {
+	return primacy.Rank{Generation: p.Number, Cluster: p.Cluster, Sole: p.Sole}
+}
 
 // Changefeed returns the definition with an id, or nil.
 func (p *Profile) Changefeed(id string) *changefeed.Spec {

@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
@@ -125,13 +126,14 @@ func (p *Profiles) versions(ns *meta.Namespace, open bool, theirs *profile.Profi
 	return versions, p.Users.Refusal()
 }
 
-// Yield implements serve.Profiles. A cluster follows another one only if its link or its settings ask for that.
+// Yield implements serve.Profiles. Without the format for a record, a cluster follows another one only if its
+// link or its settings ask for that.
 func (p *Profiles) Yield(ctx context.Context, namespace string, theirs *profile.Profile) error {
 	ns, err := p.home(namespace)
-	if err != nil || !theirs.Carried && ns.SentinelPeers == "" {
+	if err != nil || !theirs.Carried && ns.SentinelPeers == "" && ns.EventFormat < event.SwitchFormat {
 		return err
 	}
-	if err := p.Roles.Yield(ctx, namespace, theirs.Number); err != nil {
+	if err := p.Roles.Yield(ctx, namespace, theirs.Rank()); err != nil {
 		return problem.New(problem.Refused, "replay: cluster %s can't close namespace %s: %v",
 			p.ClusterID, namespace, err)
 	}

@@ -34,8 +34,8 @@ const metaWait = 2 * time.Second
 //
 // This node's view may be behind. So a switch asks the metadata store. A switch must also work without
 // that store, and then relies on the views of the homes' leaders.
-func (s *Roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []nodeapi.Role,
-	want roleRequest) (missed []meta.PartitionID) {
+func (l *leaders) missedDatabases(ctx context.Context, asked []meta.PartitionID, replies []answer, switches bool,
+) (missed []meta.PartitionID) {
 	partitions, told := map[string]int{}, map[string]uint16{}
 	for i, id := range asked {
 		partitions[id.Namespace]++
@@ -46,7 +46,7 @@ func (s *Roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 	var mu sync.Mutex
 	var group errgroup.Group
 	group.SetLimit(RolesAtOnce)
-	view := s.meta.View()
+	view := l.meta.View()
 	for home, count := range partitions {
 		if ns := view.Namespaces[home]; ns == nil || ns.Database != 0 {
 			continue
@@ -59,8 +59,8 @@ func (s *Roles) missedDatabases(ctx context.Context, asked []meta.PartitionID, r
 			}
 			group.Go(func() error {
 				exists := known&(1<<number) != 0
-				if !exists && want.change {
-					stored, err := metacache.StoredNamespace(ctx, s.meta, name)
+				if !exists && switches {
+					stored, err := metacache.StoredNamespace(ctx, l.meta, name)
 					exists = err == nil && stored.Database == number
 				}
 				mu.Lock()

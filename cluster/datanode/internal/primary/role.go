@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // Roles is the part of georep.Roles that this package needs.
 type Roles interface {
 	Ask(ctx context.Context, id meta.PartitionID) (nodeapi.Role, error)
-	Yield(ctx context.Context, namespace string, generation int64) error
+	Yield(ctx context.Context, namespace string, to primacy.Rank) error
 }
 
 // knownRole is the role of a namespace, as the first partition that answers has it. The partitions differ only

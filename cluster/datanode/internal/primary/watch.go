@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/resp/sentinel"
 )
@@ -268,7 +269,7 @@ func (w *watch) yield(ctx context.Context) {
 		return
 	}
 	role, _ := w.role.get()
-	if err := w.o.Roles.Yield(ctx, w.namespace, generation); err != nil {
+	if err := w.o.Roles.Yield(ctx, w.namespace, primacy.Rank{Generation: generation}); err != nil {
 		return
 	}
 	if !role.SyncerWriteOnly {
