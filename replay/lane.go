@@ -203,9 +203,24 @@ func (l *lane) advanceLocked() {
 	if l.checkpoint.Done == store.AllDone && l.checkpoint.Position == w.mu.reached && l.time >= w.mu.time {
 		return
 	}
+	l.queueEmptyLocked()
+}
+
+// catchUpLocked makes sure that a request covers the last event, even if the lane got nothing of it. Unlike
+// advanceLocked, it also queues one behind a request in flight.
+func (l *lane) catchUpLocked() {
+	w := l.w
+	if l.needs || l.syncing || l.last != nil && (!l.last.sealed || l.last.chunk) ||
+		max(l.to.Position.Index, l.checkpoint.Position.Index) >= w.mu.last.Index {
+		return
+	}
+	l.queueEmptyLocked()
+}
+
+func (l *lane) queueEmptyLocked() {
 	p := l.tailLocked(false)
-	p.names = w.mu.names
-	w.pay(p)
+	p.names = l.w.mu.names
+	l.w.pay(p)
 	l.kickLocked()
 }
 

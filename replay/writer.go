@@ -425,6 +425,11 @@ func (w *Writer) Heartbeat(_ context.Context, position event.Position, last *eve
 	w.mu.reached = position
 	w.momentLocked()
 	w.mu.marks.add(sample{position: position, chain: last.Chain, time: at})
+	if position.Compare(w.mu.last) > 0 { // the stream pauses, perhaps because the source has closed
+		for i := range w.mu.lanes {
+			w.mu.lanes[i].catchUpLocked()
+		}
+	}
 	return nil
 }
 

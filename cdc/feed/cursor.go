@@ -3,6 +3,7 @@ package feed
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
@@ -18,6 +19,8 @@ type logScanner struct {
 	stamp event.Stamp
 	at    event.Position // the last entry read; its term is 0 if it isn't known
 	names event.Names
+	// switched is set by an entry about the partition's role.
+	switched bool
 
 	ev      event.Event
 	scratch event.Scratch
@@ -53,6 +56,9 @@ func (c *logScanner) step(e *raftpb.Entry) (bool, error) {
 		c.names = c.names.Add(c.ev.Clusters)
 	}
 	if !c.ev.InFeed(e.Term) {
+		c.switched = c.switched || slices.ContainsFunc(c.ev.Own, func(o event.OwnChange) bool {
+			return o.Kind == event.OwnRole || o.Kind == event.OwnSwitch
+		})
 		return false, nil
 	}
 	c.stamp.Prev, c.stamp.PrevChain = c.stamp.Position, c.stamp.Chain

@@ -47,6 +47,7 @@ func (s *subscription) serve(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
+	c.switched = false
 	if err := s.sendBase(c, st); err != nil {
 		return err
 	}
@@ -56,6 +57,12 @@ func (s *subscription) serve(ctx context.Context) error {
 		}
 		if !s.req.Follow {
 			return s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_End{End: &feedpb.End{Position: feedpb.PositionOf(c.at)}}})
+		}
+		if c.switched { // clients wait until a link has told its target that nothing follows
+			c.switched = false
+			if err := s.report(c); err != nil {
+				return err
+			}
 		}
 		if st.Applied.Index, err = s.wait(ctx, c); err != nil {
 			return err

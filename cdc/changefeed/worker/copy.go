@@ -181,7 +181,7 @@ func (a *attempt) beatIfDue(now time.Time) error {
 }
 
 // bookmark handles a bookmark. It passes it to the sink as a heartbeat, as often as the definition
-// says.
+// says. A link also gets the first one after an event, because a planned switch waits for its checkpoints.
 func (a *attempt) bookmark(item *changefeed.Item) error {
 	if item.Position.Compare(a.at.After) < 0 {
 		return nil // from a replica that lags behind the one before
@@ -191,7 +191,8 @@ func (a *attempt) bookmark(item *changefeed.Item) error {
 	}
 	now := time.Now()
 	finished := a.to.reachedByBookmark(item.Position, item.Time)
-	beat := finished || a.beatDue(now)
+	first := a.at.After == a.last.Position && item.Position != a.at.After
+	beat := finished || a.beatDue(now) || first && a.w.spec.IsLink()
 	if beat {
 		a.lastHeartbeat, a.dirty, a.time = now, true, 0
 		if err := a.writer.Heartbeat(a.write, item.Position, item.Stamp, item.Time); err != nil {
