@@ -71,16 +71,24 @@ func (c *Client) Update(ctx context.Context, id string, change Change) (Status, 
 }
 
 // Pause pauses a changefeed and returns when no process works on it any more.
-func (c *Client) Pause(ctx context.Context, id string) (Status, error) {
+func (c *Client) Pause(ctx context.Context, id string) (Status, error) { return c.PauseIf(ctx, id, 0) }
+
+// PauseIf is Pause for a definition of that generation; 0 means any. Another one gives the code Stale.
+func (c *Client) PauseIf(ctx context.Context, id string, generation uint64) (Status, error) {
 	return c.one(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) (*adminpb.Changefeed, error) {
-		return svc.Pause(ctx, &adminpb.PauseRequest{Id: id})
+		return svc.Pause(ctx, &adminpb.PauseRequest{Id: id, Generation: generation})
 	})
 }
 
 // Resume lets a changefeed continue, even if it failed.
 func (c *Client) Resume(ctx context.Context, id string) (Status, error) {
+	return c.ResumeIf(ctx, id, 0)
+}
+
+// ResumeIf is Resume with the condition of PauseIf.
+func (c *Client) ResumeIf(ctx context.Context, id string, generation uint64) (Status, error) {
 	return c.one(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) (*adminpb.Changefeed, error) {
-		return svc.Resume(ctx, &adminpb.ResumeRequest{Id: id})
+		return svc.Resume(ctx, &adminpb.ResumeRequest{Id: id, Generation: generation})
 	})
 }
 

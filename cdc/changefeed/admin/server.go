@@ -267,7 +267,7 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 
 // Pause implements the service.
 func (s *Server) Pause(ctx context.Context, r *adminpb.PauseRequest) (*adminpb.Changefeed, error) {
-	pb, err := s.setPaused(ctx, r.GetId(), true)
+	pb, err := s.setPaused(ctx, r.GetId(), r.GetGeneration(), true)
 	if err != nil {
 		return nil, err
 	}
@@ -291,11 +291,12 @@ func (s *Server) Pause(ctx context.Context, r *adminpb.PauseRequest) (*adminpb.C
 // Resume implements the service. The definition gets a new generation even if it wasn't paused, so
 // that failed partitions run again.
 func (s *Server) Resume(ctx context.Context, r *adminpb.ResumeRequest) (*adminpb.Changefeed, error) {
-	return s.setPaused(ctx, r.GetId(), false)
+	return s.setPaused(ctx, r.GetId(), r.GetGeneration(), false)
 }
 
-func (s *Server) setPaused(ctx context.Context, id string, paused bool) (*adminpb.Changefeed, error) {
-	return s.change(ctx, id, 0, func(old changefeed.Spec) (changefeed.Spec, error) {
+func (s *Server) setPaused(ctx context.Context, id string, generation uint64, paused bool,
+) (*adminpb.Changefeed, error) {
+	return s.change(ctx, id, generation, func(old changefeed.Spec) (changefeed.Spec, error) {
 		if paused != old.Paused { // a child that failed may be resumed by itself
 			if err := refuseChild(&old, map[bool]string{true: "pause", false: "resume"}[paused]); err != nil {
 				return old, err
