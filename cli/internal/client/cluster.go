@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,7 +35,11 @@ const (
 )
 
 // Cluster is a client of a cluster.
-type Cluster struct{ nodes *client.Client }
+type Cluster struct {
+	nodes *client.Client
+	// answered is the HTTP address of the node that last gave a complete answer about roles.
+	answered atomic.Pointer[string]
+}
 
 // Dial returns a Cluster, given the gRPC addresses (host:port) of some nodes. It connects at the
 // first call. The caller must close it.
@@ -42,7 +47,7 @@ func Dial(nodes []string) *Cluster { return DialThrough(nil, nodes) }
 
 // DialThrough is Dial for another network than TCP.
 func DialThrough(dial direct.Dial, nodes []string) *Cluster {
-	return &Cluster{client.New(client.Options{
+	return &Cluster{nodes: client.New(client.Options{
 		Dial: dial, Nodes: nodes, AskWithin: askWithin, Patience: leaderWithin,
 		GRPC: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))},
 	})}

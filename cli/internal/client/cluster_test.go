@@ -111,7 +111,7 @@ func TestNoLeader(t *testing.T) {
 			defer looked()
 			return invoke(ctx, method, req, reply, conn, opts...)
 		}
-		c := &Cluster{client.New(client.Options{
+		c := &Cluster{nodes: client.New(client.Options{
 			Nodes: world.Addresses, Patience: patience, GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(after)},
 		})}
 		defer c.Close()

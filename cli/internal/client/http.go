@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,70 +19,49 @@ import (
 // 10 seconds.
 const httpWithin = 20 * time.Second
 
-// Roles returns the roles of a namespace's partitions.
-func (c *Cluster) Roles(ctx context.Context, namespace string) (*nodeapi.Roles, error) {
-	return c.roles(ctx, http.MethodGet, url.Values{"namespace": {namespace}})
-}
+// errPartly is returned to anyNode with an answer that lacks some partitions.
+var errPartly = errors.New("some partitions have no leader that answers")
 
-// SetRole lets only the syncer write to a namespace, or clients too. It may be repeated. A nil
-// error means that all partitions were switched.
-func (c *Cluster) SetRole(ctx context.Context, namespace string, syncerOnly bool) (*nodeapi.Roles, error) {
-	return c.setRole(ctx, namespace, syncerOnly, url.Values{})
-}
-
-// Promote is SetRole for a cluster that becomes the namespace's only primary. generation must be above those
-// of the other clusters; 0 only opens it.
-func (c *Cluster) Promote(ctx context.Context, namespace string, generation int64) (*nodeapi.Roles, error) {
-	query := url.Values{}
-	if generation != 0 {
-		query.Set("generation", fmt.Sprint(generation))
+// anyNode calls ask with the HTTP addresses of the live nodes until it returns nil. The node that has answered
+// last comes first, which saves the round trip for the topology. After errPartly from any node, anyNode returns
+// nil. namespace may be "".
+func (c *Cluster) anyNode(ctx context.Context, namespace, route string, ask func(address string) error) error {
+	var tried, failed []string
+	partly := false
+	try := func(address string) bool {
+		if slices.Contains(tried, address) {
+			return false
+		}
+		err := ask(address)
+		if err == nil {
+			c.answered.Store(&address)
+		}
+		tried, failed = append(tried, address), append(failed, fmt.Sprintf("%s: %v", address, err))
+		partly = partly || errors.Is(err, errPartly)
+		return err == nil
 	}
-	return c.setRole(ctx, namespace, false, query)
-}
-
-func (c *Cluster) setRole(ctx context.Context, namespace string, syncerOnly bool, query url.Values,
-) (*nodeapi.Roles, error) {
-	query.Set("namespace", namespace)
-	query.Set("enable", fmt.Sprint(syncerOnly))
-	r, err := c.roles(ctx, http.MethodPost, query)
-	if err == nil && (!r.Complete || r.SyncerWriteOnly != syncerOnly) {
-		err = failure.New(failure.Unavailable, "repeat it", "POST /synceronly?enable=%v of namespace %s in cluster %s: not all partitions were switched. %s", syncerOnly, namespace, c, r.Message)
+	if last := c.answered.Load(); last != nil && try(*last) {
+		return nil
 	}
-	return r, err
-}
-
-// roles asks the nodes one after the other until one has reached the leaders of all partitions. If
-// none has, it returns an incomplete answer.
-func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (*nodeapi.Roles, error) {
-	top, err := c.Topology(ctx, query.Get("namespace"))
+	top, err := c.Topology(ctx, namespace)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var partly *nodeapi.Roles
-	var failed []string
 	for _, n := range top.Nodes {
-		if !n.Alive || n.Http == "" {
-			continue
+		if n.Alive && n.Http != "" && try(n.Http) {
+			return nil
 		}
-		var r nodeapi.Roles
-		status, err := c.call(ctx, method, n.Http, "/synceronly?"+query.Encode(), &r)
-		switch {
-		case err == nil && status == http.StatusOK:
-			return &r, nil
-		case err == nil && len(r.Partitions) > 0:
-			partly = &r
-		case err == nil:
-			err = fmt.Errorf("status %d: %s", status, r.Message)
-		}
-		failed = append(failed, fmt.Sprintf("%s: %v", n.Http, err))
 	}
-	if partly != nil {
-		return partly, nil
+	if partly || ctx.Err() != nil {
+		return ctx.Err()
 	}
-	return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their HTTP port (12380 by "+
+	return failure.New(failure.Unavailable, "check that the nodes run, and that their HTTP port (12380 by "+
 		"default) can be reached from here",
-		"no node of cluster %s answered %s /synceronly: %s", top.Cluster, method, strings.Join(failed, "; "))
+		"no node of cluster %s answered %s: %s", top.Cluster, route, strings.Join(failed, "; "))
 }
+
+// HTTP returns the address of the node that has last answered about roles, or a placeholder.
+func (c *Cluster) HTTP() string { return *cmp.Or(c.answered.Load(), new("NODE:12380")) }
 
 func (c *Cluster) api(timeout time.Duration) nodeapi.Client {
 	return nodeapi.Client{HTTP: c.nodes.HTTP(), Timeout: timeout}

@@ -78,11 +78,15 @@ func SkippedIn(places []*replaypb.PlacesResponse) (all []Skipped) {
 	return all
 }
 
+// HTTPAddress returns that of a live node for a printed command, or a placeholder.
+func HTTPAddress(top *replaypb.TopologyResponse) string {
+	if i := slices.IndexFunc(top.GetNodes(), (*replaypb.Node).GetAlive); i >= 0 {
+		return top.Nodes[i].Http
+	}
+	return "NODE-OF-" + top.GetCluster() + ":12380"
+}
+
 // ForgetCommand returns the command that makes a namespace of a cluster forget another cluster.
 func ForgetCommand(top *replaypb.TopologyResponse, other, namespace string) string {
-	address := "NODE-OF-" + top.GetCluster() + ":12380"
-	if i := slices.IndexFunc(top.GetNodes(), (*replaypb.Node).GetAlive); i >= 0 {
-		address = top.Nodes[i].Http
-	}
-	return "curl -X POST 'http://" + address + "/syncer/forget/" + other + "?namespace=" + namespace + "'"
+	return "curl -X POST 'http://" + HTTPAddress(top) + "/syncer/forget/" + other + "?namespace=" + namespace + "'"
 }

@@ -18,26 +18,32 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 	if err != nil {
 		return nil, err
 	}
-	all := make([]*replaypb.PlacesResponse, len(top.Partitions))
+	return c.PlacesOf(ctx, namespace, len(top.Partitions))
+}
+
+// PlacesOf is Places for a caller that knows the number of partitions. It takes one round trip.
+func (c *Cluster) PlacesOf(ctx context.Context, namespace string, partitions int) ([]*replaypb.PlacesResponse, error) {
+	all := make([]*replaypb.PlacesResponse, partitions)
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
-	for _, p := range top.Partitions {
-		if int(p.Number) >= len(all) {
-			return nil, fmt.Errorf("cluster %s: namespace %s has %d partitions, and one of number %d", top.Cluster, namespace, len(all), p.Number)
-		}
+	group.SetLimit(placesAtOnce)
+	for number := range uint32(partitions) {
 		group.Go(func() error {
-			err := c.AtLeader(ctx, namespace, p.Number, func(conn *grpc.ClientConn) (err error) {
-				all[p.Number], err = replaypb.NewReplayClient(conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: p.Number})
-				if err == nil && !all[p.Number].Leading {
+			err := c.AtLeader(ctx, namespace, number, func(conn *grpc.ClientConn) (err error) {
+				all[number], err = replaypb.NewReplayClient(conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: number})
+				if err == nil && !all[number].Leading {
 					err = problem.New(problem.Elsewhere, "the node lost the partition's leadership")
 				}
 				return err
 			})
-			return Wrong(fmt.Sprintf("the positions of %s-%d in cluster %s", namespace, p.Number, top.Cluster), err)
+			return Wrong(fmt.Sprintf("the positions of %s-%d in cluster %s", namespace, number, c), err)
 		})
 	}
 	return all, group.Wait()
 }
 
-// atOnce is the number of partitions that are asked in parallel.
-const atOnce = 16
+const (
+	// atOnce is the number of partitions that are asked in parallel.
+	atOnce = 16
+	// placesAtOnce is the same for places, whose answers are small.
+	placesAtOnce = 1024
+)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 )
 
 func (d *drill) other(c *cluster) *cluster {
@@ -59,7 +59,7 @@ func (d *drill) catchUp() {
 	d.Helper()
 	d.await(3*time.Minute, func() error {
 		p := d.run(d.command("status")+" --json", 0, 1, 5)
-		var s switchover.Standing
+		var s status.Standing
 		d.must(json.NewDecoder(strings.NewReader(p.String())).Decode(&s))
 		done := 0
 		for _, way := range s.Ways {

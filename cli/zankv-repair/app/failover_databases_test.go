@@ -10,7 +10,8 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/report"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -55,9 +56,9 @@ func TestFailoverOfDatabases(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	w := &pairtest.Pair{A: pairtest.NewSide(t, "dc-a", 1), B: pairtest.NewSide(t, "dc-b", 1)}
-	status := "status --clusters " + w.A.GRPC + "," + w.B.GRPC
+	line := "status --clusters " + w.A.GRPC + "," + w.B.GRPC
 	w.B.SetClosed(t, true)
-	if r := command(t, status); r.code != 1 || !strings.Contains(r.stderr, "complete copy of default of dc-a") {
+	if r := command(t, line); r.code != 1 || !strings.Contains(r.stderr, "complete copy of default of dc-a") {
 		t.Errorf("without a syncer: %+v", r)
 	}
 	selected(t, w.A, 1, "set", "job", "new")
@@ -67,7 +68,7 @@ func TestFailoverOfDatabases(t *testing.T) {
 	}
 	stop := pairtest.Carry(t, w.A, w.B)
 	testkit.Eventually(t, "dc-b has everything", func() bool {
-		r := command(t, status)
+		r := command(t, line)
 		return r.code == 0 && strings.Count(r.stdout, " nothing ") == 2
 	})
 	stop()
@@ -80,12 +81,12 @@ func TestFailoverOfDatabases(t *testing.T) {
 	selected(t, w.B, 3, "set", "own", "1")
 	must(t, "close --namespace default --cluster "+w.B.GRPC)
 
-	r := command(t, status+" --json")
-	var s switchover.Standing
+	r := command(t, line+" --json")
+	var s status.Standing
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatal(err)
 	}
-	want := []switchover.Unreplicated{
+	want := []status.Unreplicated{
 		{Cluster: "dc-a", Namespace: "default_db2"}, {Cluster: "dc-a", Namespace: "default_db3"},
 		{Cluster: "dc-b", Namespace: "default_db3"},
 	}
@@ -93,7 +94,7 @@ func TestFailoverOfDatabases(t *testing.T) {
 	if r.code != 1 || !slices.Equal(s.Unreplicated, want) || home.Entries != -1 || len(home.Without) != 2 {
 		t.Errorf("status: %+v", r)
 	}
-	r = command(t, status)
+	r = command(t, line)
 	if !strings.Contains(r.stdout, "dc-b has no default_db2") || strings.Contains(r.stdout, "nothing") {
 		t.Errorf("status: %+v", r)
 	}
@@ -123,7 +124,7 @@ func TestFailoverOfDatabases(t *testing.T) {
 		t.Errorf("without the file of a database: %+v", r)
 	}
 
-	failover := func(flags string) (report switchover.Report) {
+	failover := func(flags string) (report report.Report) {
 		t.Helper()
 		words := "failover --to " + w.B.GRPC + " --from-nodes " + w.A.GRPC + " --state " + dir + "/state" + flags
 		r := command(t, words)

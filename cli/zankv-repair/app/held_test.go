@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -18,7 +18,7 @@ func TestSwitchoverHoldsNothingBack(t *testing.T) {
 	must(t, "switchover --no-reverse --from "+w.A.GRPC+" --to "+w.B.GRPC+" --state "+t.TempDir()+"/state")
 	runs := func() {
 		t.Helper()
-		if s := standing(t, w); way(t, &s, "dc-a").State == switchover.WayPaused {
+		if s := standing(t, w); way(t, &s, "dc-a").State == status.WayPaused {
 			t.Fatalf("%+v", s)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/replay/viakafka"
@@ -65,8 +65,8 @@ func switchesThroughKafka(t *testing.T, ofA, ofB string) {
 	pairtest.Sync(t, ofA, b.GRPC)
 	stopProducer := pairtest.Sync(t, b.GRPC, ofB)
 	stopConsumer := pairtest.Sync(t, ofB, a.GRPC)
-	awaitStatus(t, "--clusters "+a.GRPC+","+b.GRPC, 0, func(s *switchover.Standing) bool {
-		runs := func(w *switchover.Way, topic string) bool { return w.State == switchover.WayRuns && w.Topic == topic }
+	awaitStatus(t, "--clusters "+a.GRPC+","+b.GRPC, 0, func(s *status.Standing) bool {
+		runs := func(w *status.Way, topic string) bool { return w.State == status.WayRuns && w.Topic == topic }
 		return inStep(2)(s) && runs(way(t, s, "dc-a"), "of-a") && runs(way(t, s, "dc-b"), "of-b")
 	})
 	var now, late doctor.Report
@@ -103,7 +103,7 @@ func switchesThroughKafka(t *testing.T, ofA, ofB string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := awaitStatus(t, "--clusters "+a.GRPC, 0, func(s *switchover.Standing) bool {
+	s := awaitStatus(t, "--clusters "+a.GRPC, 0, func(s *status.Standing) bool {
 		c, err := viakafka.Inspect(t.Context(), ofB)
 		return err == nil && c.Namespaces["default"].Ends[0].LastEvent.Index >= ends[0].LastEvent.Index &&
 			len(way(t, s, "dc-b").Unapplied) == 1
@@ -115,7 +115,7 @@ func switchesThroughKafka(t *testing.T, ofA, ofB string) {
 	b.Stop()
 
 	other := " --kafka " + ofB + "?tls=perhaps"
-	awaitStatus(t, "--clusters "+a.GRPC+other, 5, func(s *switchover.Standing) bool { return len(s.Unchecked) == 1 })
+	awaitStatus(t, "--clusters "+a.GRPC+other, 5, func(s *status.Standing) bool { return len(s.Unchecked) == 1 })
 	refused(failover+other, "changes may wait in Kafka")
 	if r := command(t, failover+other+" --force --dry-run --from-nodes "+b.GRPC); r.code != 7 {
 		t.Errorf("%+v", r)
@@ -139,15 +139,15 @@ func strandedNamespaces(t *testing.T, uri string) {
 	pairtest.AllArrives(t, a, b)
 	targetSays := func(namespace, why string) {
 		t.Helper()
-		awaitStatus(t, "--clusters "+b.GRPC, 1, func(s *switchover.Standing) bool {
-			return slices.ContainsFunc(s.Ways, func(w switchover.Way) bool {
-				return w.Namespace == namespace && w.State == switchover.WayMissing && strings.Contains(w.Problem, why)
+		awaitStatus(t, "--clusters "+b.GRPC, 1, func(s *status.Standing) bool {
+			return slices.ContainsFunc(s.Ways, func(w status.Way) bool {
+				return w.Namespace == namespace && w.State == status.WayMissing && strings.Contains(w.Problem, why)
 			})
 		})
 	}
 	targetSays("billing", "dc-b has no billing")
-	awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *switchover.Standing) bool {
-		return slices.Equal(s.Unreplicated, []switchover.Unreplicated{{Cluster: "dc-a", Namespace: "billing"}})
+	awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *status.Standing) bool {
+		return slices.Equal(s.Unreplicated, []status.Unreplicated{{Cluster: "dc-a", Namespace: "billing"}})
 	})
 
 	stop()
@@ -158,8 +158,8 @@ func strandedNamespaces(t *testing.T, uri string) {
 	bothName := func(namespace, topic string) {
 		t.Helper()
 		targetSays(namespace, topic)
-		awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *switchover.Standing) bool {
-			return slices.ContainsFunc(s.Blocked, func(end switchover.Blocked) bool {
+		awaitStatus(t, "--clusters "+a.GRPC, 1, func(s *status.Standing) bool {
+			return slices.ContainsFunc(s.Blocked, func(end status.Blocked) bool {
 				return end.Namespace == namespace && strings.Contains(end.Reason, topic)
 			})
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/replay/syncer"
 )
@@ -30,11 +30,11 @@ func three(t *testing.T) (a, b, c *pairtest.Side) {
 }
 
 // awaitStatus waits until status has an exit code, and want accepts what it shows.
-func awaitStatus(t *testing.T, flags string, code int, want func(*switchover.Standing) bool) (s *switchover.Standing) {
+func awaitStatus(t *testing.T, flags string, code int, want func(*status.Standing) bool) (s *status.Standing) {
 	t.Helper()
 	testkit.Await(t, "status "+flags, func() error {
 		r := command(t, "status --json "+flags)
-		s = &switchover.Standing{}
+		s = &status.Standing{}
 		if err := json.Unmarshal([]byte(r.stdout), s); err != nil || r.code != code || !want(s) {
 			return fmt.Errorf("%+v", r)
 		}
@@ -44,9 +44,9 @@ func awaitStatus(t *testing.T, flags string, code int, want func(*switchover.Sta
 }
 
 // inStep accepts n ways without lag, and no others.
-func inStep(n int) func(*switchover.Standing) bool {
-	return func(s *switchover.Standing) bool {
-		return len(s.Ways) == n && !slices.ContainsFunc(s.Ways, func(w switchover.Way) bool { return w.Entries != 0 })
+func inStep(n int) func(*status.Standing) bool {
+	return func(s *status.Standing) bool {
+		return len(s.Ways) == n && !slices.ContainsFunc(s.Ways, func(w status.Way) bool { return w.Entries != 0 })
 	}
 }
 
@@ -151,7 +151,7 @@ func TestLastWritesReachTheThird(t *testing.T) {
 	awaitStatus(t, all, 0, inStep(3))
 	stopC()
 	pairtest.MustSet(t, a, "last", "1")
-	lacks := func(s *switchover.Standing) bool {
+	lacks := func(s *status.Standing) bool {
 		return len(s.Gaps) == 1 && s.Gaps[0].Certain && s.Gaps[0].Cluster+s.Gaps[0].Origin+s.Gaps[0].Holder == "dc-cdc-adc-b"
 	}
 	awaitStatus(t, all, 1, lacks)
@@ -205,10 +205,10 @@ func TestChainOfClusters(t *testing.T) {
 	pairtest.AllArrives(t, c, a)
 	pairtest.Carry(t, a, b)
 	pairtest.Carry(t, b, a)
-	relayed := func(w switchover.Way) bool {
-		return w.From == "dc-c" && w.To == "dc-b" && w.State == switchover.WayRelayed && w.Entries == 0 && w.Via[0] == "dc-a"
+	relayed := func(w status.Way) bool {
+		return w.From == "dc-c" && w.To == "dc-b" && w.State == status.WayRelayed && w.Entries == 0 && w.Via[0] == "dc-a"
 	}
-	awaitStatus(t, "--clusters "+c.GRPC+","+b.GRPC, 0, func(s *switchover.Standing) bool {
+	awaitStatus(t, "--clusters "+c.GRPC+","+b.GRPC, 0, func(s *status.Standing) bool {
 		return slices.ContainsFunc(s.Ways, relayed)
 	})
 	dir := t.TempDir()

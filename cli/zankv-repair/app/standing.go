@@ -16,7 +16,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/primaries"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -26,10 +28,13 @@ const watchEvery = 2 * time.Second
 func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "status",
-		Usage:     "show which clusters replicate to which, and what would be lost if one died now",
+		Usage:     "show which cluster is the primary, which replicate to which, and what would be lost if one died now",
 		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
-log, so it also grows if no syncer runs. Each database of a namespace has its own row. Below the table it
+log, so it also grows if no syncer runs. Each database of a namespace has its own row.
+
+For each namespace it names the primary. If a switch is under way, or clients can write to no cluster or to two, it
+prints the command that continues, and the one that goes back. Both work on any machine. At the end it
 names the users, settings, changefeeds and __cdc__ groups that a target lacks. They don't change the exit code.
 
 With more than two clusters, it also asks the targets of their changefeeds, shows the paths through relays, and
@@ -42,7 +47,8 @@ Examples:
 
 Exit codes:
    0  all clusters answered
-   1  a namespace or database isn't replicated, or a cluster lacks writes that only a relay has
+   1  no cluster is open, or two are after a switch; a namespace or database isn't replicated; or a cluster lacks \
+      writes that only a relay has
    2  invalid command line
    5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
       shown`,
@@ -72,7 +78,7 @@ func runStatus(c *cli.Context) error {
 		return err
 	}
 	for {
-		s, err := switchover.Look(c.Context, all, kafka)
+		s, err := status.Look(c.Context, all, kafka)
 		if err == nil {
 			err = showStanding(c, s)
 		}
@@ -88,7 +94,7 @@ func runStatus(c *cli.Context) error {
 	}
 }
 
-func showStanding(c *cli.Context, s *switchover.Standing) error {
+func showStanding(c *cli.Context, s *status.Standing) error {
 	var err error
 	if c.Bool("json") {
 		err = feeds.JSONLine(c.App.Writer, s)
@@ -102,10 +108,14 @@ func showStanding(c *cli.Context, s *switchover.Standing) error {
 }
 
 // verdictOf returns the error that status ends with, or nil.
-func verdictOf(s *switchover.Standing) error {
+func verdictOf(s *status.Standing) error {
+	troubled := slices.IndexFunc(s.Namespaces, func(v primaries.Verdict) bool { return v.Problem != "" })
 	switch {
 	case len(s.Silent) > 0:
 		return failure.New(failure.Unavailable, "", "no answer from %s", strings.Join(s.Silent, ", "))
+	case troubled >= 0:
+		v := &s.Namespaces[troubled]
+		return failure.New(failure.Unhealthy, v.Advice(), "namespace %s: %s", v.Namespace, v.Problem)
 	case len(s.Unreachable) > 0:
 		return failure.New(failure.Incomplete, "name a node of each in --clusters. If a cluster is gone for good, "+
 			"POST /syncer/forget/ID?namespace=NAME in each of the others",
@@ -129,11 +139,11 @@ func verdictOf(s *switchover.Standing) error {
 	return nil
 }
 
-func describeBlocked(b *switchover.Blocked) string {
+func describeBlocked(b *status.Blocked) string {
 	return fmt.Sprintf("changefeed %s of %s can't replicate %s: %s", b.Changefeed, b.Cluster, b.Namespace, b.Reason)
 }
 
-func describeGap(g *switchover.Gap) string {
+func describeGap(g *status.Gap) string {
 	lacks := "may lack"
 	if g.Certain {
 		lacks = "lacks"
@@ -142,7 +152,7 @@ func describeGap(g *switchover.Gap) string {
 		g.Cluster, lacks, g.Origin, g.Namespace, g.Holder, term.Time(g.Have), term.Time(g.Latest))
 }
 
-func writeStanding(w io.Writer, s *switchover.Standing) error {
+func writeStanding(w io.Writer, s *status.Standing) error {
 	t := term.NewTable("CLUSTER", "CLIENTS", "CONFLICTS", "DIVERGED KEYS", "CLOCK AHEAD")
 	for _, one := range s.Clusters {
 		t.Row(one.Cluster, one.Clients, fmt.Sprint(one.Conflicts), fmt.Sprint(one.Diverged),
@@ -156,7 +166,7 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	}
 	fmt.Fprintln(w)
 	heading := []string{"FROM", "TO", "NAMESPACE", "SYNCER", "LOST IF IT DIED NOW", "HAS ALL UNTIL"}
-	if slices.ContainsFunc(s.Ways, func(way switchover.Way) bool { return viaOf(&way) != term.None }) {
+	if slices.ContainsFunc(s.Ways, func(way status.Way) bool { return viaOf(&way) != term.None }) {
 		heading = append(heading, "VIA")
 	}
 	t = term.NewTable(heading...)
@@ -166,6 +176,7 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
+	err = cmp.Or(err, writePrimaries(w, s.Namespaces))
 	for _, b := range s.Blocked {
 		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeBlocked(&b)), term.Plain(b.Action))
 	}
@@ -181,14 +192,43 @@ func writeStanding(w io.Writer, s *switchover.Standing) error {
 	return err
 }
 
-func viaOf(way *switchover.Way) string {
+func writePrimaries(w io.Writer, all []primaries.Verdict) error {
+	if len(all) == 0 {
+		return nil
+	}
+	t := term.NewTable("NAMESPACE", "PRIMARY", "SWITCH UNDER WAY")
+	for _, v := range all {
+		switching := term.None
+		if v.Switch != nil {
+			switching = v.Switch.From + " to " + v.Switch.To
+		}
+		t.Row(v.Namespace, cmp.Or(strings.Join(v.Open, ","), term.None), switching)
+	}
+	_, err := t.WriteTo(w)
+	fmt.Fprintln(w)
+	for _, v := range all {
+		if v.Problem+v.Warning == "" {
+			continue
+		}
+		fmt.Fprintf(w, "namespace %s: %s\n", v.Namespace, term.Plain(cmp.Or(v.Problem, v.Warning)))
+		for _, line := range [][2]string{{"do", v.Next}, {"undo", v.Undo}} {
+			if line[1] != "" {
+				fmt.Fprintf(w, "  %s: %s\n", line[0], term.Plain(line[1]))
+			}
+		}
+		fmt.Fprintln(w)
+	}
+	return err
+}
+
+func viaOf(way *status.Way) string {
 	if way.Topic != "" {
 		return "kafka:" + way.Topic
 	}
 	return cmp.Or(strings.Join(way.Via, ","), term.None)
 }
 
-func lossOf(way *switchover.Way) string {
+func lossOf(way *status.Way) string {
 	switch {
 	case way.Problem != "":
 		return way.Problem
@@ -240,7 +280,7 @@ func runClose(c *cli.Context) error {
 	if len(all) == 0 {
 		all = top.Namespaces
 	}
-	for _, ns := range switchover.WithDatabases(top, all) {
+	for _, ns := range links.WithDatabases(top, all) {
 		roles, err := cluster.SetRole(c.Context, ns, true)
 		if err != nil {
 			return err

@@ -8,11 +8,11 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
-func standing(t *testing.T, w *pairtest.Pair) (s switchover.Standing) {
+func standing(t *testing.T, w *pairtest.Pair) (s status.Standing) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(must(t, "status --json --clusters "+w.A.GRPC+","+w.B.GRPC)), &s); err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func standing(t *testing.T, w *pairtest.Pair) (s switchover.Standing) {
 }
 
 // way returns how the changes get from one cluster to the other.
-func way(t *testing.T, s *switchover.Standing, from string) *switchover.Way {
+func way(t *testing.T, s *status.Standing, from string) *status.Way {
 	t.Helper()
 	for i := range s.Ways {
 		if s.Ways[i].From == from {
@@ -41,17 +41,17 @@ func TestStatus(t *testing.T) {
 	testkit.Eventually(t, "dc-b has everything", func() bool {
 		s := standing(t, w)
 		a := way(t, &s, "dc-a")
-		return a.State == switchover.WayRuns && a.Entries == 0
+		return a.State == status.WayRuns && a.Entries == 0
 	})
 	stop()
 	pairtest.MustSet(t, w.A, "k", "2")
 	testkit.Eventually(t, "a write is missing", func() bool {
 		s := standing(t, w)
 		a := way(t, &s, "dc-a")
-		return a.State == switchover.WayIdle && a.Entries == 1 && a.Seconds > 0
+		return a.State == status.WayIdle && a.Entries == 1 && a.Seconds > 0
 	})
 	s := standing(t, w)
-	if b := way(t, &s, "dc-b"); b.State != switchover.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever replicated") {
+	if b := way(t, &s, "dc-b"); b.State != status.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever replicated") {
 		t.Errorf("%+v", b)
 	}
 	if s.Clusters[0].Clients != "open" || s.Clusters[1].Clients != "closed" {
@@ -62,7 +62,7 @@ func TestStatus(t *testing.T) {
 	}
 	w.A.Stop()
 	r := command(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC)
-	if r.code != 5 || !strings.Contains(r.stdout, switchover.WayDead) || !strings.Contains(r.stderr, "no answer from "+w.A.GRPC) {
+	if r.code != 5 || !strings.Contains(r.stdout, status.WayDead) || !strings.Contains(r.stderr, "no answer from "+w.A.GRPC) {
 		t.Errorf("%+v", r)
 	}
 }

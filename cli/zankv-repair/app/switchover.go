@@ -11,7 +11,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/client"
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 )
@@ -22,7 +21,7 @@ func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 		&cli.StringSliceFlag{Name: "namespace", DefaultText: "all",
 			Usage: "switch only these namespaces, with their databases: `NAMES`, separated by commas"},
 		&cli.StringFlag{Name: "state", DefaultText: "in the working directory, named after the clusters",
-			Usage: "`FILE` that records the state of the switch"},
+			Usage: "`FILE` that records the steps, and the state of a switchover before upgrade formats"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "only check, and show what would be done"},
 		&cli.BoolFlag{Name: "force", Usage: "override a refusal that allows it; a warning then shows the reason"},
 		&cli.BoolFlag{Name: "changefeeds",
@@ -55,8 +54,9 @@ two steps:
    take-over    after open: create them in --to, and remove them in --from
 
 From stop-writes to open, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
-command lets them write to --from again. If its machine dies in between, run the same command again: it reopens
---from, and then switches. With --abort, it only reopens --from.
+command lets them write to --from again. If its machine dies in between, run the same command on any machine: it
+reopens --from, and then switches. With --abort, it only reopens --from. Once --from has handed over in the step open,
+the switch only goes forward. The clusters keep its state, and zankv-repair status shows it.
 
 --verify says when the contents are compared:
    before  everything before the second step, and the latest changes after it. The write downtime doesn't depend on \
@@ -70,13 +70,13 @@ Examples:
    zankv-repair switchover --from 10.1.0.1:12382 --to 10.2.0.1:12382 --abort
 
 Exit codes:
-   0  done
+   0  --to was read as open, and --from as closed; with --abort, the switch is undone
    1  a step failed
    2  invalid command line
    3  refused: it isn't safe in the current state
-   4  no such namespace
+   4  no such namespace, or nothing to undo
    5  a node didn't answer, or not in time
-   6  another run is in progress
+   6  another run is in progress, or has changed the roles meanwhile
 
 The error describes the state, how to continue, and how to roll back.`,
 		Flags: switchFlags(10*time.Minute,
@@ -85,7 +85,7 @@ The error describes the state, how to continue, and how to roll back.`,
 				Usage: "maximum lag of --to at the start, as a `TIME`; clients can write to neither cluster for " +
 					"about as long"},
 			&cli.StringFlag{Name: "verify", Value: string(switchover.VerifyBefore), Usage: "compare the contents `WHEN`: before, full or none"},
-			&cli.BoolFlag{Name: "abort", Usage: "undo the steps; possible until --to is opened"},
+			&cli.BoolFlag{Name: "abort", Usage: "undo the switch; possible until --from has handed over. Without an answer of --to it needs --force"},
 			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the steps adopt and reverse: changes don't go back to --from until you start a syncer"}),
 		Action: runSwitchover,
 	}
@@ -112,13 +112,10 @@ func runSwitchover(c *cli.Context) error {
 		c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
 		defer stop()
 	}
-	equality, err := switchover.Checksums(o.From.Nodes(), o.To.Nodes())
-	if err != nil {
-		return err
+	if c.Bool("abort") {
+		return switchover.Abort(c.Context, o)
 	}
-	defer equality.Close()
-	o.Equality = equality
-	return carryOut(c, o, switchover.Plan, c.Bool("abort"))
+	return switchover.Planned(c.Context, o)
 }
 
 func failoverCommand() *cli.Command {
@@ -129,17 +126,17 @@ func failoverCommand() *cli.Command {
 		UsageText: "zankv-repair failover --to HOST:GRPC[,…] [--from ID] [--from-nodes HOST:GRPC[,…]] [--namespace a,b] [--state FILE] [--report FILE] [--dry-run] [--force] [--json]",
 		Description: `Each step is checked before the next one starts:
    check   check that --to is healthy, and that the other cluster is dead: no changes come from it, and the nodes \
-           in --from-nodes, if given, don't answer. If the changes came through Kafka, wait until --to has applied \
+           in --from-nodes, if given, don't answer or have no leaders. If the changes came through Kafka, wait until --to has applied \
            the topic
    record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and \
            with its own positions. Later changes of the dead cluster are missing
-   open    let clients write to --to
+   open    close what answers of the other cluster, and let clients write to --to
 
 With --changefeeds, the step take-over then creates the dead cluster's Kafka changefeeds in --to. Each continues
 its topic with a snapshot.
 
-The report explains what to do when the dead cluster is back. A file records each step. If the command ends early,
-run it again to resume.
+The report explains what to do when the dead cluster is back. If the command ends early, run it again on any
+machine.
 
 Examples:
    zankv-repair failover --to 10.2.0.1:12382,10.2.0.2:12382 --from-nodes 10.1.0.1:12382 --dry-run
@@ -159,7 +156,7 @@ Exit codes:
 		Flags: switchFlags(2*time.Minute,
 			&cli.StringFlag{Name: "from", DefaultText: "the only one from which --to has changes",
 				Usage: "`ID` of the dead cluster"},
-			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if a node answers, it isn't dead"),
+			nodesFlag("from-nodes", "`HOST:GRPC[,…]` of the dead cluster: if its leaders answer, it isn't dead"),
 			kafkaFlag(),
 			&cli.StringFlag{Name: "report", DefaultText: "beside the state file",
 				Usage: "write the report to `FILE`.json and FILE.txt"}),
@@ -183,7 +180,7 @@ func runFailover(c *cli.Context) error {
 		}
 		defer o.From.Close()
 	}
-	return carryOut(c, o, switchover.Unplanned, false)
+	return switchover.Failover(c.Context, o)
 }
 
 func switchOptions(c *cli.Context) (o switchover.Options, err error) {
@@ -192,6 +189,7 @@ func switchOptions(c *cli.Context) (o switchover.Options, err error) {
 	}
 	o = switchover.Options{File: c.String("state"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}
 	o.Changefeeds = c.Bool("changefeeds")
+	o.Say = (&switchover.Printer{Out: c.App.Writer, Progress: c.App.ErrWriter, JSON: c.Bool("json")}).Say
 	if o.Namespaces, err = namespaces(c); err != nil {
 		return o, err
 	}
@@ -210,33 +208,4 @@ func namespaces(c *cli.Context) (all []string, err error) {
 		return nil, misused(c, "namespace", fmt.Errorf("names nothing"))
 	}
 	return all, nil
-}
-
-type planner func(context.Context, switchover.Options) (*switchover.Run, bool, error)
-
-func carryOut(c *cli.Context, o switchover.Options, plan planner, abort bool) error {
-	p := &switchover.Printer{Out: c.App.Writer, Progress: c.App.ErrWriter, JSON: c.Bool("json")}
-	o.Say = p.Say
-	r, done, err := plan(c.Context, o)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	p.Steps = r.Steps()
-	switch {
-	case abort && r.Aborted() != "":
-		p.Say(switchover.Line{State: switchover.Aborted, Message: "it was undone at " + r.Aborted() + ", see " + r.Options.File})
-		return nil
-	case abort && !r.Begun():
-		return failure.New(failure.NotFound, "see --state", "nothing to undo: %s records no switch", r.Options.File)
-	case abort:
-		return r.Abort(c.Context)
-	case done:
-		p.Say(switchover.Line{State: switchover.Finished, Message: "it was done at " + r.State().Finished + ", see " + r.Options.File})
-	default:
-		if err := r.Do(c.Context); err != nil {
-			return err
-		}
-	}
-	return r.Missing()
 }

@@ -2,6 +2,7 @@ package succession
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -39,15 +40,28 @@ const (
 	longestRun = 2 * time.Second
 )
 
+// Check returns an error if the switch that moves a changefeed isn't where the caller left it.
+type Check func(context.Context) error
+
+// ErrBehind is wrapped by Drain if the sink hasn't got the last changes in time. The changefeed is paused then.
+var ErrBehind = errors.New("a changefeed hasn't delivered its last changes")
+
 // Drain pauses the changefeed when its sink has the events up to ends, which are by namespace and partition.
 // Only a pause saves the checkpoints at once, so it pauses, looks, and resumes while some are behind.
-func (m *Move) Drain(ctx context.Context, from *admin.Client, ends map[string][]event.Position) error {
+//
+// Another run may commit or abort the switch meanwhile, but it pauses or resumes the changefeed for that. Each
+// call here names the definition's generation, so that a late one changes nothing.
+func (m *Move) Drain(ctx context.Context, from *admin.Client, ends map[string][]event.Position, within time.Duration,
+	current Check,
+) error {
 	m.Drained = false
 	if m.Spec.Paused {
 		return nil
 	}
+	deadline := time.Now().Add(within)
 	for run := firstRun; ; run = min(2*run, longestRun) {
-		if _, err := from.Pause(ctx, m.Spec.ID); err != nil {
+		paused, err := m.change(ctx, from, from.PauseIf, current)
+		if err != nil {
 			return err
 		}
 		family, err := m.family(ctx, from)
@@ -58,13 +72,43 @@ func (m *Move) Drain(ctx context.Context, from *admin.Client, ends map[string][]
 		if m.Drained = lag == ""; m.Drained {
 			return nil
 		}
-		if err = m.Resume(ctx, from); err == nil {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w: %s", ErrBehind, lag)
+		}
+		if _, err = from.ResumeIf(ctx, m.Spec.ID, paused.Spec.Generation); err == nil || isStale(err) {
 			err = wait.For(ctx, run)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", lag, err)
 		}
 	}
+}
+
+// change pauses or resumes the changefeed. It reads the generation before it checks the switch, so the call is
+// refused if someone has gone on with both since the check.
+func (m *Move) change(ctx context.Context, from *admin.Client,
+	call func(context.Context, string, uint64) (admin.Status, error), current Check,
+) (admin.Status, error) {
+	for {
+		s, err := from.Get(ctx, m.Spec.ID)
+		if err == nil {
+			err = current(ctx)
+		}
+		if err == nil {
+			s, err = call(ctx, m.Spec.ID, s.Spec.Generation)
+		}
+		if !isStale(err) {
+			return s, err
+		}
+		if err := wait.For(ctx, firstRun/10); err != nil { // the node that answered Get may be behind
+			return s, err
+		}
+	}
+}
+
+func isStale(err error) bool {
+	e, ok := errors.AsType[*admin.Error](err)
+	return ok && e.Code == admin.Stale
 }
 
 // behind describes a partition whose checkpoint is before its end; "" if there is none.
@@ -81,11 +125,11 @@ func behind(family []admin.Status, ends map[string][]event.Position) string {
 }
 
 // Resume undoes Drain.
-func (m *Move) Resume(ctx context.Context, from *admin.Client) error {
+func (m *Move) Resume(ctx context.Context, from *admin.Client, current Check) error {
 	if m.Drained = false; m.Spec.Paused {
 		return nil
 	}
-	if _, err := from.Resume(ctx, m.Spec.ID); !isMissing(err) {
+	if _, err := m.change(ctx, from, from.ResumeIf, current); !isMissing(err) {
 		return err
 	}
 	return nil

@@ -154,7 +154,7 @@ func (c *Recheck) Differing(ctx context.Context, keys [][]byte, found func(*Diff
 func (c *Recheck) look(ctx context.Context, begin bool) (ends [2][]place, err error) {
 	var places [2][]*replaypb.PlacesResponse
 	err = c.both(ctx, func(ctx context.Context, i int) (err error) {
-		places[i], err = c.sides[i].Peer.Places(ctx, c.sides[i].Namespace)
+		places[i], err = c.sides[i].Peer.PlacesOf(ctx, c.sides[i].Namespace, c.sides[i].Partitions())
 		return err
 	})
 	if err != nil {
@@ -170,9 +170,6 @@ func (c *Recheck) look(ctx context.Context, begin bool) (ends [2][]place, err er
 		}
 		if begin {
 			c.logs[i] = ends[i]
-		} else if len(ends[i]) != len(c.logs[i]) {
-			return ends, failure.New(failure.Refused, "repeat the command",
-				"namespace %s of %s was recreated during the comparison", c.sides[i].Namespace, c.sides[i].Cluster())
 		}
 	}
 	return ends, nil

@@ -85,14 +85,14 @@ func (a *Application) missing() []string {
 }
 
 // checkApplication names what the application would miss in To.
-func checkApplication(ctx context.Context, r *Run) error {
+func checkApplication(ctx context.Context, r *run) error {
 	top, err := r.To.Topology(ctx, "")
 	if err != nil {
 		return err
 	}
-	a := &r.state.Application
-	*a = Application{Changefeeds: a.Changefeeds}
-	for _, ns := range client.WithProfiles(top, r.named) {
+	a := &r.journal.Application
+	*a = Application{Changefeeds: r.Changefeeds}
+	for _, ns := range client.WithProfiles(top, r.journal.Namespaces) {
 		p, err := readProfiles(ctx, r, ns)
 		switch {
 		case errors.Is(err, profile.ErrOlder) && a.Changefeeds:
@@ -107,7 +107,7 @@ func checkApplication(ctx context.Context, r *Run) error {
 			err = errors.New("no link has reported any")
 		}
 		a.Unknown = append(a.Unknown, fmt.Sprintf("the users, settings and changefeeds of %s (%v)", ns, err))
-		if r.state.Kind == kindPlanned || a.Changefeeds { // otherwise the report says so
+		if r.journal.Kind == kindPlanned || a.Changefeeds { // otherwise the report says so
 			r.warn("not compared: %s", a.Unknown[len(a.Unknown)-1])
 		}
 	}
@@ -115,9 +115,9 @@ func checkApplication(ctx context.Context, r *Run) error {
 }
 
 // readProfiles leaves from nil if From is dead, and no link has noted its profile.
-func readProfiles(ctx context.Context, r *Run, namespace string) (p *profiles, err error) {
+func readProfiles(ctx context.Context, r *run, namespace string) (p *profiles, err error) {
 	p = &profiles{namespace: namespace}
-	planned := r.state.Kind == kindPlanned
+	planned := r.journal.Kind == kindPlanned
 	if planned {
 		if p.from, _, err = r.From.Profile(namespace).Whole(ctx); err != nil {
 			return nil, err
@@ -128,11 +128,11 @@ func readProfiles(ctx context.Context, r *Run, namespace string) (p *profiles, e
 		if p.to, noted, err = r.To.Profile(namespace).Whole(ctx); err != nil {
 			return nil, err
 		}
-		p.noted = noted[r.state.From.Cluster]
+		p.noted = noted[r.link.From.ID]
 		if p.noted != nil || !planned || len(profile.Differences(p.from, p.to)) == 0 || time.Since(began) > noteWithin {
 			break
 		}
-		if err := wait.For(ctx, databasePoll); err != nil {
+		if err := wait.For(ctx, slowPoll); err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +142,7 @@ func readProfiles(ctx context.Context, r *Run, namespace string) (p *profiles, e
 	if p.noted == nil || !p.noted.Carried {
 		return p, nil
 	}
-	r.state.Application.Carried = append(r.state.Application.Carried, namespace)
+	r.journal.Application.Carried = append(r.journal.Application.Carried, namespace)
 	if !planned || r.DryRun {
 		return p, nil
 	}
@@ -154,7 +154,7 @@ const noteWithin = 3 * time.Second
 
 // carrySettings does the work of a link with --settings, because no checkpoint tells when that is done. It
 // refuses the switch if users or settings still differ.
-func carrySettings(ctx context.Context, r *Run, p *profiles) error {
+func carrySettings(ctx context.Context, r *run, p *profiles) error {
 	from, to := r.From.Profile(p.namespace), r.To.Profile(p.namespace)
 	if err := profile.Carry(ctx, from, to, p.from, p.to); err != nil {
 		return r.refuseUnlessForced(failure.New(failure.Refused, "--force switches over anyway", "%w",
@@ -172,19 +172,21 @@ func carrySettings(ctx context.Context, r *Run, p *profiles) error {
 	return nil
 }
 
-// carryLastSettings carries what has changed since the step check.
-func carryLastSettings(ctx context.Context, r *Run) (err error) {
-	for _, ns := range r.state.Application.Carried {
+// carryLastSettings carries what has changed since the step check. If nothing has, it takes one round trip.
+func carryLastSettings(ctx context.Context, r *run) error {
+	return inParallel(ctx, r.journal.Application.Carried, func(ctx context.Context, ns string) error {
 		p := &profiles{namespace: ns, noted: &profile.Profile{Carried: true}}
-		if p.from, err = r.From.Profile(ns).Profile(ctx); err == nil {
-			p.to, err = r.To.Profile(ns).Profile(ctx)
-		}
-		if err == nil {
+		from, to := r.From.Profile(ns), r.To.Profile(ns)
+		var scripts [2][]string
+		err := together(ctx,
+			func(ctx context.Context) (err error) { p.from, err = from.Profile(ctx); return err },
+			func(ctx context.Context) (err error) { p.to, err = to.Profile(ctx); return err },
+			func(ctx context.Context) (err error) { scripts[0], err = from.Scripts(ctx); return err },
+			func(ctx context.Context) (err error) { scripts[1], err = to.Scripts(ctx); return err })
+		lacking := func(name string) bool { _, found := slices.BinarySearch(scripts[1], name); return !found }
+		if err == nil && (p.lack().Undelivered() != nil || slices.ContainsFunc(scripts[0], lacking)) {
 			err = carrySettings(ctx, r, p)
 		}
-		if err != nil {
-			return client.Wrong("the users and settings of "+ns, err)
-		}
-	}
-	return nil
+		return client.Wrong("the users and settings of "+ns, err)
+	})
 }

@@ -1,69 +1,75 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/succession"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/primaries"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
-// The steps of a switch with Options.Changefeeds.
-const (
-	stepDrain    = "drain"
-	stepTakeOver = "take-over"
-)
-
-// addChangefeedSteps adds the steps that move changefeeds, if the options or the state ask for them.
-func addChangefeedSteps(r *Run) error {
-	a := &r.state.Application
-	if r.Changefeeds && !a.Changefeeds && r.state.begun(stepOpen) != nil {
-		return failure.New(failure.Refused, "leave --changefeeds out, and create them in "+r.state.To.Cluster+
-			" with zankv-cdc changefeed create --take-over",
-			"%s was opened without its changefeeds", r.state.To.Cluster)
-	}
-	if a.Changefeeds = a.Changefeeds || r.Changefeeds; !a.Changefeeds {
-		return nil
-	}
-	r.fresh.Application.Changefeeds = true
-	if i := slices.IndexFunc(r.steps, func(s Step) bool { return s.Name == stepVerify }); i >= 0 {
-		r.steps = slices.Insert(r.steps, i+1, Step{
-			Name: stepDrain, Title: "let the old primary's changefeeds deliver their last changes",
-			Changes: true, Do: drainChangefeeds, Undo: resumeChangefeeds,
-			Plan: func(r *Run) string { return "pause after their last change: " + moving(r) },
-		})
-	}
-	r.steps = append(r.steps, Step{
-		Name: stepTakeOver, Title: "continue the changefeeds in the new primary",
-		Changes: true, Do: takeOverChangefeeds,
-		Plan: func(r *Run) string { return "create in " + r.state.To.Cluster + ": " + moving(r) },
-	})
-	return nil
+func takeOverStep(r *run, do func(context.Context) (string, error)) step {
+	return step{stepTakeOver, "continue the changefeeds in the new primary", do, func() string {
+		return "create in " + r.link.To.ID + ": " + moving(r.journal.Application.Moves)
+	}}
 }
 
-func moving(r *Run) string {
+func moving(moves []succession.Move) string {
 	var ids []string
-	for _, m := range r.state.Application.Moves {
+	for _, m := range moves {
 		ids = append(ids, m.Spec.ID)
 	}
-	if len(ids) == 0 {
-		return "none"
+	return cmp.Or(strings.Join(ids, ", "), "none")
+}
+
+// feedsOf returns the moves of a namespace and its databases, as its record has them.
+func feedsOf(moves []succession.Move, namespace string) (feeds []primacy.Feed) {
+	for _, m := range moves {
+		for number := range database.Count {
+			if m.Spec.Namespace == database.Name(namespace, number) {
+				feeds = append(feeds, primacy.Feed{ID: m.Spec.ID, Paused: m.Spec.Paused, Drained: m.Drained})
+			}
+		}
 	}
-	return strings.Join(ids, ", ")
+	return feeds
+}
+
+// movesOf returns the moves of a record's changefeeds, without those that its cluster has retired.
+func movesOf(ctx context.Context, c *client.Cluster, namespace string, side *primacy.Side,
+) (moves []succession.Move, err error) {
+	if side.Switch == nil || len(side.Switch.Feeds) == 0 {
+		return nil, nil
+	}
+	own, err := c.Profile(namespace).Profile(ctx)
+	if err != nil {
+		return nil, client.Wrong("the changefeeds of "+namespace, err)
+	}
+	for _, f := range side.Switch.Feeds {
+		if spec := own.Changefeed(f.ID); spec != nil {
+			spec.Paused = f.Paused
+			moves = append(moves, succession.Move{From: side.Cluster, Spec: *spec, Drained: f.Drained})
+		}
+	}
+	return moves, nil
 }
 
 // movesAtOnce bounds the changefeeds that a step works on in parallel.
 const movesAtOnce = 16
 
 // eachMove calls do for the moves in parallel, with a cluster's service. A failure stops no other call.
-func eachMove(r *Run, c *client.Cluster, do func(*succession.Move, *admin.Client) error) error {
+func eachMove(moves []succession.Move, c *client.Cluster, do func(*succession.Move, *admin.Client) error) error {
 	service, err := admin.Dial(c.Nodes())
 	if err != nil {
 		return err
@@ -71,17 +77,31 @@ func eachMove(r *Run, c *client.Cluster, do func(*succession.Move, *admin.Client
 	defer service.Close()
 	var group errgroup.Group
 	group.SetLimit(movesAtOnce)
-	for i := range r.state.Application.Moves {
-		group.Go(func() error { return do(&r.state.Application.Moves[i], service) })
+	for i := range moves {
+		group.Go(func() error { return do(&moves[i], service) })
 	}
 	return group.Wait()
+}
+
+// unchanged returns a check that a namespace's record still has the revision that was read.
+func unchanged(roles cluster, namespace string, read *primacy.Side) succession.Check {
+	var mu sync.Mutex // the moves check in parallel
+	return func(ctx context.Context) error {
+		mu.Lock()
+		defer mu.Unlock()
+		now, err := roles.Sides(ctx, []string{namespace}, 0)
+		if err == nil && (now[namespace].Revision != read.Revision || now[namespace].State != read.State) {
+			return errOvertaken
+		}
+		return err
+	}
 }
 
 const unlessForced = "--force moves it with a snapshot, in place of the changes that it hasn't delivered"
 
 // checkChangefeeds refuses a planned switch if a changefeed can't deliver its last changes.
-func checkChangefeeds(ctx context.Context, r *Run) error {
-	err := eachMove(r, r.From, func(m *succession.Move, from *admin.Client) error {
+func checkChangefeeds(ctx context.Context, r *run) error {
+	err := eachMove(r.journal.Application.Moves, r.From, func(m *succession.Move, from *admin.Client) error {
 		why, err := m.Unready(ctx, from)
 		if why != "" {
 			return failure.New(failure.Refused, "resume it; "+unlessForced, "%s", why)
@@ -94,44 +114,104 @@ func checkChangefeeds(ctx context.Context, r *Run) error {
 	return err
 }
 
-// drainChangefeeds comes before To is opened. Afterwards From gets To's changes, and would deliver them too.
-func drainChangefeeds(ctx context.Context, r *Run) (_ string, err error) {
-	ends := map[string][]event.Position{}
-	for ns, texts := range r.state.Targets {
-		if ends[ns], err = r.parsed(texts); err != nil {
-			return "", err
+// checkLeftFeeds refuses --changefeeds for a switch that was finished without them.
+func (p *planned) checkLeftFeeds(ctx context.Context) error {
+	if !p.Changefeeds {
+		return nil
+	}
+	for _, name := range p.roles.names {
+		from, err := p.From.Profile(name).Profile(ctx)
+		to, unread := p.To.Profile(name).Profile(ctx)
+		if err = cmp.Or(err, unread); err != nil {
+			return client.Wrong("the changefeeds of "+name, err)
+		}
+		moves, _ := succession.Plan(from, to)
+		if slices.ContainsFunc(moves, func(m succession.Move) bool { return to.Changefeed(m.Spec.ID) == nil }) {
+			return failure.New(failure.Refused, "leave --changefeeds out, and create them in "+p.link.To.ID+
+				" with zankv-cdc changefeed create --take-over", "%s was opened without its changefeeds", p.link.To.ID)
 		}
 	}
-	within, cancel := context.WithTimeout(ctx, max(r.MaxLag, settle))
-	defer cancel()
-	err = eachMove(r, r.From, func(m *succession.Move, from *admin.Client) error { return m.Drain(within, from, ends) })
-	if err != nil && ctx.Err() == nil {
-		err = r.refuseUnlessForced(failure.New(failure.Unavailable,
-			fmt.Sprintf("see zankv-cdc doctor --nodes %s, or allow more time with --max-lag; %s", r.From, unlessForced),
-			"a changefeed hasn't delivered its last changes: %v", err))
-	}
-	// With other writers, or with unequal contents, the two logs have no common point.
-	for i := range r.state.Application.Moves {
-		m := &r.state.Application.Moves[i]
-		m.Drained = m.Drained && !r.Force && !r.thirds.any
-	}
-	return "paused: " + moving(r), err
+	return nil
 }
 
-func resumeChangefeeds(ctx context.Context, r *Run) (string, error) {
-	return "resumed: " + moving(r),
-		eachMove(r, r.From, func(m *succession.Move, from *admin.Client) error { return m.Resume(ctx, from) })
+// drain comes before To is opened. Afterwards From gets To's changes, and would deliver them too.
+func (p *planned) drain(ctx context.Context) (string, error) {
+	r := p.roles
+	var all []succession.Move
+	for _, name := range r.due(p.active, primaries.Commit) {
+		moves, err := movesOf(ctx, p.From, name, r.a[name])
+		if err != nil {
+			return "", err
+		}
+		if err := p.drainMoves(ctx, name, moves); err != nil {
+			return "", err
+		}
+		// With other writers, or with unequal contents, the two logs have no common point. A run that continues
+		// another one doesn't know about either.
+		for i := range moves {
+			moves[i].Drained = moves[i].Drained && !p.Force && !p.comparison.thirds && p.journal.has(stepVerify)
+		}
+		r.feeds[name], all = feedsOf(moves, name), append(all, moves...)
+	}
+	p.journal.Application.Moves = all
+	return "paused: " + moving(all), nil
 }
 
-func takeOverChangefeeds(ctx context.Context, r *Run) (string, error) {
-	err := eachMove(r, r.To, func(m *succession.Move, to *admin.Client) error {
-		return m.TakeOver(ctx, to, r.state.To.Cluster, r.state.Opened)
+func (p *planned) drainMoves(ctx context.Context, name string, moves []succession.Move) error {
+	side := p.roles.a[name]
+	ends, current := sides{name: side}.lastEvents(), unchanged(p.roles.from, name, side)
+	within := max(p.MaxLag, settle)
+	err := eachMove(moves, p.From, func(m *succession.Move, from *admin.Client) error {
+		return m.Drain(ctx, from, ends, within, current)
 	})
-	if err == nil && r.state.Kind == kindPlanned {
-		err = eachMove(r, r.From, func(m *succession.Move, from *admin.Client) error { return m.Retire(ctx, from) })
+	if errors.Is(err, succession.ErrBehind) {
+		return p.refuseUnlessForced(failure.New(failure.Unavailable,
+			fmt.Sprintf("see zankv-cdc doctor --nodes %s, or allow more time with --max-lag; %s", p.From, unlessForced),
+			"%v", err))
 	}
+	return err
+}
+
+// resumeFeeds resumes the changefeeds of a switch that has ended without a grant.
+func resumeFeeds(ctx context.Context, roles cluster, c *client.Cluster, namespace string, side *primacy.Side) error {
+	moves, err := movesOf(ctx, c, namespace, side)
+	if err != nil {
+		return err
+	}
+	current := unchanged(roles, namespace, side)
+	return eachMove(moves, c, func(m *succession.Move, from *admin.Client) error { return m.Resume(ctx, from, current) })
+}
+
+// takeOver continues the changefeeds in To, and removes them in From.
+func (p *planned) takeOver(ctx context.Context) (string, error) {
+	r := p.roles
+	var all []succession.Move
+	for _, name := range r.due(p.active, primaries.TakeOver) {
+		moves, err := movesOf(ctx, p.From, name, r.a[name])
+		if err != nil {
+			return "", err
+		}
+		// After another opening or closing, To's positions aren't those at which it took over.
+		seamless := r.b[name].Open() && r.b[name].Generation == r.a[name].Switch.Grant.To.Generation
+		for _, m := range moves {
+			m.Drained = m.Drained && seamless
+			all = append(all, m)
+		}
+	}
+	said, err := takeOver(ctx, p.run, all, texts(r.b.since()))
+	if err != nil {
+		return "", err
+	}
+	return said, eachMove(all, p.From, func(m *succession.Move, from *admin.Client) error { return m.Retire(ctx, from) })
+}
+
+// takeOver defines the successors of some changefeeds in To. opened has the positions at which it was opened.
+func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[string][]string) (string, error) {
+	err := eachMove(moves, r.To, func(m *succession.Move, to *admin.Client) error {
+		return m.TakeOver(ctx, to, r.link.To.ID, opened)
+	})
 	var all []string
-	for _, m := range r.state.Application.Moves {
+	for _, m := range moves {
 		how := "with a snapshot"
 		switch {
 		case m.Spec.Paused:
@@ -144,5 +224,5 @@ func takeOverChangefeeds(ctx context.Context, r *Run) (string, error) {
 	if len(all) == 0 {
 		return "there is none", err
 	}
-	return r.state.To.Cluster + " continues " + strings.Join(all, ", "), err
+	return r.link.To.ID + " continues " + strings.Join(all, ", "), err
 }

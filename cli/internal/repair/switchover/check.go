@@ -3,117 +3,28 @@ package switchover
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// check checks whether a planned switch can begin or continue.
-func check(ctx context.Context, r *Run) (string, error) {
-	if err := r.list(ctx, r.From); err != nil {
-		return "", err
-	}
-	if err := r.awaitDatabases(ctx); err != nil {
-		return "", err
-	}
-	for _, one := range []struct {
-		cluster *client.Cluster
-		id      string
-	}{{r.From, r.state.From.Cluster}, {r.To, r.state.To.Cluster}} {
-		for _, ns := range r.state.Namespaces {
-			if err := r.healthy(ctx, one.cluster, ns); err != nil {
-				return "", err
-			}
-		}
-	}
-	if err := r.clocks(ctx); err != nil {
-		return "", err
-	}
-	if err := r.roles(ctx); err != nil {
-		return "", err
-	}
-	found, err := r.flowing(ctx)
-	if err == nil {
-		err = r.carried(ctx)
-	}
-	if err == nil {
-		err = r.findThirds(ctx)
-	}
-	if err == nil {
-		err = r.undiverged(ctx)
-	}
-	if err == nil {
-		err = r.checkTargetOnly(ctx)
-	}
-	if err == nil {
-		err = checkApplication(ctx, r)
-	}
-	if err == nil {
-		err = checkChangefeeds(ctx, r)
-	}
-	if err != nil {
-		return "", err
-	}
-	return r.prepare(ctx, found)
-}
-
-// prepare does before clients are shut out whatever can be done by then.
-func (r *Run) prepare(ctx context.Context, found string) (string, error) {
-	if r.Verify == VerifyBefore {
-		same, err := r.compareBefore(ctx)
-		if err != nil {
-			return "", err
-		}
-		found += same
-	}
-	if r.DryRun {
-		return found, r.wayBack(ctx)
-	}
-	if err := r.prepareReverse(ctx); err != nil {
-		return "", err
-	}
-	if r.Verify == VerifyBefore {
-		return found, r.follow(ctx)
-	}
-	return found, nil
-}
-
-// undiverged refuses the switch if keys are known to differ.
-func (r *Run) undiverged(ctx context.Context) error {
-	for _, ns := range r.state.Namespaces {
-		for _, one := range []struct {
-			cluster *client.Cluster
-			id      string
-		}{{r.From, r.state.From.Cluster}, {r.To, r.state.To.Cluster}} {
-			places, err := one.cluster.Places(ctx, ns)
-			if err != nil {
-				return err
-			}
-			diverged := uint64(0)
-			for _, p := range places {
-				diverged += p.Diverged
-			}
-			if diverged == 0 {
-				continue
-			}
-			err = r.refuseUnlessForced(failure.New(failure.Refused,
-				fmt.Sprintf("resolve them: zankv-repair conflicts list --diverged --nodes %s --namespace %s",
-					one.cluster, ns),
-				"cluster %s has %s in namespace %s", one.id, term.Count(int(diverged), "diverged key"), ns))
-			if err != nil {
-				return err
-			}
+// checkHealth returns an error if a partition of the namespaces has no leader. It warns about dead nodes.
+func (r *run) checkHealth(ctx context.Context, c *client.Cluster) error {
+	for _, ns := range r.journal.Namespaces {
+		if err := r.healthy(ctx, c, ns); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// healthy returns an error if a partition of the namespace has no leader. It warns about dead
-// nodes.
-func (r *Run) healthy(ctx context.Context, c *client.Cluster, namespace string) error {
+func (r *run) healthy(ctx context.Context, c *client.Cluster, namespace string) error {
 	top, err := c.Topology(ctx, namespace)
 	if err != nil {
 		return err
@@ -141,6 +52,64 @@ func (r *Run) healthy(ctx context.Context, c *client.Cluster, namespace string) 
 	return err
 }
 
+// preflight checks whether a planned switch can begin. Clients can write meanwhile.
+type preflight struct{ *run }
+
+// check returns a description of the lag. named are the switched namespaces without their databases.
+func (p preflight) check(ctx context.Context, named []string) (string, error) {
+	for _, ns := range p.journal.Namespaces {
+		if slices.Contains(named, ns) {
+			continue
+		}
+		if err := p.awaitDatabase(ctx, ns); err != nil {
+			return "", err
+		}
+	}
+	for _, c := range []*client.Cluster{p.From, p.To} {
+		if err := p.checkHealth(ctx, c); err != nil {
+			return "", err
+		}
+	}
+	if err := p.clocks(ctx); err != nil {
+		return "", err
+	}
+	found, err := p.flowing(ctx)
+	if err == nil {
+		err = p.undiverged(ctx)
+	}
+	if err == nil && p.Verify != VerifyNone {
+		err = p.checkTargetOnly(ctx)
+	}
+	return found, err
+}
+
+// undiverged refuses the switch if keys are known to differ.
+func (p preflight) undiverged(ctx context.Context) error {
+	for _, ns := range p.journal.Namespaces {
+		for _, one := range []links.End{p.link.From, p.link.To} {
+			places, err := one.Places(ctx, ns)
+			if err != nil {
+				return err
+			}
+			diverged := uint64(0)
+			for _, p := range places {
+				diverged += p.Diverged
+			}
+			if diverged == 0 {
+				continue
+			}
+			err = p.refuseUnlessForced(failure.New(failure.Refused,
+				fmt.Sprintf("resolve them: zankv-repair conflicts list --diverged --nodes %s --namespace %s",
+					one, ns),
+				"cluster %s has %s in namespace %s", one.ID, term.Count(int(diverged), "diverged key"), ns))
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 const (
 	// clockTold is the clock difference above which a warning is given. The measurement is accurate
 	// to about a second.
@@ -150,9 +119,9 @@ const (
 )
 
 // clocks refuses the switch if the clusters' clocks differ too much.
-func (r *Run) clocks(ctx context.Context) error {
+func (p preflight) clocks(ctx context.Context) error {
 	var all []client.Clock
-	for _, c := range []*client.Cluster{r.From, r.To} {
+	for _, c := range []*client.Cluster{p.From, p.To} {
 		of, err := c.Clocks(ctx)
 		if err != nil {
 			return err
@@ -172,60 +141,81 @@ func (r *Run) clocks(ctx context.Context) error {
 	said := fmt.Sprintf("the clocks of %s and %s are %s apart", first.Node, last.Node, term.Seconds(apart.Seconds()))
 	switch {
 	case apart > clockMost:
-		return r.refuseUnlessForced(failure.New(failure.Refused,
+		return p.refuseUnlessForced(failure.New(failure.Refused,
 			"set the clocks (NTP): a write under a slow clock loses against an earlier one under a fast clock",
 			"%s", said))
 	case apart > clockTold:
-		r.warn("%s", said)
-	}
-	return nil
-}
-
-// roles checks that clients can write only to From.
-func (r *Run) roles(ctx context.Context) error {
-	for _, ns := range r.state.Namespaces {
-		to, err := rolesOf(ctx, r.To, ns)
-		if err != nil {
-			return err
-		}
-		if !to.Closed() {
-			err := r.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("close it: POST /synceronly?enable=true&namespace=%s on a node of %s", ns, r.state.To.Cluster),
-				"clients can write to namespace %s of %s, so the clusters can't be compared", ns, r.state.To.Cluster))
-			if err != nil {
-				return err
-			}
-		}
-		from, err := rolesOf(ctx, r.From, ns)
-		if err != nil {
-			return err
-		}
-		if from.Closed() && r.state.begun(stepStop) == nil {
-			r.warn("clients can't write to namespace %s of %s already", ns, r.state.From.Cluster)
-		}
+		p.warn("%s", said)
 	}
 	return nil
 }
 
 // flowing checks that changes go from From to To, with a lag of at most MaxLag.
-func (r *Run) flowing(ctx context.Context) (string, error) {
-	var all lag
-	for _, ns := range r.state.Namespaces {
-		l, err := r.lagNow(ctx, ns)
+func (p preflight) flowing(ctx context.Context) (string, error) {
+	var all links.Lag
+	for _, ns := range p.journal.Namespaces {
+		l, err := p.link.Lag(ctx, ns)
 		if err != nil {
 			return "", err
 		}
-		all.add(l)
+		all.Add(l)
 	}
-	behind := time.Duration(0)
-	if all.entries > 0 && all.time > 0 {
-		behind = max(0, time.Since(time.Unix(0, all.time)))
-	}
-	if behind > r.MaxLag {
-		return "", r.refuseUnlessForced(failure.New(failure.Refused,
-			"check that the syncer runs (zankv-cdc doctor --nodes "+r.From.String()+"), "+
+	if behind := all.Behind(); behind > p.MaxLag {
+		return "", p.refuseUnlessForced(failure.New(failure.Refused,
+			"check that the syncer runs (zankv-cdc doctor --nodes "+p.From.String()+"), "+
 				"wait until it has caught up, or raise --max-lag, which allows a longer write downtime",
-			"%s is %s and %s behind %s", r.state.To.Cluster, term.Seconds(behind.Seconds()), term.Count(all.entries, "entry"), r.state.From.Cluster))
+			"%s is %s and %s behind %s", p.link.To.ID, term.Seconds(behind.Seconds()), term.Count(all.Entries, "entry"), p.link.From.ID))
 	}
 	return fmt.Sprintf("both clusters are healthy; %s is %s behind %s",
-		r.state.To.Cluster, term.Count(all.entries, "entry"), r.state.From.Cluster), nil
+		p.link.To.ID, term.Count(all.Entries, "entry"), p.link.From.ID), nil
+}
+
+// databaseWithin is how long a syncer may take to notice a new database, create it and fill it.
+const databaseWithin = 30 * time.Second
+
+// awaitDatabase waits until a database of From has its full sync in To.
+func (p preflight) awaitDatabase(ctx context.Context, name string) error {
+	for began, told := time.Now(), false; ; told = true {
+		_, err := p.link.Lag(ctx, name)
+		if err == nil || !slices.Contains([]failure.Code{failure.NotFound, failure.Refused}, failure.Of(err).Code) {
+			return err
+		}
+		if !told {
+			p.progress("waiting until the syncer has brought database %s to %s. Clients can write",
+				name, p.link.To.ID)
+		}
+		state, _, unknown := p.link.State(ctx, p.journal.Namespaces)
+		if unknown != nil {
+			return unknown
+		}
+		// links.Idle is no reason to give up: a syncer needs a moment for changefeeds that were resumed.
+		if state == links.None || state == links.Paused || time.Since(began) > databaseWithin {
+			return failure.New(failure.Refused, fmt.Sprintf("wait until a syncer of this release has carried it: "+
+				"zankv-cdc sync --source %s --target %s --namespace %s", p.From, p.To, name),
+				"database %s of %s hasn't reached %s: %v", name, p.link.From.ID, p.link.To.ID, err)
+		}
+		if err := wait.For(ctx, slowPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// checkTargetOnly checks the databases that only To has. They are opened with the others, and the
+// syncer of the way back creates them in From.
+func (p preflight) checkTargetOnly(ctx context.Context) error {
+	top, err := p.To.Topology(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, ns := range slices.DeleteFunc(links.WithDatabases(top, p.journal.Namespaces), p.journal.lists) {
+		keys, err := links.KeysOf(ctx, p.To, ns)
+		if err == nil && keys > 0 {
+			err = p.refuseUnlessForced(differ(p.link, ns,
+				fmt.Sprintf("only %s has this database, with %s", p.link.To.ID, term.Count(keys, "key"))))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

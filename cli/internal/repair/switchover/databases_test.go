@@ -1,9 +1,7 @@
 package switchover_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -45,27 +43,8 @@ func write(t *testing.T, s *pairtest.Side, number int) {
 	pairtest.MustSet(t, db, "job", fmt.Sprint(number))
 }
 
-func editState(t *testing.T, path string, edit func(*switchover.State)) {
-	t.Helper()
-	var state switchover.State
-	b, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(b, &state)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	edit(&state)
-	if b, err = json.Marshal(state); err == nil {
-		err = os.WriteFile(path, b, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// A namespace is switched with all its databases: 1 is there before, 2 is first used while the first
-// cluster is closed, and only the second cluster has 3.
+// A namespace is switched with all its databases: 1 is there before, 2 is first used after the
+// checks, and only the second cluster has 3.
 func TestDatabases(t *testing.T) {
 	t.Parallel()
 	pair := &pairtest.Pair{A: pairtest.NewSide(t, "dc-a", 1), B: pairtest.NewSide(t, "dc-b", 1)}
@@ -78,12 +57,12 @@ func TestDatabases(t *testing.T) {
 		return o
 	}
 	write(t, w.A, 1)
-	refusal(t, planned(t.Context(), options(nil)), "database default_db1 of dc-a hasn't reached dc-b")
+	refusal(t, switchover.Planned(t.Context(), options(nil)), "database default_db1 of dc-a hasn't reached dc-b")
 
 	stop := pairtest.Carry(t, w.A, w.B)
 	pairtest.Arrives(t, inDatabase(t, w.B, 1), "job", "1")
 	write(t, w.B, 3)
-	refusal(t, planned(t.Context(), options(nil)), "only dc-b has this database, with 1 key")
+	refusal(t, switchover.Planned(t.Context(), options(nil)), "only dc-b has this database, with 1 key")
 	if err := inDatabase(t, w.B, 3).Client.Del(t.Context(), "job").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +73,7 @@ func TestDatabases(t *testing.T) {
 	if !pairtest.ClosedTo(t, one) {
 		t.Error("database 1 wasn't closed")
 	}
-	if err := abort(t.Context(), options(nil)); err != nil || pairtest.ClosedTo(t, one) {
+	if err := switchover.Abort(t.Context(), options(nil)); err != nil || pairtest.ClosedTo(t, one) {
 		t.Fatalf("database 1 wasn't opened again: %v", err)
 	}
 
@@ -103,14 +82,14 @@ func TestDatabases(t *testing.T) {
 		if l.State == switchover.Warning && strings.Contains(l.Message, "default_db2. The switch begins again") {
 			again++
 		}
-		if l.Step == "verify" && l.State == switchover.Done && again == 0 {
+		if l.Step == "check" && l.State == switchover.Done && again == 0 {
 			write(t, w.A, 2)
 		}
 		if l.Step == "check" && again > 0 && pairtest.ClosedTo(t, w.A) {
 			t.Error("clients wait for the new database")
 		}
 	})
-	if err := planned(t.Context(), o); err != nil || again != 1 {
+	if err := switchover.Planned(t.Context(), o); err != nil || again != 1 {
 		t.Fatalf("it began again %d times: %v", again, err)
 	}
 	stop()
@@ -126,24 +105,17 @@ func TestDatabases(t *testing.T) {
 	}
 	switched()
 
-	// An earlier release has switched database 0 alone. That doesn't count as done. If it died in the
-	// last step, the next run switches the other databases, too.
+	// A database with the old roles doesn't count as switched. It can be switched by itself.
 	for s, closed := range map[*pairtest.Side]bool{w.A: false, w.B: true} {
 		if _, err := s.Peer.SetRole(t.Context(), "default_db1", closed); err != nil {
 			t.Fatal(err)
 		}
 	}
-	editState(t, o.File, func(s *switchover.State) { s.Namespaces = []string{"default"} })
-	if r, done, err := switchover.Plan(t.Context(), options(nil)); err != nil || done {
-		t.Fatalf("done: %v, %v", done, err)
-	} else {
-		r.Close()
-	}
-	editState(t, o.File, func(s *switchover.State) { s.Finished, s.Steps[len(s.Steps)-1].At = "", "" })
-	refusal(t, planned(t.Context(), options(nil)), "database default_db3 of dc-a hasn't reached dc-b")
+	refusal(t, switchover.Planned(t.Context(), options(nil)), "clients can still write to a part of dc-a")
+	pairtest.Carry(t, w.A, w.B)
 	o = options(nil)
-	o.Force = true
-	if err := planned(t.Context(), o); err != nil {
+	o.Namespaces, o.Force = []string{"default_db1"}, true
+	if err := switchover.Planned(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 	switched()

@@ -3,195 +3,256 @@ package switchover
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/primaries"
+	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
-// Names of the steps. State files contain them, and scripts read them.
-const (
-	stepCheck   = "check"
-	stepStop    = "stop-writes"
-	stepCatchUp = "catch-up"
-	stepVerify  = "verify"
-	stepFeed    = "stop-feed"
-	stepAdopt   = "adopt"
-	stepReverse = "reverse"
-	stepOpen    = "open"
-)
+// undoWithin limits the calls that must go on after Ctrl-C, so that clients find a cluster to write to.
+const undoWithin = time.Minute
 
-// PlannedSteps returns the steps of a planned switch.
-func PlannedSteps() []Step {
-	return []Step{
-		{Name: stepCheck, Title: "both clusters are healthy, and the old primary replicates to the new one",
-			Do: checkAll},
-		{Name: stepStop, Title: "close the old primary to clients",
-			Changes: true, Ready: noNewDatabase, Do: stopWrites, Plan: planStop, Undo: allowWrites},
-		{Name: stepCatchUp, Title: "wait until the new primary has all writes", Do: catchUp, Plan: func(r *Run) string {
-			return fmt.Sprintf("wait until %s has all writes of %s", r.state.To.Cluster, r.state.From.Cluster)
-		}},
-		{Name: stepVerify, Title: "compare the data of both clusters", Do: verifyAll, Plan: planVerify},
-		{Name: stepFeed, Title: "keep the link from the old primary running", Do: keepFeeds, Plan: func(r *Run) string {
-			return fmt.Sprintf("leave the changefeeds from %s to %s running", r.state.From.Cluster, r.state.To.Cluster)
-		}, Undo: restartFeeds},
-		{Name: stepAdopt, Title: "start the reverse link at the new primary's positions, without a full sync",
-			Do: adopt, Plan: func(r *Run) string {
-				if r.NoReverse {
-					return "nothing: --no-reverse"
-				}
-				return fmt.Sprintf("record the current positions of %s in %s as the start of the reverse link",
-					r.state.To.Cluster, r.state.From.Cluster)
-			}},
-		{Name: stepReverse, Title: "replicate from the new primary to the old one",
-			Changes: true, Do: startReverse, Plan: func(r *Run) string {
-				if r.NoReverse {
-					return "nothing: --no-reverse"
-				}
-				return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s",
-					r.state.To.Cluster, r.state.From.Cluster, r.syncCommand())
-			}, Undo: stopReverse},
-		{Name: stepOpen, Title: "open the new primary to clients",
-			Changes: true, Ready: stillClosed, Do: openTo, Plan: func(r *Run) string {
-				return fmt.Sprintf("POST /synceronly?enable=false, on a node of %s", r.state.To.Cluster)
-			}},
-	}
+// errNewDatabase makes a planned switch go back and begin again. To prepare a database takes
+// seconds, and clients should be able to write meanwhile.
+var errNewDatabase = errors.New("a database was first used during the switch")
+
+// planned is a switch between two clusters that work.
+type planned struct {
+	*run
+	roles      *roles
+	carriers   *carriers
+	comparison *comparison
+	// active are the namespaces that the steps work on, without their databases.
+	active []string
+	undone bool // undoOwn has found something to undo
 }
 
-// Plan prepares a planned switch, or continues one that was begun. done: the switch was already
-// finished, and clients can still write to To. Close the Run after use.
-func Plan(ctx context.Context, o Options) (r *Run, done bool, err error) {
+// Planned switches from From to To, or continues such a switch. nil promises that To was read as open, and
+// From as closed.
+func Planned(ctx context.Context, o Options) error {
+	p, err := openPlanned(ctx, o, false)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	if err := p.carryOut(ctx); err != nil {
+		return p.stopped(ctx, err)
+	}
+	return p.end(Finished, p.finalMessage())
+}
+
+// Abort undoes a planned switch that isn't committed.
+func Abort(ctx context.Context, o Options) error {
+	p, err := openPlanned(ctx, o, true)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	r := p.roles
+	// Namespaces that an earlier switch has moved count only if there is nothing else.
+	names := slices.DeleteFunc(r.a.names(), func(name string) bool { return r.a[name].Switch == nil })
+	if len(names) == 0 {
+		names = r.names
+	}
+	undone, err := p.undo(ctx)
+	if err == nil {
+		err = r.reach(ctx, names, primaries.Undo)
+	}
+	switch kept := p.journal.kept; {
+	case err != nil:
+		return p.wayOut(explain(err))
+	case undone:
+		return p.end(Aborted, p.roleOfFrom())
+	case kept != nil && kept.Aborted != "" && r.a.all((*primacy.Side).Open):
+		p.say(Line{State: Aborted, Message: "it was undone at " + kept.Aborted + ", see " + p.journal.file.path})
+		return nil
+	}
+	return p.wayOut(failure.New(failure.NotFound, "", "nothing to undo: no switchover from %s to %s is under way",
+		p.link.From.ID, p.link.To.ID))
+}
+
+// openPlanned reads both clusters. An abort can do without To.
+func openPlanned(ctx context.Context, o Options, abort bool) (*planned, error) {
 	from, err := o.From.Topology(ctx, "")
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	to, err := o.To.Topology(ctx, "")
-	if err != nil {
-		return nil, false, err
+	names := o.Namespaces
+	if len(names) == 0 {
+		names = from.Namespaces
 	}
-	if from.Cluster == to.Cluster {
-		return nil, false, failure.New(failure.Invalid, "name nodes of two clusters", "--from and --to are the same cluster, %s", from.Cluster)
+	if len(names) == 0 {
+		return nil, failure.New(failure.NotFound, "", "cluster %s has no namespace", from.Cluster)
 	}
-	fresh := &State{
-		Format: stateFormat, Kind: kindPlanned, Began: now(), Namespaces: o.Namespaces,
-		From: Party{from.Cluster, o.From.Nodes()}, To: Party{to.Cluster, o.To.Nodes()},
-	}
-	if len(fresh.Namespaces) == 0 {
-		fresh.Namespaces = slices.Sorted(slices.Values(from.Namespaces))
-	}
-	if len(fresh.Namespaces) == 0 {
-		return nil, false, failure.New(failure.NotFound, "", "cluster %s has no namespace", from.Cluster)
-	}
-	fresh.Namespaces = WithDatabases(from, fresh.Namespaces)
 	o.Verify = cmp.Or(o.Verify, VerifyBefore)
-	if r, done, err = open(ctx, o, fresh, PlannedSteps()); err == nil {
-		r.named = homes(from, r.state.Namespaces)
+	r := &run{Options: o, current: stepCheck}
+	r.link = links.Link{From: links.End{Cluster: o.From, ID: from.Cluster}, To: links.End{Cluster: o.To}}
+	p := &planned{run: r, carriers: &carriers{run: r}, comparison: newComparison(r), roles: &roles{
+		from: o.From, to: o.To, names: links.Homes(from, names), feeds: map[string][]primacy.Feed{},
+		intent: primaries.Intent{Abort: abort, Force: o.Force, Switch: rand.Text(), Nodes: o.To.Nodes()},
+	}}
+	if err := p.identify(ctx); err != nil {
+		return nil, err
 	}
-	return r, done, err
+	if r.journal, err = openJournal(&o, kindPlanned, r.link); err != nil {
+		return nil, err
+	}
+	r.journal.Namespaces = links.WithDatabases(from, names)
+	if err := p.findRecords(ctx); err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
 }
 
-// open opens the state file and continues from its content.
-func open(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, done bool, err error) {
-	if r, done, err = openState(ctx, o, fresh, steps); err != nil {
-		return nil, false, err
+// identify finds To's id. If To doesn't answer an abort, From's record or the state file names it.
+func (p *planned) identify(ctx context.Context) error {
+	r := p.roles
+	if err := r.read(ctx); err != nil {
+		return err
 	}
-	if err := addChangefeedSteps(r); err != nil {
-		r.Close()
-		return nil, false, err
+	id := r.b[r.names[0]].Cluster
+	if r.silent != nil && r.intent.Abort {
+		id = p.recordedTarget()
 	}
-	return r, done, nil
+	if id == "" {
+		return r.silent
+	}
+	if id == p.link.From.ID {
+		return failure.New(failure.Invalid, "name nodes of two clusters", "--from and --to are the same cluster, %s", id)
+	}
+	p.link.To.ID = id
+	r.link = p.link
+	for _, side := range r.b {
+		side.Cluster = id
+	}
+	return nil
 }
 
-func openState(ctx context.Context, o Options, fresh *State, steps []Step) (r *Run, done bool, err error) {
-	if o.File == "" {
-		o.File = fmt.Sprintf("zankv-%s-%s-%s.json", fresh.Kind, fresh.From.Cluster, fresh.To.Cluster)
-	}
-	f, kept, err := openFile(o.File, o.DryRun)
-	if err != nil {
-		return nil, false, err
-	}
-	r = &Run{Options: o, steps: steps, file: f, state: fresh, fresh: fresh}
-	if kept == nil {
-		return r, false, nil
-	}
-	if kept.Kind != fresh.Kind || kept.From.Cluster != fresh.From.Cluster || kept.To.Cluster != fresh.To.Cluster {
-		r.Close()
-		return nil, false, failure.New(failure.Invalid, "name another file with --state", "%s is the state of a %s from %s to %s", o.File, kept.Kind, kept.From.Cluster, kept.To.Cluster)
-	}
-	switch {
-	case kept.Aborted != "":
-		r.aborted = kept.Aborted
-	case kept.Finished != "":
-		if done, err = r.asLeft(ctx, kept); err != nil {
-			r.Close()
-			return nil, false, err
+func (p *planned) recordedTarget() string {
+	for _, side := range p.roles.a {
+		if side.Switch != nil {
+			return side.Switch.To.Cluster
 		}
-		if done {
-			r.state = kept
-		}
-	case len(o.Namespaces) > 0 && !slices.Equal(homes(nil, o.Namespaces), homes(nil, kept.Namespaces)):
-		r.Close()
-		return nil, false, failure.New(failure.Refused, "leave --namespace out to resume it, or first undo it with "+
-			"--abort",
-			"a %s of namespaces %s is under way, see %s", kept.Kind, strings.Join(kept.Namespaces, ", "), o.File)
-	default:
-		r.state = kept
 	}
-	return r, done, nil
+	files, _ := filepath.Glob(fmt.Sprintf("zankv-%s-%s-*.json", kindPlanned, p.link.From.ID)) // ids are no patterns
+	if p.File != "" {
+		files = []string{p.File}
+	}
+	for _, path := range files {
+		if kept, _ := (&file{path: path}).read(); kept != nil && slices.Equal(kept.To.Nodes, p.To.Nodes()) {
+			return kept.To.Cluster
+		}
+	}
+	return ""
 }
 
-// asLeft reports whether clients can still write to To, as after a finished switch. If they can't,
-// the clusters were switched back, and a new switch may begin. The same holds if the finished switch
-// left out a namespace or database that is still to be switched.
-func (r *Run) asLeft(ctx context.Context, kept *State) (bool, error) {
-	for _, ns := range kept.Namespaces {
-		to, err := rolesOf(ctx, r.To, ns)
-		if err != nil {
-			return false, err
-		}
-		if to.Closed() {
-			return false, nil
+// findRecords turns to the state file if a cluster keeps no records, or if the file has a switch that began
+// before they did.
+func (p *planned) findRecords(ctx context.Context) (err error) {
+	r := p.roles
+	unrecorded := !r.a.all(recorded) || r.silent == nil && !r.b.all(recorded)
+	if unrecorded || !r.intent.Abort || p.journal.kept != nil {
+		if r.others, err = links.Others(ctx, p.link, r.names); err != nil {
+			return err
 		}
 	}
-	for _, ns := range slices.DeleteFunc(slices.Clone(r.fresh.Namespaces), kept.lists) {
-		if done, err := r.switched(ctx, ns); err != nil || !done {
-			return false, err
-		}
+	if f := (&filed{p.run, map[string]*primacy.Side{}}); f.adoptRecords(r) || unrecorded {
+		r.from, r.to = filedFrom{f}, filedTo{f}
+		err = r.read(ctx)
 	}
-	return true, nil
+	p.Changefeeds = p.Changefeeds || r.a.some(func(a *primacy.Side) bool { return a.Switch != nil && len(a.Switch.Feeds) > 0 })
+	if p.steps = p.allSteps(); unrecorded {
+		p.warn("the clusters keep no record of this switch, so only %s has it: let nobody else switch them meanwhile. "+
+			"They keep one for whole namespaces, after `placedriver ctl upgrade formats` in both", p.journal.file.path)
+	}
+	return err
 }
 
-// switched reports whether a namespace has the roles that the switch would give it.
-func (r *Run) switched(ctx context.Context, namespace string) (bool, error) {
-	if r.fresh.Kind == kindPlanned {
-		if from, err := rolesOf(ctx, r.From, namespace); err != nil || !from.Closed() {
-			return false, err
+func (p *planned) close() {
+	p.comparison.close()
+	p.journal.file.close()
+}
+
+// carryOut first ends what earlier runs have left, because clients wait for that. Then it switches the rest.
+func (p *planned) carryOut(ctx context.Context) error {
+	r := p.roles
+	r.intent.Switch = cmp.Or(r.committed(), r.intent.Switch)
+	if _, err := p.undo(ctx); err != nil {
+		return err
+	}
+	if p.DryRun && len(r.due(r.names, primaries.Undo, primaries.Resume)) > 0 {
+		return nil
+	}
+	if p.active = r.due(r.names, primaries.Commit, primaries.Accept, primaries.TakeOver); len(p.active) > 0 {
+		if err := p.attempt(ctx, true); err != nil || p.DryRun {
+			return err
 		}
 	}
-	to, err := rolesOf(ctx, r.To, namespace)
-	if err != nil {
-		return false, err
+	if r.a.all(recorded) && r.b.all(recorded) {
+		r.from, r.to = p.From, p.To
 	}
-	return to.Open(), nil
+	for {
+		if err := r.reach(ctx, r.names, primaries.Begin); err != nil {
+			return err
+		}
+		if p.active = r.due(r.names, primaries.Begin); len(p.active) == 0 {
+			return cmp.Or(r.reach(ctx, r.names, primaries.Done), p.checkLeftFeeds(ctx))
+		}
+		err := p.attempt(ctx, false)
+		if errors.Is(err, errNewDatabase) { // a namespace has few databases, so this ends
+			if err = p.undoOwn(ctx); err == nil {
+				continue
+			}
+		}
+		if err != nil || p.DryRun {
+			return err
+		}
+		return r.reach(ctx, r.names, primaries.Done)
+	}
 }
 
-// Close releases the state file, and ends the comparisons.
-func (r *Run) Close() {
-	for _, c := range r.compared {
-		c.Close()
+// attempt carries out the steps for the active namespaces. If an earlier run has committed one, it has also
+// checked and verified all.
+func (p *planned) attempt(ctx context.Context, committed bool) error {
+	for _, s := range p.steps {
+		if committed && !slices.Contains([]string{stepCatchUp, stepDrain, stepOpen, stepTakeOver}, s.name) {
+			p.say(Line{Step: s.name, State: Skipped, Message: "done in an earlier run"})
+			continue
+		}
+		if s.name == stepStop && p.Timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, p.Timeout)
+			defer cancel()
+		}
+		if err := p.do(ctx, s); err != nil {
+			return err
+		}
 	}
-	r.file.close()
+	if p.DryRun {
+		return nil
+	}
+	return p.roles.pass(ctx, p.active, primaries.TakeOver)
 }
 
-// State returns the state of the switch. The Run owns it.
-func (r *Run) State() *State { return r.state }
-
-// Steps returns the steps of the Run.
-func (r *Run) Steps() []Step { return r.steps }
-
-// Aborted returns when an earlier run was undone, or "" if something was begun since.
-func (r *Run) Aborted() string { return r.aborted }
-
-// Begun reports whether a step was begun and not undone.
-func (r *Run) Begun() bool { return len(r.state.Steps) > 0 && r.state.Aborted == "" }
+func (p *planned) finalMessage() string {
+	from, to := p.link.From.ID, p.link.To.ID
+	if !p.journal.has(stepOpen) {
+		return fmt.Sprintf("it was done before: clients can write to %s, and %s is closed", to, from)
+	}
+	text := fmt.Sprintf("clients can write to %s, and %s is closed (%s). Point them there. "+
+		"The switch overrides syncer_write_only in the nodes' configuration",
+		to, from, term.Count(len(p.roles.names), "namespace"))
+	if p.NoReverse {
+		text += ". No syncer replicates changes back yet: " + p.carriers.syncCommand()
+	}
+	return text
+}

@@ -34,7 +34,7 @@ func TestSwitchover(t *testing.T) {
 			pairtest.Carry(t, w.B, w.A)
 		}
 	})
-	if err := planned(t.Context(), o); err != nil {
+	if err := switchover.Planned(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 	for range 4 {
@@ -60,10 +60,10 @@ func TestSwitchover(t *testing.T) {
 	}
 	pairtest.MustSet(t, w.B, "after", "2")
 	pairtest.Arrives(t, w.A, "after", "2")
-	if err := planned(t.Context(), o); err == nil || !strings.Contains(err.Error(), "done before") {
+	if err := switchover.Planned(t.Context(), o); err != nil {
 		t.Errorf("once more: %v", err)
 	}
-	if err := abort(t.Context(), o); failure.Of(err).Code != failure.Refused {
+	if err := switchover.Abort(t.Context(), o); failure.Of(err).Code != failure.Refused {
 		t.Errorf("going back: %v", err)
 	}
 }
@@ -91,7 +91,7 @@ func TestKilled(t *testing.T) {
 			look(l)
 			return l.Step == killed && l.State == switchover.Done
 		})
-		if err := planned(t.Context(), w.options(t, from, to, look)); err != nil {
+		if err := switchover.Planned(t.Context(), w.options(t, from, to, look)); err != nil {
 			t.Fatalf("%s: once more: %v", killed, err)
 		}
 		if got := to.Client.Get(t.Context(), key).Val(); got != "1" || both || !pairtest.ClosedTo(t, from) || pairtest.ClosedTo(t, to) {
@@ -121,7 +121,7 @@ func TestAborted(t *testing.T) {
 	for _, killed := range steps[1 : len(steps)-1] {
 		pairtest.MustSet(t, w.A, "k", killed)
 		ctx, interrupt := context.WithCancel(t.Context())
-		err := planned(ctx, w.options(t, w.A, w.B, func(l switchover.Line) {
+		err := switchover.Planned(ctx, w.options(t, w.A, w.B, func(l switchover.Line) {
 			if l.Step == killed && l.State == switchover.Done {
 				interrupt()
 			}
@@ -135,12 +135,12 @@ func TestAborted(t *testing.T) {
 		if !pairtest.ClosedTo(t, w.A) {
 			t.Fatalf("%s: it was open", killed)
 		}
-		if err := abort(t.Context(), w.options(t, w.A, w.B, nil)); err != nil {
+		if err := switchover.Abort(t.Context(), w.options(t, w.A, w.B, nil)); err != nil {
 			t.Fatalf("%s: %v", killed, err)
 		}
 		asBefore("died after " + killed)
 	}
-	if err := planned(t.Context(), w.options(t, w.A, w.B, nil)); err != nil {
+	if err := switchover.Planned(t.Context(), w.options(t, w.A, w.B, nil)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -154,12 +154,12 @@ func TestDry(t *testing.T) {
 	pairtest.Arrives(t, w.B, "k", "1")
 	var said []string
 	o := w.options(t, w.A, w.B, func(l switchover.Line) {
-		if l.State == switchover.Planned {
+		if l.State == switchover.Proposed {
 			said = append(said, l.Step)
 		}
 	})
 	o.DryRun = true
-	if err := planned(t.Context(), o); err != nil || !slices.Equal(said, steps[1:]) {
+	if err := switchover.Planned(t.Context(), o); err != nil || !slices.Equal(said, steps[1:]) {
 		t.Errorf("%v: %q", err, said)
 	}
 	if all, err := os.ReadDir(w.dir); err != nil || len(all) > 0 || pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
@@ -179,20 +179,20 @@ func TestRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.B.SetClosed(t, false)
-	refusal(t, planned(t.Context(), w.options(t, w.A, w.B, nil)), "clients can write to namespace default of dc-b")
+	refusal(t, switchover.Planned(t.Context(), w.options(t, w.A, w.B, nil)), "clients can write to dc-b")
 	w.B.SetClosed(t, true)
-	refusal(t, planned(t.Context(), w.options(t, w.B, w.A, nil)), "clients can write to namespace default of dc-a")
+	refusal(t, switchover.Planned(t.Context(), w.options(t, w.B, w.A, nil)), "clients can write to dc-a")
 	w.A.SetClosed(t, true)
-	refusal(t, planned(t.Context(), w.options(t, w.B, w.A, nil)), "no syncer has ever replicated")
+	refusal(t, switchover.Planned(t.Context(), w.options(t, w.B, w.A, nil)), "no syncer has ever replicated")
 	o := w.options(t, w.A, w.A, nil)
-	if err := planned(t.Context(), o); failure.Of(err).Code != failure.Invalid {
+	if err := switchover.Planned(t.Context(), o); failure.Of(err).Code != failure.Invalid {
 		t.Errorf("to itself: %v", err)
 	}
 	w.A.SetClosed(t, false)
 	pairtest.MustSet(t, w.A, "k", "1") // no syncer carries this write
 	o = w.options(t, w.A, w.B, nil)
 	o.MaxLag = 1
-	refusal(t, planned(t.Context(), o), "behind dc-a")
+	refusal(t, switchover.Planned(t.Context(), o), "behind dc-a")
 	if pairtest.ClosedTo(t, w.A) {
 		t.Error("it was begun")
 	}
@@ -206,35 +206,40 @@ func TestDiffer(t *testing.T) {
 	w.B.SetClosed(t, false)
 	pairtest.MustSet(t, w.B, "only", "here")
 	w.B.SetClosed(t, true)
-	err := planned(t.Context(), w.options(t, w.A, w.B, nil))
+	err := switchover.Planned(t.Context(), w.options(t, w.A, w.B, nil))
 	refusal(t, err, `step check: namespace default differs between dc-a and dc-b: "only"`)
 	o := w.options(t, w.A, w.B, nil)
 	o.Verify, o.NoReverse = switchover.VerifyFull, true
-	err = planned(t.Context(), o)
+	err = switchover.Planned(t.Context(), o)
 	refusal(t, err, "step verify: namespace default differs between dc-a and dc-b: in 1 of 16384 hash slots")
 	if !strings.Contains(failure.Of(err).Action, "Clients can write to dc-a again") || pairtest.ClosedTo(t, w.A) {
 		t.Errorf("%+v", failure.Of(err))
 	}
 	o.Verify, o.Force = switchover.VerifyBefore, true
-	if err := planned(t.Context(), o); err != nil || pairtest.ClosedTo(t, w.B) {
+	if err := switchover.Planned(t.Context(), o); err != nil || pairtest.ClosedTo(t, w.B) {
 		t.Fatal(err)
 	}
 }
 
-// If somebody opens the first cluster by hand in the middle, the second one stays closed.
+// Nobody can open the first cluster by hand in the middle. If somebody closes it by hand, which ends the
+// switch, and opens it then, the second one stays closed.
 func TestOpenedMeanwhile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	pairtest.Carry(t, w.A, w.B)
 	o := w.options(t, w.A, w.B, func(l switchover.Line) {
 		if l.Step == "verify" && l.State == switchover.Done {
+			_, err := w.A.Peer.SetRole(t.Context(), "default", false)
+			refusal(t, err, "a switchover to dc-b is under way")
+			w.A.SetClosed(t, true)
 			w.A.SetClosed(t, false)
 			pairtest.MustSet(t, w.A, "k", "1")
-			w.A.SetClosed(t, true)
 		}
 	})
 	o.NoReverse = true
-	refusal(t, planned(t.Context(), o), "was reopened to clients")
+	if f := failure.Of(switchover.Planned(t.Context(), o)); f.Code != failure.Conflict {
+		t.Errorf("%+v", f)
+	}
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
 		t.Error("it isn't as before")
 	}
@@ -257,7 +262,7 @@ func TestToAndFro(t *testing.T) {
 	}
 	from, to := w.A, w.B
 	for range 2 {
-		if err := planned(t.Context(), w.options(t, from, to, nil)); err != nil {
+		if err := switchover.Planned(t.Context(), w.options(t, from, to, nil)); err != nil {
 			t.Fatal(err)
 		}
 		from, to = to, from

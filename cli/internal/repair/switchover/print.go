@@ -3,7 +3,6 @@ package switchover
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -14,7 +13,6 @@ import (
 type Printer struct {
 	Out, Progress io.Writer
 	JSON          bool
-	Steps         []Step
 	now           string // the current step
 	open          bool   // the terminal shows an unfinished line of progress
 }
@@ -35,7 +33,7 @@ func (p *Printer) Say(l Line) {
 		fmt.Fprintf(p.Out, "%s: %s\n", l.State, text)
 	case l.State == Running && p.now != l.Step:
 		p.now = l.Step
-		fmt.Fprintf(p.Out, "%s %s\n", p.head(l.Step), text)
+		fmt.Fprintf(p.Out, "%s %s\n", head(l), text)
 	case l.State == Running && term.Is(p.Progress):
 		fmt.Fprint(p.Progress, "    "+text)
 		p.open = true
@@ -48,12 +46,9 @@ func (p *Printer) Say(l Line) {
 	case l.State == Warning:
 		fmt.Fprintf(p.Out, "    note: %s\n", text)
 	default:
-		fmt.Fprintf(p.Out, "%s %s: %s\n", p.head(l.Step), l.State, text)
+		fmt.Fprintf(p.Out, "%s %s: %s\n", head(l), l.State, text)
 	}
 }
 
 // head returns a step's number and name.
-func (p *Printer) head(step string) string {
-	i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Name == step })
-	return fmt.Sprintf("%d/%d %-12s", i+1, len(p.Steps), step)
-}
+func head(l Line) string { return fmt.Sprintf("%d/%d %-12s", l.Number, l.Steps, l.Step) }

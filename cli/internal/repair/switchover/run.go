@@ -1,26 +1,20 @@
-// Package switchover moves clients from one cluster to another. A switch is planned if both
-// clusters work (Plan), and unplanned if the first one is dead (Unplanned). It is a sequence of
-// steps. Each step can be repeated, is checked before the next one begins, and is recorded in a
-// state file.
+// Package switchover moves clients from one cluster to another. A switch is planned if both clusters work
+// (Planned), and a failover if the first one is dead (Failover). The clusters store its state and refuse
+// what is unsafe: see package primacy. A run reads them, and lets primaries.Next say what to do.
 //
 // Invariants:
 //
-//  1. A switch never lets clients write to both clusters. It closes one, checks that, and only then
-//     opens the other.
-//  2. A step is recorded before it changes anything, and again after it was done and checked.
-//     Repeating a finished step has no effect.
-//  3. Everything is undone if the switch fails before the second cluster is opened. After that the
-//     next run continues. If the process or its machine died, the next run undoes what was done and
-//     begins anew.
-//  4. A dry run changes nothing, neither in the clusters nor on disk.
-//  5. A namespace is switched with all its databases. If From has a new one when it is closed, or
-//     before To is opened, the switch is undone and begins again with it.
-//  6. A planned switch pauses no link, because a paused one holds back the removal of expired keys.
-//  7. An unplanned switch opens To only after it has applied what From has left in Kafka.
-//  8. A planned switch pauses the changefeeds that it moves before To is opened. So no change is in their streams
-//     twice.
-//
-// A Run may be used by one goroutine. A lock on the state file keeps other processes out.
+//  1. A run may be killed, repeated or run beside another one. It trusts its state file only while the
+//     clusters keep no record, and only as far as their live roles agree with it.
+//  2. A planned switch that fails is undone until a namespace is committed. After that it only goes forward.
+//     No namespace is committed before all are verified.
+//  3. A dry run changes nothing, neither in the clusters nor on disk.
+//  4. A namespace is switched with all its databases. If From has a new one when it is closed, the switch is
+//     undone and begins again with it.
+//  5. A planned switch pauses no link, because a paused one holds back the removal of expired keys.
+//  6. A failover opens To only after it has applied what From has left in Kafka.
+//  7. A planned switch pauses the changefeeds that it moves before To is opened. So no change is in their
+//     streams twice.
 package switchover
 
 import (
@@ -29,39 +23,48 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cdc/client/replaypb"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 )
 
-// Step is one step of a switch.
-type Step struct {
-	Name  string
-	Title string
-	// Do carries out the step, checks it, and returns a description of the result. Repeating it has
-	// no effect.
-	Do func(ctx context.Context, r *Run) (string, error)
-	// Changes: the step changes something, so it is recorded before it begins.
-	Changes bool
-	// Ready checks whether the step may begin. nil: always. If Ready fails, nothing of the step was
-	// done.
-	Ready func(ctx context.Context, r *Run) error
-	// Plan describes what Do would do. If it is nil, a dry run calls Do.
-	Plan func(r *Run) string
-	// Undo reverts Do, even if Do was only partly done. nil: there is nothing to revert.
-	Undo func(ctx context.Context, r *Run) (string, error)
-}
+// Names of the steps. State files contain them, and scripts read them.
+const (
+	stepCheck    = "check"
+	stepStop     = "stop-writes"
+	stepCatchUp  = "catch-up"
+	stepVerify   = "verify"
+	stepDrain    = "drain"
+	stepFeed     = "stop-feed"
+	stepAdopt    = "adopt"
+	stepReverse  = "reverse"
+	stepRecord   = "record"
+	stepOpen     = "open"
+	stepTakeOver = "take-over"
+)
+
+const (
+	// poll is the time between two checks of the progress. Clients may be waiting.
+	poll = 10 * time.Millisecond
+	// slowPoll is the same while clients can write.
+	slowPoll = 100 * time.Millisecond
+	// tell is the time between two reports of the progress.
+	tell = time.Second
+	// settle is how long a state that passes by itself may last before it counts.
+	settle = 2 * time.Second
+)
 
 // States of a Line.
 const (
 	Running  = "running"
 	Done     = "done"
 	Skipped  = "skipped" // done in an earlier run
-	Planned  = "planned"
+	Proposed = "planned"
 	Failed   = "failed"
 	Undone   = "undone"
 	Warning  = "warning"
@@ -75,17 +78,19 @@ type Line struct {
 	State   string `json:"state"`
 	Message string `json:"message,omitempty"`
 	TookMS  int64  `json:"took_ms,omitempty"`
+	// Number counts the step from 1, among Steps.
+	Number, Steps int `json:"-"`
 }
 
 // Options configure a switch.
 type Options struct {
-	From, To *client.Cluster // From may be nil in an unplanned switch
-	FromID   string          // From's cluster id, for an unplanned switch; "" if To knows only one
+	From, To *client.Cluster // From may be nil in a failover
+	FromID   string          // From's cluster id, for a failover; "" if To knows only one
 	// Namespaces are the namespaces to switch, each with its databases. If there are none, a planned
-	// switch takes all of From's, and an unplanned one all of To's that have changes from From.
+	// switch takes all of From's, and a failover all of To's that have changes from From.
 	Namespaces []string
 	// File is the state file. By default it is in the working directory, named after the clusters.
-	// Report is the file for the Report of an unplanned switch. By default it is beside File.
+	// Report is the file for the report of a failover. By default it is beside File.
 	File, Report string
 	MaxLag       time.Duration
 	Force        bool
@@ -97,161 +102,77 @@ type Options struct {
 	Verify      Verify // of a planned switch
 	// Timeout limits a planned switch, except for the comparison before clients are shut out; 0: no
 	// limit.
-	Timeout  time.Duration
-	Equality Equality
-	// Kafka has URIs that replace those of links with the same topic, for an unplanned switch.
+	Timeout time.Duration
+	// Kafka has URIs that replace those of links with the same topic, for a failover.
 	Kafka []string
-	// Say is called with each Line.
+	// Say is called with each Line, by one goroutine at a time.
 	Say func(Line)
 }
 
-// Run is a switch in progress.
-type Run struct {
+// step is one step of a switch.
+type step struct {
+	name, title string
+	// do carries out the step, and describes the result. Repeating it has no effect.
+	do func(context.Context) (string, error)
+	// plan describes what do would do. If it is nil, a dry run calls do.
+	plan func() string
+}
+
+// run is what the parts of a switch share: the clusters, the state file, and the output.
+type run struct {
 	Options
-	steps []Step
-	file  *file
-	state *State
-	step  *Step // the current step
-	fresh *State
-	// named are the switched namespaces without the databases that these include.
-	named []string
-	// answering is From's topology if From answered although the switch is unplanned.
-	answering *replaypb.TopologyResponse
-	// aborted is when an earlier run was undone, if nothing was begun since.
-	aborted string
-	// compared has the comparisons that began before clients were shut out, by namespace. recent is
-	// the number of keys that changed since.
-	compared map[string]*diff.Recheck
-	recent   int
-	// equal: the contents were equal after clients were shut out.
-	equal bool
-	// flowsBack names the changefeeds that carry changes from To to From, once they do.
-	flowsBack string
-	// carrying are the changefeeds from From to To.
-	carrying []admin.Status
-	thirds   thirds
-	// throughTopic is the Kafka topic of the link from From to To in a planned switch, if it has one.
-	throughTopic string
-	// topics are those through which From sent its changes, in an unplanned switch.
-	topics []Topic
+	link    links.Link
+	journal *journal
+	steps   []step
+	current string // the step's name
+	saying  sync.Mutex
 }
 
-// Do carries out the remaining steps.
-func (r *Run) Do(ctx context.Context) error {
-	if err := r.beginAnew(ctx); err != nil {
+// do carries out a step, and records it in the state file.
+func (r *run) do(ctx context.Context, s step) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	err := r.attempt(ctx)
-	for errors.Is(err, errNewDatabase) { // a namespace has few databases, so this ends
-		if err = r.goBack(ctx); err == nil {
-			err = r.attempt(ctx)
-		}
-	}
-	if err != nil {
-		return r.stopped(ctx, err)
-	}
-	if r.DryRun {
-		r.say(Line{State: Finished, Message: "dry run: nothing was changed"})
+	r.current = s.name
+	if r.DryRun && s.plan != nil {
+		r.say(Line{Step: s.name, State: Proposed, Message: s.plan()})
 		return nil
 	}
-	r.state.Finished = now()
-	if err := r.save(); err != nil {
-		return err
-	}
-	r.say(Line{State: Finished, Message: r.farewell()})
-	return nil
-}
-
-// attempt carries out the steps until one fails.
-func (r *Run) attempt(ctx context.Context) error {
-	for i := range r.steps {
-		if i == 1 && r.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, r.Timeout)
-			defer cancel()
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := r.do(ctx, &r.steps[i]); err != nil {
-			return err
-		}
-	}
-	if r.state.Kind == kindPlanned && !r.DryRun && len(r.state.Paused) > 0 {
-		if _, err := restartFeeds(ctx, r); err != nil {
-			r.warn("clients can write to %s, but not all changefeeds that lead there run: %v", r.state.To.Cluster, err)
-		}
-	}
-	return nil
-}
-
-// goBack undoes the steps for another attempt. The comparisons stay, and go on from where they are.
-func (r *Run) goBack(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
-	defer cancel()
-	if err := r.undoSteps(ctx); err != nil {
-		return err
-	}
-	r.state.Steps, r.equal, r.recent, r.flowsBack = nil, false, 0, ""
-	return r.save()
-}
-
-func (r *Run) do(ctx context.Context, s *Step) error {
-	r.step = s
 	began := time.Now()
-	if done := r.state.done(s.Name); done != nil && r.state.begun(stepOpen) != nil {
-		r.say(Line{Step: s.Name, State: Skipped, Message: "done at " + done.At + ": " + done.Found})
-		return nil
-	}
-	if r.DryRun && s.Plan != nil {
-		r.say(Line{Step: s.Name, State: Planned, Message: s.Plan(r)})
-		return nil
-	}
-	r.say(Line{Step: s.Name, State: Running, Message: s.Title})
-	found, err := r.carryOut(ctx, s)
-	if errors.Is(err, errNewDatabase) {
-		r.warn("%v. The switch begins again, and clients can write meanwhile", err)
+	r.say(Line{Step: s.name, State: Running, Message: s.title})
+	found, err := s.do(ctx)
+	if errors.Is(err, errNewDatabase) || errors.Is(err, errOvertaken) {
+		r.warn("%v", err)
 		return err
 	}
 	if err != nil {
-		r.say(Line{Step: s.Name, State: Failed, Message: err.Error(), TookMS: time.Since(began).Milliseconds()})
-		return fmt.Errorf("step %s: %w", s.Name, err)
+		r.say(Line{Step: s.name, State: Failed, Message: err.Error(), TookMS: time.Since(began).Milliseconds()})
+		return fmt.Errorf("step %s: %w", s.name, err)
 	}
-	r.say(Line{Step: s.Name, State: Done, Message: found, TookMS: time.Since(began).Milliseconds()})
+	r.journal.note(s.name, found)
+	r.say(Line{Step: s.name, State: Done, Message: found, TookMS: time.Since(began).Milliseconds()})
 	return nil
 }
 
-func (r *Run) carryOut(ctx context.Context, s *Step) (found string, err error) {
-	if s.Ready != nil {
-		if err := s.Ready(ctx, r); err != nil {
-			return "", err
-		}
-	}
-	if s.Changes {
-		if err := r.begin(s.Name); err != nil {
-			return "", err
-		}
-	}
-	if found, err = s.Do(ctx, r); err == nil && !r.DryRun {
-		err = r.note(s.Name, found)
-	}
-	return found, err
+func (r *run) say(l Line) {
+	r.saying.Lock()
+	defer r.saying.Unlock()
+	l.Number, l.Steps = slices.IndexFunc(r.steps, func(s step) bool { return s.name == l.Step })+1, len(r.steps)
+	r.Say(l)
 }
-
-func (r *Run) say(l Line) { r.Say(l) }
 
 // progress reports the progress of the current step.
-func (r *Run) progress(format string, args ...any) {
-	r.say(Line{Step: r.step.Name, State: Running, Message: fmt.Sprintf(format, args...)})
+func (r *run) progress(format string, args ...any) {
+	r.say(Line{Step: r.current, State: Running, Message: fmt.Sprintf(format, args...)})
 }
 
 // warn reports a problem that doesn't stop the step.
-func (r *Run) warn(format string, args ...any) {
-	r.say(Line{Step: r.step.Name, State: Warning, Message: fmt.Sprintf(format, args...)})
+func (r *run) warn(format string, args ...any) {
+	r.say(Line{Step: r.current, State: Warning, Message: fmt.Sprintf(format, args...)})
 }
 
 // refuseUnlessForced returns the problem as an error. With Force it only warns.
-func (r *Run) refuseUnlessForced(problem *failure.Failure) error {
+func (r *run) refuseUnlessForced(problem *failure.Failure) error {
 	if !r.Force {
 		return problem
 	}
@@ -259,141 +180,56 @@ func (r *Run) refuseUnlessForced(problem *failure.Failure) error {
 	return nil
 }
 
-// beginAnew undoes what an earlier run did that ended before it could do that itself. Clients were
-// shut out since, so they come first. Once To may be open, the switch can only continue.
-func (r *Run) beginAnew(ctx context.Context) error {
-	if r.state.Kind != kindPlanned || r.state.begun(stepStop) == nil || r.state.begun(stepOpen) != nil {
-		return nil
-	}
-	if err := r.undo(ctx); err != nil {
-		return err
-	}
-	r.state = r.fresh
-	return nil
-}
-
-// undoWithin limits the time for undoing a switch that failed.
-const undoWithin = time.Minute
-
-// stopped undoes a planned switch that failed, unless To may be open already. It adds to the error
-// how to continue or go back.
-func (r *Run) stopped(ctx context.Context, err error) error {
-	f := failure.Of(err)
-	if errors.Is(err, context.DeadlineExceeded) && f.Code == failure.Error {
-		f.Code, f.Message = failure.Unavailable, strings.TrimSuffix(f.Message, context.DeadlineExceeded.Error())+"--timeout has passed"
-	}
-	if errors.Is(err, context.Canceled) {
-		f.Message = strings.TrimSuffix(f.Message, context.Canceled.Error()) + "it was interrupted"
-	}
-	if r.DryRun {
-		return f
-	}
-	if f.Action != "" {
-		f.Action += ". "
-	}
-	if r.state.Kind == kindPlanned && r.state.begun(stepOpen) == nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
-		defer cancel()
-		closed := r.state.begun(stepStop) != nil
-		if undone := r.undo(ctx); undone != nil {
-			f.Message += ". " + failure.Of(undone).Message
-		} else if closed {
-			f.Action += fmt.Sprintf("Clients can write to %s again, as before: run the same command again", r.state.From.Cluster)
-			return f
-		}
-	}
-	f.Action += r.wayOut()
-	return f
-}
-
-// wayOut describes the state of the clusters, and how to continue or go back.
-func (r *Run) wayOut() string {
-	switch {
-	case r.state.done(stepOpen) != nil:
-		return fmt.Sprintf("Clients can write to %s: run the same command again to finish", r.state.To.Cluster)
-	case r.state.begun(stepOpen) != nil:
-		return fmt.Sprintf("It is unknown whether clients can write to %s: run the same command again to resume",
-			r.state.To.Cluster)
-	case r.state.begun(stepStop) != nil:
-		return fmt.Sprintf("Clients can write to neither cluster. To resume, run the same command again. To reopen "+
-			"%s, add --abort", r.state.From.Cluster)
-	}
-	return "Nothing was switched yet: run the same command again"
-}
-
-// Abort undoes the steps. It refuses if clients can already write to To.
-func (r *Run) Abort(ctx context.Context) error {
-	if err := r.mayAbort(ctx); err != nil {
-		return err
-	}
-	return r.undo(ctx)
-}
-
-// undo undoes the steps that were begun. The first one lets clients write to From again.
-func (r *Run) undo(ctx context.Context) error {
-	if !slices.ContainsFunc(r.steps, func(s Step) bool { return s.Undo != nil && r.state.begun(s.Name) != nil }) {
-		return nil
-	}
-	if err := r.undoSteps(ctx); err != nil {
-		return err
-	}
+// end says that the switch is finished or aborted, and records that.
+func (r *run) end(state, message string) error {
 	if r.DryRun {
 		r.say(Line{State: Finished, Message: "dry run: nothing was changed"})
 		return nil
 	}
-	r.state.Aborted = now()
-	if err := r.save(); err != nil {
+	if r.journal.Finished = now(); state == Aborted {
+		r.journal.Finished, r.journal.Aborted = "", now()
+	}
+	if err := r.journal.save(); err != nil {
 		return err
 	}
-	r.say(Line{State: Aborted, Message: "clients can write to " + r.state.From.Cluster + " as before"})
+	r.say(Line{State: state, Message: message})
 	return nil
 }
 
-func (r *Run) undoSteps(ctx context.Context) error {
-	for _, s := range r.steps {
-		if s.Undo == nil || r.state.begun(s.Name) == nil {
-			continue
-		}
-		r.step = &s
-		if r.DryRun {
-			r.say(Line{Step: s.Name, State: Planned, Message: "would be undone"})
-			continue
-		}
-		found, err := s.Undo(ctx, r)
-		if err == nil {
-			err = r.forget(s.Name)
-		}
-		if err != nil {
-			r.say(Line{Step: s.Name, State: Failed, Message: err.Error()})
-			f := failure.Of(fmt.Errorf("undoing step %s: %w", s.Name, err))
-			f.Action += " Run it again with --abort; finished steps aren't repeated"
-			return f
-		}
-		r.say(Line{Step: s.Name, State: Undone, Message: found})
+// explain returns the error of a step as a failure, with plain words for the end of its context.
+func explain(err error) *failure.Failure {
+	f := failure.Of(err)
+	if errors.Is(err, context.DeadlineExceeded) && f.Code == failure.Error {
+		f.Code = failure.Unavailable
+		f.Message = strings.TrimSuffix(f.Message, context.DeadlineExceeded.Error()) + "--timeout has passed"
 	}
-	return nil
+	if errors.Is(err, context.Canceled) {
+		f.Message = strings.TrimSuffix(f.Message, context.Canceled.Error()) + "it was interrupted"
+	}
+	return f
 }
 
-func (r *Run) mayAbort(ctx context.Context) error {
-	if r.state.Finished != "" || r.state.done(stepOpen) != nil {
-		return r.tooLate()
+// advise appends a sentence to a failure's action.
+func advise(f *failure.Failure, format string, args ...any) *failure.Failure {
+	if f.Action != "" {
+		f.Action += ". "
 	}
-	for _, ns := range r.state.Namespaces {
-		roles, err := rolesOf(ctx, r.To, ns)
-		if err != nil {
-			return fmt.Errorf("whether clients can write to %s: %w", r.state.To.Cluster, err)
-		}
-		if !roles.Closed() && r.state.begun(stepOpen) != nil {
-			return r.tooLate()
-		}
-	}
-	return nil
+	f.Action += fmt.Sprintf(format, args...)
+	return f
 }
 
-func (r *Run) tooLate() error {
-	return failure.New(failure.Refused, fmt.Sprintf("finish the switch (without --abort), and then switch back: "+
-		"zankv-repair switchover --from %s --to %s", r.To, r.From),
-		"clients can already write to %s, and going back would lose those writes", r.state.To.Cluster)
+// inParallel calls do for each item, so that the round trips don't add up. It returns the first error.
+func inParallel[T any](ctx context.Context, all []T, do func(context.Context, T) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, one := range all {
+		group.Go(func() error { return do(ctx, one) })
+	}
+	return group.Wait()
+}
+
+// together is inParallel for different calls.
+func together(ctx context.Context, all ...func(context.Context) error) error {
+	return inParallel(ctx, all, func(ctx context.Context, do func(context.Context) error) error { return do(ctx) })
 }
 
 func now() string { return time.Now().UTC().Format(time.RFC3339) }

@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,10 +14,12 @@ import (
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
 // State is the content of a switch's state file. It is JSON, so that people can read it, but nobody
-// should edit it.
+// should edit it. Only Records is ever read again.
 type State struct {
 	Format     int      `json:"format"` // stateFormat
 	Kind       string   `json:"kind"`   // kindPlanned or kindUnplanned
@@ -24,15 +27,13 @@ type State struct {
 	To         Party    `json:"to"`
 	Namespaces []string `json:"namespaces"`
 	Began      string   `json:"began"`
-	// Steps are the steps that were begun, in order. A step without At isn't finished.
+	// Steps are the finished steps, in order. Release 1.1.0 also lists those that it has begun, without At.
 	Steps []Note `json:"steps"`
 	// Closed are the positions at which From was closed to clients, and Targets its last events
 	// then, by namespace and partition.
 	Closed  map[string][]string `json:"closed,omitempty"`
 	Targets map[string][]string `json:"targets,omitempty"`
-	// Paused are From's changefeeds that an earlier release paused, Resumed those of To that the
-	// switch resumed.
-	Paused  []string `json:"paused,omitempty"`
+	// Resumed are the changefeeds of To that the switch resumed.
 	Resumed []string `json:"resumed,omitempty"`
 	// Opened are the positions from which clients could write to To.
 	Opened   map[string][]string `json:"opened,omitempty"`
@@ -44,6 +45,8 @@ type State struct {
 	Others  []string `json:"others,omitempty"`
 
 	Application Application `json:"application,omitzero"`
+	// Records are From's, by namespace, while a cluster can't store them. Release 1.1.0 writes no such field.
+	Records map[string]primacy.Record `json:"records"`
 }
 
 const (
@@ -58,7 +61,7 @@ type Party struct {
 	Nodes   []string `json:"nodes,omitempty"`
 }
 
-// Note is a step that was begun.
+// Note is a step in the state file.
 type Note struct {
 	Step  string `json:"step"`
 	At    string `json:"at,omitempty"` // when it was finished
@@ -68,58 +71,54 @@ type Note struct {
 // lists reports whether a namespace is among the switched ones.
 func (s *State) lists(namespace string) bool { return slices.Contains(s.Namespaces, namespace) }
 
-// begun returns the record of a step, or nil if the step wasn't begun.
-func (s *State) begun(step string) *Note {
-	if i := slices.IndexFunc(s.Steps, func(n Note) bool { return n.Step == step }); i >= 0 {
-		return &s.Steps[i]
-	}
-	return nil
+// has reports whether the file lists a step.
+func (s *State) has(step string) bool {
+	return slices.ContainsFunc(s.Steps, func(n Note) bool { return n.Step == step })
 }
 
-// done returns the record of a finished step, or nil if the step isn't finished.
-func (s *State) done(step string) *Note {
-	if n := s.begun(step); n != nil && n.At != "" {
-		return n
-	}
-	return nil
+// journal is a run's state file with its content.
+type journal struct {
+	State
+	// kept is the content that an earlier run left, or nil.
+	kept *State
+	file *file
+	dry  bool
 }
 
-// begin records that a step may be partly done from here on.
-func (r *Run) begin(step string) error {
-	if r.DryRun || r.state.begun(step) != nil {
-		return nil
+// openJournal locks the state file of a switch. Close it after use.
+func openJournal(o *Options, kind string, link links.Link) (*journal, error) {
+	j := &journal{dry: o.DryRun, State: State{
+		Format: stateFormat, Kind: kind, Began: now(), Records: map[string]primacy.Record{},
+		From: Party{Cluster: link.From.ID}, To: Party{link.To.ID, o.To.Nodes()},
+	}}
+	if o.From != nil {
+		j.From.Nodes = o.From.Nodes()
 	}
-	r.state.Steps = append(r.state.Steps, Note{Step: step})
-	return r.save()
+	path := cmp.Or(o.File, fmt.Sprintf("zankv-%s-%s-%s.json", kind, link.From.ID, link.To.ID))
+	var err error
+	if j.file, j.kept, err = openFile(path, o.DryRun); err != nil {
+		return nil, err
+	}
+	if k := j.kept; k != nil && (k.Kind != kind || k.From.Cluster != link.From.ID || k.To.Cluster != link.To.ID) {
+		j.file.close()
+		return nil, failure.New(failure.Invalid, "name another file with --state",
+			"%s is the state of a %s from %s to %s", path, k.Kind, k.From.Cluster, k.To.Cluster)
+	}
+	return j, nil
 }
 
-// note records that a step is finished. While clients wait, it leaves writing that to the next step
-// that needs it.
-func (r *Run) note(step, found string) error {
-	n := r.state.begun(step)
-	if n == nil {
-		r.state.Steps = append(r.state.Steps, Note{Step: step})
-		n = &r.state.Steps[len(r.state.Steps)-1]
-	}
-	n.At, n.Found = now(), found
-	if r.state.Kind == kindPlanned && r.state.begun(stepStop) != nil && step != stepOpen {
-		return nil
-	}
-	return r.save()
-}
-
-// forget removes the record of a step.
-func (r *Run) forget(step string) error {
-	r.state.Steps = slices.DeleteFunc(r.state.Steps, func(n Note) bool { return n.Step == step })
-	return r.save()
+// note records that a step is finished. It doesn't write the file, because clients may be waiting.
+func (j *journal) note(step, found string) {
+	j.Steps = slices.DeleteFunc(j.Steps, func(n Note) bool { return n.Step == step })
+	j.Steps = append(j.Steps, Note{step, now(), found})
 }
 
 // save writes the state file, except in a dry run.
-func (r *Run) save() error {
-	if r.DryRun {
+func (j *journal) save() error {
+	if j.dry {
 		return nil
 	}
-	return r.file.write(r.state)
+	return j.file.write(&j.State)
 }
 
 // file is the state file. A lock file beside it keeps other processes out.
@@ -188,17 +187,16 @@ func (f *file) read() (*State, error) {
 	var s State
 	switch err := json.Unmarshal(b, &s); {
 	case err != nil:
-		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away; an "+
-			"unfinished switch can't be resumed without it",
+		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away",
 			"%s isn't the state file of a switch: %w", f.path, err)
 	case s.Format != stateFormat:
-		return nil, failure.New(failure.Invalid, "resume with the release that wrote it",
+		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away",
 			"%s has format %d, this program knows %d", f.path, s.Format, stateFormat)
 	}
 	return &s, nil
 }
 
-// write replaces the state file durably, because the next step relies on it.
+// write replaces the state file durably.
 func (f *file) write(s *State) error {
 	b, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {

@@ -1,6 +1,7 @@
 package switchover_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"os"
@@ -12,21 +13,10 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/report"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
-
-func unplanned(ctx context.Context, o switchover.Options) (done bool, err error) {
-	r, done, err := switchover.Unplanned(ctx, o)
-	if err != nil {
-		return false, err
-	}
-	defer r.Close()
-	if done {
-		return true, nil
-	}
-	return false, r.Do(ctx)
-}
 
 // failover returns the options for an unplanned switch from the first cluster to the second.
 func (w *world) failover(t *testing.T, say func(switchover.Line)) switchover.Options {
@@ -48,14 +38,14 @@ func TestNotDead(t *testing.T) {
 	pairtest.Carry(t, w.A, w.B)
 	pairtest.MustSet(t, w.A, "k", "1")
 	pairtest.Arrives(t, w.B, "k", "1")
-	_, err := unplanned(t.Context(), w.failover(t, nil))
+	err := switchover.Failover(t.Context(), w.failover(t, nil))
 	refusal(t, err, "cluster dc-a answers")
 	ctx, stop := context.WithCancel(t.Context())
 	counts := make(chan int, 1)
 	go load(ctx, w.A, "load", func(ctx context.Context) { _ = wait.For(ctx, calmly) }, counts)
 	o := w.failover(t, nil)
 	o.From = client.Dial([]string{"127.0.0.1:1"})
-	_, err = unplanned(t.Context(), o)
+	err = switchover.Failover(t.Context(), o)
 	stop()
 	<-counts
 	refusal(t, err, "dc-a still sends")
@@ -63,12 +53,12 @@ func TestNotDead(t *testing.T) {
 		t.Error("it was opened")
 	}
 	o.FromID = "dc-c"
-	if _, err := unplanned(t.Context(), o); failure.Of(err).Code != failure.NotFound {
+	if err := switchover.Failover(t.Context(), o); failure.Of(err).Code != failure.NotFound {
 		t.Errorf("of a cluster that nobody knows: %v", err)
 	}
 	o = w.failover(t, nil)
 	o.To, o.From = w.A.Peer, nil
-	if _, err := unplanned(t.Context(), o); failure.Of(err).Code != failure.NotFound {
+	if err := switchover.Failover(t.Context(), o); failure.Of(err).Code != failure.NotFound {
 		t.Errorf("to a cluster that never got anything: %v", err)
 	}
 }
@@ -91,7 +81,7 @@ func TestFailover(t *testing.T) {
 
 	dry := w.failover(t, nil)
 	dry.DryRun = true
-	if _, err := unplanned(t.Context(), dry); err != nil || !pairtest.ClosedTo(t, w.B) {
+	if err := switchover.Failover(t.Context(), dry); err != nil || !pairtest.ClosedTo(t, w.B) {
 		t.Fatalf("dry: %v", err)
 	}
 	if all, err := os.ReadDir(w.dir); err != nil || len(all) > 0 {
@@ -99,7 +89,7 @@ func TestFailover(t *testing.T) {
 	}
 
 	ctx, kill := context.WithCancel(t.Context())
-	_, err = unplanned(ctx, w.failover(t, func(l switchover.Line) {
+	err = switchover.Failover(ctx, w.failover(t, func(l switchover.Line) {
 		if l.Step == "record" && l.State == switchover.Done {
 			kill()
 		}
@@ -108,19 +98,19 @@ func TestFailover(t *testing.T) {
 	if err == nil || !pairtest.ClosedTo(t, w.B) {
 		t.Fatalf("killed: %v", err)
 	}
-	if _, err := unplanned(t.Context(), w.failover(t, nil)); err != nil || pairtest.ClosedTo(t, w.B) {
+	if err := switchover.Failover(t.Context(), w.failover(t, nil)); err != nil || pairtest.ClosedTo(t, w.B) {
 		t.Fatalf("going on: %v", err)
 	}
 	b, err := os.ReadFile(filepath.Join(w.dir, "failover.report.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var report switchover.Report
-	if err := json.Unmarshal(b, &report); err != nil || report.From != "dc-a" || len(report.Have) != 2 || len(report.Own) != 3 || len(report.Opened["default"]) != 3 {
+	var r report.Report
+	if err := json.Unmarshal(b, &r); err != nil || r.From != "dc-a" || len(r.Have) != 2 || len(r.Own) != 3 || len(r.Opened["default"]) != 3 {
 		t.Fatalf("%v: %s", err, b)
 	}
 	short := 0
-	for _, h := range report.Have {
+	for _, h := range r.Have {
 		// two of 3 partitions share slots with each partition of the 2
 		if len(h.Places) != 2 || h.Places[0].Partition != h.Partition || h.Places[1].Partition != h.Partition+1 {
 			t.Errorf("%+v", h)
@@ -139,8 +129,11 @@ func TestFailover(t *testing.T) {
 	if text, err := os.ReadFile(filepath.Join(w.dir, "failover.report.txt")); err != nil || !strings.Contains(string(text), "zankv-repair loss --nodes "+w.A.GRPC+" --survivor "+w.B.GRPC+" --namespace default") {
 		t.Errorf("%v: %s", err, text)
 	}
-	if done, err := unplanned(t.Context(), w.failover(t, nil)); err != nil || !done {
-		t.Errorf("once more: %v, %v", done, err)
+	if err := switchover.Failover(t.Context(), w.failover(t, nil)); err != nil {
+		t.Errorf("once more: %v", err)
+	}
+	if again, err := os.ReadFile(filepath.Join(w.dir, "failover.report.json")); err != nil || !bytes.Equal(again, b) {
+		t.Errorf("%v: a repetition has changed the report to %s", err, again)
 	}
 	pairtest.MustSet(t, w.B, "after", "1")
 }

@@ -2,7 +2,6 @@ package switchover_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -29,13 +28,8 @@ func newWorld(t *testing.T) *world { return &world{Pair: pairtest.New(t), dir: t
 // options returns the options for a planned switch.
 func (w *world) options(t *testing.T, from, to *pairtest.Side, say func(switchover.Line)) switchover.Options {
 	t.Helper()
-	equality, err := switchover.Checksums([]string{from.GRPC}, []string{to.GRPC})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { equality.Close() })
 	return switchover.Options{
-		From: from.Peer, To: to.Peer, File: filepath.Join(w.dir, from.ID+"-"+to.ID+".json"), MaxLag: time.Minute, Equality: equality,
+		From: from.Peer, To: to.Peer, File: filepath.Join(w.dir, from.ID+"-"+to.ID+".json"), MaxLag: time.Minute,
 		Say: func(l switchover.Line) {
 			t.Logf("%s %s %s (%d ms)", l.Step, l.State, l.Message, l.TookMS)
 			if l.Step == "check" && (l.State == switchover.Running || l.State == switchover.Done) {
@@ -63,7 +57,7 @@ func diedWith(t *testing.T, options func(say func(switchover.Line)) switchover.O
 	dead, ended := true, make(chan struct{})
 	go func() {
 		defer close(ended)
-		err = planned(t.Context(), options(func(l switchover.Line) {
+		err = switchover.Planned(t.Context(), options(func(l switchover.Line) {
 			if dies(l) {
 				runtime.Goexit() // runs nothing but deferred calls, which free the lock file
 			}
@@ -73,28 +67,6 @@ func diedWith(t *testing.T, options func(say func(switchover.Line)) switchover.O
 	if <-ended; !dead {
 		t.Fatalf("it didn't die: %v", err)
 	}
-}
-
-// planned carries out a planned switch.
-func planned(ctx context.Context, o switchover.Options) error {
-	r, done, err := switchover.Plan(ctx, o)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	if done {
-		return errors.New("it was done before")
-	}
-	return r.Do(ctx)
-}
-
-func abort(ctx context.Context, o switchover.Options) error {
-	r, _, err := switchover.Plan(ctx, o)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	return r.Abort(ctx)
 }
 
 // calmly is the pause between the writes of a client that doesn't write at full speed.

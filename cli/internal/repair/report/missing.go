@@ -1,4 +1,4 @@
-package switchover
+package report
 
 import (
 	"bytes"
@@ -9,9 +9,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -24,10 +24,10 @@ type Library struct {
 }
 
 // assess adds to a report what To is known to lack, and what nobody could look at.
-func (r *Run) assess(ctx context.Context, report *Report) error {
+func (f *Failover) assess(ctx context.Context, report *Report) error {
 	var never []string
 	for _, ns := range report.Unreplicated {
-		lacks, err := r.lacks(ctx, ns)
+		lacks, err := f.lacks(ctx, ns)
 		if err != nil {
 			return err
 		}
@@ -42,22 +42,23 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 		report.Missing = append(report.Missing, "the rest of a full sync")
 	}
 	for _, ns := range report.namespaces {
-		if err := r.reportLibraries(ctx, report, ns); err != nil {
+		if err := f.reportLibraries(ctx, report, ns); err != nil {
 			return err
 		}
 	}
-	a := &r.state.Application
-	report.Lacks, report.Missing = a.Lacks, append(report.Missing, a.missing()...)
-	report.Unchecked = append([]string{"writes after the positions in the report"}, a.Unknown...)
-	if err := r.reportTopics(ctx, report); err != nil {
+	report.Lacks, report.Missing = f.Lacks, append(report.Missing, f.Missing...)
+	report.Unchecked = slices.Concat([]string{"writes after the positions in the report"}, f.Unchecked, report.Unchecked)
+	if err := f.reportTopics(ctx, report); err != nil {
 		return err
 	}
 	if len(report.Others) > 0 {
 		report.Unchecked = append(report.Unchecked, "the contents of "+strings.Join(report.Others, ", "))
 	}
-	if r.answering == nil {
-		report.Unchecked = append(report.Unchecked, "namespaces and databases that only "+report.From+" has",
-			"changes of function libraries that never arrived, and of indexes",
+	if f.Answering == nil {
+		report.Unchecked = append(report.Unchecked, "namespaces and databases that only "+report.From+" has")
+	}
+	if f.Answering == nil || f.Leaderless {
+		report.Unchecked = append(report.Unchecked, "changes of function libraries that never arrived, and of indexes",
 			"changes of users, settings and changefeeds that no link reported")
 	}
 	return nil
@@ -65,22 +66,22 @@ func (r *Run) assess(ctx context.Context, report *Report) error {
 
 // lacks reports whether a namespace that never got anything from From should have. One that isn't
 // switched may be To's own, or come from a third cluster.
-func (r *Run) lacks(ctx context.Context, namespace string) (bool, error) {
-	if r.answering != nil || r.state.lists(namespace) || slices.Contains(r.Namespaces, namespace) {
+func (f *Failover) lacks(ctx context.Context, namespace string) (bool, error) {
+	if f.Answering != nil || slices.Contains(f.Namespaces, namespace) || slices.Contains(f.Asked, namespace) {
 		return true, nil
 	}
-	places, err := r.To.Places(ctx, namespace)
+	places, err := f.To.Places(ctx, namespace)
 	if err != nil {
 		return false, err
 	}
-	roles, err := rolesOf(ctx, r.To, namespace)
-	return err == nil && roles.Closed() && len(clustersOf(places, namespace)) == 0, err
+	roles, err := links.RolesOf(ctx, f.To.Cluster, namespace)
+	return err == nil && roles.Closed() && len(links.Senders(places, namespace)) == 0, err
 }
 
 // reportLibraries adds the libraries of a namespace to a report. A change is missing if only some
 // of To's partitions have it, or if From answers and has it.
-func (r *Run) reportLibraries(ctx context.Context, report *Report, namespace string) error {
-	to, err := contents.Open(ctx, r.To, namespace)
+func (f *Failover) reportLibraries(ctx context.Context, report *Report, namespace string) error {
+	to, err := contents.Open(ctx, f.To.Cluster, namespace)
 	if err != nil {
 		return err
 	}
@@ -100,14 +101,15 @@ func (r *Run) reportLibraries(ctx context.Context, report *Report, namespace str
 		}
 	}
 	lacking := library.Differing(all.Partitions...)
-	if slices.Contains(r.answering.GetNamespaces(), namespace) {
-		from, err := contents.Open(ctx, r.From, namespace)
-		if err != nil {
-			return err
+	if slices.Contains(f.Answering.GetNamespaces(), namespace) && !f.Leaderless {
+		var differing []diff.Library
+		from, err := contents.Open(ctx, f.From.Cluster, namespace)
+		if err == nil {
+			differing, err = diff.Libraries(ctx, from, to, 0)
 		}
-		differing, err := diff.Libraries(ctx, from, to, 0)
-		if err != nil {
-			return err
+		if err != nil { // a cluster that is dying must not stop the failover
+			report.Unchecked = append(report.Unchecked,
+				fmt.Sprintf("the function libraries and indexes of %s in %s (%v)", namespace, report.From, err))
 		}
 		for _, l := range differing {
 			if l.Unreplicated() && !slices.Contains(lacking, l.Name) {
@@ -156,18 +158,4 @@ func (report *Report) verdict(b *bytes.Buffer) {
 		list(fmt.Sprintf("Namespace %s in %s differs from %s", l.Namespace, l.To, l.From), all)
 	}
 	list("Not checked", report.Unchecked)
-}
-
-// Missing returns the error of a failover whose survivor is known to lack data, or nil.
-func (r *Run) Missing() error {
-	if len(r.state.Missing) == 0 {
-		return nil
-	}
-	to, lacks := r.state.To.Cluster, strings.Join(r.state.Missing, "; ")
-	if r.state.Finished == "" {
-		return failure.New(failure.Missing, "without --dry-run it is opened anyway",
-			"%s lacks data of %s: %s", to, r.state.From.Cluster, lacks)
-	}
-	return failure.New(failure.Missing, "the failover is done; "+r.state.Report+".txt says how to get the data",
-		"clients can write to %s, but it lacks data of %s: %s", to, r.state.From.Cluster, lacks)
 }

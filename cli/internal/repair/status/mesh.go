@@ -1,4 +1,4 @@
-package switchover
+package status
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 )
 
 // This file has the parts of a Standing that need more than two clusters.
@@ -67,7 +68,7 @@ func (s *survey) outward() {
 	many := s.many()
 	for _, from := range s.all {
 		for _, ns := range from.top.Namespaces {
-			for _, id := range peersOf(from.places[ns]) {
+			for _, id := range links.Peers(from.places[ns]) {
 				if s.find(id) != nil {
 					continue
 				}
@@ -75,10 +76,10 @@ func (s *survey) outward() {
 					From: from.id, To: id, Namespace: ns, State: WayUnheard, Entries: -1, Seconds: -1,
 					Until: confirmedBy(from.places[ns], id),
 				}
-				direct := func(f admin.Status) bool { return f.Spec.Namespace == ns && namedFor(&f.Spec, id) }
-				if producers := kafkaFeeds(from.feeds, ns, ""); len(producers) > 0 &&
+				direct := func(f admin.Status) bool { return f.Spec.Namespace == ns && links.NamedFor(&f.Spec, id) }
+				if producers := links.KafkaFeeds(from.feeds, ns, ""); len(producers) > 0 &&
 					!slices.ContainsFunc(from.feeds, direct) {
-					way.State, way.Topic = stateOf(producers), linkOf(&producers[0]).Topic
+					way.State, way.Topic = links.StateOf(producers), links.KafkaLink(&producers[0]).Topic
 				}
 				if many || way.Topic != "" {
 					s.Ways = append(s.Ways, way)
@@ -107,7 +108,7 @@ func (s *survey) unlinked() {
 		return
 	}
 	none := func(w *Way) bool {
-		return w.State == WayNone && !slices.Contains(clustersOf(s.find(w.To).places[w.Namespace], w.Namespace), w.From)
+		return w.State == WayNone && !slices.Contains(links.Senders(s.find(w.To).places[w.Namespace], w.Namespace), w.From)
 	}
 	s.Ways = slices.DeleteFunc(s.Ways, func(w Way) bool {
 		closed := func(c Cluster) bool { return c.Cluster == w.From && c.Clients == "closed" }

@@ -1,4 +1,4 @@
-package switchover
+package report
 
 import (
 	"bytes"
@@ -11,24 +11,25 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 )
 
 // uncovered adds to a report the databases and namespaces of which To has nothing from From. Only
 // From knows all of them, and it is asked if the failover was forced while it answered.
-func (r *Run) uncovered(report *Report, to *replaypb.TopologyResponse) {
-	top := cmp.Or(r.answering, to)
+func (f *Failover) uncovered(report *Report, to *replaypb.TopologyResponse) {
+	top := cmp.Or(f.Answering, to)
 	names := report.namespaces
-	if len(r.Namespaces) == 0 {
+	if len(f.Asked) == 0 {
 		names = top.Namespaces
 	}
-	for _, ns := range WithDatabases(top, slices.Concat(names, r.Namespaces)) {
+	for _, ns := range links.WithDatabases(top, slices.Concat(names, f.Asked)) {
 		came := slices.ContainsFunc(report.Have, func(h Have) bool { return h.Namespace == ns }) ||
 			slices.ContainsFunc(report.Relayed, func(h Relayed) bool { return h.Namespace == ns })
 		if !came && slices.Contains(top.Namespaces, ns) {
 			report.Unreplicated = append(report.Unreplicated, ns)
 		}
 	}
-	if r.answering != nil {
+	if f.Answering != nil {
 		return
 	}
 	report.Unknown = map[string][]int{}
@@ -44,7 +45,7 @@ func (r *Run) uncovered(report *Report, to *replaypb.TopologyResponse) {
 // gaps writes what the positions of the report don't cover.
 func (report *Report) gaps(b *bytes.Buffer) {
 	if len(report.Unreplicated) > 0 {
-		fmt.Fprintf(b, "\n%s.\n", report.neverReached())
+		fmt.Fprintf(b, "\n%s.\n", report.NeverReached())
 	}
 	if len(report.Unknown) == 0 {
 		return
@@ -56,7 +57,8 @@ func (report *Report) gaps(b *bytes.Buffer) {
 	}
 }
 
-func (report *Report) neverReached() string {
+// NeverReached describes Unreplicated.
+func (report *Report) NeverReached() string {
 	return fmt.Sprintf("No write of %s to these namespaces and databases ever reached %s: %s",
 		report.From, report.To, strings.Join(report.Unreplicated, ", "))
 }

@@ -1,4 +1,6 @@
-package switchover
+// Package status finds out how clusters stand to each other: which is the primary of a namespace, which
+// replicates to which, and what would be lost if one died. It changes nothing.
+package status
 
 import (
 	"context"
@@ -7,8 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/primaries"
 	"github.com/zankv/zankv/cluster/peer/profile"
 )
 
@@ -17,6 +21,8 @@ type Standing struct {
 	At       string    `json:"at"`
 	Clusters []Cluster `json:"clusters"`
 	Ways     []Way     `json:"ways"`
+	// Namespaces name the primary of each namespace that replicates.
+	Namespaces []primaries.Verdict `json:"namespaces,omitempty"`
 	// Unreplicated are the namespaces and databases that would be lost with their cluster.
 	Unreplicated []Unreplicated `json:"unreplicated,omitempty"`
 	// Silent are the addresses of nodes that didn't answer, if no node of their cluster did.
@@ -49,10 +55,10 @@ type Cluster struct {
 
 // Ways of a Way's changes.
 const (
-	WayRuns    = "running"
-	WayPaused  = "paused"
-	WayIdle    = "no syncer"
-	WayNone    = "no changefeed" // something else may carry the changes
+	WayRuns    = links.Runs
+	WayPaused  = links.Paused
+	WayIdle    = links.Idle
+	WayNone    = links.None
 	WayDead    = "source silent"
 	WayMissing = "not replicated" // the target lacks the namespace
 	WayRelayed = "relayed"
@@ -87,7 +93,7 @@ type Way struct {
 // each. If there are more than two clusters, it also asks those that changefeeds lead to. kafka has URIs
 // that replace those of links with the same topic.
 func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
-	s := &survey{Standing: &Standing{At: now()}, tried: map[string]bool{}, topics: topics{uris: kafka}}
+	s := &survey{Standing: &Standing{At: time.Now().UTC().Format(time.RFC3339)}, tried: map[string]bool{}, topics: links.Topics{URIs: kafka}}
 	defer s.close()
 	for _, node := range nodes {
 		if answers, err := s.ask(ctx, node); err != nil {
@@ -99,6 +105,9 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 	if len(s.all) == 0 {
 		return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their gRPC port (12382 by "+
 			"default) can be reached from here", "no node answers")
+	}
+	if err := s.followSwitches(ctx); err != nil {
+		return nil, err
 	}
 	if err := s.follow(ctx); err != nil {
 		return nil, err
@@ -126,6 +135,7 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 	s.gaps()
 	s.unlinked()
 	s.lacks(ctx)
+	s.primaries()
 	return s.Standing, nil
 }
 
@@ -134,11 +144,9 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 	c := Cluster{Cluster: to.id}
 	open, closed := false, false
 	for _, ns := range to.top.Namespaces {
-		roles, err := to.peer.Roles(ctx, ns)
-		if err != nil {
-			return err
+		if side := to.sides[ns]; side != nil {
+			open, closed = open || !side.Closed(), closed || !side.Open()
 		}
-		open, closed = open || !roles.Closed(), closed || !roles.Open()
 		until := map[string]int64{}
 		for _, p := range to.places[ns] {
 			c.Conflicts, c.Diverged = c.Conflicts+p.ConflictRows, c.Diverged+p.Diverged
@@ -178,12 +186,12 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 
 func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	way := Way{From: from.id, To: to.id, Namespace: namespace}
-	r := &Run{Options: Options{From: from.peer, To: to.peer}, state: &State{From: Party{Cluster: from.id}, To: Party{Cluster: to.id}, Namespaces: []string{namespace}}}
+	link := links.Link{From: links.End{Cluster: from.peer, ID: from.id}, To: links.End{Cluster: to.peer, ID: to.id}}
 	var err error
-	if way.State, way.Topic, err = r.feedState(ctx); err != nil {
+	if way.State, way.Topic, err = link.State(ctx, []string{namespace}); err != nil {
 		return way, err
 	}
-	l, err := r.lagNow(ctx, namespace)
+	l, err := link.Lag(ctx, namespace)
 	if err != nil {
 		if f := failure.Of(err); f.Code == failure.Refused { // it needs a full sync
 			way.Entries, way.Seconds, way.Problem = -1, -1, f.Message
@@ -191,49 +199,25 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 		}
 		return way, err
 	}
-	way.Entries, way.Until = int64(l.entries), l.time
-	if l.entries > 0 && l.time > 0 {
-		way.Seconds = max(0, time.Since(time.Unix(0, l.time)).Seconds())
-	}
-	err = r.addLibraries(ctx, &way)
+	way.Entries, way.Until, way.Seconds = int64(l.Entries), l.Time, l.Behind().Seconds()
+	err = addLibraries(ctx, link, &way)
 	return way, err
 }
 
-// feedState returns the best state of the links from From to To, and the topic if that link goes
-// through Kafka.
-func (r *Run) feedState(ctx context.Context) (state, topic string, err error) {
-	service, err := admin.Dial(r.From.Nodes())
+// addLibraries adds the changes of libraries that To lacks to a way's lag, as one entry each.
+func addLibraries(ctx context.Context, link links.Link, way *Way) error {
+	from, to, err := link.Contents(ctx, way.Namespace)
 	if err != nil {
-		return "", "", err
+		return err
 	}
-	defer service.Close()
-	feeds, err := r.feeds(ctx, service, r.To, r.state.To.Cluster)
-	state = stateOf(feeds)
-	for _, ns := range r.state.Namespaces {
-		if state == WayRuns || err != nil {
-			break
+	differing, err := diff.Libraries(ctx, from, to, 0)
+	for _, l := range differing {
+		if !l.Unreplicated() {
+			continue
 		}
-		var other, name string
-		other, name, err = throughKafka(ctx, r.From, r.To, r.state.From.Cluster, ns)
-		if name != "" && slices.Index(wayStates, other) >= slices.Index(wayStates, state) {
-			state, topic = other, name
+		if way.Entries++; l.Time() != 0 {
+			way.Seconds = max(way.Seconds, time.Since(time.Unix(0, l.Time())).Seconds())
 		}
 	}
-	return state, topic, err
-}
-
-func stateOf(feeds []admin.Status) string {
-	state := WayNone
-	for _, f := range feeds {
-		switch {
-		case f.Spec.Paused && state == WayNone:
-			state = WayPaused
-		case f.Spec.Paused:
-		case owned(&f):
-			return WayRuns
-		default:
-			state = WayIdle
-		}
-	}
-	return state
+	return err
 }

@@ -1,4 +1,4 @@
-package switchover
+package status
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 )
 
 // Unreplicated is a namespace or database of which no other cluster has a complete copy.
@@ -80,15 +81,15 @@ func (w *Way) carries() bool { return w != nil && w.Entries >= 0 }
 // atRisk reports whether a cluster may have data of its own in a namespace: clients can write to
 // it, or it has keys that no other cluster has sent. A standby needs no way back.
 func atRisk(ctx context.Context, k known, namespace string) (bool, error) {
-	roles, err := rolesOf(ctx, k.peer, namespace)
+	roles, err := links.RolesOf(ctx, k.peer, namespace)
 	if err != nil || !roles.Closed() {
 		return true, err
 	}
 	places, err := k.peer.Places(ctx, namespace)
-	if err != nil || len(clustersOf(places, namespace)) > 0 {
+	if err != nil || len(links.Senders(places, namespace)) > 0 {
 		return false, err
 	}
-	keys, err := keysOf(ctx, k.peer, namespace)
+	keys, err := links.KeysOf(ctx, k.peer, namespace)
 	if err != nil && failure.Of(err).Code == failure.NotSupported {
 		return true, nil
 	}

@@ -1,16 +1,18 @@
-package switchover
+package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/replay"
-	"github.com/zankv/zankv/replay/syncer"
 )
 
 // known is a cluster that answers.
@@ -19,6 +21,7 @@ type known struct {
 	peer   *client.Cluster
 	top    *replaypb.TopologyResponse
 	places map[string][]*replaypb.PlacesResponse // by namespace
+	sides  map[string]*primacy.Side              // by namespace, without databases
 	feeds  []admin.Status
 }
 
@@ -28,7 +31,7 @@ type survey struct {
 	all   []known
 	tried map[string]bool // addresses
 	// topics reads the Kafka topics of sources that don't answer.
-	topics topics
+	topics links.Topics
 }
 
 func (s *survey) close() {
@@ -45,7 +48,8 @@ func (s *survey) find(id string) *known {
 	return nil
 }
 
-// ask adds the cluster of some nodes. It returns false if none of them answers.
+// ask adds the cluster of some nodes. It returns false if none of them answers, or if a partition has no
+// leader.
 func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err error) {
 	for _, node := range nodes {
 		s.tried[node] = true
@@ -56,7 +60,12 @@ func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err er
 		return err == nil, ctx.Err()
 	}
 	k.id = k.top.Cluster
-	if k.feeds, err = listFeeds(ctx, k.peer, ""); err != nil {
+	k.sides, err = k.peer.Sides(ctx, client.WithProfiles(k.top, k.top.Namespaces), 0)
+	if err != nil || slices.ContainsFunc(slices.Collect(maps.Values(k.sides)), unknown) {
+		k.peer.Close()
+		return false, cmp.Or(ctx.Err(), err)
+	}
+	if k.feeds, err = links.ListFeeds(ctx, k.peer, ""); err != nil {
 		s.Unchecked = append(s.Unchecked, fmt.Sprintf("the changefeeds of %s: %v", k.id, err))
 	}
 	s.all = append(s.all, k)
@@ -71,22 +80,14 @@ func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err er
 	return true, nil
 }
 
-// listFeeds returns the changefeeds of a cluster's namespace, or of all for "".
-func listFeeds(ctx context.Context, c *client.Cluster, namespace string) ([]admin.Status, error) {
-	service, err := admin.Dial(c.Nodes())
-	if err != nil {
-		return nil, err
-	}
-	defer service.Close()
-	return service.List(ctx, namespace)
-}
+func unknown(side *primacy.Side) bool { return !side.Known() }
 
 // ids returns the clusters that answer, and those that they know of.
 func (s *survey) ids() (ids []string) {
 	for _, k := range s.all {
 		ids = append(ids, k.id)
 		for _, places := range k.places {
-			ids = append(ids, neighbours(places)...)
+			ids = append(ids, links.Neighbours(places)...)
 		}
 	}
 	slices.Sort(ids)
@@ -95,29 +96,6 @@ func (s *survey) ids() (ids []string) {
 
 // many reports whether there are more than two clusters.
 func (s *survey) many() bool { return len(s.ids()) > 2 }
-
-// neighbours returns the clusters that a namespace gets changes of, or sends changes to.
-func neighbours(places []*replaypb.PlacesResponse) (ids []string) {
-	for _, p := range places {
-		for _, o := range client.Origins(p) {
-			ids = append(ids, o.Cluster)
-		}
-	}
-	ids = append(ids, peersOf(places)...)
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
-// peersOf returns the clusters that take the changes of a namespace.
-func peersOf(places []*replaypb.PlacesResponse) (ids []string) {
-	for _, p := range places {
-		for _, peer := range p.Peers {
-			ids = append(ids, peer.Cluster)
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
 
 // follow asks the clusters that changefeeds lead to, if there are more than two clusters.
 func (s *survey) follow(ctx context.Context) error {
@@ -136,9 +114,4 @@ func (s *survey) follow(ctx context.Context) error {
 		s.Unreachable = slices.DeleteFunc(s.ids(), func(id string) bool { return s.find(id) != nil })
 	}
 	return nil
-}
-
-// namedFor reports whether a syncer has defined a changefeed for the direct way to a cluster.
-func namedFor(spec *changefeed.Spec, cluster string) bool {
-	return spec.ID == syncer.ChangefeedID(spec.Namespace, cluster)
 }

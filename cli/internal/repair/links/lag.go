@@ -1,0 +1,139 @@
+package links
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/partition/primacy"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// Lag is how far To is behind From.
+type Lag struct {
+	Entries uint64
+	Time    int64 // To has every change up to this time (ns since 1970); 0 if unknown
+}
+
+// Add adds the lag of another namespace.
+func (l *Lag) Add(m Lag) {
+	l.Entries += m.Entries
+	if l.Time == 0 || m.Time != 0 && m.Time < l.Time {
+		l.Time = m.Time
+	}
+}
+
+// Behind returns the age of the oldest change that To may lack.
+func (l Lag) Behind() time.Duration {
+	if l.Entries == 0 || l.Time <= 0 {
+		return 0
+	}
+	return max(0, time.Since(time.Unix(0, l.Time)))
+}
+
+// Lag compares To's checkpoints with the last events of From's partitions. It fails with failure.Refused if
+// a pair of partitions that can share keys has no checkpoint, or is in a full sync.
+func (l Link) Lag(ctx context.Context, namespace string) (Lag, error) {
+	sources, from, err := PlacesAndCut(ctx, l.From.Cluster, namespace)
+	if err != nil {
+		return Lag{}, err
+	}
+	places, to, err := PlacesAndCut(ctx, l.To.Cluster, namespace)
+	if err != nil {
+		return Lag{}, err
+	}
+	all := Lag{Time: math.MaxInt64}
+	for n, source := range sources {
+		sharing := from.Sharing(uint32(n), to)
+		for target := range sharing.All() {
+			s := placeOf(places[target], l.From.ID, namespace, uint32(n))
+			if err := l.usable(s, namespace, n, target); err != nil {
+				return Lag{}, err
+			}
+			if there := event.History(s.Sender.GetHistory()); there.Differs(event.History(source.GetHistory())) {
+				return Lag{}, failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: "+
+					"zankv-cdc changefeed query --nodes "+l.From.String(),
+					"%s was rebuilt: partition %s-%d of %s holds changes of %s-%d from the lost log",
+					l.From.ID, namespace, target, l.To.ID, namespace, n)
+			}
+			all.Time = min(all.Time, s.Time)
+		}
+		all.Entries += furthest(places, sharing, l.From.ID, namespace, uint32(n), Position(source.LastEvent))
+	}
+	return all, nil
+}
+
+// PlacesAndCut returns the places of a namespace, and how it is divided into partitions.
+func PlacesAndCut(ctx context.Context, c *client.Cluster, namespace string,
+) ([]*replaypb.PlacesResponse, store.Partitioning, error) {
+	cut, err := CutOf(ctx, c, namespace)
+	if err != nil {
+		return nil, cut, err
+	}
+	places, err := c.PlacesOf(ctx, namespace, int(cut.Partitions))
+	return places, cut, err
+}
+
+// Sender returns a partition's record of a sender as the store has it, or nil if there is none.
+func Sender(p *replaypb.PlacesResponse, id store.SenderID) *store.Sender {
+	s := placeOf(p, id.Cluster, id.Namespace, id.Partition)
+	if s == nil {
+		return nil
+	}
+	at := &store.Sender{Reached: checkpoint(s.Reached), History: event.History(s.Sender.GetHistory())}
+	if s.Base != nil {
+		at.Sync = new(store.FullSync)
+	}
+	return at
+}
+
+func checkpoint(at *replaypb.Cursor) store.MutationPosition {
+	return store.MutationPosition{Position: Position(at.GetPosition()), Done: at.GetDone()}
+}
+
+// furthest returns the number of entries that the slowest target partition lacks, of those that can
+// share keys with the sender n.
+func furthest(places []*replaypb.PlacesResponse, sharing store.Numbers, cluster, namespace string, n uint32, end event.Position) (entries uint64) {
+	for target := range sharing.All() {
+		if at := placeOf(places[target], cluster, namespace, n).GetReached(); primacy.Behind(checkpoint(at), end) {
+			entries = max(entries, end.Index-min(end.Index, at.GetPosition().GetIndex()), 1)
+		}
+	}
+	return entries
+}
+
+// placeOf returns a partition's record of a sender, or nil if there is none.
+func placeOf(p *replaypb.PlacesResponse, cluster, namespace string, n uint32) *replaypb.SenderPlace {
+	for _, s := range p.Senders {
+		if s.Sender.GetCluster() == cluster && s.Sender.GetNamespace() == namespace && s.Sender.GetPartition() == n {
+			return s
+		}
+	}
+	return nil
+}
+
+func (l Link) usable(s *replaypb.SenderPlace, namespace string, n int, target uint32) error {
+	switch {
+	case s == nil:
+		return failure.New(failure.Refused, fmt.Sprintf("start it, and wait until it has caught up: zankv-cdc sync --source %s --target %s --namespace %s", l.From, l.To, namespace),
+			"no syncer has ever replicated partition %s-%d of %s to partition %s-%d of %s",
+			namespace, n, l.From.ID, namespace, target, l.To.ID)
+	case s.Base == nil && Position(s.Reached.GetPosition()).IsZero() && s.Reached.GetDone() == 0 && s.Time == 0:
+		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: zankv-cdc "+
+			"changefeed query --nodes "+l.From.String(),
+			"the full sync of partition %s-%d of %s into %s-%d of %s hasn't begun", namespace, n, l.From.ID, namespace, target, l.To.ID)
+	case s.Base != nil:
+		return failure.New(failure.Refused, "wait until it is done: zankv-cdc changefeed query --nodes "+l.From.String(),
+			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n, l.From.ID, namespace, target, l.To.ID, s.Through)
+	case s.NeedsSync != "" && len(s.Missing) > 0:
+		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync",
+			"%s-%d of %s needs a full sync from %s: %s",
+			namespace, target, l.To.ID, l.From.ID, s.NeedsSync)
+	}
+	return nil
+}
