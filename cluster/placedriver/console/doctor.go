@@ -16,6 +16,12 @@ type Doctor interface {
 	Problems(ctx context.Context, nodes []string, dial direct.Dial) ([]Problem, error)
 }
 
+// FarDoctor is a Doctor that can also ask other clusters.
+type FarDoctor interface {
+	// WithPeers returns a Doctor that asks them with ctx, which has no token, and through dial.
+	WithPeers(ctx context.Context, dial direct.Dial) Doctor
+}
+
 // Problem is a finding of a Doctor.
 type Problem struct {
 	Code                  string
@@ -97,8 +103,12 @@ func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.callContext(ctx, nil), examWithin)
+	ctx, cancel := context.WithTimeout(ctx, examWithin)
 	defer cancel()
-	problems, err := c.opts.Doctor.Problems(ctx, nodes, c.opts.Dial)
+	doctor := c.opts.Doctor
+	if far, ok := doctor.(FarDoctor); ok {
+		doctor = far.WithPeers(ctx, c.opts.DialPeer)
+	}
+	problems, err := doctor.Problems(c.callContext(ctx, nil), nodes, c.opts.Dial)
 	return problems, errors.Join(err, ctx.Err())
 }

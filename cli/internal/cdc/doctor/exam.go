@@ -29,20 +29,27 @@ func (e Exam) Run(ctx context.Context) (Report, error) {
 		return report, err
 	}
 	report.Links(ctx, cluster, all, time.Now(), client.Dial)
+	report.Primaries(ctx, cluster, all, time.Now(), &Peers{ctx, client.Dial})
 	err = report.Cluster(ctx, cluster, err)
 	return report, err
 }
 
-// ForConsole is the console's doctor. It leaves out the nodes' health, which the console has. It asks no
-// other cluster, because ctx may carry this cluster's token.
-type ForConsole struct{}
+// ForConsole is the console's doctor. It leaves out the nodes' health, which the console has. It asks
+// other clusters only for their roles, and never with the context of Problems, which may carry this cluster's token.
+type ForConsole struct{ peers *Peers }
+
+// WithPeers implements console.FarDoctor.
+func (ForConsole) WithPeers(ctx context.Context, dial direct.Dial) console.Doctor {
+	return ForConsole{&Peers{ctx, func(nodes []string) *client.Cluster { return client.DialThrough(dial, nodes) }}}
+}
 
 // Problems implements console.Doctor.
-func (ForConsole) Problems(ctx context.Context, nodes []string, dial direct.Dial) ([]console.Problem, error) {
+func (d ForConsole) Problems(ctx context.Context, nodes []string, dial direct.Dial) ([]console.Problem, error) {
 	cluster := client.DialThrough(dial, nodes)
 	defer cluster.Close()
 	report, all, err := Exam{Nodes: nodes}.changefeeds(ctx, cluster, dial)
 	report.Links(ctx, cluster, all, time.Now(), nil)
+	report.Primaries(ctx, cluster, all, time.Now(), d.peers)
 	namespaces := map[string]string{}
 	for i := range all {
 		namespaces[all[i].Spec.ID] = all[i].Spec.Namespace
