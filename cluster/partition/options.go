@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition/intake"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/wal"
 )
@@ -87,6 +88,8 @@ type Options struct {
 	// namespace's role, which goes before SyncerOnly. It must not block, and its result may change only
 	// once, from HomeUnknown. Until then a partition that was never switched admits no write.
 	HomeRole func() HomeRole
+	// HomeOrder returns the order that goes with a known HomeRole. It may be nil, and its Revision 0.
+	HomeOrder func() primacy.Order
 	// StartClosed lets only the syncer write after the partition was down. The first leader since then
 	// switches the role. A replica that restarts while others serve changes nothing.
 	StartClosed bool

@@ -117,7 +117,7 @@ func (ld *leader) giveRole() {
 	ld.proposer.takeBackOffer()
 	b := ld.evaluator.openBatch()
 	if ld.roleless {
-		b.Put(store.RoleChange(ld.returning.maybe || ld.home != HomeOpen))
+		ld.putFirstRole(b)
 		b.role = new(store.Role)
 	} else {
 		state := ld.applier.store.State()
@@ -125,6 +125,18 @@ func (ld *leader) giveRole() {
 	}
 	ld.initial = b
 	ld.proposer.offerBatch()
+}
+
+// putFirstRole adds the role of giveRole to a batch. A database also takes the order of its namespace.
+func (ld *leader) putFirstRole(b *batch) {
+	closed := ld.returning.maybe || ld.home != HomeOpen
+	if !ld.inherits() || ld.opts.HomeOrder == nil || ld.opts.HomeOrder().Revision == 0 {
+		b.Put(store.RoleChange(closed))
+		return
+	}
+	first := primacy.Partition{}.Follow(ld.opts.HomeOrder(), ld.applier.store.State().LastEvent)
+	first.Switched, first.Closed = true, closed
+	putSwitch(b, new(primacy.Holder), &primacy.Holder{Role: first})
 }
 
 // refuseClient refuses a client's write while only the syncer may write. The refusal is answered

@@ -22,7 +22,7 @@ func (r *Replica) Switch() Switch { return Switch{r} }
 // Switched is a partition after a request.
 type Switched struct {
 	Role    store.Role
-	Mark    store.OrderMark
+	Marked  primacy.Partition // the same role, with its mark
 	History event.History
 	// Record is the current one, in partition 0 of a namespace. Records says that the partition can store it.
 	Record  primacy.Record
@@ -86,7 +86,7 @@ func (s Switch) evaluate(request primacy.Request, result *Switched) (*batch, err
 	if !formatted && request.Order == nil {
 		after.Role.OrderMark = store.OrderMark{}
 	}
-	*result = Switched{r.lead.role, after.Role.OrderMark, before.History, after.Record.Current(after.Role), records}
+	*result = Switched{r.lead.role, after.Role, before.History, after.Record.Current(after.Role), records}
 	if after.Role == before.Role && after.Record.Revision == before.Record.Revision {
 		return nil, err
 	}

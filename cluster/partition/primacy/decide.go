@@ -160,14 +160,15 @@ func (d *decision) abort() error {
 		return err
 	}
 	to, before := d.call.To, d.Switch.To
-	later := to.Heard != before.Heard && to.Heard.Above(d.rank()) && to.Heard.Cluster != d.Holder.Cluster
+	opened := to.Generation > before.Generation && to.Above(d.rank())
+	heard := to.Heard != before.Heard && to.Heard.Above(d.rank()) && to.Heard.Cluster != d.Holder.Cluster
 	switch {
 	case to.Open && (!before.Open || to.Generation != before.Generation):
 		return refuse("clients can write to %s, so %s stays closed", to.Cluster, d.Holder.Cluster)
 	case d.call.Force:
 	case to.State == "":
 		return refuse("%s doesn't answer, and may be open; --force reopens %s anyway", to.Cluster, d.Holder.Cluster)
-	case to.Generation > before.Generation || later:
+	case opened || heard:
 		return refuse("%s or another cluster was opened after the switchover began; --force reopens %s anyway",
 			to.Cluster, d.Holder.Cluster)
 	}

@@ -46,6 +46,14 @@ func (p Partition) Follow(o Order, last event.Position) Partition {
 	return p
 }
 
+// AsOrder returns the order that gives a new database this partition's role. With its revision, the database
+// refuses an earlier order that is still on its way.
+func (p Partition) AsOrder() Order {
+	return Order{
+		Revision: p.Revision, Closed: p.Closed, Leaving: p.Leaving, Generation: p.Generation, Sole: p.Sole, Heard: p.Heard,
+	}
+}
+
 // Switch returns the role after a call that reaches the partition without a record: the namespace has none,
 // partition 0 has no leader, or the caller has named a single database. now is in ms since 1970.
 func (p Partition) Switch(c *Call, now int64) (Partition, error) {

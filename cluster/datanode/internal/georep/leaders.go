@@ -65,7 +65,7 @@ func always(r request) func(meta.PartitionID) request {
 type answer struct {
 	nodeapi.Role
 	History   event.History    `json:"history,omitzero"`
-	Revision  uint64           `json:"revision,omitempty"`
+	Order     primacy.Order    `json:"order,omitzero"` // the partition's role
 	LastEvent event.Position   `json:"last_event,omitzero"`
 	Record    primacy.Record   `json:"record,omitzero"`
 	Records   bool             `json:"records,omitempty"`
@@ -249,7 +249,7 @@ func (l *leaders) askReplica(ctx context.Context, replica *partition.Replica, r 
 		Partition: replica.Name(), SyncerWriteOnly: got.Role.SyncerOnly, Position: Since(got.Role), Leader: l.self,
 		Generation: got.Role.Generation.Number, Sole: got.Role.Generation.Sole,
 	}
-	a.History, a.Revision, a.LastEvent, a.Records = got.History, got.Mark.Revision, got.Mark.LastEvent, got.Records
+	a.History, a.Order, a.LastEvent, a.Records = got.History, got.Marked.AsOrder(), got.Marked.LastEvent, got.Records
 	if got.Records {
 		a.Record = got.Record
 	}

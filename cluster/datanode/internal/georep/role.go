@@ -13,7 +13,6 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -25,7 +24,7 @@ type Roles struct {
 	Switches *Switches
 	mu       struct {
 		sync.Mutex
-		homes map[int64]partition.HomeRole // by a database's magic code
+		homes map[int64]inheritance // by a database's magic code
 	}
 }
 
@@ -33,7 +32,7 @@ type Roles struct {
 func NewRoles(self meta.NodeID, cluster string, m meta.Store, t *replicas.Table, nodes *http.Client) *Roles {
 	l := &leaders{self: self, meta: m, table: t, nodes: nodes}
 	s := &Roles{leaders: l, Switches: &Switches{leaders: l, cluster: cluster}}
-	s.mu.homes = map[int64]partition.HomeRole{}
+	s.mu.homes = map[int64]inheritance{}
 	return s
 }
 

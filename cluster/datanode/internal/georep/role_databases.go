@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
 // A database has the role of its namespace, its home. Two orders make sure of that:
@@ -79,27 +80,38 @@ func (l *leaders) missedDatabases(ctx context.Context, asked []meta.PartitionID,
 
 // OfHome returns a namespace's current role, as the first of its partitions that answers has it. The
 // partitions differ only before a switch is complete, and that switch covers the databases too.
-func (s *Roles) OfHome(ctx context.Context, home string) (partition.HomeRole, error) {
+func (s *Roles) OfHome(ctx context.Context, name string) (partition.HomeRole, error) {
+	h, err := s.askHome(ctx, name)
+	return h.role, err
+}
+
+// inheritance is the role of a home, as a database gets it.
+type inheritance struct {
+	role  partition.HomeRole
+	order primacy.Order
+}
+
+func (s *Roles) askHome(ctx context.Context, name string) (inheritance, error) {
 	for number := 0; ; number++ {
-		ns := s.meta.View().Namespaces[home]
+		ns := s.meta.View().Namespaces[name]
 		if ns == nil {
-			return partition.HomeUnswitched, nil
+			return inheritance{role: partition.HomeUnswitched}, nil
 		}
-		id := meta.PartitionID{Namespace: home, Number: number % len(ns.Partitions)}
+		id := meta.PartitionID{Namespace: name, Number: number % len(ns.Partitions)}
 		try, cancel := context.WithTimeout(ctx, nodeapi.PeerTimeout)
-		got, err := s.Ask(try, id)
+		got, err := s.askOnce(try, id, request{Whole: true})
 		cancel()
 		switch {
 		case err != nil:
 			if wait.For(ctx, rolePause) != nil {
-				return partition.HomeUnknown, err
+				return inheritance{}, err
 			}
 		case got.SyncerWriteOnly:
-			return partition.HomeClosed, nil
+			return inheritance{partition.HomeClosed, got.Order}, nil
 		case got.Position != "":
-			return partition.HomeOpen, nil
+			return inheritance{partition.HomeOpen, got.Order}, nil
 		default:
-			return partition.HomeUnswitched, nil
+			return inheritance{role: partition.HomeUnswitched}, nil
 		}
 	}
 }
@@ -110,11 +122,19 @@ func (s *Roles) HomeRole(ns *meta.Namespace) func() partition.HomeRole {
 		return nil
 	}
 	magic := ns.MagicCode
-	return func() partition.HomeRole {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.mu.homes[magic]
-	}
+	return func() partition.HomeRole { return s.inherited(magic).role }
+}
+
+// HomeOrder returns partition.Options.HomeOrder for a namespace.
+func (s *Roles) HomeOrder(ns *meta.Namespace) func() primacy.Order {
+	magic := ns.MagicCode
+	return func() primacy.Order { return s.inherited(magic).order }
+}
+
+func (s *Roles) inherited(magic int64) inheritance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.homes[magic]
 }
 
 // Inherit asks once for the home's role of each database, until ctx ends. The answer may grow old,
@@ -124,10 +144,10 @@ func (s *Roles) Inherit(ctx context.Context) error {
 	defer asking.Wait()
 	for view := range s.meta.Watch(ctx) {
 		s.mu.Lock()
-		maps.DeleteFunc(s.mu.homes, func(magic int64, _ partition.HomeRole) bool { return view.Purged(magic) != nil })
+		maps.DeleteFunc(s.mu.homes, func(magic int64, _ inheritance) bool { return view.Purged(magic) != nil })
 		for _, ns := range view.Namespaces {
 			if _, asked := s.mu.homes[ns.MagicCode]; ns.Database != 0 && !asked {
-				s.mu.homes[ns.MagicCode] = partition.HomeUnknown
+				s.mu.homes[ns.MagicCode] = inheritance{}
 				asking.Go(func() { s.inheritFor(ctx, &ns.Namespace) })
 			}
 		}
@@ -137,7 +157,7 @@ func (s *Roles) Inherit(ctx context.Context) error {
 }
 
 func (s *Roles) inheritFor(ctx context.Context, db *meta.Namespace) {
-	role, err := s.OfHome(ctx, database.Home(db.Name, db.Database))
+	role, err := s.askHome(ctx, database.Home(db.Name, db.Database))
 	if err != nil {
 		return // the node stops
 	}

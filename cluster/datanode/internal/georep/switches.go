@@ -232,7 +232,7 @@ func (f *family) side(all []answer) primacy.Side {
 		since, _ := event.ParsePosition(cmp.Or(a.Position, "0-0")) // a leader has written it
 		s.Partitions = append(s.Partitions, primacy.Part{
 			Namespace: a.id.Namespace, Number: uint32(a.id.Number), Error: a.Error, Closed: a.SyncerWriteOnly,
-			Since: since, History: a.History, Revision: a.Revision, LastEvent: a.LastEvent,
+			Since: since, History: a.History, Revision: a.Order.Revision, LastEvent: a.LastEvent,
 		})
 	}
 	return s
