@@ -124,8 +124,12 @@ func (m *Move) TakeOver(ctx context.Context, to *admin.Client, cluster string, o
 	return err
 }
 
-// Retire removes the changefeed from its cluster, so that it holds no log there.
+// Retire removes the changefeed from its cluster, so that it holds no log there. It leaves one that a later
+// switch has brought back.
 func (m *Move) Retire(ctx context.Context, from *admin.Client) error {
+	if there, err := from.Get(ctx, m.Spec.ID); err == nil && there.Spec.Turn() > m.Spec.Turn() {
+		return nil
+	}
 	return remove(ctx, from, m.Spec.ID)
 }
 

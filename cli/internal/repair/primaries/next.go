@@ -107,6 +107,11 @@ func granted(a, b *primacy.Side, in Intent) Step {
 		return tooLate(a, b)
 	case !b.Agreed():
 		return Step{Action: Wait}
+	case b.Heard.Above(grant.To), a.Heard.Above(grant.To) && b.Generation < grant.To.Generation:
+		// There is a later primary. The changefeeds stay paused, because they may run there.
+		return step(Undo, a, primacy.Call{Kind: primacy.Finish})
+	case b.State == primacy.Leaving:
+		return refuse("a switchover from %s to %s is under way", b.Cluster, b.Switch.To.Cluster)
 	case b.Generation >= grant.To.Generation:
 		return step(TakeOver, a, primacy.Call{Kind: primacy.Finish})
 	default:

@@ -158,6 +158,8 @@ func (n *namespace) unfinished(a *Cluster) {
 // stuck replaces the commands of a switch that can't go forward.
 func (n *namespace) stuck(a, b *Cluster, command string) {
 	switch n.Next = ""; {
+	case a.State == primacy.Leaving && b.SomeOpen() && a.Sole && a.Rank().Above(b.Rank()):
+		n.Next = n.close(b)
 	case a.State == primacy.Leaving && b.SomeOpen():
 		n.Next = n.close(a)
 	case a.State == primacy.Leaving:

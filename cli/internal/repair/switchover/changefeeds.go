@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -85,10 +84,7 @@ func eachMove(moves []succession.Move, c *client.Cluster, do func(*succession.Mo
 
 // unchanged returns a check that a namespace's record still has the revision that was read.
 func unchanged(roles cluster, namespace string, read *primacy.Side) succession.Check {
-	var mu sync.Mutex // the moves check in parallel
 	return func(ctx context.Context) error {
-		mu.Lock()
-		defer mu.Unlock()
 		now, err := roles.Sides(ctx, []string{namespace}, 0)
 		if err == nil && (now[namespace].Revision != read.Revision || now[namespace].State != read.State) {
 			return errOvertaken
@@ -190,6 +186,11 @@ func (p *planned) takeOver(ctx context.Context) (string, error) {
 		moves, err := movesOf(ctx, p.From, name, r.a[name])
 		if err != nil {
 			return "", err
+		}
+		if len(moves) > 0 { // a run that was held up must not bring them back after a later switch
+			if err := together(ctx, unchanged(r.from, name, r.a[name]), unchanged(r.to, name, r.b[name])); err != nil {
+				return "", err
+			}
 		}
 		// After another opening or closing, To's positions aren't those at which it took over.
 		seamless := r.b[name].Open() && r.b[name].Generation == r.a[name].Switch.Grant.To.Generation

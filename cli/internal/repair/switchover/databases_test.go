@@ -62,7 +62,10 @@ func TestDatabases(t *testing.T) {
 	stop := pairtest.Carry(t, w.A, w.B)
 	pairtest.Arrives(t, inDatabase(t, w.B, 1), "job", "1")
 	write(t, w.B, 3)
+	refusal(t, switchover.Planned(t.Context(), options(nil)), "clients can write to dc-b")
+	w.B.SetClosed(t, true)
 	refusal(t, switchover.Planned(t.Context(), options(nil)), "only dc-b has this database, with 1 key")
+	write(t, w.B, 3)
 	if err := inDatabase(t, w.B, 3).Client.Del(t.Context(), "job").Err(); err != nil {
 		t.Fatal(err)
 	}
