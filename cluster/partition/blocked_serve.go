@@ -84,7 +84,7 @@ func (ld *leader) serve(o offer) {
 	}
 	for e := q.Front(); e != nil; {
 		w, next := e.Value.(*wait), e.Next()
-		if !ld.proposer.landed(w.req) {
+		if !ld.proposer.landed(w.req) || !ld.passesFence(w.req) {
 			ld.deferWait(w)
 		} else if ld.evaluator.holds(o) {
 			ld.runWaiter(w, o)
@@ -193,7 +193,7 @@ func (ld *leader) again(w *wait) {
 }
 
 // deferWait queues a woken command as an ordinary writer, because it can't run before other batches
-// are settled. No other waiter passes it: those behind it are served after it has run.
+// are settled, or because of the fence. No other waiter passes it: those behind it are served after it has run.
 func (ld *leader) deferWait(w *wait) {
 	ld.again(w)
 	w.deferred = true

@@ -39,6 +39,8 @@
 //     position of the switch to that of the next one, which are the same on every replica.
 //  12. A replica that keeps only the log (Options.LogOnly) has the positions, the chain and the
 //     history of the others, and no keys. It never votes, and nobody can read a state from it.
+//  13. While Options.Fence holds or refuses, no client's write is evaluated into a new batch, and no blocked
+//     one is served (fence.go).
 //
 // Changes from other clusters come in through cluster/partition/intake, which has invariants of its own.
 //

@@ -29,6 +29,9 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 	}
 	ld.proposer.takeBackOffer()
 	ld.evaluator.closeOld()
+	if ld.fence == FenceHolds {
+		ld.readFence()
+	}
 	waiting := ld.waiting
 	if ld.retry {
 		ld.retry = false
@@ -54,6 +57,7 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 
 // runLane evaluates a lane up to the first request that has to wait.
 func (ld *leader) runLane(l *lane) {
+	ld.readFence()
 	for !l.failed && !l.blocked && l.next < len(l.reqs) {
 		req := l.reqs[l.next]
 		if l.ends == nil || !l.endUnrun(req) {
@@ -78,6 +82,9 @@ func (ld *leader) admits(l *lane, req *command.Request) bool {
 	flags := demands(req)
 	write := flags&command.Write != 0
 	if write && (ld.roleless || l.ahead == nil && ld.flights.full(l.task != nil || isLarge(req))) {
+		return false
+	}
+	if ld.fence == FenceHolds && l.task == nil && needsOpen(req, flags) {
 		return false
 	}
 	if req.Spec == switchRole && !l.task.gone && ld.inherits() {
@@ -179,7 +186,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case ld.refuseAll(&req.Reply):
 		l.resolve(req, command.Answered)
 		return
-	case ld.role.SyncerOnly && flags&command.Write != 0 && req.Spec.Flags&command.ReadOnly == 0: // XREAD may wait
+	case (ld.role.SyncerOnly || ld.fence == FenceRefuses) && needsOpen(req, flags):
 		ld.refuseClient(l, req)
 		return
 	case ld.lacksSpace(flags):
@@ -193,7 +200,11 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	if l.ahead != nil {
 		ld.proposer.closeBatch() // large content gets an event of its own
 	}
-	b := ld.evaluator.openBatch()
+	b := ld.openFenced()
+	if ld.fence != FenceOpen && needsOpen(req, flags) {
+		l.postpone(req) // it is held or refused next
+		return
+	}
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
 	ctx, err := ld.evaluator.evaluate(l, req, b)
 	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own

@@ -39,6 +39,8 @@ type tenure struct {
 	home     HomeRole // as of the last readRole
 	settled  bool     // the other replicas know that the partition wasn't down (see returning)
 	initial  *batch   // brings the configured role, or tells them that
+
+	fence FenceState // as of the last readFence
 }
 
 func newTenure() tenure { return tenure{waitedFor: make(map[string]bool)} }

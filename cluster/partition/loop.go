@@ -96,6 +96,7 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	if r.Retired() && r.servingNow() {
 		r.stopServing()
 	}
+	r.noteContact(r.hasContact())
 	r.startServing()
 	r.lead.giveRole()
 	for _, f := range work.calls {

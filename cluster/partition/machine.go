@@ -63,6 +63,8 @@ func (r *Replica) LeadershipChanged(l multiraft.Leadership) {
 
 // noteLeadership handles the raft loop's notice of a change of leadership.
 func (r *Replica) noteLeadership(l multiraft.Leadership) {
+	r.noteContact(r.hasContact()) // an outage has lasted until this notice
+	r.noteContact(l.Leader != 0)  // a new leader may serve before it has a lease
 	was := r.leadership
 	r.leadership, r.replies.leader = l, l.Leader
 	r.returning.lead(&l)

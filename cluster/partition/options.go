@@ -93,6 +93,8 @@ type Options struct {
 	// StartClosed lets only the syncer write after the partition was down. The first leader since then
 	// switches the role. A replica that restarts while others serve changes nothing.
 	StartClosed bool
+	// Fence holds or refuses clients' writes while another cluster may be the primary (default: never).
+	Fence Fence
 	// Limits bound the arguments and effects of commands (default command.DefaultLimits).
 	// SinglePartition says that this is the namespace's only partition, HashTags that keys with the
 	// same hash tag are in the same partition.
@@ -129,6 +131,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Observer == nil {
 		o.Observer = noObserver{}
+	}
+	if o.Fence == nil {
+		o.Fence = noFence{}
 	}
 	if o.LogOnly == nil {
 		o.LogOnly = func(uint64) bool { return false }

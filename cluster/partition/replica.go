@@ -40,6 +40,7 @@ type Replica struct {
 	leadership multiraft.Leadership
 	unchecked  unchecked
 	returning  returning
+	outage     outage
 	flights    flights
 	proposer   proposer
 	evaluator  *evaluator
