@@ -84,7 +84,7 @@ type Options struct {
 	// ClockOffset is added to the wall clock wherever it determines versions and expiries. It is
 	// for tests of clusters whose clocks disagree.
 	ClockOffset time.Duration
-	// Clock is the wall clock; nil means time.Now. Timeouts don't use it.
+	// Clock is the wall clock; nil means time.Now. Timeouts don't use it. A jump ahead counts as a stall.
 	Clock func() time.Time
 	// LogFS is the file system of the log; nil means the operating system's.
 	LogFS wal.FS

@@ -30,6 +30,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.Surveys.TopKeysOff(m.Name),
 		Compactor: admin.Compactor{Optimizer: n.admin.Optimizer, Partition: id.String()},
+		Fence:     n.primary.Fence(m),
 		NamesKeys: func() bool { return n.namesKeys(id.Namespace) },
 	}
 }

@@ -17,9 +17,15 @@
 //  4. A node that starts takes no write before a peer has answered, or askFor has passed.
 //  5. Clients of a cluster that closes are disconnected when the new master is known, or after dismissAfter.
 //     The front end disconnects those that come later when it refuses their write.
+//  6. After a stall, a start, or the return of a partition's quorum, the leaders hold clients' writes until each
+//     peer has answered or failed a probe that began afterwards, for at most holdFor. If an answer fences the
+//     namespace, they refuse the writes. A namespace without peers never waits.
+//
+// There is no lease, because two clusters can't tell a cut from a death. A primary that reaches no peer stays open.
 //
 // # Cost
 //
 // A watched namespace costs each node four requests a second to a leader, and as many to each of about three
-// nodes and to each peer. While no master is known, it is ten.
+// nodes and to each peer. While no master is known, it is ten. With peers, a leader reads the clock once for
+// each lane and each batch.
 package primary

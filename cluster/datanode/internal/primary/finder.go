@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -34,6 +35,8 @@ type Options struct {
 	// Ports are the Sentinel ports by namespace. Run closes them.
 	Ports  map[string]net.Listener
 	Logger *slog.Logger
+	// Now is the system's clock, like time.Now.
+	Now func() time.Time
 
 	started chan struct{} // closed when the watches from the node's start have asked their peers
 }
@@ -99,8 +102,8 @@ func (f *Finder) Standby(namespace string) (s resp.Standby) {
 // Run serves the Sentinel ports, and keeps a watch for each namespace that needs one, until ctx ends.
 func (f *Finder) Run(ctx context.Context) error {
 	var group sync.WaitGroup
+	defer f.Peers.CloseIdleConnections() // last, because it ends only the dials that no probe waits for
 	defer group.Wait()
-	defer f.Peers.CloseIdleConnections()
 	for name, ln := range f.Ports {
 		group.Go(func() { f.sentinels[name].Serve(ctx, ln) })
 	}
@@ -156,7 +159,12 @@ func (f *Finder) adjust(ctx context.Context, group *sync.WaitGroup, stops map[in
 		f.watches.Store(name, w)
 		group.Go(func() {
 			w.run(watching)
-			f.watches.CompareAndDelete(name, w)
+			if ctx.Err() == nil {
+				f.watches.CompareAndDelete(name, w)
+			} else { // the fences need it until the replicas close
+				w.stopped.Store(true)
+			}
+			w.wakeReplicas()
 		})
 	}
 }

@@ -37,11 +37,13 @@ type watch struct {
 	nodes     *probes          // of the own cluster
 	peers     *probes          // of the other clusters
 	sentinel  *sentinel.Server // nil without a port
+	recheck   *recheck
 	// fences and closes wake the goroutines that close the partitions and disconnect the clients.
 	fences, closes chan struct{}
 	// asked is closed when a peer has answered, or need not.
 	asked   chan struct{}
 	verdict atomic.Pointer[verdict]
+	stopped atomic.Bool // the node stops, so no doubt will end
 
 	mu struct {
 		sync.Mutex
@@ -61,6 +63,7 @@ type verdict struct {
 	nodeapi.Primary
 	standby resp.Standby
 	others  []string // Sentinel ports
+	alone   bool     // the namespace has no peers
 }
 
 func newWatch(o *Options, namespace string, role *knownRole, server *sentinel.Server) *watch {
@@ -70,6 +73,10 @@ func newWatch(o *Options, namespace string, role *knownRole, server *sentinel.Se
 	}
 	w.nodes = newProbes(o.Nodes, namespace, w.pause, w.decide)
 	w.peers = newProbes(o.Peers, namespace, w.pause, w.decide)
+	w.recheck = newRecheck(o.Now, w.askPeers, w.wakeReplicas)
+	if !isClosed(o.started) { // the node was down, and asked needs only the first answer
+		w.recheck.stalled.Store(w.recheck.raise())
+	}
 	w.verdict.Store(&verdict{Primary: nodeapi.Primary{Cluster: o.ClusterID}})
 	w.mu.began = time.Now()
 	return w
@@ -90,6 +97,7 @@ func (w *watch) run(ctx context.Context) {
 	defer group.Wait()
 	group.Go(func() { onEach(ctx, w.fences, func() { w.yield(ctx) }) })
 	group.Go(func() { onEach(ctx, w.closes, func() { w.o.Front.Dismiss(w.namespace) }) })
+	group.Go(func() { w.recheck.run(ctx) })
 	for {
 		var nodes []string
 		for _, c := range candidates(w.o.Meta.View(), w.namespace) {
@@ -140,12 +148,13 @@ func (w *watch) decide() {
 	peers := w.peerAnswers()
 	role, inContact := w.role.get()
 	v := &verdict{Primary: answerOf(w.o, view, &ns.Namespace, role, inContact), others: w.others(view, peers)}
+	v.alone = ns.SentinelPeers == ""
 	w.mu.heard = max(w.mu.heard, soleGeneration(peers))
 	v.standby = resp.Standby{Closed: role.SyncerWriteOnly, Fenced: w.mu.heard > max(role.Generation, w.mu.yielded)}
 	if v.standby.Fenced {
 		wakeup.Send(w.fences)
 	}
-	asked := w.noteAsked(len(peers) > 0 || ns.SentinelPeers == "")
+	asked := w.noteAsked(len(peers) > 0 || v.alone)
 	v.InContact = v.InContact && asked
 	v.Writable = v.Writable && asked && !v.standby.Fenced
 	here, complete := w.candidates(view, &v.Primary)
@@ -161,8 +170,11 @@ func (w *watch) decide() {
 		v.Master = was.Master
 	}
 	w.verdict.Store(v)
+	if v.standby.Fenced && !was.standby.Fenced {
+		w.wakeReplicas()
+	}
 	w.announceLocked(v, here)
-	if ns.SentinelPeers != "" {
+	if !v.alone {
 		w.maybeDismissLocked(v)
 	}
 }
