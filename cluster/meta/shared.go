@@ -135,6 +135,17 @@ func (n *Namespace) stamp(before *Namespace, now int64) {
 	for _, name := range differing(before.Users, n.Users, User.Equal) {
 		changed = append(changed, SharedUser+name)
 	}
+	n.stampNames(changed, now)
+}
+
+// StampUser is a change for Catalog.Update that gives a user the time now, in ms since 1970, unless it has a time.
+func (n *Namespace) StampUser(login string, now int64) {
+	if name := SharedUser + login; n.Stamps[name] == 0 {
+		n.stampNames([]string{name}, now)
+	}
+}
+
+func (n *Namespace) stampNames(changed []string, now int64) {
 	if n.Database != 0 || len(changed) == 0 {
 		return
 	}

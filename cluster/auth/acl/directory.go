@@ -48,6 +48,8 @@ type Directory struct {
 	// DefaultOff says that nobody can log in as Default. HasPassword says that Default needs a password while
 	// it is on.
 	DefaultOff, HasPassword bool
+	// Confirmed are the users that Set was called for without rules. That asks to send them to other clusters.
+	Confirmed []string
 }
 
 // Set applies the rules of ACL SETUSER to a user, and returns the result. A new user gets the given id.
@@ -71,6 +73,9 @@ func (d *Directory) Set(name string, rules []string, id uint64) (*User, error) {
 		stored.AllRules = all
 	}
 	d.Users[name] = stored
+	if len(rules) == 0 {
+		d.Confirmed = append(d.Confirmed, name)
+	}
 	if len(d.Users) > MaxUsers {
 		return nil, tooManyUsers
 	}

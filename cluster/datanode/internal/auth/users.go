@@ -94,7 +94,13 @@ func changeStoredUsers(ns, known *meta.Namespace, change func(*acl.Directory) er
 	for name, u := range d.Users {
 		users[name] = meta.User(u)
 	}
-	return ns.SetUsers(users)
+	if err := ns.SetUsers(users); err != nil {
+		return err
+	}
+	for _, name := range d.Confirmed {
+		ns.StampUser(name, time.Now().UnixMilli())
+	}
+	return nil
 }
 
 // switchDatabases switches the own users of a namespace's databases like that of the namespace. Clients can
