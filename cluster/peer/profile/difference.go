@@ -23,6 +23,9 @@ type Difference struct {
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty"`
 	How  string `json:"how"`
+	// Command ends a difference that no link ends by itself. It is to be run in the cluster In. Only a Lack has them.
+	Command string `json:"command,omitempty"`
+	In      string `json:"in,omitempty"`
 }
 
 const missing = "missing"
@@ -46,12 +49,12 @@ func Differences(from, to *Profile) (all []Difference) {
 	}
 	for _, spec := range from.Changefeeds {
 		if to.Changefeed(spec.ID) == nil {
-			all = append(all, Difference{KindChangefeed, spec.ID, missing})
+			all = append(all, Difference{Kind: KindChangefeed, Name: spec.ID, How: missing})
 		}
 	}
 	for _, group := range from.Groups {
 		if _, found := slices.BinarySearch(to.Groups, group); !found {
-			all = append(all, Difference{KindGroup, group, missing})
+			all = append(all, Difference{Kind: KindGroup, Name: group, How: missing})
 		}
 	}
 	return all
@@ -68,7 +71,7 @@ func ofSetting(name string, f, t Setting, from, to string) Difference {
 			}
 			return s.Digest
 		}
-		return Difference{KindSetting, name, show(t) + " instead of " + show(f)}
+		return Difference{Kind: KindSetting, Name: name, How: show(t) + " instead of " + show(f)}
 	}
 	switch {
 	case t.Digest == "":
@@ -85,6 +88,30 @@ func ofSetting(name string, f, t Setting, from, to string) Difference {
 		d.How = "may differ: each cluster has its own hash"
 	}
 	return d
+}
+
+// advise sets the Command of a user or setting that a link would leave behind, because it has no time or no hash.
+func (d *Difference) advise(namespace string, from, to *Profile) {
+	name := d.Name
+	switch d.Kind {
+	case KindUser:
+		name = meta.SharedUser + d.Name
+	case KindPassword:
+		name = meta.SharedPassword
+	}
+	f, due := later(name, to, from)
+	set := "placedriver ctl namespace set " + namespace
+	switch option := meta.FindOption(name); {
+	case f.Digest == clearPassword:
+		d.Command, d.In = "placedriver ctl upgrade formats", from.Cluster
+	case due || f.Digest == "" || f.Time > 0 || to.Settings[name].Time > 0:
+	case d.Kind == KindUser:
+		d.Command, d.In = "ACL SETUSER "+d.Name, from.Cluster
+	case d.Kind == KindPassword:
+		d.Command, d.In = set+" --password-file FILE", from.Cluster
+	case option != nil: // repeating the value in from would change nothing
+		d.Command, d.In = fmt.Sprintf("%s --%s=%s", set, option.Flag, f.Digest), to.Cluster
+	}
 }
 
 // listed is the number of differences that a message names.
@@ -108,11 +135,24 @@ func remedy(all []Difference, carried bool) string {
 	has := func(kind string) bool {
 		return slices.ContainsFunc(all, func(d Difference) bool { return d.Kind == kind })
 	}
-	switch settings := slices.ContainsFunc(all, Difference.Carried); {
-	case settings && carried:
+	var commands []string
+	undecided := false
+	for _, d := range all {
+		if d.Command != "" {
+			commands = append(commands, fmt.Sprintf("run `%s` in %s", d.Command, d.In))
+		} else if d.Carried() {
+			undecided = true
+		}
+	}
+	if len(commands) > 0 {
+		steps = append(steps, "a link leaves behind a password without a hash, and can't order changes that have no "+
+			"time, such as those of release 1.0.0; to send them, "+List(commands))
+	}
+	switch {
+	case undecided && carried:
 		steps = append(steps, "see the syncer's log; if the standby has the later change of a user or setting, "+
 			"make that change in the primary too, or undo it")
-	case settings:
+	case undecided:
 		steps = append(steps, "run zankv-cdc sync with --settings, which carries users and settings")
 	}
 	if has(KindChangefeed) {

@@ -12,7 +12,9 @@
 //  1. A cluster takes a version only if it is later than its own, deletions included. So merges may be repeated
 //     in any order, and a cluster that returns undoes no revocation.
 //  2. Of two versions with one time, that of an open cluster replaces that of a closed one. This decides
-//     between settings that were given at creation, or by an earlier release.
+//     between settings that have no time, because they were given at creation, or by release 1.0.0. An open
+//     cluster takes such a version from another open one only if it never had the user or setting. Where no
+//     rule decides, the Lack has a command that gives the version a time.
 //  3. From a closed cluster, an open one takes only deletions of users. So setting up a standby never locks the
 //     primary's application out, and a script that the primary has flushed doesn't come back.
 //  4. No profile holds a password in clear text, or the key of a changefeed's masks. Only an exported one holds

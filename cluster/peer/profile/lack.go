@@ -25,6 +25,11 @@ func Compare(namespace string, from, to, noted *Profile) *Lack {
 		all = slices.DeleteFunc(all, Difference.Carried)
 	}
 	l := Lack{From: from.Cluster, To: to.Cluster, Namespace: namespace, Carried: noted != nil && noted.Carried}
+	for i := range all {
+		if l.Carried && all[i].Carried() {
+			all[i].advise(namespace, from, to)
+		}
+	}
 	return l.with(all)
 }
 

@@ -40,7 +40,11 @@ func later(name string, own, theirs *Profile) (Setting, bool) {
 	if own.Open && !theirs.Open && (!isUser || t.Digest != "") {
 		return t, false
 	}
-	return t, t.Time > o.Time || t.Time == o.Time && t.Digest != o.Digest && theirs.Open && !own.Open
+	if t.Time != o.Time {
+		return t, t.Time > o.Time
+	}
+	neverSet := o.Time == 0 && o.Digest == ""
+	return t, t.Digest != o.Digest && theirs.Open && (!own.Open || neverSet)
 }
 
 // Versions returns what a namespace has to take of an exported profile. open says that its clients can write.
