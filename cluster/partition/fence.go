@@ -77,6 +77,17 @@ func (ld *leader) passesFence(req *command.Request) bool {
 	return ld.fence == FenceOpen
 }
 
+// expireFenced comes before entries are applied. Otherwise a write that was in flight during a long stall could be
+// acknowledged before the housekeeping sees that it is overdue, and after another cluster gave the same answer.
+func (r *Replica) expireFenced() {
+	if r.flights.count == 0 {
+		return
+	}
+	if r.lead.readFence(); r.lead.fence != FenceOpen {
+		r.expireWaits()
+	}
+}
+
 // outageAfter is how long a replica must lack a leader, or a leader its lease, until the quorum counts as lost.
 // Either begins about an election timeout after the last contact. An election or a hand-over takes less.
 const outageAfter = 500 * time.Millisecond

@@ -119,3 +119,25 @@ func TestClosedPartitionRefusesDuringAHold(t *testing.T) {
 		}
 	})
 }
+
+// The write is committed at once after the stall, before the next housekeeping.
+func TestFenceWithholdsLateAcknowledgements(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var fence fakeFence
+		var stood atomic.Int64
+		c := newCluster(t, 1, func(o *Options) {
+			o.Fence, o.Clock = &fence, func() time.Time { return time.Now().Add(time.Duration(stood.Load())) }
+		})
+		write := request("incr", "n")
+		l, done := newLane(write)
+		c.inTurn(func(r *Replica) {
+			r.lead.runLane(l)
+			r.proposer.closeBatch()
+			stood.Store(int64(10 * time.Second))
+			fence.hold()
+		})
+		if answered(t, "the write", done); write.Outcome != command.Unknown {
+			t.Errorf("INCR: outcome %d, %q, want an unknown outcome", write.Outcome, write.Reply.Buf)
+		}
+	})
+}

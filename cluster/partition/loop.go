@@ -83,6 +83,9 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	for _, p := range work.dropped {
 		r.handleDropped(p)
 	}
+	if len(work.committed) > 0 {
+		r.expireFenced()
+	}
 	for i := range work.committed {
 		if err := r.applyCommitted(&work.committed[i], r.ownEvent, r.settleApplied); err != nil {
 			return err

@@ -27,5 +27,5 @@
 //
 // A watched namespace costs each node four requests a second to a leader, and as many to each of about three
 // nodes and to each peer. While no master is known, it is ten. With peers, a leader reads the clock once for
-// each lane and each batch.
+// each lane, and twice for each batch.
 package primary
