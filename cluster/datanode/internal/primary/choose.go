@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
 // leastCandidates is the number of nodes that can be named, if so many have the namespace's port.
@@ -91,12 +92,13 @@ func choosePeer(answers []*nodeapi.Primary, present string) string {
 	return best.Master
 }
 
-// soleGeneration returns the highest generation of a peer that is the sole primary, or 0.
-func soleGeneration(answers []*nodeapi.Primary) (highest int64) {
+// latestSole returns the highest rank among heard and the peers that are the sole primary.
+func latestSole(heard primacy.Rank, answers ...*nodeapi.Primary) primacy.Rank {
 	for _, a := range answers {
-		if a.Writable && a.Sole {
-			highest = max(highest, a.Generation)
+		rank := primacy.Rank{Generation: a.Generation, Cluster: a.Cluster, Sole: true}
+		if a.Writable && a.Sole && rank.Above(heard) {
+			heard = rank
 		}
 	}
-	return highest
+	return heard
 }

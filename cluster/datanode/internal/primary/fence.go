@@ -80,7 +80,7 @@ func (w *watch) askPeers(ctx context.Context) {
 // hear lets a peer's answer fence the namespace.
 func (w *watch) hear(a *nodeapi.Primary) {
 	w.mu.Lock()
-	w.mu.heard = max(w.mu.heard, soleGeneration([]*nodeapi.Primary{a}))
+	w.mu.heard = latestSole(w.mu.heard, a)
 	w.mu.Unlock()
 	w.decide()
 }

@@ -48,9 +48,9 @@ type watch struct {
 	mu struct {
 		sync.Mutex
 		began time.Time
-		// heard is the highest generation of another sole primary, and yielded the one for which all
+		// heard is the highest rank of another sole primary, and yielded the one for which all
 		// partitions were closed.
-		heard, yielded int64
+		heard, yielded primacy.Rank
 		alive          []string  // the candidates that were alive at the last decision
 		announced      string    // the last master that was known
 		served         bool      // the node has taken writes since it last saw the cluster closed
@@ -149,8 +149,9 @@ func (w *watch) decide() {
 	role, inContact := w.role.get()
 	v := &verdict{Primary: answerOf(w.o, view, &ns.Namespace, role, inContact), others: w.others(view, peers)}
 	v.alone = ns.SentinelPeers == ""
-	w.mu.heard = max(w.mu.heard, soleGeneration(peers))
-	v.standby = resp.Standby{Closed: role.SyncerWriteOnly, Fenced: w.mu.heard > max(role.Generation, w.mu.yielded)}
+	w.mu.heard = latestSole(w.mu.heard, peers...)
+	replaced := w.mu.heard.Above(primacy.Rank{Generation: role.Generation, Cluster: w.o.ClusterID})
+	v.standby = resp.Standby{Closed: role.SyncerWriteOnly, Fenced: replaced && w.mu.heard != w.mu.yielded}
 	if v.standby.Fenced {
 		wakeup.Send(w.fences)
 	}
@@ -275,23 +276,23 @@ func (w *watch) maybeDismissLocked(v *verdict) {
 // yield closes the partitions. After a failure the next decision asks for that again.
 func (w *watch) yield(ctx context.Context) {
 	w.mu.Lock()
-	generation, done := w.mu.heard, w.mu.heard == w.mu.yielded
+	heard, done := w.mu.heard, w.mu.heard == w.mu.yielded
 	w.mu.Unlock()
 	if done {
 		return
 	}
 	role, _ := w.role.get()
-	if err := w.o.Roles.Yield(ctx, w.namespace, primacy.Rank{Generation: generation}); err != nil {
+	if err := w.o.Roles.Yield(ctx, w.namespace, heard); err != nil {
 		return
 	}
 	if !role.SyncerWriteOnly {
 		w.o.Logger.Warn("another cluster is the primary, so the namespace is closed to clients here",
-			"namespace", w.namespace, "generation", generation)
+			"namespace", w.namespace, "cluster", heard.Cluster, "generation", heard.Generation)
 	}
 	if ns := w.o.Table.Lookup(w.namespace); ns != nil { // the fence must not end before the role shows the closing
 		w.role.refresh(ctx, ns.Meta.Partitions)
 	}
 	w.mu.Lock()
-	w.mu.yielded = generation
+	w.mu.yielded = heard
 	w.mu.Unlock()
 }
