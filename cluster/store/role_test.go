@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/hex"
 	"errors"
 	"testing"
 
@@ -66,5 +67,26 @@ func TestDamagedRole(t *testing.T) {
 		if _, err := s.Role(); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%x: %v, want ErrCorrupt", value, err)
 		}
+	}
+}
+
+// The bytes of the mark are a stored format.
+func TestOrderMark(t *testing.T) {
+	e := memEngine(t)
+	a, w := openStore(t, e, nil).NewApply(), newWorld()
+	mark := OrderMark{Revision: 0x0102, Leaving: true, Heard: 3, LastEvent: event.Position{Term: 4, Index: 5}}
+	const want = "0201000000000000" + "01" + "0300000000000000" + "0400000000000000" + "0500000000000000"
+	if got := hex.EncodeToString(mark.Change().Value); got != want {
+		t.Errorf("the row is %s, want %s", got, want)
+	}
+	w.begin()
+	w.ev.Own = append(w.ev.Own, mark.Change(), SwitchRecordChange([]byte("{}")))
+	gather(t, a, w.end())
+	must(t, a.Commit())
+	s := openStore(t, e, nil)
+	got, err := s.OrderMark()
+	record, unread := s.SwitchRecord()
+	if got != mark || string(record) != "{}" || err != nil || unread != nil {
+		t.Errorf("%+v, %q, %v, %v", got, record, err, unread)
 	}
 }

@@ -309,6 +309,23 @@ func TestPauseResume(t *testing.T) {
 	}
 }
 
+// A pause or a resume for an earlier generation changes nothing.
+func TestPauseResumeIf(t *testing.T) {
+	b := newBench(t)
+	b.create(t)
+	paused, err := b.PauseIf(t.Context(), "f", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = b.ResumeIf(t.Context(), "f", 1)
+	wantCode(t, err, Stale, "generation 2")
+	if _, err := b.ResumeIf(t.Context(), "f", paused.Spec.Generation); err != nil {
+		t.Fatal(err)
+	}
+	_, err = b.PauseIf(t.Context(), "f", paused.Spec.Generation)
+	wantCode(t, err, Stale, "generation 3")
+}
+
 // Remove ends the hold on the log.
 func TestRemove(t *testing.T) {
 	b := newBench(t)

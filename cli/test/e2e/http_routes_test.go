@@ -75,6 +75,10 @@ const nodeRoutes = `
 200 POST /synceronly?enable=false complete
 200 GET /synceronly/PARTITION default-0
 200 POST /synceronly/PARTITION?enable=false default-0
+200 GET /switch "recorded": true
+400 POST /switch body
+200 GET /switch/PARTITION default-0
+400 POST /switch/PARTITION body
 200 POST /cdc/consumer/PARTITION?id=reader reader
 200 GET /logsync/stats log_synced
 200 GET /syncer/runnings

@@ -49,7 +49,7 @@ func (s *Switches) serveHere(w http.ResponseWriter, req *http.Request) {
 	var r request
 	if req.Method == http.MethodPost {
 		if err := nodeapi.ReadBody(w, req, maxSwitchBody, &r); err != nil {
-			nodeapi.Refuse(w, http.StatusBadRequest, err)
+			nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the body: %w", err))
 			return
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Switches) serve(w http.ResponseWriter, req *http.Request) {
 func (s *Switches) parse(w http.ResponseWriter, req *http.Request) (asks map[string]nodeapi.Switch, err error) {
 	if req.Method == http.MethodPost {
 		if err := nodeapi.ReadBody(w, req, maxSwitchBody, &asks); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("the body: %w", err)
 		}
 		for name, ask := range asks {
 			if err := ask.Validate(); err != nil {
