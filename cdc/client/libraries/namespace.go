@@ -25,8 +25,8 @@ import (
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
 
-// atOnce is how many partitions are called at the same time.
-const atOnce = 32
+// atOnce is how many partitions are written to at the same time, and readAtOnce how many are asked for versions.
+const atOnce, readAtOnce = 32, 1024
 
 var large = grpc.MaxCallRecvMsgSize(limits.Message)
 
@@ -159,7 +159,7 @@ type State struct {
 // ReadAll returns the versions in all partitions.
 func (n *Namespace) ReadAll(ctx context.Context) (*State, error) {
 	all := make([]*Partition, n.Partitions)
-	err := n.each(ctx, func(ctx context.Context, number uint32) (err error) {
+	err := n.each(ctx, readAtOnce, func(ctx context.Context, number uint32) (err error) {
 		all[number], err = n.Read(ctx, number)
 		if err == nil {
 			all[number].Codes = nil
@@ -178,9 +178,9 @@ func (n *Namespace) ReadAll(ctx context.Context) (*State, error) {
 	return s, nil
 }
 
-func (n *Namespace) each(ctx context.Context, do func(context.Context, uint32) error) error {
+func (n *Namespace) each(ctx context.Context, limit int, do func(context.Context, uint32) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
+	group.SetLimit(limit)
 	for number := range n.Partitions {
 		group.Go(func() error { return do(ctx, number) })
 	}

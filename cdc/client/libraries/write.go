@@ -50,7 +50,7 @@ func (s *State) merge(ctx context.Context, all []library.Library) error {
 	for i := range all {
 		versions[i] = all[i].Version()
 	}
-	return s.of.each(ctx, func(ctx context.Context, number uint32) error {
+	return s.of.each(ctx, atOnce, func(ctx context.Context, number uint32) error {
 		req := &replaypb.MergeLibrariesRequest{Namespace: s.of.Name, Partition: number}
 		var names []string
 		for i, l := range all {

@@ -27,8 +27,8 @@ import (
 const (
 	// atOnce is how many partitions are asked at the same time.
 	atOnce = 16
-	// keysAtOnce is how many keys are looked up by one call.
-	keysAtOnce = 1000
+	// keysAtOnce is how many keys are looked up by one call at most, and keysAtLeast unless there are fewer.
+	keysAtOnce, keysAtLeast = 1000, 64
 )
 
 // Live is a running cluster.
@@ -237,16 +237,15 @@ func (l *Live) byPartition(ctx context.Context, n int, key func(int) []byte, do 
 		all[number] = append(all[number], i)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
+	if n > atOnce*keysAtOnce { // fewer keys take one round trip, however many partitions they have
+		group.SetLimit(atOnce)
+	}
 	for number, indexes := range all {
-		group.Go(func() error {
-			for some := range slices.Chunk(indexes, keysAtOnce) {
-				if err := do(ctx, number, some); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		// Few partitions get several calls each, so that their nodes use several cores.
+		size := min(max(len(indexes)*len(all)/atOnce+1, keysAtLeast), keysAtOnce)
+		for some := range slices.Chunk(indexes, size) {
+			group.Go(func() error { return do(ctx, number, some) })
+		}
 	}
 	return group.Wait()
 }

@@ -22,6 +22,8 @@ const (
 	maxUnequal = 1 << 18
 	// nextEvery is how often All reads the logs, so that they needn't be kept for long.
 	nextEvery = 5 * time.Second
+	// far is the round-trip time from which it pays to connect to all logs in advance.
+	far = 20 * time.Millisecond
 )
 
 // Recheck finds out whether two clusters are equal at the moment when nobody writes to them, in a
@@ -45,7 +47,8 @@ type Recheck struct {
 	scope contents.Scope
 	// unequal has the keys that were unequal when they were compared last, and since when they haven't
 	// changed.
-	unequal map[string]time.Time
+	unequal  map[string]time.Time
+	compared int // since the last call of Compare
 	// life is the time until Close, or until a call was interrupted.
 	life context.Context
 	stop context.CancelFunc
@@ -74,10 +77,16 @@ func (c *Recheck) Close() {
 func (c *Recheck) All(ctx context.Context, progress func(float64)) error {
 	c.close()
 	// The positions come first: a key that changes while it is compared is compared again by Next.
-	if _, err := c.look(ctx, true); err != nil {
+	began := time.Now()
+	ends, err := c.look(ctx, true)
+	if err != nil {
 		return err
 	}
-	clear(c.unequal)
+	if clear(c.unequal); time.Since(began) > far { // a partition's first change may come while clients wait
+		if err := c.read(ctx, ends, true, c.changed(ctx)); err != nil {
+			return err
+		}
+	}
 	keys, err := c.sides[0].Keys(ctx)
 	if err != nil {
 		return err
@@ -105,25 +114,39 @@ func (c *Recheck) All(ctx context.Context, progress func(float64)) error {
 // Next compares the keys that changed since the last call, and those in Unequal. It returns their
 // number. After an error the Recheck can't be used.
 func (c *Recheck) Next(ctx context.Context) (compared int, err error) {
-	ends, err := c.look(ctx, false)
-	if err != nil {
+	if err := c.Gather(ctx); err != nil {
 		return 0, err
 	}
-	changed := c.unequal
-	c.unequal = map[string]time.Time{}
-	err = c.read(ctx, ends, func(key string) error {
-		if changed[key] = time.Now(); len(changed) < batch {
+	return c.Compare(ctx)
+}
+
+// Gather is the first half of Next: it reads from the logs which keys have changed. Until Compare, they count
+// as unequal.
+func (c *Recheck) Gather(ctx context.Context) error {
+	ends, err := c.look(ctx, false)
+	if err != nil {
+		return err
+	}
+	return c.read(ctx, ends, false, c.changed(ctx))
+}
+
+// changed returns a function that adds a key to unequal. It compares them whenever a batch has come together.
+func (c *Recheck) changed(ctx context.Context) func(key string) error {
+	full := len(c.unequal) + batch
+	return func(key string) error {
+		if c.unequal[key] = time.Now(); len(c.unequal) < full {
 			return nil
 		}
-		compared += len(changed)
-		err := c.compare(ctx, changed)
-		clear(changed)
+		err := c.compare(ctx)
+		full = len(c.unequal) + batch
 		return err
-	})
-	if err == nil {
-		compared += len(changed)
-		err = c.compare(ctx, changed)
 	}
+}
+
+// Compare is the second half of Next. It takes one round trip.
+func (c *Recheck) Compare(ctx context.Context) (compared int, err error) {
+	err = c.compare(ctx)
+	compared, c.compared = c.compared, 0
 	return compared, err
 }
 
@@ -183,10 +206,11 @@ func (c *Recheck) both(ctx context.Context, f func(context.Context, int) error) 
 	return group.Wait()
 }
 
-// compare adds those of the keys to unequal that are unequal now.
-func (c *Recheck) compare(ctx context.Context, changed map[string]time.Time) error {
-	keys := make([][]byte, 0, len(changed))
-	for key := range changed {
+// compare removes the keys from unequal that are equal now.
+func (c *Recheck) compare(ctx context.Context) error {
+	c.compared += len(c.unequal)
+	keys := make([][]byte, 0, len(c.unequal))
+	for key := range c.unequal {
 		keys = append(keys, []byte(key))
 	}
 	for some := range slices.Chunk(keys, batch) {
@@ -195,8 +219,8 @@ func (c *Recheck) compare(ctx context.Context, changed map[string]time.Time) err
 			return err
 		}
 		for i, key := range some {
-			if states[0][i].Digest != states[1][i].Digest {
-				c.unequal[string(key)] = changed[string(key)]
+			if states[0][i].Digest == states[1][i].Digest {
+				delete(c.unequal, string(key))
 			}
 		}
 	}

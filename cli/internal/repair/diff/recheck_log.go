@@ -16,7 +16,7 @@ import (
 
 const (
 	// atOnce is how many partitions' logs are read at the same time.
-	atOnce = 16
+	atOnce = 256
 	// giveUp is how long a partition's replicas are looked for.
 	giveUp = 15 * time.Second
 )
@@ -53,7 +53,8 @@ func (c *Recheck) close() {
 }
 
 // read calls changed with the key of each change in both logs up to these ends, and moves the places there.
-func (c *Recheck) read(ctx context.Context, ends [2][]place, changed func(key string) error) error {
+// With all, it also connects to the logs without changes.
+func (c *Recheck) read(ctx context.Context, ends [2][]place, all bool, changed func(key string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, c.stop)() // ends waits of the readers
@@ -63,7 +64,7 @@ func (c *Recheck) read(ctx context.Context, ends [2][]place, changed func(key st
 	go func() {
 		for i := range ends {
 			for number, end := range ends[i] {
-				if at := &c.logs[i][number]; at.last.Compare(end.last) < 0 || at.history != end.history {
+				if at := &c.logs[i][number]; all || at.last.Compare(end.last) < 0 || at.history != end.history {
 					group.Go(func() error {
 						err := c.readLog(reading, i, uint32(number), at, end.last, changes)
 						if err != nil {

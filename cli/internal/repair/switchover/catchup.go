@@ -18,12 +18,17 @@ const stall = time.Minute
 
 // catchUp waits until To's checkpoints cover the last events of From.
 func (p *planned) catchUp(ctx context.Context) (string, error) {
+	return fmt.Sprintf("%s has all writes of %s", p.link.To.ID, p.link.From.ID),
+		together(ctx, p.awaitEnds, p.comparison.gather)
+}
+
+func (p *planned) awaitEnds(ctx context.Context) error {
 	began, told, moved := time.Now(), time.Now(), time.Now()
 	var first, least uint64
 	for looks := 0; ; looks++ {
 		lag, err := p.roles.await(ctx, p.active)
 		if err != nil || lag.Covered() {
-			return fmt.Sprintf("%s has all writes of %s", p.link.To.ID, p.link.From.ID), err
+			return err
 		}
 		if looks == 0 {
 			first = lag.Entries
@@ -36,10 +41,10 @@ func (p *planned) catchUp(ctx context.Context) (string, error) {
 			p.progress("%s", pace(first, lag.Entries, time.Since(began)))
 		}
 		if time.Since(moved) > stall {
-			return "", stalled(p.link, lag)
+			return stalled(p.link, lag)
 		}
 		if err := wait.For(ctx, poll); err != nil {
-			return "", err
+			return err
 		}
 	}
 }

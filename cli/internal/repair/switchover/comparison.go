@@ -69,6 +69,16 @@ func (c *comparison) before(ctx context.Context) (string, error) {
 	return c.compareBefore(ctx)
 }
 
+// gather reads which keys have changed last. Its round trip runs beside the catch-up, when From is closed.
+func (c *comparison) gather(ctx context.Context) error {
+	if c.Verify != VerifyBefore || len(c.rechecks) == 0 { // a run that continues another one compares nothing
+		return nil
+	}
+	return inParallel(ctx, c.journal.Namespaces, func(ctx context.Context, ns string) error {
+		return c.rechecks[ns].Gather(ctx)
+	})
+}
+
 // verify checks that both clusters have the same keys, libraries of functions and definitions of indexes, while
 // clients can write to neither.
 func (c *comparison) verify(ctx context.Context, closed map[string][]event.Position) (found string, err error) {
@@ -120,8 +130,8 @@ func (c *comparison) plan() string {
 // changes may still be on their way to one of the two.
 func (c *comparison) lastLook(ctx context.Context, namespace string) (compared int, err error) {
 	recheck := c.rechecks[namespace]
-	for began := time.Now(); ; {
-		n, err := recheck.Next(ctx)
+	for began, look := time.Now(), recheck.Compare; ; look = recheck.Next {
+		n, err := look(ctx)
 		if err != nil {
 			return 0, err
 		}
