@@ -34,7 +34,8 @@ func TestPartitionsFollowTheRecord(t *testing.T) {
 			at := c.nodes[slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.ID() == leader })]
 			c.synceronly(at, "POST", "/default-0?"+query, 200)
 			time.Sleep(2 * time.Second)
-			if got := c.synceronly(at, "GET", "", 200); !got.Complete || got.SyncerWriteOnly != (query == "enable=true") {
+			if got := c.synceronly(at, "GET", "", 200); !got.Complete ||
+				got.SyncerWriteOnly != (query == "enable=true") {
 				t.Fatalf("%s: %+v", query, got)
 			}
 		}
@@ -70,14 +71,16 @@ func TestSwitchRefusals(t *testing.T) {
 			{begin, `200 .*"stale"`},
 		} {
 			a := c.post(c.nodes[2], "/switch", step[0])
-			if got := fmt.Sprintf("%d %s", a.StatusCode, a.Body); !regexp.MustCompile("(?s)^" + step[1]).MatchString(got) {
+			if got := fmt.Sprintf("%d %s", a.StatusCode,
+				a.Body); !regexp.MustCompile("(?s)^" + step[1]).MatchString(got) {
 				t.Errorf("%s: got %s, want %s", step[0], got, step[1])
 			}
 		}
 		must(t, c.createDatabase(1))
 		c.wantRole(1, true)
 		for _, name := range []string{"default", "default_db1"} {
-			if got := c.synceronly(c.nodes[1], "POST", "?enable=false&namespace="+name, 409); got.Complete || !got.SyncerWriteOnly {
+			if got := c.synceronly(c.nodes[1], "POST", "?enable=false&namespace="+name, 409); got.Complete ||
+				!got.SyncerWriteOnly {
 				t.Errorf("%s: %+v", name, got)
 			}
 		}

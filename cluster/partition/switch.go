@@ -156,7 +156,8 @@ func (s Switch) Await(ctx context.Context, ends *primacy.Ends) (lag primacy.Lag,
 		}
 		lag = primacy.Lag{}
 		for _, end := range ends.Logs {
-			lag.Add(end.Lag(senders[store.SenderID{Cluster: ends.Cluster, Namespace: end.Namespace, Partition: end.Partition}]))
+			lag.Add(end.Lag(senders[store.SenderID{Cluster: ends.Cluster, Namespace: end.Namespace,
+				Partition: end.Partition}]))
 		}
 		if lag.Covered() || s.r.WaitApplied(ctx, applied) != nil {
 			return lag, nil

@@ -29,7 +29,8 @@ func (c *Cluster) PlacesOf(ctx context.Context, namespace string, partitions int
 	for number := range uint32(partitions) {
 		group.Go(func() error {
 			err := c.AtLeader(ctx, namespace, number, func(conn *grpc.ClientConn) (err error) {
-				all[number], err = replaypb.NewReplayClient(conn).Places(ctx, &replaypb.PlacesRequest{Namespace: namespace, Partition: number})
+				all[number], err = replaypb.NewReplayClient(conn).Places(ctx,
+					&replaypb.PlacesRequest{Namespace: namespace, Partition: number})
 				if err == nil && !all[number].Leading {
 					err = problem.New(problem.Elsewhere, "the node lost the partition's leadership")
 				}

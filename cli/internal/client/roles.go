@@ -105,7 +105,8 @@ func (c *Cluster) unrecorded(ctx context.Context, namespace string) (*primacy.Si
 			side.Record = role.Unrecorded()
 		}
 		side.Partitions = append(side.Partitions, primacy.Part{
-			Namespace: id.Namespace, Number: uint32(id.Number), Error: role.Error, Closed: role.SyncerWriteOnly, Since: since,
+			Namespace: id.Namespace, Number: uint32(id.Number), Error: role.Error, Closed: role.SyncerWriteOnly,
+			Since: since,
 		})
 	}
 	return side, nil
@@ -132,7 +133,8 @@ func (c *Cluster) switches(ctx context.Context, r nodeapi.Request) (all map[stri
 		switch {
 		case err != nil:
 			return err
-		case a.StatusCode != http.StatusOK && a.StatusCode < http.StatusInternalServerError && r.Method == http.MethodGet:
+		case a.StatusCode != http.StatusOK && a.StatusCode < http.StatusInternalServerError &&
+			r.Method == http.MethodGet:
 			return nil
 		case a.StatusCode != http.StatusOK:
 			return fmt.Errorf("status %d: %s", a.StatusCode, a.Message())

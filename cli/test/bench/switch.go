@@ -132,7 +132,7 @@ func (s *switching) adopt(ctx context.Context) error {
 		return err
 	}
 	defer second.Close()
-	return equal.AdoptPresent(ctx, second, first, localNamespace)
+	return equal.AdoptPresent(ctx, second, first, localNamespace, func(context.Context) error { return nil })
 }
 
 // follows waits until a switch to the second cluster wouldn't be refused.

@@ -46,7 +46,8 @@ func killedBefore(t *testing.T, from, to *pairtest.Side, action primaries.Action
 			if err = cmp.Or(err, unread); err != nil {
 				return err
 			}
-			s, at := primaries.Next(a[name], b[name], primaries.Intent{Switch: "killed", Nodes: []string{to.GRPC}}), from
+			s, at := primaries.Next(a[name], b[name], primaries.Intent{Switch: "killed", Nodes: []string{to.GRPC}}),
+				from
 			if s.Action == action {
 				return nil
 			} else if s.Action == primaries.Accept {
@@ -87,12 +88,14 @@ func troubled(t *testing.T, problem string, in *pairtest.Side, others ...*pairte
 	}
 	var v primaries.Verdict
 	awaitStatus(t, "--clusters "+nodes, 1, func(s *status.Standing) bool {
-		v = s.Namespaces[slices.IndexFunc(s.Namespaces, func(v primaries.Verdict) bool { return v.Namespace == "default" })]
+		v = s.Namespaces[slices.IndexFunc(s.Namespaces,
+			func(v primaries.Verdict) bool { return v.Namespace == "default" })]
 		return strings.Contains(v.Problem, problem)
 	})
 	testkit.Await(t, "doctor in "+in.ID, func() error {
 		report, err := doctor.Exam{Nodes: []string{in.GRPC}}.Run(t.Context())
-		if !slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Reason == v.Problem && !f.Note }) {
+		if !slices.ContainsFunc(report.Findings,
+			func(f doctor.Finding) bool { return f.Reason == v.Problem && !f.Note }) {
 			return fmt.Errorf("%+v, %v", report, err)
 		}
 		problems, err := doctor.ForConsole{}.WithPeers(t.Context(), nil).Problems(t.Context(), []string{in.GRPC}, nil)
@@ -142,7 +145,8 @@ func TestStatusNamesTheNextCommand(t *testing.T) {
 		t.Error("the last write is missing")
 	}
 	awaitStatus(t, "--clusters "+a.GRPC+","+b.GRPC, 0, func(s *status.Standing) bool {
-		return reflect.DeepEqual(s.Namespaces, []primaries.Verdict{{Namespace: "default", Primary: "dc-b", Open: []string{"dc-b"}}})
+		return reflect.DeepEqual(s.Namespaces,
+			[]primaries.Verdict{{Namespace: "default", Primary: "dc-b", Open: []string{"dc-b"}}})
 	})
 
 	b.SetClosed(t, true)
@@ -173,7 +177,8 @@ func TestAbortAfterFailover(t *testing.T) {
 	w := pairtest.New(t)
 	killedBefore(t, w.A, w.B, primaries.Commit, "default")
 	wantExit(t, "failover --from-nodes 127.0.0.1:1 --to "+w.B.GRPC+elsewhere(t), 0, "clients can write to dc-b")
-	wantExit(t, "switchover --abort --from "+w.A.GRPC+" --to 127.0.0.1:1"+elsewhere(t), 3, "dc-b doesn't answer, and may be open")
+	wantExit(t, "switchover --abort --from "+w.A.GRPC+" --to 127.0.0.1:1"+elsewhere(t), 3,
+		"dc-b doesn't answer, and may be open")
 	wantExit(t, switching(w.A, w.B)+elsewhere(t)+" --abort --force", 3, "clients can already write to dc-b")
 	wantOpen(t, w.B, w.A)
 	awaitStatus(t, "--clusters "+w.B.GRPC+","+w.A.GRPC, 1, func(s *status.Standing) bool { // dc-b has no link
@@ -196,9 +201,15 @@ func TestTwoPrimaries(t *testing.T) {
 	pairtest.Carry(t, w.B, w.A)
 	w.A.SetClosed(t, false)
 	both := "--clusters " + w.A.GRPC + "," + w.B.GRPC
-	awaitStatus(t, both, 0, func(s *status.Standing) bool { return strings.Contains(s.Namespaces[0].Warning, "opened by hand") })
+	awaitStatus(t, both, 0, func(s *status.Standing) bool {
+		return strings.Contains(s.Namespaces[0].Warning,
+			"opened by hand")
+	})
 	w.B.SetClosed(t, false)
-	awaitStatus(t, both, 0, func(s *status.Standing) bool { return s.Namespaces[0].Warning == "" && len(s.Namespaces[0].Open) == 2 })
+	awaitStatus(t, both, 0, func(s *status.Standing) bool {
+		return s.Namespaces[0].Warning == "" &&
+			len(s.Namespaces[0].Open) == 2
+	})
 }
 
 // A link without --settings brings the news of a failover, too. With --force, the tool closes the old primary.

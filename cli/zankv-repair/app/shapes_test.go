@@ -226,6 +226,7 @@ func TestChainOfClusters(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	must(t, "failover --force --from dc-c --from-nodes "+c.GRPC+" --to "+b.GRPC+" --state "+dir+"/unplanned")
+	c.SetClosed(t, false) // the failover has closed it
 	refusesSecondNamespace(t, c, b)
 }
 

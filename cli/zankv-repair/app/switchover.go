@@ -85,7 +85,8 @@ The error describes the state, how to continue, and how to roll back.`,
 				Usage: "maximum lag of --to at the start, as a `TIME`; clients can write to neither cluster for " +
 					"about as long"},
 			&cli.StringFlag{Name: "verify", Value: string(switchover.VerifyBefore), Usage: "compare the contents `WHEN`: before, full or none"},
-			&cli.BoolFlag{Name: "abort", Usage: "undo the switch; possible until --from has handed over. Without an answer of --to it needs --force"},
+			&cli.BoolFlag{Name: "abort",
+				Usage: "undo the switch, until --from has handed over; needs --force if --to doesn't answer"},
 			&cli.BoolFlag{Name: "no-reverse", Usage: "skip the steps adopt and reverse: changes don't go back to --from until you start a syncer"}),
 		Action: runSwitchover,
 	}
@@ -126,8 +127,8 @@ func failoverCommand() *cli.Command {
 		UsageText: "zankv-repair failover --to HOST:GRPC[,…] [--from ID] [--from-nodes HOST:GRPC[,…]] [--namespace a,b] [--state FILE] [--report FILE] [--dry-run] [--force] [--json]",
 		Description: `Each step is checked before the next one starts:
    check   check that --to is healthy, and that the other cluster is dead: no changes come from it, and the nodes \
-           in --from-nodes, if given, don't answer or have no leaders. If the changes came through Kafka, wait until --to has applied \
-           the topic
+           in --from-nodes, if given, don't answer or have no leaders. If the changes came through Kafka, wait \
+           until --to has applied the topic
    record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and \
            with its own positions. Later changes of the dead cluster are missing
    open    close what answers of the other cluster, and let clients write to --to

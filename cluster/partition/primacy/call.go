@@ -87,7 +87,7 @@ type Refusal struct {
 func (r Refusal) Error() string { return r.Reason }
 
 // ErrUnrecorded refuses a call that needs a record, while the namespace lacks the format for one.
-var ErrUnrecorded error = Refusal{Unsafe, "the namespace keeps no record of switches: run placedriver ctl upgrade formats"}
+var ErrUnrecorded = refuse("the namespace keeps no record of switches: run placedriver ctl upgrade formats")
 
 func refuse(format string, args ...any) error { return Refusal{Unsafe, fmt.Sprintf(format, args...)} }
 

@@ -85,7 +85,8 @@ func (d *decision) begin() error {
 		return errLeaving(d.Switch.To.Cluster)
 	}
 	if d.Switch != nil && len(d.Switch.Feeds) > 0 {
-		return refuse("the last switchover to %s has left changefeeds paused in %s", d.Switch.To.Cluster, d.Holder.Cluster)
+		return refuse("the last switchover to %s has left changefeeds paused in %s", d.Switch.To.Cluster,
+			d.Holder.Cluster)
 	}
 	if err := d.mayHandOver(); err != nil {
 		return err
@@ -123,7 +124,8 @@ func (d *decision) mayHandOver() error {
 	for _, p := range append(slices.Clone(others), d.call.To) {
 		// Two clusters may be equal: whichever hands over, the other one ends with the writes of both.
 		if p.State == "" || p.Generation > d.Generation || p.Generation == d.Generation && len(others) > 0 {
-			return refuse("%s is closed, and the primary may be %s; --force switches over anyway", self, suspects(d.call))
+			return refuse("%s is closed, and the primary may be %s; --force switches over anyway", self,
+				suspects(d.call))
 		}
 	}
 	return nil

@@ -50,7 +50,8 @@ func (p Partition) Follow(o Order, last event.Position) Partition {
 // refuses an earlier order that is still on its way.
 func (p Partition) AsOrder() Order {
 	return Order{
-		Revision: p.Revision, Closed: p.Closed, Leaving: p.Leaving, Generation: p.Generation, Sole: p.Sole, Heard: p.Heard,
+		Revision: p.Revision, Closed: p.Closed, Leaving: p.Leaving, Generation: p.Generation, Sole: p.Sole,
+		Heard: p.Heard,
 	}
 }
 

@@ -130,13 +130,15 @@ func TestGrant(t *testing.T) {
 	a := &Holder{Cluster: "a"}
 	ends := &Ends{"a", store.HashCRC16, 1, []End{{"n", 0, 3, event.Position{Term: 2, Index: 9}}}}
 	commit := &Call{Kind: Commit, To: standby("b"), Feeds: []Feed{{ID: "f", Drained: true}}}
-	if err := send(t, a, &Call{Kind: Begin, To: standby("b"), Switch: "s", Nodes: []string{"b:1"}}, Evidence{}); err != nil {
+	if err := send(t, a, &Call{Kind: Begin, To: standby("b"), Switch: "s", Nodes: []string{"b:1"}},
+		Evidence{}); err != nil {
 		t.Fatal(err)
 	}
 	if send(t, a, commit, Evidence{Ends: ends, ClosedAt: 1}) == nil {
 		t.Error("the partitions of an earlier closing count")
 	}
-	if err := send(t, a, commit, Evidence{Ends: ends, ClosedAt: a.Record.Ordered}); string(a.Record.Encode()) != storedGrant {
+	if err := send(t, a, commit, Evidence{Ends: ends,
+		ClosedAt: a.Record.Ordered}); string(a.Record.Encode()) != storedGrant {
 		t.Fatalf("%v: the record is\n%s", err, a.Record.Encode())
 	}
 	stored, err := DecodeRecord([]byte(storedGrant))
@@ -149,7 +151,8 @@ func TestGrant(t *testing.T) {
 		"b was opened after":  {Cluster: "b", History: 7, Role: Partition{Generation: 1}},
 		"b lacks writes of a": {Cluster: "b", History: 7},
 	} {
-		if err := send(t, &b, &Call{Kind: Accept, Grant: stored.Switch.Grant}, Evidence{}); !strings.Contains(fmt.Sprint(err), want) {
+		if err := send(t, &b, &Call{Kind: Accept, Grant: stored.Switch.Grant},
+			Evidence{}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -79,8 +79,10 @@ func Adopt(ctx context.Context, source, target *Cluster, namespace string, o Ado
 }
 
 // AdoptPresent lets the target continue from the source's present positions, without comparing
-// anything. The caller knows that the target has everything that was made in the source until now.
-func AdoptPresent(ctx context.Context, source, target *Cluster, namespace string) error {
+// anything. vouch is called when the positions are read. With nil, it promises that the target has everything
+// that was made in the source until then.
+func AdoptPresent(ctx context.Context, source, target *Cluster, namespace string, vouch func(context.Context) error,
+) error {
 	from, err := source.Topology(ctx, namespace)
 	if err != nil {
 		return err
@@ -90,6 +92,9 @@ func AdoptPresent(ctx context.Context, source, target *Cluster, namespace string
 		return err
 	}
 	lives, err := confirm(ctx, source, namespace, to.Cluster)
+	if err == nil {
+		err = vouch(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,8 @@ func Unapplied(ctx context.Context, to *client.Cluster, source string, n *viakaf
 	}
 	has, err := contents.LibrariesOf(ctx, live)
 	lacking := slices.DeleteFunc(n.Libraries.Names(), func(name string) bool {
-		return !slices.ContainsFunc(has.Partitions, func(p library.Set) bool { return n.Libraries[name].Later(p[name]) })
+		return !slices.ContainsFunc(has.Partitions,
+			func(p library.Set) bool { return n.Libraries[name].Later(p[name]) })
 	})
 	if len(lacking) > 0 {
 		all = append(all, fmt.Sprintf("the last change of %s in %s", libraries.Named(lacking), n.Name))

@@ -98,7 +98,8 @@ func checkpoint(at *replaypb.Cursor) store.MutationPosition {
 
 // furthest returns the number of entries that the slowest target partition lacks, of those that can
 // share keys with the sender n.
-func furthest(places []*replaypb.PlacesResponse, sharing store.Numbers, cluster, namespace string, n uint32, end event.Position) (entries uint64) {
+func furthest(places []*replaypb.PlacesResponse, sharing store.Numbers, cluster, namespace string, n uint32,
+	end event.Position) (entries uint64) {
 	for target := range sharing.All() {
 		if at := placeOf(places[target], cluster, namespace, n).GetReached(); primacy.Behind(checkpoint(at), end) {
 			entries = max(entries, end.Index-min(end.Index, at.GetPosition().GetIndex()), 1)
@@ -120,16 +121,20 @@ func placeOf(p *replaypb.PlacesResponse, cluster, namespace string, n uint32) *r
 func (l Link) usable(s *replaypb.SenderPlace, namespace string, n int, target uint32) error {
 	switch {
 	case s == nil:
-		return failure.New(failure.Refused, fmt.Sprintf("start it, and wait until it has caught up: zankv-cdc sync --source %s --target %s --namespace %s", l.From, l.To, namespace),
+		return failure.New(failure.Refused,
+			fmt.Sprintf("start it, and wait until it has caught up: zankv-cdc sync --source %s --target %s --namespace %s", l.From, l.To, namespace),
 			"no syncer has ever replicated partition %s-%d of %s to partition %s-%d of %s",
 			namespace, n, l.From.ID, namespace, target, l.To.ID)
 	case s.Base == nil && Position(s.Reached.GetPosition()).IsZero() && s.Reached.GetDone() == 0 && s.Time == 0:
 		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: zankv-cdc "+
 			"changefeed query --nodes "+l.From.String(),
-			"the full sync of partition %s-%d of %s into %s-%d of %s hasn't begun", namespace, n, l.From.ID, namespace, target, l.To.ID)
+			"the full sync of partition %s-%d of %s into %s-%d of %s hasn't begun", namespace, n, l.From.ID,
+			namespace, target, l.To.ID)
 	case s.Base != nil:
-		return failure.New(failure.Refused, "wait until it is done: zankv-cdc changefeed query --nodes "+l.From.String(),
-			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n, l.From.ID, namespace, target, l.To.ID, s.Through)
+		return failure.New(failure.Refused,
+			"wait until it is done: zankv-cdc changefeed query --nodes "+l.From.String(),
+			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n,
+			l.From.ID, namespace, target, l.To.ID, s.Through)
 	case s.NeedsSync != "" && len(s.Missing) > 0:
 		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync",
 			"%s-%d of %s needs a full sync from %s: %s",

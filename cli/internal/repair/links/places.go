@@ -87,6 +87,7 @@ func KeysOf(ctx context.Context, c *client.Cluster, namespace string) (uint64, e
 func Described(c *client.Cluster, top *replaypb.TopologyResponse, side *primacy.Side, places []*replaypb.PlacesResponse,
 ) primaries.Cluster {
 	return primaries.Cluster{
-		Side: side, Nodes: c.String(), HTTP: client.HTTPAddress(top), Neighbours: Neighbours(places), Targets: Peers(places),
+		Side: side, Nodes: c.String(), HTTP: client.HTTPAddress(top), Neighbours: Neighbours(places),
+		Targets: Peers(places),
 	}
 }

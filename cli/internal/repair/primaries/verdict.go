@@ -91,8 +91,8 @@ func (n *namespace) unheard() (ids []string) {
 }
 
 func (n *namespace) judge() Verdict {
-	slices.SortStableFunc(n.clusters, func(a, b Cluster) int { // the latest opening first
-		return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(b.Cluster, a.Cluster)*int(min(a.Generation, 1)))
+	slices.SortFunc(n.clusters, func(a, b Cluster) int { // the latest opening first
+		return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(b.Cluster, a.Cluster))
 	})
 	for i := range n.clusters {
 		c := &n.clusters[i]
@@ -119,7 +119,8 @@ func (n *namespace) judge() Verdict {
 // unfinished describes what is left of a planned switch away from a.
 func (n *namespace) unfinished(a *Cluster) {
 	s := a.Switch
-	b := cmp.Or(n.find(s.To.Cluster), &Cluster{Side: &primacy.Side{Cluster: s.To.Cluster}, Nodes: strings.Join(s.Nodes, ",")})
+	b := cmp.Or(n.find(s.To.Cluster), &Cluster{Side: &primacy.Side{Cluster: s.To.Cluster},
+		Nodes: strings.Join(s.Nodes, ",")})
 	names, committed := n.siblings(a)
 	command := fmt.Sprintf("zankv-repair switchover --from %s --to %s --namespace %s", a.Nodes, b.Nodes, names)
 	forward := Next(a.Side, b.Side, Intent{Switch: s.ID})
@@ -233,7 +234,8 @@ func (n *namespace) noneOpen() {
 		return
 	}
 	for _, c := range n.clusters {
-		if heard := n.find(c.Heard.Cluster); heard != nil && c.Heard.Above(last.Rank()) && c.Heard.Generation > heard.Generation {
+		if heard := n.find(c.Heard.Cluster); heard != nil && c.Heard.Above(last.Rank()) &&
+			c.Heard.Generation > heard.Generation {
 			n.Problem += fmt.Sprintf(": %s has closed for %s, which wasn't opened", c.Cluster, heard.Cluster)
 			n.Next = failover(heard, &c, n.Namespace) + " --force"
 			return

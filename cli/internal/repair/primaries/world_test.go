@@ -135,7 +135,8 @@ func newSide(cluster int, r primacy.Record) *primacy.Side {
 
 func part(number int, role primacy.Partition) primacy.Part {
 	p := primacy.Part{
-		Namespace: "n", Number: uint32(number), History: 1, Closed: role.Closed, Revision: role.Revision, LastEvent: role.LastEvent,
+		Namespace: "n", Number: uint32(number), History: 1, Closed: role.Closed, Revision: role.Revision,
+		LastEvent: role.LastEvent,
 	}
 	if number == dbPart {
 		p.Namespace, p.Number = "n_db1", 0

@@ -47,7 +47,8 @@ func (f *Failover) assess(ctx context.Context, report *Report) error {
 		}
 	}
 	report.Lacks, report.Missing = f.Lacks, append(report.Missing, f.Missing...)
-	report.Unchecked = slices.Concat([]string{"writes after the positions in the report"}, f.Unchecked, report.Unchecked)
+	report.Unchecked = slices.Concat([]string{"writes after the positions in the report"}, f.Unchecked,
+		report.Unchecked)
 	if err := f.reportTopics(ctx, report); err != nil {
 		return err
 	}

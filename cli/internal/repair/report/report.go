@@ -101,13 +101,15 @@ type Own struct {
 func (report *Report) add(namespace, hash string, places []*replaypb.PlacesResponse) (least int64) {
 	have, partitions := map[uint32]*having{}, 0
 	for n, p := range places {
-		report.Own = append(report.Own, Own{namespace, uint32(n), links.Position(p.LastEvent).String(), links.Position(p.Applied).String()})
+		report.Own = append(report.Own, Own{namespace, uint32(n), links.Position(p.LastEvent).String(),
+			links.Position(p.Applied).String()})
 		for _, s := range p.Senders {
 			if s.Sender.GetCluster() != report.From || s.Sender.GetNamespace() != namespace {
 				continue
 			}
 			from := store.Partitioning{Hash: s.Sender.GetHash(), Partitions: s.Sender.GetPartitions()}
-			if !from.Shares(s.Sender.GetPartition(), store.Partitioning{Hash: hash, Partitions: uint32(len(places))}, uint32(n)) {
+			if !from.Shares(s.Sender.GetPartition(), store.Partitioning{Hash: hash, Partitions: uint32(len(places))},
+				uint32(n)) {
 				continue // the partitions share no keys
 			}
 			h := have[s.Sender.GetPartition()]
@@ -125,7 +127,8 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 	for _, number := range slices.Sorted(maps.Keys(have)) {
 		h := have[number]
 		least = min(least, h.time)
-		report.Have = append(report.Have, Have{Namespace: namespace, Partition: number, From: h.at.String(), Time: term.Time(h.time), Places: h.places})
+		report.Have = append(report.Have, Have{Namespace: namespace, Partition: number, From: h.at.String(),
+			Time: term.Time(h.time), Places: h.places})
 	}
 	return least
 }

@@ -109,8 +109,10 @@ func (report *Report) advice(b *bytes.Buffer) {
 	}
 	say("   If status still counts diverged keys, their contents are equal. Resolve them:")
 	for _, ns := range report.namespaces {
-		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", to, from, ns)
-		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", from, to, ns)
+		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", to, from,
+			ns)
+		say("     zankv-repair conflicts apply --all --prefer newest --nodes %s --other %s --namespace %s", from, to,
+			ns)
 	}
 	say("5. Switch back, if you want to:")
 	say("     zankv-repair switchover --from %s --to %s --namespace %s", to, from, all+report.switchOptions)

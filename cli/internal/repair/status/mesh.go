@@ -108,7 +108,8 @@ func (s *survey) unlinked() {
 		return
 	}
 	none := func(w *Way) bool {
-		return w.State == WayNone && !slices.Contains(links.Senders(s.find(w.To).places[w.Namespace], w.Namespace), w.From)
+		return w.State == WayNone && !slices.Contains(links.Senders(s.find(w.To).places[w.Namespace], w.Namespace),
+			w.From)
 	}
 	s.Ways = slices.DeleteFunc(s.Ways, func(w Way) bool {
 		closed := func(c Cluster) bool { return c.Cluster == w.From && c.Clients == "closed" }

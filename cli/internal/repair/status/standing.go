@@ -93,7 +93,8 @@ type Way struct {
 // each. If there are more than two clusters, it also asks those that changefeeds lead to. kafka has URIs
 // that replace those of links with the same topic.
 func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
-	s := &survey{Standing: &Standing{At: time.Now().UTC().Format(time.RFC3339)}, tried: map[string]bool{}, topics: links.Topics{URIs: kafka}}
+	s := &survey{Standing: &Standing{At: time.Now().UTC().Format(time.RFC3339)}, tried: map[string]bool{},
+		topics: links.Topics{URIs: kafka}}
 	defer s.close()
 	for _, node := range nodes {
 		if answers, err := s.ask(ctx, node); err != nil {
@@ -170,10 +171,12 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(until)) { // of clusters that don't answer
-			s.Ways = append(s.Ways, Way{From: id, To: to.id, Namespace: ns, State: WayDead, Entries: -1, Seconds: -1, Until: until[id]})
+			s.Ways = append(s.Ways, Way{From: id, To: to.id, Namespace: ns, State: WayDead, Entries: -1, Seconds: -1,
+				Until: until[id]})
 		}
 	}
-	c.Clients = map[[2]bool]string{{true, false}: "open", {false, true}: "closed", {true, true}: "partly", {}: "open"}[[2]bool{open, closed}]
+	c.Clients = map[[2]bool]string{{true, false}: "open", {false, true}: "closed", {true, true}: "partly",
+		{}: "open"}[[2]bool{open, closed}]
 	clocks, err := to.peer.Clocks(ctx)
 	for _, clock := range clocks {
 		if ahead := clock.Ahead.Seconds(); math.Abs(ahead) > math.Abs(c.Clock) {

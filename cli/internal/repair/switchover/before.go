@@ -69,7 +69,8 @@ func (c *comparison) compareAll(ctx context.Context, namespace string, recheck *
 		}
 		told = time.Now()
 		left := time.Since(began).Seconds() * (1 - part) / part
-		c.progress("comparing namespace %s: %.0f %%, about %s left. Clients can write", namespace, 100*part, term.Seconds(left))
+		c.progress("comparing namespace %s: %.0f %%, about %s left. Clients can write", namespace, 100*part,
+			term.Seconds(left))
 	})
 }
 

@@ -175,7 +175,10 @@ func resumeFeeds(ctx context.Context, roles cluster, c *client.Cluster, namespac
 		return err
 	}
 	current := unchanged(roles, namespace, side)
-	return eachMove(moves, c, func(m *succession.Move, from *admin.Client) error { return m.Resume(ctx, from, current) })
+	return eachMove(moves, c, func(m *succession.Move,
+		from *admin.Client) error {
+		return m.Resume(ctx, from, current)
+	})
 }
 
 // takeOver continues the changefeeds in To, and removes them in From.
@@ -203,7 +206,10 @@ func (p *planned) takeOver(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return said, eachMove(all, p.From, func(m *succession.Move, from *admin.Client) error { return m.Retire(ctx, from) })
+	return said, eachMove(all, p.From, func(m *succession.Move,
+		from *admin.Client) error {
+		return m.Retire(ctx, from)
+	})
 }
 
 // takeOver defines the successors of some changefeeds in To. opened has the positions at which it was opened.

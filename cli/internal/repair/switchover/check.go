@@ -164,7 +164,8 @@ func (p preflight) flowing(ctx context.Context) (string, error) {
 		return "", p.refuseUnlessForced(failure.New(failure.Refused,
 			"check that the syncer runs (zankv-cdc doctor --nodes "+p.From.String()+"), "+
 				"wait until it has caught up, or raise --max-lag, which allows a longer write downtime",
-			"%s is %s and %s behind %s", p.link.To.ID, term.Seconds(behind.Seconds()), term.Count(all.Entries, "entry"), p.link.From.ID))
+			"%s is %s and %s behind %s", p.link.To.ID, term.Seconds(behind.Seconds()),
+			term.Count(all.Entries, "entry"), p.link.From.ID))
 	}
 	return fmt.Sprintf("both clusters are healthy; %s is %s behind %s",
 		p.link.To.ID, term.Count(all.Entries, "entry"), p.link.From.ID), nil

@@ -42,14 +42,16 @@ func (c *comparison) verifyFull(ctx context.Context, closed map[string][]event.P
 			}
 			for _, p := range r.A.Partitions {
 				if at := closed[ns]; int(p.Partition) < len(at) && at[p.Partition].Compare(p.Position) > 0 {
-					return fmt.Errorf("the checksum of %s-%d is of %s, before %s", ns, p.Partition, p.Position, at[p.Partition])
+					return fmt.Errorf("the checksum of %s-%d is of %s, before %s", ns, p.Partition, p.Position,
+						at[p.Partition])
 				}
 			}
 			if keys += r.A.Keys; len(r.Differing) == 0 {
 				continue
 			}
 			err = c.differs(differ(c.link, ns, fmt.Sprintf("in %d of 16384 hash slots (%s); %s in %s, %d in %s",
-				len(r.Differing), slots(r.Differing), term.Count(r.A.Keys, "key"), c.link.From.ID, r.B.Keys, c.link.To.ID)))
+				len(r.Differing), slots(r.Differing), term.Count(r.A.Keys, "key"), c.link.From.ID, r.B.Keys,
+				c.link.To.ID)))
 			if err != nil {
 				return err
 			}

@@ -99,7 +99,8 @@ func (c *comparison) verify(ctx context.Context, closed map[string][]event.Posit
 				keys.Add(int64(n))
 				return err
 			})
-			found = fmt.Sprintf("both clusters have the same data: %d recently changed keys were compared again", keys.Load())
+			found = fmt.Sprintf("both clusters have the same data: %d recently changed keys were compared again",
+				keys.Load())
 			return err
 		}
 		return nil

@@ -50,9 +50,11 @@ func sourceOf(o *Options, to string, sources map[string]bool) (string, error) {
 	case len(ids) == 1:
 		return ids[0], nil
 	case len(ids) > 1:
-		return "", failure.New(failure.Invalid, "name the one that is dead: --from "+ids[0], "cluster %s has changes of several others: %s", to, strings.Join(ids, ", "))
+		return "", failure.New(failure.Invalid, "name the one that is dead: --from "+ids[0],
+			"cluster %s has changes of several others: %s", to, strings.Join(ids, ", "))
 	case o.FromID != "":
-		return "", failure.New(failure.NotFound, "check --from and --namespace", "cluster %s has nothing of a cluster %q", to, o.FromID)
+		return "", failure.New(failure.NotFound, "check --from and --namespace",
+			"cluster %s has nothing of a cluster %q", to, o.FromID)
 	}
 	return "", failure.New(failure.NotFound, "to open it anyway: POST /synceronly?enable=false on one of its nodes",
 		"cluster %s never received changes from another cluster, so there is nothing to fail over from", to)
@@ -82,7 +84,8 @@ func (f *failover) check(ctx context.Context) (found string, err error) {
 	if err := f.askOldPrimary(ctx); err != nil {
 		return "", err
 	}
-	f.repeated = f.to.all(func(s *primacy.Side) bool { return s.Open() && s.Sole }) && !f.from.some((*primacy.Side).SomeOpen)
+	f.repeated = f.to.all(func(s *primacy.Side) bool { return s.Open() && s.Sole }) &&
+		!f.from.some((*primacy.Side).SomeOpen)
 	found = fmt.Sprintf("%s is healthy, and no changes arrive from %s", f.link.To.ID, f.link.From.ID)
 	if f.repeated {
 		found = f.link.To.ID + " is the primary already"
@@ -112,7 +115,8 @@ func (f *failover) askOldPrimary(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if top.Cluster != f.link.From.ID {
-		return failure.New(failure.Invalid, "", "--from-nodes are of cluster %s, not of %s", top.Cluster, f.link.From.ID)
+		return failure.New(failure.Invalid, "", "--from-nodes are of cluster %s, not of %s", top.Cluster,
+			f.link.From.ID)
 	}
 	names := slices.DeleteFunc(f.to.names(), func(name string) bool { return !slices.Contains(top.Namespaces, name) })
 	if f.from, err = f.From.Sides(ctx, names, electionWithin); err != nil {
@@ -122,12 +126,14 @@ func (f *failover) askOldPrimary(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// leads reports whether some partition has a leader.
+func leads(s *primacy.Side) bool {
+	return slices.ContainsFunc(s.Partitions, func(p primacy.Part) bool { return p.Error == "" })
+}
+
 // checkDead counts a cluster without leaders as dead, even if a node answers.
 func (f *failover) checkDead(ctx context.Context) (err error) {
 	from, to := f.link.From.ID, f.link.To.ID
-	leads := func(s *primacy.Side) bool {
-		return slices.ContainsFunc(s.Partitions, func(p primacy.Part) bool { return p.Error == "" })
-	}
 	switch {
 	case f.facts.Answering == nil:
 	case !f.facts.Leaderless:

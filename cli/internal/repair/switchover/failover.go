@@ -139,7 +139,7 @@ func (f *failover) open(ctx context.Context) (_ string, err error) {
 	fences, takes := map[string]nodeapi.Switch{}, map[string]nodeapi.Switch{}
 	for name, side := range f.to {
 		fence, take := primaries.Take(side, least)
-		if takes[name] = (nodeapi.Switch{Call: take}); f.from[name] != nil {
+		if takes[name] = (nodeapi.Switch{Call: take}); f.from[name] != nil && leads(f.from[name]) {
 			fences[name] = nodeapi.Switch{Call: fence}
 		}
 	}
@@ -149,7 +149,8 @@ func (f *failover) open(ctx context.Context) (_ string, err error) {
 		fencing, cancel := context.WithTimeout(ctx, fenceWithin)
 		got, err := send(fencing, f.From, f.from, fences)
 		if cancel(); err != nil || !sidesOf(got).all((*primacy.Side).Closed) {
-			f.warn("not all partitions of %s could be closed: keep its clients away until you have closed it", f.link.From.ID)
+			f.warn("not all partitions of %s could be closed: keep its clients away until you have closed it",
+				f.link.From.ID)
 		}
 	}
 	if err := f.take(ctx, takes); err != nil {
@@ -233,7 +234,8 @@ func (f *failover) missing() error {
 	}
 	from, to, lacks := f.link.From.ID, f.link.To.ID, strings.Join(f.journal.Missing, "; ")
 	if f.DryRun {
-		return failure.New(failure.Missing, "without --dry-run it is opened anyway", "%s lacks data of %s: %s", to, from, lacks)
+		return failure.New(failure.Missing, "without --dry-run it is opened anyway", "%s lacks data of %s: %s", to,
+			from, lacks)
 	}
 	return failure.New(failure.Missing, "the failover is done; "+f.journal.Report+".txt says how to get the data",
 		"clients can write to %s, but it lacks data of %s: %s", to, from, lacks)

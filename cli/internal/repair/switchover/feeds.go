@@ -23,6 +23,8 @@ type carriers struct {
 	relayed []string
 	// flowsBack names the changefeeds that carry changes from To to From, once they do.
 	flowsBack string
+	// unopened returns errOvertaken if To was opened since the run began.
+	unopened func(context.Context) error
 }
 
 // keepFeeds names the links from From to To, which go on. They carry From's time, without which
@@ -72,7 +74,8 @@ func (c *carriers) carried(ctx context.Context) error {
 // unmoved returns why changes don't go to To although there are links for it, or nil.
 func (c *carriers) unmoved(ctx context.Context) (*failure.Failure, error) {
 	for _, ns := range c.journal.Namespaces {
-		direct := slices.DeleteFunc(slices.Clone(c.forward), func(s admin.Status) bool { return s.Spec.Namespace != ns })
+		direct := slices.DeleteFunc(slices.Clone(c.forward),
+			func(s admin.Status) bool { return s.Spec.Namespace != ns })
 		if links.StateOf(direct) == links.Runs {
 			continue
 		}
@@ -97,7 +100,8 @@ func (c *carriers) unmoved(ctx context.Context) (*failure.Failure, error) {
 // resting returns why a changefeed from From to To doesn't run.
 func (c *carriers) resting(s *admin.Status) *failure.Failure {
 	if s.Spec.Paused {
-		return failure.New(failure.Refused, fmt.Sprintf("resume it: zankv-cdc changefeed resume --nodes %s -c %s", c.From, s.Spec.ID),
+		return failure.New(failure.Refused,
+			fmt.Sprintf("resume it: zankv-cdc changefeed resume --nodes %s -c %s", c.From, s.Spec.ID),
 			"changefeed %s, which leads from %s to %s, is paused", s.Spec.ID, c.link.From.ID, c.link.To.ID)
 	}
 	return failure.New(failure.Refused, fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s --namespace %s", c.From, c.To, s.Spec.Namespace),

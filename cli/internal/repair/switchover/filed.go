@@ -122,7 +122,8 @@ func (f *filed) addEnds(ctx context.Context, name string, side *primacy.Side) er
 	places := map[string][]*replaypb.PlacesResponse{}
 	for i := range side.Partitions {
 		p := &side.Partitions[i]
-		for int(p.Number) >= len(places[p.Namespace]) || links.Position(places[p.Namespace][p.Number].Applied).Compare(p.Since) < 0 {
+		for int(p.Number) >= len(places[p.Namespace]) ||
+			links.Position(places[p.Namespace][p.Number].Applied).Compare(p.Since) < 0 {
 			var err error
 			if places[p.Namespace], err = f.From.Places(ctx, p.Namespace); err != nil {
 				return err

@@ -46,6 +46,10 @@ func Planned(ctx context.Context, o Options) error {
 	if err := p.carryOut(ctx); err != nil {
 		return p.stopped(ctx, err)
 	}
+	if kept := p.journal.kept; len(p.journal.Steps) == 0 && kept != nil && kept.Finished != "" {
+		p.say(Line{State: Finished, Message: "it was done at " + kept.Finished + ", see " + p.journal.file.path})
+		return nil
+	}
 	return p.end(Finished, p.finalMessage())
 }
 
@@ -67,6 +71,8 @@ func Abort(ctx context.Context, o Options) error {
 		err = r.reach(ctx, names, primaries.Undo)
 	}
 	switch kept := p.journal.kept; {
+	case err != nil && r.b.all((*primacy.Side).Open) && r.a.all(isStandby):
+		return advise(explain(err), "To switch back: zankv-repair switchover --from %s --to %s", p.To, p.From)
 	case err != nil:
 		return p.wayOut(explain(err))
 	case undone:
@@ -78,6 +84,8 @@ func Abort(ctx context.Context, o Options) error {
 	return p.wayOut(failure.New(failure.NotFound, "", "nothing to undo: no switchover from %s to %s is under way",
 		p.link.From.ID, p.link.To.ID))
 }
+
+func isStandby(s *primacy.Side) bool { return s.State == primacy.Standby }
 
 // openPlanned reads both clusters. An abort can do without To.
 func openPlanned(ctx context.Context, o Options, abort bool) (*planned, error) {
@@ -127,7 +135,8 @@ func (p *planned) identify(ctx context.Context) error {
 		return r.silent
 	}
 	if id == p.link.From.ID {
-		return failure.New(failure.Invalid, "name nodes of two clusters", "--from and --to are the same cluster, %s", id)
+		return failure.New(failure.Invalid, "name nodes of two clusters", "--from and --to are the same cluster, %s",
+			id)
 	}
 	p.link.To.ID = id
 	r.link = p.link
@@ -169,7 +178,10 @@ func (p *planned) findRecords(ctx context.Context) (err error) {
 		r.from, r.to = filedFrom{f}, filedTo{f}
 		err = r.read(ctx)
 	}
-	p.Changefeeds = p.Changefeeds || r.a.some(func(a *primacy.Side) bool { return a.Switch != nil && len(a.Switch.Feeds) > 0 })
+	p.Changefeeds = p.Changefeeds || r.a.some(func(a *primacy.Side) bool {
+		return a.Switch != nil &&
+			len(a.Switch.Feeds) > 0
+	})
 	if p.steps = p.allSteps(); unrecorded {
 		p.warn("the clusters keep no record of this switch, so only %s has it: let nobody else switch them meanwhile. "+
 			"They keep one for whole namespaces, after `placedriver ctl upgrade formats` in both", p.journal.file.path)
@@ -240,7 +252,16 @@ func (p *planned) attempt(ctx context.Context, committed bool) error {
 	if p.DryRun {
 		return nil
 	}
-	return p.roles.pass(ctx, p.active, primaries.TakeOver)
+	err := p.roles.pass(ctx, p.active, primaries.TakeOver)
+	if err == nil || p.Changefeeds {
+		return err
+	}
+	// To is open, and a grant that stays in From's record does no harm.
+	p.warn("%s wasn't told that the switch is finished: %v", p.link.From.ID, err)
+	for _, name := range p.roles.due(p.active, primaries.TakeOver) {
+		p.roles.a[name].Switch = nil
+	}
+	return nil
 }
 
 func (p *planned) finalMessage() string {

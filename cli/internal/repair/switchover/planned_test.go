@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
@@ -243,6 +244,29 @@ func TestOpenedMeanwhile(t *testing.T) {
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
 		t.Error("it isn't as before")
 	}
+}
+
+// A second operator finishes the switch while the first one's run checks. That run must not move the start of
+// the reverse link past the writes that clients have made since.
+func TestOvertakenDuringCheck(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	pairtest.Carry(t, w.A, w.B)
+	overtake := sync.OnceFunc(func() {
+		second := w.options(t, w.A, w.B, nil)
+		second.File, second.NoReverse = second.File+".second", true
+		if err := switchover.Planned(t.Context(), second); err != nil {
+			t.Error(err)
+		}
+		pairtest.MustSet(t, w.B, "after", "1")
+	})
+	first := w.options(t, w.A, w.B, func(switchover.Line) { overtake() })
+	first.Verify, first.Timeout = switchover.VerifyNone, 5*time.Second
+	if err := switchover.Planned(t.Context(), first); err != nil {
+		t.Error(err)
+	}
+	pairtest.Carry(t, w.B, w.A)
+	pairtest.Arrives(t, w.A, "after", "1")
 }
 
 // Clients that try both clusters lose nothing while they are moved to and fro, with syncers running

@@ -2,6 +2,7 @@ package switchover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,10 +61,12 @@ func (c *carriers) startReverse(ctx context.Context) (string, error) {
 		}
 		if time.Since(told) >= 10*tell {
 			told = time.Now()
-			c.progress("waiting for a syncer of %s. On two machines, for a hot standby, run: %s", strings.Join(idle, ", "), c.syncCommand())
+			c.progress("waiting for a syncer of %s. On two machines, for a hot standby, run: %s",
+				strings.Join(idle, ", "), c.syncCommand())
 		}
 		if err := wait.For(ctx, poll); err != nil {
-			return "", fmt.Errorf("no syncer runs for %s: run %s, or leave it for later with --no-reverse: %w", strings.Join(idle, ", "), c.syncCommand(), err)
+			return "", fmt.Errorf("no syncer runs for %s: run %s, or leave it for later with --no-reverse: %w",
+				strings.Join(idle, ", "), c.syncCommand(), err)
 		}
 	}
 }
@@ -111,7 +114,10 @@ func (c *carriers) resume(ctx context.Context, service *admin.Client, all []admi
 // are the direct changefeeds. topic is set if a namespace goes through Kafka instead.
 func (c *carriers) idle(ctx context.Context, all []admin.Status) (without []string, topic string, err error) {
 	for _, ns := range c.journal.Namespaces {
-		if slices.ContainsFunc(all, func(s admin.Status) bool { return s.Spec.Namespace == ns && !s.Spec.Paused && links.Owned(&s) }) {
+		if slices.ContainsFunc(all, func(s admin.Status) bool {
+			return s.Spec.Namespace == ns && !s.Spec.Paused &&
+				links.Owned(&s)
+		}) {
 			continue
 		}
 		switch state, name, err := c.link.Reverse().ThroughKafka(ctx, ns); {
@@ -141,10 +147,22 @@ func (c *carriers) adopt(ctx context.Context) (string, error) {
 }
 
 // adoptAll makes To's present positions the checkpoints in From, which has all that was made in To until now.
+// If another run opened To meanwhile, that would skip its clients' writes. So it leaves a link alone that
+// works, and otherwise checks To's role after it has read the positions.
 func (c *carriers) adoptAll(ctx context.Context) error {
+	back := c.link.Reverse()
 	return c.withChecksums(func(from, to *equal.Cluster) error {
 		return inParallel(ctx, c.journal.Namespaces, func(ctx context.Context, ns string) error {
-			return client.Wrong("namespace "+ns, equal.AdoptPresent(ctx, to, from, ns))
+			if state, _, err := back.State(ctx, []string{ns}); err == nil && state == links.Runs {
+				if _, err := back.Lag(ctx, ns); err == nil {
+					return nil
+				}
+			}
+			err := equal.AdoptPresent(ctx, to, from, ns, c.unopened)
+			if errors.Is(err, errOvertaken) {
+				return err
+			}
+			return client.Wrong("namespace "+ns, err)
 		})
 	})
 }

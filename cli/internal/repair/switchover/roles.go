@@ -103,7 +103,8 @@ func (r *roles) leaderless(name string) error {
 	side, action := r.b[name], "check that a majority of each one's nodes runs"
 	if !r.a[name].Agreed() || side.Agreed() {
 		side = r.a[name]
-		action += fmt.Sprintf(". If they stay down: zankv-repair failover --to %s --from-nodes %s", r.link.To, r.link.From)
+		action += fmt.Sprintf(". If they stay down: zankv-repair failover --to %s --from-nodes %s", r.link.To,
+			r.link.From)
 	}
 	var ids []string
 	for _, p := range side.Partitions {
@@ -212,6 +213,20 @@ func (r *roles) await(ctx context.Context, names []string) (lag primacy.Lag, err
 		err = r.read(ctx)
 	}
 	return lag, err
+}
+
+// unopened returns a check that To hasn't been opened for some namespaces since its last answer.
+func (r *roles) unopened(names []string) func(context.Context) error {
+	before := r.b.only(names)
+	return func(ctx context.Context) error {
+		now, err := r.to.Sides(ctx, names, 0)
+		for name, side := range now {
+			if err == nil && (side.State == "" || side.Generation != before[name].Generation) {
+				return errOvertaken
+			}
+		}
+		return err
+	}
 }
 
 // committed returns the id of a switch that has committed a namespace and isn't finished, or "".

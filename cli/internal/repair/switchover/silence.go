@@ -79,7 +79,8 @@ func (b *backlog) checkpoints(ctx context.Context, direct bool) (all map[string]
 					at := fmt.Sprintf("the position of %s/%s-%d in %s-%d",
 						b.link.From.ID, ns, s.Sender.GetPartition(), ns, n)
 					last = max(last, s.Time)
-					all[at] = fmt.Sprint(links.Position(s.Reached.GetPosition()), s.Reached.GetDone(), s.Time, links.Position(s.Base), s.Through)
+					all[at] = fmt.Sprint(links.Position(s.Reached.GetPosition()), s.Reached.GetDone(), s.Time,
+						links.Position(s.Base), s.Through)
 				}
 			}
 		}

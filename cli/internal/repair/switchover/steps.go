@@ -39,7 +39,8 @@ func (p *planned) allSteps() []step {
 		{stepAdopt, "start the reverse link at the new primary's positions, without a full sync", p.carriers.adopt,
 			back(says("record the current positions of %s in %s as the start of the reverse link", to, from))},
 		{stepReverse, "replicate from the new primary to the old one", p.carriers.startReverse, back(func() string {
-			return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s", to, from, p.carriers.syncCommand())
+			return fmt.Sprintf("resume the changefeeds of %s that lead to %s, or wait for: %s", to, from,
+				p.carriers.syncCommand())
 		})},
 		{stepOpen, "open the new primary to clients", p.open, says("let %s hand over to %s, and open that", from, to)},
 		takeOverStep(p.run, p.takeOver),
@@ -53,6 +54,7 @@ func (p *planned) allSteps() []step {
 func (p *planned) check(ctx context.Context) (found string, err error) {
 	r, j := p.roles, p.journal
 	j.Namespaces = slices.Sorted(maps.Keys(r.a.only(p.active).since()))
+	p.carriers.unopened = r.unopened(p.active)
 	for _, name := range p.active {
 		if r.a[name].Closed() {
 			p.warn("clients can't write to namespace %s of %s already", name, p.link.From.ID)

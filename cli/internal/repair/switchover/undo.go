@@ -80,23 +80,25 @@ func (p *planned) stopped(ctx context.Context, err error) error {
 	if p.DryRun {
 		return p.wayOut(f)
 	}
-	if p.current == stepCheck && p.roles.a.all((*primacy.Side).Open) && !p.roles.b.some((*primacy.Side).SomeOpen) {
+	r, checking := p.roles, p.current == stepCheck && p.roles.a.all((*primacy.Side).Open)
+	p.undone = false
+	switch failed := p.undoOwn(ctx); {
+	case failed != nil && checking:
+		return advise(f, "Nothing was switched")
+	case failed != nil:
+		f.Message += ". Undoing it failed too: " + explain(failed).Message
+		return advise(f, "Clients may be unable to write. If %s is dead: zankv-repair failover --to %s "+
+			"--from-nodes %s. Otherwise this says what to run: zankv-repair status --clusters %[3]s,%[2]s",
+			p.link.From.ID, p.To, p.From)
+	case len(p.active) > 0 && len(r.due(r.names, primaries.Done)) == len(r.names): // by another run
+		p.journal.Steps = nil
+		return p.end(Finished, p.finalMessage())
+	case errors.Is(err, errOvertaken):
+		f.Code = failure.Conflict
+	case checking && r.a.all((*primacy.Side).Open) && !r.b.some((*primacy.Side).SomeOpen):
 		return advise(f, "Nothing was switched")
 	}
-	p.undone = false
-	if failed := p.undoOwn(ctx); failed != nil {
-		f.Message += ". Undoing it failed too: " + explain(failed).Message
-		return advise(f, "Clients may be unable to write. If %s is dead: zankv-repair failover --to %s --from-nodes %s. "+
-			"Otherwise this says what to run: zankv-repair status --clusters %[3]s,%[2]s", p.link.From.ID, p.To, p.From)
-	}
-	if errors.Is(err, errOvertaken) {
-		if len(p.roles.due(p.roles.names, primaries.Done)) == len(p.roles.names) {
-			p.journal.Steps = nil
-			return p.end(Finished, p.finalMessage())
-		}
-		f.Code = failure.Conflict
-	}
-	if p.undone && p.roles.a.only(p.active).all((*primacy.Side).Open) {
+	if p.undone && r.a.only(p.active).all((*primacy.Side).Open) {
 		if err := p.end(Aborted, p.roleOfFrom()); err != nil {
 			f.Message += ". " + err.Error()
 		}
@@ -123,7 +125,8 @@ func (p *planned) wayOut(f *failure.Failure) error {
 			others = append(others, other.Cluster)
 		}
 		all[name] = []primaries.Cluster{
-			{Side: r.a[name], Nodes: p.From.String(), HTTP: p.From.HTTP(), Neighbours: others, Targets: []string{p.link.To.ID}},
+			{Side: r.a[name], Nodes: p.From.String(), HTTP: p.From.HTTP(), Neighbours: others,
+				Targets: []string{p.link.To.ID}},
 			{Side: r.b[name], Nodes: p.To.String(), HTTP: p.To.HTTP()},
 		}
 	}
@@ -136,7 +139,8 @@ func (p *planned) wayOut(f *failure.Failure) error {
 		if !r.a[v.Namespace].Known() || !r.b[v.Namespace].Known() {
 			text = "A cluster doesn't answer"
 		}
-		if advice := v.Advice(); advice != "" && (v.Switch != nil || r.a[v.Namespace].Known() && r.b[v.Namespace].Known()) {
+		if advice := v.Advice(); advice != "" &&
+			(v.Switch != nil || r.a[v.Namespace].Known() && r.b[v.Namespace].Known()) {
 			text += ": " + advice
 		} else if v.Warning != "" || len(v.Open) == 0 {
 			text += fmt.Sprintf(". This names the primary: zankv-repair status --clusters %s,%s", p.From, p.To)
