@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"os"
@@ -35,11 +36,37 @@ func (s *signal) notify() {
 type pipe struct {
 	sync.Mutex
 	unread                      bytes.Buffer
+	underWay                    []packet // the end of unread, oldest first
 	writerClosed, readerClosed  bool
 	broken                      bool
 	writing                     bool // a Write waits for room; others must not get between its bytes
 	readDeadline, writeDeadline time.Time
 	changed                     signal
+}
+
+// packet is a write that takes time. One without bytes stands for the writer's close.
+type packet struct {
+	bytes   int
+	arrives time.Time
+}
+
+func (p *pipe) sendLocked(b []byte, delay time.Duration) {
+	p.unread.Write(b)
+	if delay > 0 || len(p.underWay) > 0 {
+		p.underWay = append(p.underWay, packet{len(b), time.Now().Add(delay)})
+	}
+}
+
+// arrivedLocked returns the number of bytes that can be read, and when the next packet arrives, if there is one.
+func (p *pipe) arrivedLocked() (n int, next time.Time) {
+	for len(p.underWay) > 0 && passed(p.underWay[0].arrives) {
+		p.underWay = p.underWay[1:]
+	}
+	n = p.unread.Len()
+	for _, later := range p.underWay {
+		n, next = n-later.bytes, p.underWay[0].arrives
+	}
+	return n, next
 }
 
 func (p *pipe) change(do func()) {
@@ -69,6 +96,14 @@ func (p *pipe) waitLocked(deadline time.Time, obstacle <-chan struct{}) {
 
 func passed(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
 
+// sooner returns the earlier of two times. Zero means never.
+func sooner(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // conn is one end of a connection.
 type conn struct {
 	host, peer    *Host
@@ -81,6 +116,22 @@ func pair(a *Host, aAddr *net.TCPAddr, b *Host, bAddr *net.TCPAddr) (atA, atB *c
 	return &conn{a, b, aAddr, bAddr, toA, toB}, &conn{b, a, bAddr, aAddr, toB, toA}
 }
 
+func (c *conn) delay() time.Duration { return c.host.network.delay(c.host, c.peer) }
+
+// handshake waits for a round trip. If ctx ends first, it closes the connection.
+func (c *conn) handshake(ctx context.Context) error {
+	if c.delay() == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(2 * c.delay()):
+		return nil
+	case <-ctx.Done():
+		_ = c.Close() // the first Close can't fail
+		return ctx.Err()
+	}
+}
+
 func (c *conn) failure(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
@@ -91,6 +142,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	defer p.Unlock()
 	for {
 		obstacle := c.host.network.obstacle(c.host, c.peer)
+		arrived, next := p.arrivedLocked()
 		switch {
 		case p.readerClosed:
 			return 0, c.failure("read", net.ErrClosed)
@@ -99,13 +151,13 @@ func (c *conn) Read(b []byte) (int, error) {
 		case passed(p.readDeadline):
 			return 0, c.failure("read", os.ErrDeadlineExceeded)
 		case obstacle != nil:
-		case p.unread.Len() > 0 || len(b) == 0:
+		case arrived > 0 || len(b) == 0:
 			p.changed.notify()
-			return p.unread.Read(b)
-		case p.writerClosed:
+			return p.unread.Read(b[:min(len(b), arrived)])
+		case p.writerClosed && next.IsZero():
 			return 0, io.EOF
 		}
-		p.waitLocked(p.readDeadline, obstacle)
+		p.waitLocked(sooner(p.readDeadline, next), obstacle)
 	}
 }
 
@@ -129,7 +181,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			defer func() { p.writing = false; p.changed.notify() }()
 		}
 		if room := min(len(b)-written, bufferBytes-p.unread.Len()); myTurn && (room > 0 || len(b) == 0) {
-			p.unread.Write(b[written : written+room])
+			p.sendLocked(b[written:written+room], c.delay())
 			if written += room; written == len(b) {
 				return written, nil
 			}
@@ -141,7 +193,10 @@ func (c *conn) Write(b []byte) (written int, err error) {
 
 // CloseWrite lets the other end read EOF after the bytes that were written.
 func (c *conn) CloseWrite() error {
-	c.out.change(func() { c.out.writerClosed = true })
+	c.out.change(func() {
+		c.out.writerClosed = true
+		c.out.sendLocked(nil, c.delay())
+	})
 	return nil
 }
 
@@ -152,7 +207,7 @@ func (c *conn) Close() (err error) {
 		}
 		c.in.readerClosed = true
 	})
-	c.out.change(func() { c.out.writerClosed = true })
+	_ = c.CloseWrite() // can't fail
 	n := c.host.network
 	n.mu.Lock()
 	defer n.mu.Unlock()

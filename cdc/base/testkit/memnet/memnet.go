@@ -1,4 +1,4 @@
-// Package memnet is a network in memory that a test can cut.
+// Package memnet is a network in memory that a test can cut or delay.
 //
 // Its listeners and connections behave as TCP's do: addresses are *net.TCPAddr, writes are buffered,
 // deadlines work, and errors wrap the same errno. They block on channels only, so they don't keep the
@@ -6,6 +6,8 @@
 //
 // A cut is silent, like a pulled cable: dials hang, and bytes stay in the sender's buffer until the
 // cut heals. [Host.Reset] is the loud failure.
+//
+// Hosts belong to sites. A cut and a delay hold between two sites, for all their hosts.
 //
 // All methods may be called concurrently.
 package memnet
@@ -18,6 +20,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 )
 
 const (
@@ -31,8 +34,10 @@ type Network struct {
 		sync.Mutex
 		listeners map[int]*listener // by port
 		conns     map[*conn]bool
-		cut       map[[2]*Host]bool
+		cut       map[[2]site]bool
+		delay     map[[2]site]time.Duration
 		isolated  map[*Host]bool
+		lastSite  site
 		lastPort  int
 		changed   signal // of cut and isolated
 	}
@@ -42,22 +47,48 @@ type Network struct {
 func New() *Network {
 	n := &Network{}
 	n.mu.listeners, n.mu.conns = map[int]*listener{}, map[*conn]bool{}
-	n.mu.cut, n.mu.isolated = map[[2]*Host]bool{}, map[*Host]bool{}
+	n.mu.cut, n.mu.delay, n.mu.isolated = map[[2]site]bool{}, map[[2]site]time.Duration{}, map[*Host]bool{}
 	n.mu.lastPort = firstFreePort
 	return n
 }
 
+type site int
+
 // Host is one machine of a Network: the unit that can be cut off.
-type Host struct{ network *Network }
+type Host struct {
+	network *Network
+	site    site
+}
 
-// Host adds a host.
-func (n *Network) Host() *Host { return &Host{n} }
+// Host adds a host at a new site.
+func (n *Network) Host() *Host {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.lastSite++
+	return &Host{n, n.mu.lastSite}
+}
 
-// Cut stops or restores all traffic between two hosts.
+// Neighbour adds a host at the site of h.
+func (h *Host) Neighbour() *Host { return &Host{h.network, h.site} }
+
+// Delay sets the time that bytes take between the sites of two hosts, in each direction. A dial takes twice as long.
+func (n *Network) Delay(a, b *Host, oneWay time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.delay[[2]site{a.site, b.site}], n.mu.delay[[2]site{b.site, a.site}] = oneWay, oneWay
+}
+
+func (n *Network) delay(a, b *Host) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mu.delay[[2]site{a.site, b.site}]
+}
+
+// Cut stops or restores all traffic between the sites of two hosts.
 func (n *Network) Cut(a, b *Host, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.cut[[2]*Host{a, b}], n.mu.cut[[2]*Host{b, a}] = cut, cut
+	n.mu.cut[[2]site{a.site, b.site}], n.mu.cut[[2]site{b.site, a.site}] = cut, cut
 	n.mu.changed.notify()
 }
 
@@ -92,7 +123,7 @@ func (n *Network) obstacle(a, b *Host) <-chan struct{} {
 }
 
 func (n *Network) obstacleLocked(a, b *Host) <-chan struct{} {
-	if a != b && (n.mu.cut[[2]*Host{a, b}] || n.mu.isolated[a] || n.mu.isolated[b]) {
+	if a != b && (n.mu.cut[[2]site{a.site, b.site}] || n.mu.isolated[a] || n.mu.isolated[b]) {
 		return n.mu.changed.next()
 	}
 	return nil
@@ -144,7 +175,9 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		var c *conn
 		var obstacle <-chan struct{}
 		if c, obstacle, err = h.connect(port); c != nil {
-			return c, nil
+			if err = c.handshake(ctx); err == nil {
+				return c, nil
+			}
 		}
 		if obstacle != nil {
 			select {

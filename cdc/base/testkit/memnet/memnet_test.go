@@ -55,6 +55,7 @@ func TestBytesArriveWholeAndBeforeTheEnd(t *testing.T) {
 func TestCutIsSilentUntilItHeals(t *testing.T) {
 	for name, cut := range map[string]func(n *Network, a, b *Host, cut bool){
 		"cut":      func(n *Network, a, b *Host, cut bool) { n.Cut(b, a, cut) },
+		"sites":    func(n *Network, a, b *Host, cut bool) { n.Cut(a.Neighbour(), b.Neighbour(), cut) },
 		"isolated": func(_ *Network, a, _ *Host, cut bool) { a.Isolate(cut) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,6 +88,39 @@ func TestCutIsSilentUntilItHeals(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDelayHoldsBetweenSites(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n, began := New(), time.Now()
+		at := func(what string, want time.Duration) {
+			t.Helper()
+			if got := time.Since(began); got != want {
+				t.Fatalf("%s after %v, want %v", what, got, want)
+			}
+		}
+		a, b := n.Host(), n.Host()
+		n.Delay(a, b, time.Minute)
+		connect(t, a, a.Neighbour())
+		at("connected within a site", 0)
+		near, far, _ := connect(t, b.Neighbour(), a.Neighbour())
+		at("connected", 2*time.Minute)
+
+		go func() {
+			for _, text := range []string{"a", "b"} {
+				_, _ = near.Write([]byte(text))
+				time.Sleep(time.Second)
+			}
+			_ = near.Close()
+		}()
+		for i, want := range []string{"a", "b", ""} {
+			got := make([]byte, 2)
+			if read, err := far.Read(got); string(got[:read]) != want || (err == io.EOF) != (want == "") {
+				t.Fatalf("read %q, %v; want %q", got[:read], err, want)
+			}
+			at("read", 3*time.Minute+time.Duration(i)*time.Second)
+		}
+	})
 }
 
 func TestResetBreaksBothEnds(t *testing.T) {
