@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/zankv/zankv/cli/internal/repair/apply"
 )
 
-// shortLife is the usual time to live. Pauses between procedures exceed it.
-const shortLife = 15 * time.Second
+const (
+	// briefLife is the time to live of locks, and of some other keys. It is shorter than a switch.
+	briefLife = 900 * time.Millisecond
+	// shortLife is the usual time to live. Pauses between procedures exceed it.
+	shortLife = 15 * time.Second
+)
 
 // names returns all keys that the application uses.
 func (d *drill) names() (all []name) {
@@ -30,34 +32,42 @@ func (d *drill) names() (all []name) {
 // work lets the application write up to n times.
 func (d *drill) work(n int) {
 	for range n/2 + d.rng.IntN(n/2+1) {
-		if !d.write(d.primary) {
+		pass(20 * time.Millisecond)
+		if !d.write(d.primary, pick(d, d.names()...)) {
 			d.Fatalf("%s is closed to clients", d.primary)
 		}
 	}
 }
 
+// counter returns one of the keys that grant numbers.
+func (d *drill) counter() name {
+	return pick(d, slices.DeleteFunc(d.names(), func(n name) bool { return n.table() != "counter" })...)
+}
+
 // write sends one transaction, and gives it to the model if it is acknowledged. It returns false if the
 // cluster is closed.
-func (d *drill) write(c *cluster) bool {
-	pass(20 * time.Millisecond)
-	n := pick(d, d.names()...)
+func (d *drill) write(c *cluster, n name) bool {
 	s := d.keys[n]
-	if left := time.Until(time.UnixMilli(s.expireAt)); left.Abs() < time.Second {
-		return true // the model couldn't tell whether the write still finds the key
+	if time.Now().UnixMilli() == s.expireAt {
+		pass(time.Millisecond) // the key may or may not exist in its last millisecond
 	}
 	s.written = d.next()
 	commands := d.compose(n, &s)
-	_, err := c.clients[n.db].TxPipelined(d.ctx, func(p redis.Pipeliner) error {
+	replies, err := c.clients[n.db].TxPipelined(d.ctx, func(p redis.Pipeliner) error {
 		for _, args := range commands {
 			p.Do(d.ctx, args...)
 		}
 		return nil
 	})
-	if apply.Closed(err) || d.dismissed(err) {
+	if d.refused(err) {
 		return false
 	}
 	d.tell("%s, database %d: %v", c, n.db, commands)
 	d.must(err)
+	got, want := fmt.Sprint(replies[0].(*redis.Cmd).Val()), s.fields[""].value
+	if commands[0][0] == "incrby" && got != want {
+		d.Fatalf("%s grants the value %s of %s, want %s", c, got, n, want)
+	}
 	d.keys[n] = s
 	return true
 }
@@ -69,7 +79,7 @@ func (d *drill) compose(n name, s *state) [][]any {
 		return [][]any{{"del", n.key}}
 	}
 	value := strconv.Itoa(s.written)
-	deadline := time.Now().Add(pick(d, shortLife, shortLife, 4*shortLife, 100*time.Hour)).UnixMilli()
+	deadline := time.Now().Add(pick(d, briefLife, shortLife, shortLife, 4*shortLife, 100*time.Hour)).UnixMilli()
 	switch n.table() {
 	case "session":
 		return visit(n.key, s, value, deadline)

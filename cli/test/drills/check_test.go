@@ -16,7 +16,7 @@ import (
 func (d *drill) differences(c *cluster) (err error) {
 	for _, n := range d.names() {
 		got, want := d.read(c, n), d.keys[n]
-		if old, open := d.unsent[n]; open && c != d.primary && (d.needsChoice(n) || got.String() != want.String()) {
+		if old, open := d.unsent[n]; open && c == d.standby && (d.needsChoice(n) || got.String() != want.String()) {
 			want = old
 		}
 		if got.String() != want.String() {
@@ -30,11 +30,11 @@ func (d *drill) differences(c *cluster) (err error) {
 func (d *drill) verify() {
 	d.Helper()
 	d.must(errors.Join(d.differences(d.primary), d.otherUsers(d.primary), d.otherMaster(d.primary)))
-	if d.standby.alive() {
-		d.await(2*time.Minute, func() error {
-			return errors.Join(d.differences(d.standby), d.otherUsers(d.standby), d.otherMaster(d.standby))
-		})
-		d.must(errors.Join(d.differences(d.primary), d.otherUsers(d.primary)))
+	for _, c := range d.others(d.primary) {
+		if c.alive() {
+			d.await(2*time.Minute, func() error { return errors.Join(d.differences(c), d.otherUsers(c), d.otherMaster(c)) })
+			d.must(errors.Join(d.differences(d.primary), d.otherUsers(d.primary)))
+		}
 	}
 }
 
@@ -55,7 +55,7 @@ func (d *drill) verifyTidy() {
 	d.Helper()
 	d.await(4*shortLife+time.Minute, func() (err error) {
 		d.removeFenced()
-		for _, c := range []*cluster{d.primary, d.standby} {
+		for _, c := range d.clusters() {
 			for db := range d.databases {
 				err = errors.Join(err, d.litter(c, database.Name("default", db)))
 			}

@@ -1,8 +1,13 @@
-// Package drills plays the operator of two clusters. It chains the manual's recovery procedures at random,
-// while an application writes and its keys expire.
+// Package drills plays the operators of two or three clusters. It chains the manual's recovery procedures at random,
+// while an application writes and its keys expire, some within a second.
 //
 // Nodes and tools are real, and run on one virtual clock and one network in memory. Links through Kafka reach a
 // real broker. The commands come from deployments/manual/recovery.md and from what the tools print.
+//
+// A seed draws its clusters: one node or three, a third cluster, and up to 600 ms for a round trip between them.
+// A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
+// switchover also loses its network, or meets that of a second operator. Each operator has their own state files.
+// A seed repeats these choices only as long as the nodes and tools take the same turns.
 //
 // The oracle is a model that only the application's acknowledged writes feed:
 //
@@ -12,6 +17,12 @@
 //  3. In the end no expired key and no tombstone is stored, and no consumer retains the log.
 //  4. Both clusters have the users and the last script that the application has, and their Sentinels name the primary.
 //  5. A changefeed's topic passes verify, and its reader ends with the primary's counters.
+//  6. During a planned switch, no cluster takes a write after the target has taken one, and a third one never does.
+//     No lock and no value of a counter is granted twice.
+//  7. Exit code 0 of switchover means that the target is open. A switchover between standbys is refused.
+//  8. Whatever disturbs a switch, one command from status leaves one primary, and status names it.
+//  9. With Sentinel peers, an old primary that reaches the new one takes no write when it starts, thaws or regains
+//     its quorum. While one stays open, status fails.
 //
 //zankv:test system norace
 package drills

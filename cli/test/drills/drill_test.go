@@ -18,25 +18,29 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 )
 
-// drill is two clusters, their application and their operator.
+// drill is two or three clusters, their application and their operators.
 type drill struct {
 	*testing.T
 	model
-	ctx   context.Context
-	rng   *rand.Rand
-	host  *memnet.Host
-	story screen
+	setup
+	ctx     context.Context
+	rng     *rand.Rand
+	network *memnet.Network
+	office  *memnet.Host            // of the broker and most tools; it is near all clusters
+	sites   map[string]*memnet.Host // by cluster
+	story   screen
 
+	ada, bob         *operator
 	primary, standby *cluster
+	third            *cluster // another standby, or nil
 	databases        int
 	syncers          map[string][]*process // by their source
 	kafka            *bridge               // nil for direct links
 	hasBackup        bool
 
-	sentinel bool // the clusters are each other's Sentinel peers
-	users    map[string]bool
-	script   string // the last one's name
-	topic    string // of the changefeed; "" if there is none
+	users  map[string]bool
+	script string // the last one's name
+	topic  string // of the changefeed; "" if there is none
 
 	manual, report *runbook
 	manualOnly     bool // the operator takes no command from a report, and changes none
@@ -45,10 +49,13 @@ type drill struct {
 // brokerEnv is set in the process of a drill. It has the broker's address, if the links go through Kafka.
 const brokerEnv = "ZANKV_DRILL_BROKER"
 
-// setup has what a drill adds to two clusters with direct links.
+// setup has what a drill adds to two clusters of one node with direct links.
 type setup struct {
 	broker   func() string // the links go through it
-	sentinel bool
+	sentinel bool          // the clusters are each other's Sentinel peers
+	large    []string      // the clusters with three nodes
+	mesh     bool          // there is a third cluster, with direct links from and to both others
+	delay    time.Duration // between two clusters, one way
 }
 
 // play runs a drill in a process of its own, because the tools write into the working directory, and two
@@ -72,32 +79,45 @@ func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	t.Chdir(t.TempDir())
 	testkit.Bubble(t, func(t *testing.T) {
-		d := &drill{T: t, rng: rand.New(rand.NewPCG(seed, 0)), host: memnet.New().Host()}
+		d := &drill{T: t, setup: with, rng: rand.New(rand.NewPCG(seed, 0))}
+		d.layCables()
 		t.Cleanup(func() { pass(10 * time.Minute) }) // idle connections of the tools end
 		defer func() {
 			if t.Failed() {
-				<-d.spawn("zankv-cdc doctor --nodes 127.0.0.1:12382").done
-				<-d.spawn("zankv-cdc doctor --nodes 127.0.0.1:12482").done
+				for _, c := range d.clusters() {
+					<-d.spawn("zankv-cdc doctor --nodes " + c.GRPC).done
+				}
 				t.Log("\n", d.story.String())
 			}
 		}()
-		d.ctx, d.keys, d.syncers = direct.WithNetwork(t.Context(), d.host.Dial), map[name]state{}, map[string][]*process{}
+		d.ctx, d.keys, d.syncers = direct.WithNetwork(t.Context(), d.office.Dial), map[name]state{}, map[string][]*process{}
 		d.manual = d.readRunbook(filepath.Join(sure(root, err)(d), "deployments/manual/recovery.md"))
 		if address != "" {
 			d.kafka = d.bridgeTo(address)
 		}
-		d.databases = pick(d, 1, 1, 2)
-		d.sentinel, d.users = with.sentinel, map[string]bool{}
-		d.primary = d.build("dc-a", pick(d, 1, 1, 2))
-		if d.kafka != nil && d.oneIn(2) {
-			d.publish()
-		}
-		d.standby = d.build("dc-b", pick(d, 1, 1, 2))
-		d.run(d.command("close"))
-		d.reconnect(d.standby)
-		d.link(d.primary)
+		d.begin()
 		script(d)
 	})
+}
+
+// begin builds the clusters, and links the primary to the others.
+func (d *drill) begin() {
+	d.databases, d.users = pick(d, 1, 1, 2), map[string]bool{}
+	d.ada, d.bob = &operator{dir: "ada"}, &operator{dir: "bob"}
+	d.primary = d.build("dc-a", pick(d, 1, 1, 2))
+	if d.kafka != nil && d.oneIn(2) {
+		d.publish()
+	}
+	d.standby = d.build("dc-b", pick(d, 1, 1, 2))
+	d.run(d.command("close"))
+	if d.mesh {
+		d.third = d.build("dc-c", pick(d, 1, 1, 2))
+		d.run("zankv-repair close --nodes " + d.third.GRPC)
+		d.link(d.standby)
+		d.link(d.third)
+	}
+	d.reconnect()
+	d.link(d.primary)
 }
 
 // pass lets time pass on the virtual clock.

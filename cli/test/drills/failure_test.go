@@ -13,21 +13,56 @@ import (
 
 // failOver lets the primary die with writes that it hasn't sent, and opens the standby.
 func (d *drill) failOver() {
-	d.catchUp()
-	d.syncers[d.primary.ID][0].end() // a consumer goes on
-	d.cut()
-	d.work(40)
+	d.fallBehind()
 	d.stop(d.primary)
-	if d.oneIn(2) {
+	d.promote()
+}
+
+// fallBehind gives the primary writes that it doesn't send.
+func (d *drill) fallBehind() {
+	d.catchUp()
+	d.stopSending()
+	d.work(40)
+}
+
+// stopSending ends the primary's syncers. The others must have all its writes.
+func (d *drill) stopSending() {
+	for _, p := range d.syncers[d.primary.ID][:len(d.others(d.primary))] { // a consumer goes on
+		p.end()
+	}
+	d.cut()
+}
+
+// promote fails over to the standby, and lets the application write there.
+func (d *drill) promote() {
+	if !d.mesh && d.oneIn(2) {
 		d.unlink(d.standby)
 	}
 	d.primary, d.standby, d.report = d.standby, d.primary, nil
 	d.model.failOver()
-	said := d.run(d.command("failover")).String()
-	if !d.manualOnly && d.oneIn(2) {
-		d.report = d.readRunbook(regexp.MustCompile(`\S+report\.txt`).FindString(said))
+	line := d.command("failover")
+	if d.mesh {
+		line += " --from " + d.standby.ID
+	}
+	if d.manualOnly {
+		d.run(line)
+	} else {
+		d.promoteAtRandom(line)
 	}
 	d.work(24)
+}
+
+// promoteAtRandom may kill the first run of failover, and may follow its report from then on.
+func (d *drill) promoteAtRandom(line string) {
+	killed := d.oneIn(3)
+	if killed {
+		d.finishOrKilled(d.operate(d.ada, d.standby, d.primary, line, d.drawTrap(kill, 1)))
+		pass(time.Second)
+	}
+	said := d.finish(d.operate(pick(d, d.ada, d.bob), d.standby, d.primary, line, nil).process).String()
+	if file := regexp.MustCompile(`\S+report\.txt`).FindString(said); (file != "" || !killed) && d.oneIn(2) {
+		d.report = d.readRunbook(file)
+	}
 }
 
 // comeBack starts the old primary with its data.
@@ -35,7 +70,7 @@ func (d *drill) comeBack() {
 	d.standby.StartClosed = d.oneIn(2)
 	d.start(d.standby)
 	d.standby.StartClosed = false
-	if d.sentinel && d.standby.clients[0].Set(d.ctx, "probe", "", 0).Err() == nil {
+	if d.sentinel && d.isOpen(d.standby) {
 		d.Fatalf("%s takes a write after its return", d.standby)
 	}
 	d.run(d.command("close"))
@@ -67,10 +102,10 @@ func (d *drill) replay(command string) {
 	said := d.run(command, 0, 1).String()
 	for n, old := range d.unsent {
 		left := "left alone: " + strings.Replace(n.String(), " db=", " in default_db", 1) + ":"
-		switch named := strings.Contains(said, left); {
-		case named != d.contested(n) && n.table() != "orders":
-			d.Fatalf("%s: written since: %v, left alone: %v", n, d.contested(n), named)
-		case !named && !d.contested(n):
+		switch named, since := strings.Contains(said, left), d.contested(n) && d.keys[n].written > d.strayed[n]; {
+		case named != since && n.table() != "orders":
+			d.Fatalf("%s: written since: %v, left alone: %v", n, since, named)
+		case !named && !since:
 			d.keys[n] = old.rewritten(d.next())
 		}
 	}
@@ -79,7 +114,7 @@ func (d *drill) replay(command string) {
 
 // reunite links the old primary again, and settles the keys that both clusters have changed.
 func (d *drill) reunite(choose func()) {
-	d.linkBoth()
+	d.linkAll()
 	if d.report != nil {
 		for _, command := range d.report.commands {
 			if strings.Contains(command, "changefeed resume") {
@@ -110,6 +145,14 @@ func (d *drill) reunite(choose func()) {
 	d.run(d.command("diff"))
 	d.run(d.command("--prefer newest --nodes 127.0.0.1:12482"))
 	d.run(d.command("--prefer newest --nodes 127.0.0.1:12382"))
+	if d.mesh { // its records name either of the others as their source
+		for _, c := range d.others(d.third) {
+			d.catchUp()
+			line := d.manual.find("--prefer newest --nodes 127.0.0.1:12382")
+			d.run(recast(d.third, c)(line))
+			d.run(recast(c, d.third)(line))
+		}
+	}
 }
 
 // chosen gives a choice to the model.
@@ -157,35 +200,37 @@ func (d *drill) chooseByConflicts() {
 	d.run(command)
 }
 
-// forget makes the primary give up the other cluster.
+// forget makes the survivors give up the dead cluster.
 func (d *drill) forget() {
-	d.unlink(d.primary)
-	d.unlink(d.standby)
-	listed := d.run(d.command("changefeed list")).String()
-	for _, id := range regexp.MustCompile(`(?m)^sync-[\w-]+`).FindAllString(listed, -1) {
-		remove := d.command("changefeed remove")
-		d.run(strings.Replace(remove, option(remove, "-c"), id, 1))
+	d.unlinkAll()
+	for _, c := range d.others(d.standby) {
+		there := strings.NewReplacer(d.primary.GRPC, c.GRPC, d.primary.HTTP, c.HTTP).Replace
+		listed := d.run(there(d.command("changefeed list"))).String()
+		for _, id := range regexp.MustCompile(`(?m)^sync-[\w-]+`).FindAllString(listed, -1) {
+			if remove := there(d.command("changefeed remove")); !d.mesh || strings.Contains(id, d.standby.ID) {
+				d.run(strings.Replace(remove, option(remove, "-c"), id, 1))
+			}
+		}
+		d.run(there(d.command("/syncer/forget/")))
 	}
-	d.run(d.command("/syncer/forget/"))
 }
 
 // rebuild replaces the dead cluster. Its unsent writes are lost with its disks, as failover has warned.
 func (d *drill) rebuild(partitions int, fromBackup bool) {
-	d.unlink(d.primary)
-	d.unlink(d.standby)
+	d.unlinkAll()
 	if d.kafka != nil && d.topic == "" && partitions != d.standby.Partitions {
 		d.kafka.topics[d.standby.ID] += "2"
 	} else if d.kafka != nil {
 		d.kafka.deleteLogs(d.standby.ID, d.databases)
 	}
 	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)
-	d.reconnect(d.standby) // with Sentinel peers it closes itself, and then refuses a restore
+	d.reconnect() // with Sentinel peers it closes itself, and then refuses a restore
 	if fromBackup {
 		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
 		d.run("restore --nodes "+d.standby.GRPC+" --data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)
 	}
 	d.run(d.command("close"))
-	d.linkBoth()
+	d.linkAll()
 	d.work(10)
 	pass(15 * time.Second)
 	d.discardIfAsked()
@@ -196,7 +241,7 @@ func (d *drill) rebuild(partitions int, fromBackup bool) {
 
 // discardIfAsked answers a link that refuses a restored cluster: the other one has the current data.
 func (d *drill) discardIfAsked() {
-	for _, p := range slices.Concat(d.syncers["dc-a"], d.syncers["dc-b"]) {
+	for _, p := range slices.Concat(d.syncers["dc-a"], d.syncers["dc-b"], d.syncers["dc-c"]) {
 		if command := regexp.MustCompile("zankv-repair restored [^`]*--discard").FindString(p.String()); command != "" {
 			if d.manualOnly {
 				command = d.command("--discard")

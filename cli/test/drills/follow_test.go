@@ -17,6 +17,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 )
 
 // changeUsers creates or deletes a user in the primary, and loads a script there.
@@ -52,30 +53,36 @@ func (d *drill) otherMaster(c *cluster) error {
 		return nil
 	}
 	client := redis.NewSentinelClient(&redis.Options{
-		Addr: c.Sentinel(), Dialer: func(ctx context.Context, _, addr string) (net.Conn, error) { return d.host.Dial(ctx, addr) },
+		Addr:   c.Sentinel(),
+		Dialer: func(ctx context.Context, _, addr string) (net.Conn, error) { return d.office.Dial(ctx, addr) },
 	})
 	defer client.Close()
 	named, err := client.GetMasterAddrByName(d.ctx, "default").Result()
-	if err != nil || strings.Join(named, ":") != d.primary.Bound() {
+	if err != nil || !slices.Contains(d.primary.Bound(), strings.Join(named, ":")) {
 		return fmt.Errorf("the Sentinel of %s names %v, %w; want %s", c, named, err, d.primary.Bound())
 	}
 	return nil
 }
 
-// dismissed reports whether a cluster that follows a primary has refused a write, or disconnected its client.
-func (d *drill) dismissed(err error) bool {
+// refused reports whether a closed cluster has refused a write. With Sentinel it may also disconnect the client.
+func (d *drill) refused(err error) bool {
+	if !d.sentinel || err == nil {
+		return apply.Closed(err)
+	}
 	_, broken := errors.AsType[*net.OpError](err)
-	return d.sentinel && err != nil && (broken || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "READONLY"))
+	return broken || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "READONLY") || apply.Closed(err)
 }
 
-// reconnect replaces the clients of a cluster that has closed, after it has disconnected them.
-func (d *drill) reconnect(c *cluster) {
+// reconnect replaces the clients, after a cluster that has closed has disconnected them.
+func (d *drill) reconnect() {
 	if !d.sentinel {
 		return
 	}
 	pass(3 * time.Second)
-	for db := range c.clients {
-		c.clients[db] = c.Client(db)
+	for _, c := range d.clusters() {
+		if c.alive() {
+			d.connect(c)
+		}
 	}
 }
 

@@ -23,7 +23,7 @@ type bridge struct {
 
 func (d *drill) bridgeTo(broker string) *bridge {
 	b := &bridge{d, broker, map[string]string{"dc-a": rand.Text(), "dc-b": rand.Text()}}
-	l := sure(d.host.Listen(broker))(d)
+	l := sure(d.office.Listen(broker))(d)
 	d.Cleanup(func() { l.Close() })
 	go func() {
 		for client, err := l.Accept(); err == nil; client, err = l.Accept() {

@@ -104,6 +104,8 @@ type model struct {
 	// After a failover, unsent has the old primary's state of each key with writes that it never sent, and
 	// shared the states that both clusters had before.
 	unsent, shared map[name]state
+	// strayed has a key's first unsent write, if the old primary took it after the failover.
+	strayed map[name]int
 }
 
 func (m *model) next() int {
@@ -115,7 +117,7 @@ func (m *model) next() int {
 func (m *model) cut() { m.shared = maps.Clone(m.keys) }
 
 func (m *model) failOver() {
-	m.unsent, m.keys = m.keys, maps.Clone(m.shared)
+	m.unsent, m.keys, m.strayed = m.keys, maps.Clone(m.shared), map[name]int{}
 	maps.DeleteFunc(m.unsent, func(n name, s state) bool { return s.written == m.shared[n].written })
 }
 

@@ -3,6 +3,7 @@ package drills
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 )
 
 // TestDrills runs consecutive seeds. The links of every fifth go through Kafka, and every third has Sentinel.
+// Each draws its other ingredients.
 func TestDrills(t *testing.T) {
 	testkit.NeedsProcess(t)
 	start := sync.OnceValues(func() (*processes.Kafka, error) {
@@ -38,9 +40,22 @@ func TestDrills(t *testing.T) {
 			if (first+i)%5 != 0 {
 				broker = nil
 			}
-			play(t, first+i, setup{broker, (first+i)%3 == 0}, (*drill).atRandom)
+			play(t, first+i, drawSetup(first+i, broker), (*drill).atRandom)
 		})
 	}
+}
+
+// drawSetup makes the expensive ingredients rare.
+func drawSetup(seed uint64, broker func() string) setup {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	s := setup{broker: broker, sentinel: seed%3 == 0, mesh: broker == nil && rng.IntN(4) == 0}
+	s.delay = []time.Duration{0, 50 * time.Millisecond, 50 * time.Millisecond, 300 * time.Millisecond}[rng.IntN(4)]
+	for _, id := range []string{"dc-a", "dc-b"} {
+		if rng.IntN(7) == 0 {
+			s.large = append(s.large, id)
+		}
+	}
+	return s
 }
 
 func (d *drill) atRandom() {
@@ -48,9 +63,13 @@ func (d *drill) atRandom() {
 		d.link(d.standby)
 	}
 	d.work(80)
-	for done := 0; done < 6 || !d.standby.alive(); done++ {
+	procedures := 5
+	if d.mesh || d.large != nil {
+		procedures = 3
+	}
+	for done := 0; done < procedures || !d.standby.alive(); done++ {
 		if d.standby.alive() {
-			pick(d, d.switchOver, d.switchOver, d.failOver, d.failOver, d.failOver, d.backUp, d.undoMistake)()
+			d.proceedAtRandom()
 		} else {
 			d.recoverAtRandom()
 		}
@@ -64,9 +83,32 @@ func (d *drill) atRandom() {
 	d.verifyTidy()
 }
 
+// proceedAtRandom runs a procedure that begins with healthy clusters.
+func (d *drill) proceedAtRandom() {
+	if d.mesh && d.oneIn(2) {
+		d.standby, d.third, d.report = d.third, d.standby, nil
+	}
+	switch d.rng.IntN(12) {
+	case 0:
+		pick(d, d.backUp, d.undoMistake, d.undoMistake)()
+	case 1, 2, 3:
+		d.failOver()
+	case 4, 5:
+		outages := []outage{d.freeze, d.cutOff}
+		if d.primary.Nodes > 1 {
+			outages = append(outages, d.loseQuorum, d.loseQuorum)
+		}
+		d.outlast(pick(d, outages...))
+	case 6:
+		d.dieInSwitch(d.drawTrap(kill, switchPosts))
+	default:
+		d.switchWith(pick(d, (*handover).undisturbed, (*handover).fromStandby, (*handover).killed, (*handover).killed,
+			(*handover).raced, (*handover).overtaken))
+	}
+}
+
 // recoverAtRandom takes one of the ways on from a failover.
 func (d *drill) recoverAtRandom() {
-	choose := pick(d, d.chooseByPlan, d.chooseByConflicts)
 	switch d.rng.IntN(9) {
 	case 0:
 		pick(d, d.backUp, d.undoMistake)()
@@ -88,14 +130,19 @@ func (d *drill) recoverAtRandom() {
 		d.forget()
 		d.doubtShared()
 		d.comeBack()
-		d.reunite(choose)
+		d.reunite(pick(d, d.chooseByPlan, d.chooseByConflicts))
 	default:
 		d.comeBack()
-		if d.listLoss(); d.oneIn(2) {
-			d.replay(d.command("loss --nodes") + " --replay")
-		}
-		d.reunite(choose)
+		d.rejoinAtRandom()
 	}
+}
+
+// rejoinAtRandom goes on with an old primary that is back and closed.
+func (d *drill) rejoinAtRandom() {
+	if d.listLoss(); d.oneIn(2) {
+		d.replay(d.command("loss --nodes") + " --replay")
+	}
+	d.reunite(pick(d, d.chooseByPlan, d.chooseByConflicts))
 }
 
 // salvage lets the old primary run just long enough for an export, and replays the file.
@@ -122,7 +169,7 @@ func TestRunbook(t *testing.T) {
 			d.changeUsers()
 			pass(shortLife)
 			way()
-			d.switchOver()
+			d.switchWith((*handover).undisturbed)
 			d.verify()
 		}
 		d.verifyTidy()

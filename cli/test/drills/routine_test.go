@@ -2,32 +2,8 @@ package drills
 
 import (
 	"maps"
-	"regexp"
 	"time"
 )
-
-// switchOver moves the application to the standby while it writes.
-func (d *drill) switchOver() {
-	if d.kafka != nil {
-		d.link(d.standby)
-	}
-	d.catchUp()
-	p, at := d.spawn(d.command("switchover")), d.primary
-	for began := time.Now(); p.running() && time.Since(began) < 3*time.Minute; pass(time.Since(began) / 8) {
-		if !d.write(at) {
-			at = d.other(at)
-		}
-		asked := regexp.MustCompile(`zankv-cdc sync( --\w+ [\w.:]*\w)+ --settings`).FindString(p.String())
-		if asked != "" && d.syncers[d.standby.ID] == nil {
-			d.syncers[d.standby.ID] = []*process{d.spawn(asked)}
-		}
-	}
-	d.finish(p)
-	d.primary, d.standby, d.report = d.standby, d.primary, nil
-	if d.reconnect(d.standby); d.standby.clients[0].Set(d.ctx, "probe", "", 0).Err() == nil {
-		d.Fatalf("%s is still open", d.standby)
-	}
-}
 
 // backUp runs the nightly job, on the next day if there is a backup of today.
 func (d *drill) backUp() {
@@ -35,19 +11,21 @@ func (d *drill) backUp() {
 		d.night()
 	}
 	d.run(d.command("backup --nodes"))
-	d.primary.backedUp, d.standby.backedUp, d.hasBackup = true, false, true
+	for _, c := range d.clusters() {
+		c.backedUp, d.hasBackup = c == d.primary, true
+	}
 }
 
 // night lets a day pass. Everything is off meanwhile, because running nodes would take minutes of CPU time.
 func (d *drill) night() {
 	var running, linked []*cluster
-	for _, c := range []*cluster{d.primary, d.standby} {
-		if c.backedUp = false; d.syncers[c.ID] != nil && d.standby.alive() {
+	for _, c := range d.clusters() {
+		if c.backedUp = false; d.syncers[c.ID] != nil && c.alive() && (d.standby.alive() || d.mesh) {
 			linked = append(linked, c)
 		}
 		d.unlink(c)
 	}
-	for _, c := range []*cluster{d.primary, d.standby} {
+	for _, c := range d.clusters() {
 		if c.alive() {
 			running = append(running, c)
 			d.stop(c)

@@ -39,16 +39,19 @@ func (r *runbook) unused() []string {
 	return slices.DeleteFunc(slices.Clone(r.commands), func(command string) bool { return r.used[command] })
 }
 
-var swapClusters = strings.NewReplacer("dc-a", "dc-b", "dc-b", "dc-a", ":1238", ":1248", ":1248", ":1238")
+// recast returns a function that puts two clusters in the place of the manual's A and B.
+func recast(a, b *cluster) func(string) string {
+	return strings.NewReplacer(
+		"dc-a", a.ID, "127.0.0.1:12380", a.HTTP, "127.0.0.1:12382", a.GRPC,
+		"dc-b", b.ID, "127.0.0.1:12480", b.HTTP, "127.0.0.1:12482", b.GRPC,
+	).Replace
+}
 
-// command returns the manual's command that contains a text. There B is the primary after the failover, so the
-// clusters swap their names while A is. If the operator follows the report of failover, its commands come first.
+// command returns the manual's command that contains a text, with the standby as A and the primary as B. If the
+// operator follows the report of failover, its commands come first.
 func (d *drill) command(text string) string {
 	d.Helper()
-	adapt := func(s string) string { return s }
-	if d.primary.ID == "dc-a" {
-		adapt = swapClusters.Replace
-	}
+	adapt := recast(d.standby, d.primary)
 	if d.report != nil && d.report.find(adapt(text)) != "" {
 		return d.report.find(adapt(text))
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -31,9 +32,13 @@ type screen struct {
 	text  strings.Builder
 	story *screen
 	name  string
+	off   atomic.Bool // the program was killed
 }
 
 func (s *screen) Write(p []byte) (int, error) {
+	if s.off.Load() {
+		return len(p), nil
+	}
 	if s.story != nil {
 		fmt.Fprintf(s.story, "%s %s: %s", time.Now().UTC().Format("15:04:05.000"), s.name, p)
 	}
@@ -74,12 +79,17 @@ func (p *process) end() {
 	<-p.done
 }
 
-// spawn starts a command line. No word of it may contain a space.
+// spawn starts a command line in the office. No word of it may contain a space.
 func (d *drill) spawn(line string) *process {
+	tool, _, _ := strings.Cut(line, " ")
+	return d.spawnOn(d.office.Dial, d.story.of(tool), line)
+}
+
+func (d *drill) spawnOn(network direct.Dial, out *screen, line string) *process {
 	d.tell("$ %s", line)
 	args := strings.Fields(strings.ReplaceAll(os.ExpandEnv(line), "'", ""))
-	ctx, interrupt := context.WithCancel(d.ctx)
-	p := &process{screen: d.story.of(args[0]), line: line, interrupt: interrupt, done: make(chan struct{})}
+	ctx, interrupt := context.WithCancel(direct.WithNetwork(d.ctx, network))
+	p := &process{screen: out, line: line, interrupt: interrupt, done: make(chan struct{})}
 	d.Cleanup(p.end)
 	go func() {
 		defer close(p.done)

@@ -1,0 +1,100 @@
+package drills
+
+import (
+	"testing"
+	"time"
+)
+
+// The drills of this file bring each ingredient into every run, whatever the seeds draw.
+
+const farAway = 50 * time.Millisecond
+
+// Each POST request of a switchover is its last one once, before and after it is sent.
+func TestKilledAtEachRequest(t *testing.T) {
+	play(t, 1, setup{delay: farAway}, func(d *drill) {
+		d.work(40)
+		for i, killed := 0, true; killed; i++ {
+			d.switchWith(func(h *handover) {
+				killed = h.interrupt(d.ada, h.forward, &trap{mishap: pick(d, kill, crash), posts: 1 + i/2, sent: i%2 == 1})
+				if i == 0 && !killed {
+					d.Fatal("the trap doesn't spring")
+				}
+				[]func(*operator){h.abort, h.repeat, h.askStatus}[i%3](d.bob)
+				h.repeat(d.ada)
+			})
+			d.verify()
+		}
+	})
+}
+
+// A colleague finishes a killed switch, and switches back. The file of the killed run mustn't decide anything.
+func TestOldStateFile(t *testing.T) {
+	play(t, 1, setup{}, func(d *drill) {
+		d.work(40)
+		for posts, killed := 1, true; killed; posts++ {
+			d.switchWith(func(h *handover) {
+				killed = h.interrupt(d.ada, h.forward, &trap{mishap: kill, posts: posts})
+				h.repeat(d.bob)
+			})
+			d.switchWith(func(h *handover) { h.repeat(d.bob) })
+			d.switchWith((*handover).undisturbed)
+		}
+	})
+}
+
+func TestTwoOperators(t *testing.T) {
+	play(t, 1, setup{delay: farAway}, func(d *drill) {
+		d.work(40)
+		for range 3 {
+			d.switchWith((*handover).raced)
+			d.switchWith((*handover).overtaken)
+			d.verify()
+		}
+	})
+}
+
+func TestAbortAfterFailover(t *testing.T) {
+	play(t, 1, setup{}, func(d *drill) {
+		d.work(40)
+		d.dieInSwitch(&trap{mishap: crash, posts: 1, sent: true})
+	})
+}
+
+// The clusters' contents look equal while the link lags, because no key lives long.
+func TestLocksOverASlowLink(t *testing.T) {
+	play(t, 1, setup{delay: 300 * time.Millisecond}, func(d *drill) {
+		d.work(40)
+		for range 3 {
+			d.switchWith(func(h *handover) {
+				h.onlyLocks = true
+				h.undisturbed()
+			})
+		}
+	})
+}
+
+func TestThirdCluster(t *testing.T) {
+	play(t, 1, setup{sentinel: true, mesh: true, delay: farAway}, func(d *drill) {
+		d.work(40)
+		d.switchWith((*handover).fromStandby)
+		d.verify()
+		d.standby, d.third = d.third, d.standby
+		d.outlast(d.cutOff)
+	})
+}
+
+func TestFrozenPrimary(t *testing.T) {
+	play(t, 1, setup{sentinel: true, delay: farAway}, func(d *drill) {
+		d.work(40)
+		d.outlast(d.freeze)
+	})
+}
+
+func TestThreeNodes(t *testing.T) {
+	play(t, 1, setup{sentinel: true, large: []string{"dc-a"}, delay: farAway}, func(d *drill) {
+		d.work(40)
+		d.outlast(d.loseQuorum)
+		d.switchWith((*handover).killed)
+		d.verify()
+	})
+}
