@@ -64,3 +64,25 @@ func TestOtherNamespacesAreNamed(t *testing.T) {
 		}
 	})
 }
+
+// The old primary has deleted a list, and the new one empties it later. Both end with the same last write.
+func TestDeletedAndEmptiedList(t *testing.T) {
+	play(t, 1, setup{}, func(d *drill) {
+		d.link(d.standby)
+		d.do("rpush l a")
+		d.catchUp()
+		d.unlinkAll()
+		d.do("del l")
+		d.run("zankv-repair close --nodes " + d.primary.GRPC)
+		d.primary, d.standby = d.standby, d.primary
+		d.run("curl -X POST http://" + d.primary.HTTP + "/synceronly?enable=false")
+		pass(time.Second)
+		d.do("rpush l b")
+		d.link(d.standby)
+		d.catchUp()
+		d.do("lpop l; lpop l")
+		d.link(d.primary)
+		d.catchUp()
+		d.run(d.command("diff"))
+	})
+}
