@@ -266,7 +266,7 @@ func (m *settlingMany) part(ctx context.Context, rows []*client.Row, plan bool) 
 // meanwhile reports whether a key wasn't settled because clients wrote to it.
 func meanwhile(err error) bool {
 	code := failure.Of(err).Code
-	return code == failure.Conflict || code == failure.Refused
+	return code == failure.Conflict || code == failure.Refused && !apply.Closed(err)
 }
 
 // logged returns the latest writes that the conflict log has for the keys of the rows.

@@ -99,6 +99,19 @@ func TestApplyWhereClosed(t *testing.T) {
 	}
 }
 
+// Neither cluster takes the write. Another run can't help, so the command says what does.
+func TestApplyWhereBothAreClosed(t *testing.T) {
+	t.Parallel()
+	w := pairtest.New(t)
+	diverge(t, w, "jobs")
+	w.A.SetClosed(t, true)
+	w.B.SetClosed(t, true)
+	r := command(t, "conflicts apply --all --prefer here --no-confirm --cluster "+w.B.GRPC+" --other "+w.A.GRPC)
+	if r.code != 3 || !strings.Contains(r.stderr, "closed to clients") {
+		t.Errorf("%+v", r)
+	}
+}
+
 // The way back is started for the first time while clients write to one cluster only, and the other
 // one is behind. That is no conflict.
 func TestFirstWayBack(t *testing.T) {

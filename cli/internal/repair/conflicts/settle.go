@@ -117,7 +117,7 @@ func explain(err error, row *client.Row) error {
 	case apply.Closed(err):
 		return failure.New(failure.Refused, "resolve it in the cluster that clients write to, or first open this "+
 			"one: POST /synceronly?enable=false",
-			"%s: this cluster is closed to clients", what)
+			"%s: this cluster is closed to clients: %w", what, err)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }
