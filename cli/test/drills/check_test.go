@@ -50,10 +50,11 @@ func (d *drill) await(patience time.Duration, ask func() error) {
 	}
 }
 
-// verifyTidy checks rule 3.
+// verifyTidy checks rule 3. The last key expires, a cluster removes it within a minute, and an idle consumer's hold
+// passes that removal after about ten seconds.
 func (d *drill) verifyTidy() {
 	d.Helper()
-	d.await(4*shortLife+time.Minute, func() (err error) {
+	d.await(4*shortLife+time.Minute+30*time.Second, func() (err error) {
 		d.removeFenced()
 		for _, c := range d.clusters() {
 			for db := range d.databases {
