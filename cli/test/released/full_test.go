@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/verify"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/local"
@@ -25,17 +26,21 @@ type fullSample struct {
 
 var fullSamples = map[string]fullSample{
 	"7c11943e": {early: ":early:", databases: []int{0}},
-	"ded5c524": {
-		early:     ":one:",
-		databases: []int{0, 1},
-		users: []exchange{
-			{command: []any{"ACL", "GETUSER", "reader"}, reply: "['flags', ['on', 'sanitize-payload'], " +
-				"'passwords', ['080693cb88747d870aa552cb858c5e3f69ec02dc7688776dde5c2f106f31d4c4'], " +
-				"'commands', '-@all +get', 'keys', '~str:*', 'channels', '', 'selectors', []]"},
-			{command: []any{"ACL", "DRYRUN", "reader", "GET", "str:1"}, reply: "'OK'"},
-		},
-		indexes: []exchange{{command: []any{"FT.SEARCH", "docs", "@n:[7 7] @tag:{b}", "LIMIT", 0, 0}, reply: "[1]"}},
+	"ded5c524": sampleWithUserAndIndex,
+	"05b66c8f": sampleWithUserAndIndex, // its user has a record of its own in etcd
+}
+
+var sampleWithUserAndIndex = fullSample{
+	early:     ":one:",
+	databases: []int{0, 1},
+	users: []exchange{
+		{command: []any{"ACL", "USERS"}, reply: "['default', 'reader']"},
+		{command: []any{"ACL", "GETUSER", "reader"}, reply: "['flags', ['on', 'sanitize-payload'], " +
+			"'passwords', ['080693cb88747d870aa552cb858c5e3f69ec02dc7688776dde5c2f106f31d4c4'], " +
+			"'commands', '-@all +get', 'keys', '~str:*', 'channels', '', 'selectors', []]"},
+		{command: []any{"ACL", "DRYRUN", "reader", "GET", "str:1"}, reply: "'OK'"},
 	},
+	indexes: []exchange{{command: []any{"FT.SEARCH", "docs", "@n:[7 7] @tag:{b}", "LIMIT", 0, 0}, reply: "[1]"}},
 }
 
 // testFullSample tests a sample that has a data folder, a backup, an archive and reads.json.
@@ -69,7 +74,18 @@ func testNode(t *testing.T, dir string, want map[int][]exchange, users []exchang
 			if users != nil {
 				repeat(t, node, 0, users)
 			}
+			wantNoChangefeed(t, node)
 		})
+	}
+}
+
+// wantNoChangefeed checks that the archive's changefeeds stay removed. The sample still has traces of them.
+func wantNoChangefeed(t *testing.T, node local.Addresses) {
+	client, err := admin.Dial([]string{node.GRPC})
+	must(t, err)
+	defer client.Close()
+	if all, err := client.List(t.Context(), ""); err != nil || len(all) > 0 {
+		t.Errorf("changefeeds: got %+v, %v; want none", all, err)
 	}
 }
 
