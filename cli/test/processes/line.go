@@ -1,0 +1,178 @@
+package processes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+)
+
+// Line joins two distant data centres. Each end is a network namespace whose only route is a TUN
+// device. This process carries the IP packets between the two devices, and delays each of them. So
+// the delay also applies to handshakes and acknowledgements.
+//
+// A Line needs root. It leaves the machine's network alone, and ends with this process at the latest.
+type Line struct {
+	Ends    [2]*LineEnd
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// LineEnd is one of the two sites of a Line.
+type LineEnd struct {
+	Site
+	namespace, device *os.File
+}
+
+const (
+	// lineMTU is the size of the largest packet. Large packets save CPU time.
+	lineMTU = 9000
+	// linePackets bounds the packets in transit in one direction. The kernel queues or drops further ones.
+	linePackets = 4096
+	tunPath     = "/dev/net/tun"
+)
+
+// CheckLine returns an error if this process can't create a Line.
+func CheckLine() error {
+	if !root() {
+		return errors.New("processes: a line with a delay needs root")
+	}
+	if _, err := os.Stat(tunPath); err != nil {
+		return fmt.Errorf("processes: a line with a delay: %w", err)
+	}
+	return nil
+}
+
+// NewLine returns a line with this round-trip time. Close ends it.
+func NewLine(roundTrip time.Duration) (*Line, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &Line{cancel: cancel}
+	addresses := [2]string{"10.99.0.10", "10.99.0.11"}
+	for i, address := range addresses {
+		l.Ends[i] = &LineEnd{Site: Site{Address: address}}
+		if err := onOwnThread(func() error { return l.Ends[i].create(addresses[1-i]) }); err != nil {
+			l.Close()
+			return nil, fmt.Errorf("processes: line: %w", err)
+		}
+	}
+	for i, end := range l.Ends {
+		transit := make(chan packet, linePackets)
+		l.running.Go(func() { end.collect(transit, roundTrip/2) })
+		l.running.Go(func() { l.Ends[1-i].deliver(ctx, transit) })
+	}
+	return l, nil
+}
+
+// Close ends the line. The kernel removes a namespace when its last process and socket are gone.
+func (l *Line) Close() {
+	l.cancel()
+	for _, end := range l.Ends {
+		if end != nil {
+			_, _ = end.device.Close(), end.namespace.Close() // nil after a failed create
+		}
+	}
+	l.running.Wait()
+}
+
+// onOwnThread calls do on a thread that runs nothing else afterwards. So do may change the thread's
+// network namespace.
+func onOwnThread(do func() error) error {
+	done := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		done <- do()
+	}()
+	return <-done
+}
+
+// create moves the calling thread into a new network namespace, and sets up its device.
+func (e *LineEnd) create(peer string) (err error) {
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		return fmt.Errorf("new network namespace: %w", err)
+	}
+	if e.namespace, err = os.Open("/proc/thread-self/ns/net"); err != nil {
+		return err
+	}
+	e.Wrapper = []string{"nsenter", fmt.Sprintf("--net=/proc/%d/fd/%d", os.Getpid(), e.namespace.Fd()), "--"}
+	if e.device, err = openTUN("line"); err != nil {
+		return err
+	}
+	return errors.Join( // children inherit the thread's namespace
+		ip("link set lo up"),
+		ip(fmt.Sprintf("link set line mtu %d txqueuelen %d up", lineMTU, linePackets)),
+		ip(fmt.Sprintf("addr add %s peer %s dev line", e.Address, peer)))
+}
+
+// openTUN creates a network device. Each read or write of the file is one IP packet.
+func openTUN(name string) (*os.File, error) {
+	request, err := unix.NewIfreq(name)
+	if err != nil {
+		return nil, err
+	}
+	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", tunPath, err)
+	}
+	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
+		return nil, errors.Join(fmt.Errorf("create a TUN device: %w", err), unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), name), nil // only a configured device can be polled
+}
+
+// packet is an IP packet in transit.
+type packet struct {
+	data    []byte
+	arrives time.Time
+}
+
+// collect reads the packets that leave the site, until the device is closed.
+func (e *LineEnd) collect(transit chan<- packet, delay time.Duration) {
+	defer close(transit)
+	buffer := make([]byte, lineMTU)
+	for {
+		n, err := e.device.Read(buffer)
+		if err != nil {
+			return
+		}
+		transit <- packet{slices.Clone(buffer[:n]), time.Now().Add(delay)}
+	}
+}
+
+// deliver hands each packet to the site when it is due.
+func (e *LineEnd) deliver(ctx context.Context, transit <-chan packet) {
+	for p := range transit {
+		if wait.For(ctx, time.Until(p.arrives)) == nil {
+			_, _ = e.device.Write(p.data) // a network may lose packets
+		}
+	}
+}
+
+// Dial connects from this site. The host in addr must be an IP address, because a name's lookup
+// would leave the thread.
+func (e *LineEnd) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	err = e.inside(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+		return err
+	})
+	return conn, err
+}
+
+// inside calls do in the site's namespace. Sockets that do creates stay there.
+func (e *LineEnd) inside(do func() error) error {
+	return onOwnThread(func() error {
+		if err := unix.Setns(int(e.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
+			return fmt.Errorf("processes: enter the site %s: %w", e.Address, err)
+		}
+		return do()
+	})
+}
