@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // Options say what to run and for how long.
@@ -65,14 +67,15 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	if err != nil {
 		return Report{}, err
 	}
-	leaveOut := func(peer, path string, names ...string) {
-		if len(o.Only) == 0 && path == "" {
-			o.say("without %s, the sections %s are left out", peer, strings.Join(names, " and "))
+	leaveOut := func(need string, missing bool, names ...string) {
+		if len(o.Only) == 0 && missing {
+			o.say("without %s, the run leaves out %s", need, strings.Join(names, " and "))
 			sections = slices.DeleteFunc(sections, func(s Section) bool { return slices.Contains(names, s.Name) })
 		}
 	}
-	leaveOut("Valkey", o.Valkey, durableName, durableTypesName)
-	leaveOut("Kvrocks", o.Kvrocks, largeName, largeMemoryName)
+	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName)
+	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName)
+	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil, farSwitchName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

@@ -94,6 +94,7 @@ func allSections(o *Options) []Section {
 		importSection(o),
 		largeImportSection(o),
 		switchSection(o),
+		farSwitchSection(o),
 		sentinelSection(o),
 		stopSection(o),
 		prefixSection(o),

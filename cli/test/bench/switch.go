@@ -2,15 +2,8 @@ package bench
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-	"sync"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -148,82 +141,14 @@ func (s *switching) command(ctx context.Context, more ...string) error {
 	return err
 }
 
-// switchClients is the number of clients that write during a switch.
-const switchClients = 8
-
 // measure switches from the first cluster to the second, which is the first one afterwards.
 func (s *switching) measure(ctx context.Context) (Samples, error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	pauses, failed := make([]time.Duration, switchClients), make([]error, switchClients)
-	writing, end := context.WithCancel(ctx)
-	var all sync.WaitGroup
-	for i := range pauses {
-		all.Go(func() { pauses[i], failed[i] = s.write(writing, i) })
-	}
-	began := time.Now()
-	err := s.command(ctx)
-	took := time.Since(began)
-	end()
-	all.Wait()
-	for _, one := range failed {
-		if err == nil {
-			err = one
-		}
-	}
+	writers := switchWriters{from: redis.Options{Addr: s.sides[0].addr()}, to: redis.Options{Addr: s.sides[1].addr()}}
+	pause, took, err := writers.during(ctx, func() error { return s.command(ctx) })
 	if err != nil {
 		return nil, err
 	}
 	s.sides[0], s.sides[1] = s.sides[1], s.sides[0]
-	longest := time.Duration(0)
-	for _, pause := range pauses {
-		longest = max(longest, pause)
-	}
 	_ = os.Remove(filepath.Join(s.o.Dir, s.name+".json")) // the next switch is another one
-	return Samples{s.name + ".closed.ms": float64(longest.Microseconds()) / 1000, s.name + ".all.s": took.Seconds()}, nil
-}
-
-// write writes to whichever cluster accepts it, and returns the longest time between two successes.
-// In the end the cluster that clients write to must have every acknowledged write.
-func (s *switching) write(ctx context.Context, number int) (longest time.Duration, err error) {
-	var clients [2]*redis.Client
-	for i, side := range s.sides {
-		clients[i] = redis.NewClient(&redis.Options{Addr: side.addr(), MaxRetries: -1})
-		defer clients[i].Close()
-	}
-	last, at := time.Now(), 0
-	acknowledged := map[string]string{}
-	for n := 0; ctx.Err() == nil; n++ {
-		key, value := fmt.Sprintf("switching:%d:%d", number, n%1000), fmt.Sprintf("%d %s", n, value)
-		err := clients[at].Set(context.WithoutCancel(ctx), key, value, 0).Err()
-		switch {
-		case err == nil:
-			acknowledged[key] = value
-			longest = max(longest, time.Since(last))
-			last = time.Now()
-		case strings.Contains(err.Error(), "only allowing syncer write"):
-			at = 1 - at
-		default:
-			return 0, err
-		}
-	}
-	return longest, holds(context.WithoutCancel(ctx), clients[at], acknowledged)
-}
-
-// holds checks that a cluster has these values.
-func holds(ctx context.Context, client *redis.Client, values map[string]string) error {
-	if len(values) == 0 {
-		return errors.New("no write was acknowledged")
-	}
-	keys := slices.Collect(maps.Keys(values))
-	got, err := client.MGet(ctx, keys...).Result()
-	if err != nil {
-		return err
-	}
-	for i, key := range keys {
-		if got[i] != values[key] {
-			return fmt.Errorf("%s is %.20q after the switch, and %.20q was acknowledged", key, got[i], values[key])
-		}
-	}
-	return nil
+	return Samples{s.name + ".closed.ms": float64(pause.Microseconds()) / 1000, s.name + ".all.s": took.Seconds()}, nil
 }
