@@ -71,7 +71,7 @@ func build(race bool, packages ...string) (dir string, err error) {
 	if err != nil {
 		return "", err
 	}
-	dir = cmp.Or(os.Getenv("ZANKV_BINARIES"), filepath.Join(root, "bin", "test"))
+	dir = binariesDir(root)
 	if race {
 		dir, packages = filepath.Join(dir, "race"), append([]string{"-race"}, packages...)
 	}
@@ -82,6 +82,11 @@ func build(race bool, packages ...string) (dir string, err error) {
 		return nil
 	}))
 	return dir, once.(func() error)()
+}
+
+// binariesDir returns the directory of the programs that tests share.
+func binariesDir(root string) string {
+	return cmp.Or(os.Getenv("ZANKV_BINARIES"), filepath.Join(root, "bin", "test"))
 }
 
 // goBuild locks dir while it builds, so that the tests of several packages don't link the same
