@@ -1,5 +1,5 @@
-// Package released tests that the current version can use the files of earlier versions. A version
-// that changes a format adds a sample of the previous version.
+// Package released tests that the current version works with the files and programs of earlier
+// versions. A version that changes a format adds a sample of the previous version.
 //
 // A sample is testdata/COMMIT.tar.zst, made by the version of that commit. In its JSON files, each
 // character of a key, value or argument stands for one byte. There are two kinds of samples.
@@ -16,6 +16,9 @@
 //	reads.json  a list of [database, command, reply] for the last state; DBSIZE is each database's first
 //
 // fullSamples says which databases the backup and the archive cover, and which users the cluster has.
+//
+// TestMixedVersions builds release 1.1.0 from the git history, and switches between clusters with
+// programs of both versions.
 //
 //zankv:test system norace
 package released
