@@ -46,9 +46,9 @@ func farSwitchSection(o *Options) Section {
 				Run: func(ctx context.Context) (Samples, error) { return pair.thereAndBack(ctx, name, toolSite) },
 			})
 			for _, syncers := range farSites {
+				what := fmt.Sprintf("pause, partitions %d, tool at %s, syncers at %s, ms", partitions, tool, syncers)
 				s.Rows = append(s.Rows, Row{
-					What: fmt.Sprintf("pause, partitions: %d, tool: %s site, syncers: %s site, ms", partitions, tool, syncers),
-					Of:   name + ".syncers-" + syncers + ".pause.ms", AtMost: farPauseAtMost,
+					What: what, Of: name + ".syncers-" + syncers + ".pause.ms", AtMost: farPauseAtMost,
 				})
 			}
 		}
@@ -95,8 +95,8 @@ func (p *farPair) Start(ctx context.Context) (err error) {
 		return err
 	}
 	for from := range p.clusters {
-		syncer := p.o.newProcess(fmt.Sprintf("%s syncer %d", p.name, from), p.o.ZankvCDC, "sync", "--quiet", "--settings",
-			"--source", p.addr(from, processes.GRPCPort), "--target", p.addr(1-from, processes.GRPCPort))
+		syncer := p.o.newProcess(fmt.Sprintf("%s syncer %d", p.name, from), p.o.ZankvCDC, "sync", "--quiet",
+			"--settings", "--source", p.addr(from, processes.GRPCPort), "--target", p.addr(1-from, processes.GRPCPort))
 		syncer.Wrapper, p.started = p.line.Ends[0].Wrapper, append(p.started, syncer)
 		if err := syncer.Start(); err != nil {
 			return err
