@@ -7,9 +7,9 @@ import (
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/nodeapi"
-	"github.com/zankv/zankv/replay/replaypb"
 )
 
 // WithDatabases returns the names and their databases that a cluster has, sorted.
