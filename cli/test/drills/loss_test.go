@@ -84,5 +84,8 @@ func TestDeletedAndEmptiedList(t *testing.T) {
 		d.link(d.primary)
 		d.catchUp()
 		d.run(d.command("diff"))
+		d.run(d.command("--prefer there"))
+		d.catchUp()
+		d.run(d.command("switchover"))
 	})
 }

@@ -129,7 +129,7 @@ func (r *run) states(ctx context.Context, keys [][]byte) (states [2][]contents.S
 // judge decides about a key that was read after the last look at the streams. If all its writes had
 // arrived on both sides by then, its two states belong to the same moment.
 func (r *run) judge(s *suspect, now *[2]contents.State) verdict {
-	if now[0].Digest == now[1].Digest || removedAlike(&now[0], &now[1]) {
+	if alike(&now[0], &now[1]) {
 		return same
 	}
 	waits := false
@@ -169,10 +169,12 @@ func (r *run) judge(s *suspect, now *[2]contents.State) verdict {
 	return busy
 }
 
-// removedAlike reports whether one write has removed a key on both sides. The tombstones may still differ in their
-// floors: one side may have held back an earlier DEL of a list. No client sees that, and nothing repairs it.
-func removedAlike(a, b *contents.State) bool {
-	return !a.Exists() && !b.Exists() && a.Version.Time != 0 && a.Version == b.Version && a.Newest() == b.Newest()
+// alike reports whether a key is equal on both sides, or one write has removed it on both. The tombstones may then
+// differ in their floors: one side may have held back an earlier DEL of a list. No client sees that, and nothing
+// repairs it.
+func alike(a, b *contents.State) bool {
+	return a.Digest == b.Digest ||
+		!a.Exists() && !b.Exists() && a.Version.Time != 0 && a.Version == b.Version && a.Newest() == b.Newest()
 }
 
 // versions returns the versions of all writes that a state results from. A change of the expiry

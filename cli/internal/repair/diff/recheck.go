@@ -219,7 +219,7 @@ func (c *Recheck) compare(ctx context.Context) error {
 			return err
 		}
 		for i, key := range some {
-			if states[0][i].Digest == states[1][i].Digest {
+			if alike(&states[0][i], &states[1][i]) {
 				delete(c.unequal, string(key))
 			}
 		}
