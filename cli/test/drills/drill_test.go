@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -56,6 +57,8 @@ type setup struct {
 	large    []string      // the clusters with three nodes
 	mesh     bool          // there is a third cluster, with direct links from and to both others
 	delay    time.Duration // between two clusters, one way
+	// partitions are those of dc-a and dc-b. The seed draws them if they are 0.
+	partitions [2]int
 }
 
 // play runs a drill in a process of its own, because the tools write into the working directory, and two
@@ -104,11 +107,11 @@ func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 func (d *drill) begin() {
 	d.databases, d.users = pick(d, 1, 1, 2), map[string]bool{}
 	d.ada, d.bob = &operator{dir: "ada"}, &operator{dir: "bob"}
-	d.primary = d.build("dc-a", pick(d, 1, 1, 2))
+	d.primary = d.build("dc-a", cmp.Or(d.partitions[0], pick(d, 1, 1, 2)))
 	if d.kafka != nil && d.oneIn(2) {
 		d.publish()
 	}
-	d.standby = d.build("dc-b", pick(d, 1, 1, 2))
+	d.standby = d.build("dc-b", cmp.Or(d.partitions[1], pick(d, 1, 1, 2)))
 	d.run(d.command("close"))
 	if d.mesh {
 		d.third = d.build("dc-c", pick(d, 1, 1, 2))
