@@ -89,3 +89,13 @@ func TestDeletedAndEmptiedList(t *testing.T) {
 		d.run(d.command("switchover"))
 	})
 }
+
+// The key counts as expired in the primary, while the write that says so is on its way.
+func TestDiffWaitsForAShorterExpiry(t *testing.T) {
+	play(t, 1, setup{delay: 300 * time.Millisecond}, func(d *drill) {
+		d.do("set s a; hset h f a")
+		d.catchUp()
+		d.do("set s b px 3000; pexpire h 3000")
+		d.run(d.command("diff"))
+	})
+}

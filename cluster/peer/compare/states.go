@@ -61,8 +61,12 @@ func (r *stateReader) read(key []byte) (*comparepb.State, error) {
 		return nil, err
 	}
 	if !ok || m.Expired(r.wall) {
+		expiry := m.ExpiryVersion
 		if m, _, _, err = r.snap.Tombstone(nil, key); err != nil {
 			return nil, err
+		}
+		if ok { // the caller has to wait until the write that lets the key expire has reached the other side
+			m.ExpiryVersion = expiry
 		}
 	}
 	out := &comparepb.State{
