@@ -42,9 +42,5 @@ func (c *Cluster) PlacesOf(ctx context.Context, namespace string, partitions int
 	return all, group.Wait()
 }
 
-const (
-	// atOnce is the number of partitions that are asked in parallel.
-	atOnce = 16
-	// placesAtOnce is the same for places, whose answers are small.
-	placesAtOnce = 1024
-)
+// placesAtOnce is the number of partitions that are asked in parallel. Their answers are small.
+const placesAtOnce = 1024
