@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -66,5 +67,16 @@ func SwitchRecordChange(row []byte) event.OwnChange {
 // SwitchRecord reads the namespace's record. It is empty if there is none.
 func (s *Store) SwitchRecord() ([]byte, error) {
 	row, _, err := s.OwnValue(nil, event.OwnSwitch, []byte(recordID))
+	return row, err
+}
+
+// SwitchRecord is Store.SwitchRecord at the snapshot's moment.
+func (n *Snapshot) SwitchRecord() (row []byte, err error) {
+	err = n.Own(event.OwnSwitch, func(id, value []byte) bool {
+		if string(id) == recordID {
+			row = slices.Clone(value)
+		}
+		return true
+	})
 	return row, err
 }

@@ -34,8 +34,9 @@ const switchPosts = 5
 // trap names a call of a tool. Only POST requests change a cluster's role, so the calls are counted from one.
 type trap struct {
 	mishap       mishap
-	posts, calls int  // the call is that many writes to the network after that many POST requests
-	sent         bool // the call is on its way when the mishap comes
+	posts, calls int    // the call is that many writes to the network after that many POST requests
+	sent         bool   // the call is on its way when the mishap comes
+	from         string // the count begins with the first write that contains this
 }
 
 func (d *drill) drawTrap(m mishap, posts int) *trap {
@@ -99,9 +100,10 @@ func (r *run) reaches(written []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.trap
-	if t == nil {
+	if t == nil || !bytes.Contains(written, []byte(t.from)) {
 		return false
 	}
+	t.from = ""
 	if t.posts > 0 && bytes.HasPrefix(written, []byte("POST ")) {
 		t.posts--
 	}

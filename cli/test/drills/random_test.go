@@ -27,16 +27,22 @@ func TestDrills(t *testing.T) {
 		}
 		return k, err
 	})
+	brokerOf := func(t *testing.T) func() string {
+		return func() string {
+			k, err := start()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return k.Addr()
+		}
+	}
+	t.Run("death after the drain", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).dieAfterDrain)
+	})
 	first := testkit.Seed(t)
 	for i := range uint64(testkit.Rounds(t, 5)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			broker := func() string {
-				k, err := start()
-				if err != nil {
-					t.Fatal(err)
-				}
-				return k.Addr()
-			}
+			broker := brokerOf(t)
 			if (first+i)%5 != 0 {
 				broker = nil
 			}

@@ -139,3 +139,14 @@ func (d *drill) dieInSwitch(trap *trap) {
 	d.reconnect()
 	d.reunite(d.chooseByPlan)
 }
+
+// dieAfterDrain lets the primary die while a switch has paused its changefeed. The failover has to continue it.
+func (d *drill) dieAfterDrain() {
+	if d.topic == "" {
+		d.publish()
+	}
+	d.work(40)
+	d.dieInSwitch(&trap{mishap: kill, from: `"kind":"commit"`})
+	d.work(24)
+	d.verifyTopic()
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/peer/profile"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -65,18 +66,39 @@ func atLeader[R any](ctx context.Context, s *Server, namespace string, number ui
 	return response, s.answer(t.problem(err))
 }
 
-func (c *profileCall) describe() (*profile.Profile, error) {
+// describe returns the cluster's own profile. A changefeed that only a switch has paused counts as running,
+// because a failover has to continue it.
+func (c *profileCall) describe(ctx context.Context) (*profile.Profile, error) {
 	own, err := c.server.opts.Profiles.Describe(c.namespace)
-	if err == nil {
-		own.Open, own.Generation = !c.role.SyncerOnly, c.role.Generation
+	if err != nil {
+		return nil, err
 	}
-	return own, err
+	own.Open, own.Generation = !c.role.SyncerOnly, c.role.Generation
+	if len(own.Changefeeds) == 0 {
+		return own, nil
+	}
+	return own, c.Look(ctx, func(_ context.Context, snap *store.Snapshot) error {
+		row, err := snap.SwitchRecord()
+		if err != nil {
+			return err
+		}
+		record, err := primacy.DecodeRecord(row)
+		if err != nil || record.Switch == nil {
+			return err
+		}
+		for _, f := range record.Switch.Feeds {
+			if spec := own.Changefeed(f.ID); spec != nil {
+				spec.Paused = f.Paused
+			}
+		}
+		return nil
+	})
 }
 
 // Read implements the service. It leaves out the profiles of clusters that were forgotten.
 func (s profileServer) Read(ctx context.Context, r *replaypb.ProfileRequest) (*replaypb.ProfileResponse, error) {
 	return atLeader(ctx, s.server, r.GetNamespace(), 0, func(c *profileCall, to *replaypb.ProfileResponse) error {
-		own, err := c.describe()
+		own, err := c.describe(ctx)
 		if err != nil {
 			return err
 		}
@@ -100,7 +122,7 @@ func (s profileServer) Read(ctx context.Context, r *replaypb.ProfileRequest) (*r
 // Export implements the service.
 func (s profileServer) Export(ctx context.Context, r *replaypb.ProfileRequest) (*replaypb.ProfileResponse, error) {
 	return atLeader(ctx, s.server, r.GetNamespace(), 0, func(c *profileCall, to *replaypb.ProfileResponse) error {
-		own, err := c.describe()
+		own, err := c.describe(ctx)
 		if err == nil {
 			to.Profile = own.Encode()
 		}
@@ -116,7 +138,7 @@ func (s profileServer) withTheirs(ctx context.Context, r *replaypb.PutProfileReq
 		if err != nil {
 			return problem.New(problem.Invalid, "replay: %v", err)
 		}
-		own, err := c.describe()
+		own, err := c.describe(ctx)
 		if err != nil {
 			return err
 		}
