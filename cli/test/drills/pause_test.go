@@ -29,12 +29,13 @@ func TestPauseOfADistantSwitch(t *testing.T) {
 }
 
 // switchFrom switches with the tool at a site. It returns the longest time between two writes of a client.
+// The client writes one key, so the other partitions' checkpoints advance only by heartbeats.
 func (d *drill) switchFrom(site *memnet.Host) (pause time.Duration) {
 	d.catchUp()
 	tool := d.spawnOn(site.Neighbour().Dial, d.story.of("ada"), d.command("switchover"))
 	for i, last := 0, time.Now(); tool.running(); i++ {
 		for _, c := range d.clusters() {
-			switch err := c.clients[0].Set(d.ctx, fmt.Sprint("lock:", i), c.ID, briefLife).Err(); {
+			switch err := c.clients[0].Set(d.ctx, "busy", i, 0).Err(); {
 			case err == nil:
 				pause, last = max(pause, time.Since(last)), time.Now()
 			case !d.refused(err):
