@@ -6,7 +6,7 @@ import (
 	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
-// Switch is what POST /switch asks of one namespace. The body has one for each, by name. Without a Call and
+// Switch is the request of POST /switch for one namespace. The body maps names to requests. Without a Call and
 // Await, it only reads.
 type Switch struct {
 	Call *primacy.Call `json:"call,omitempty"`

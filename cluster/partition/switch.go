@@ -142,7 +142,7 @@ func (s Switch) Ordered() (revision uint64) {
 }
 
 // Await waits until this replica's checkpoints cover the ends of another cluster's partitions, or until ctx
-// ends. It returns what is still lacking. Any goroutine may call it.
+// ends. It returns the remaining lag. Any goroutine may call it.
 func (s Switch) Await(ctx context.Context, ends *primacy.Ends) (lag primacy.Lag, err error) {
 	for {
 		var applied uint64

@@ -26,7 +26,7 @@ func (k Kind) ByHand() bool { return k == Take || k == Yield || k == Close || k 
 // Call asks for a change of a namespace's record.
 type Call struct {
 	Kind Kind `json:"kind"`
-	// Revision is the one that the caller has read. The kinds that work by hand may leave it out.
+	// Revision is the record's revision as the caller read it. A call is valid without it if Kind.ByHand is true.
 	Revision *uint64 `json:"revision,omitempty"`
 	// Force overrides the refusals that name it.
 	Force bool `json:"force,omitempty"`

@@ -19,7 +19,7 @@ type Cluster struct {
 	Neighbours, Targets []string
 }
 
-// Verdict says who is the primary of a namespace, and what to run next.
+// Verdict names a namespace's primary, and the next command for the operator.
 type Verdict struct {
 	Namespace string `json:"namespace"`
 	// Primary is the open cluster with the latest opening, or "". Open are all that clients can write to.

@@ -172,7 +172,7 @@ func carrySettings(ctx context.Context, r *run, p *profiles) error {
 	return nil
 }
 
-// carryLastSettings carries what has changed since the step check. If nothing has, it takes one round trip.
+// carryLastSettings carries the settings that changed after the check. Without any, it takes one round trip.
 func carryLastSettings(ctx context.Context, r *run) error {
 	return inParallel(ctx, r.journal.Application.Carried, func(ctx context.Context, ns string) error {
 		p := &profiles{namespace: ns, noted: &profile.Profile{Carried: true}}

@@ -1,6 +1,6 @@
 // Package switchover moves clients from one cluster to another. A switch is planned if both clusters work
 // (Planned), and a failover if the first one is dead (Failover). The clusters store its state and refuse
-// what is unsafe: see package primacy. A run reads them, and lets primaries.Next say what to do.
+// unsafe calls: see package primacy. A run reads their records, and primaries.Next chooses each step.
 //
 // Invariants:
 //
