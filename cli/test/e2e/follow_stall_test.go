@@ -21,6 +21,7 @@ func TestThawedPrimaryRefuses(t *testing.T) { // not parallel, because the peer 
 	must(t, "SET", plain(t, w.a.Nodes[0].Bound("default")).Set(t.Context(), "balance", 10, 0).Err())
 	survivor := plain(t, w.b.Nodes[0].Bound("default"))
 	testkit.Await(t, "the standby's copy", func() error { return survivor.Get(t.Context(), "balance").Err() })
+	eventually(t, "status", "--clusters", nodesOf(w.a)+","+nodesOf(w.b)) // the other partition's full sync may be later
 	var clients []net.Conn
 	for _, n := range w.a.Nodes {
 		for range 4 {
