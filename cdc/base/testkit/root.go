@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 )
 
-// Root returns the repository's top directory. It searches upwards from the working directory, which
-// go test sets to the package's.
+// started is the working directory before any test has changed it. go test sets it to the package's.
+var started, errStarted = os.Getwd()
+
+// Root returns the repository's top directory. It searches upwards from the package's.
 func Root() (string, error) {
-	dir, err := os.Getwd()
+	dir, err := started, errStarted
 	if err != nil {
 		return "", err
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/base64"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -25,20 +27,26 @@ import (
 
 func applyCommand() *cli.Command {
 	return &cli.Command{
-		Name:      "apply",
-		Usage:     "apply a repair plan from diff, so that its keys are equal in both clusters",
-		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] [--undo FILE] [--dry-run] [--no-confirm] [--json]",
+		Name:  "apply",
+		Usage: "apply a repair plan from diff, so that its keys are equal in both clusters",
+		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] [--undo FILE] [--dry-run] [--no-confirm] [--json]\n" +
+			"zankv-repair apply FILE.undo --print [--a HOST:GRPC[,…]] [--json]",
 		Description: `Writes each key in one cluster, as a client would, and waits until the syncer has replicated
-it to the other one. A key that has changed since the plan was made is skipped and reported.
+it to the other one. Taking the side that gets the writes always succeeds, and loses no write of its clients. Any
+other key that has changed since the plan was made is left and named, and the exit code is 6.
 
-The overwritten content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
+The losing content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
 If apply ends early, run it again to resume.
+
+--print writes nothing. It prints the list and stream entries of an undo file that their keys lack, as commands for
+redis-cli. Check them first: a job that a worker has taken looks like one that never arrived.
 
 ` + program.LoginsHelp + `
 
 Examples:
    zankv-repair apply plan.txt --dry-run
-   zankv-repair apply plan.txt`,
+   zankv-repair apply plan.txt
+   zankv-repair apply plan.txt.undo --print > entries.txt`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "a", DefaultText: "as in the plan", Usage: "`HOST:GRPC[,…]` of cluster A"},
 			&cli.StringFlag{Name: "b", DefaultText: "as in the plan", Usage: "`HOST:GRPC[,…]` of cluster B"},
@@ -47,11 +55,12 @@ Examples:
 			&cli.StringFlag{Name: "undo", DefaultText: "the plan's name plus .undo",
 				Usage: "save the overwritten content in `FILE`"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would be done"},
+			&cli.BoolFlag{Name: "print", Usage: "only print the list and stream entries that the keys lack"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"},
-			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
+			passwordFlag(),
 			jsonFlag(), timeoutFlag(0),
 		},
-		Action: continuing(refusingLibraries(runApply)),
+		Action: continuing(runApply),
 	}
 }
 
@@ -59,65 +68,136 @@ func runApply(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return failure.Misuse(errors.New("apply: name one plan, as diff --plan writes it"))
 	}
-	path := c.Args().First()
-	counts, further, err := countPlan(path)
+	a := &applying{c: c, path: c.Args().First()}
+	defer a.close()
+	counts, further, err := countPlan(a.path)
+	if err == nil {
+		err = a.open(counts[plan.TakeA]+counts[plan.TakeB] == 0)
+	}
 	if err != nil {
 		return err
 	}
-	o, done, err := applyOptions(c, path, counts[plan.TakeA]+counts[plan.TakeB] == 0)
-	if err != nil {
-		return err
+	if c.Bool("print") {
+		return a.printLacking()
 	}
-	defer done()
-	into := []*contents.Live{o.A, o.B}[o.Through].Cluster()
 	if !c.Bool("json") {
+		head := a.plan.Head
 		fmt.Fprintf(c.App.ErrWriter, "the plan takes %s from %s, %d from %s and %d from its file, and skips %d. "+
-			"All writes go to %s\n",
-			term.Count(counts[plan.TakeA], "key"), o.A.Cluster(), counts[plan.TakeB], o.Plan.Head.B.Cluster, counts[plan.Put], counts[plan.Leave], into)
+			"All writes go to %s\n", term.Count(counts[plan.TakeA], "key"), head.A.Cluster, counts[plan.TakeB],
+			head.B.Cluster, counts[plan.Put], counts[plan.Leave], []plan.Party{head.A, head.B}[a.through].Cluster)
 	}
 	if c.Bool("dry-run") {
-		return showPlan(c, o.Plan)
+		err = showPlan(c, a.plan)
+	} else if err = program.Confirm(c, "Carry it out?"); err == nil {
+		err = a.carryOut(further)
 	}
-	if err := program.Confirm(c, "Carry it out?"); err != nil {
+	if names := a.plan.Libraries(); err == nil && len(names) > 0 {
+		return failure.New(failure.Refused, repeatLibraries(names)+", and the syncer carries it to the other one",
+			"apply writes only keys, and leaves out %s", libraries.Named(names))
+	}
+	return err
+}
+
+// applying is one run of apply.
+type applying struct {
+	c       *cli.Context
+	path    string
+	plan    *plan.Reader
+	sides   apply.Sides // of the plan's namespace
+	through int
+	closers []func()
+}
+
+func (a *applying) close() {
+	for _, one := range a.closers {
+		one()
+	}
+}
+
+func (a *applying) carryOut(further []int) error {
+	c, path := a.c, cmp.Or(a.c.String("undo"), a.path+".undo")
+	undo, err := apply.OpenUndo(path, a.path, a.plan.Head)
+	if err != nil {
 		return err
 	}
-	undo := cmp.Or(c.String("undo"), path+".undo")
-	if o.Undo, err = apply.OpenUndo(undo, path, o.Plan.Head); err != nil {
-		return err
-	}
-	defer o.Undo.Close()
-	if o.Undo.Ended {
+	defer undo.Close()
+	if undo.Ended {
 		return failure.New(failure.Conflict, "run diff again to see what differs",
-			"the plan was already applied; %s undoes it", undo)
+			"the plan was already applied; %s undoes it", path)
 	}
-	o.Further = map[int]apply.Sides{}
+	o := apply.Options{
+		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo, Report: a.showLeft,
+	}
 	for _, number := range further {
-		o.Further[number], err = o.Database(c.Context, number, o.Through)
-		for _, client := range o.Further[number].Redis {
-			if client != nil {
-				defer client.Close()
-			}
-		}
-		if err != nil {
+		d, err := a.sides.Database(c.Context, number, a.through)
+		if o.Databases[number], a.closers = d, append(a.closers, d.Close); err != nil {
 			return err
 		}
-	}
-	o.Left = func(e *plan.Entry, why string) {
-		if c.Bool("json") {
-			object := inDatabase(e.Database, map[string]any{"line": e.Line, "left": why})
-			_ = feeds.JSONLine(c.App.Writer, named(e.Key, object))
-			return
-		}
-		fmt.Fprintf(c.App.Writer, "left alone: line %d, %s: %s\n", e.Line, e.Name(), why)
 	}
 	r, err := apply.Run(c.Context, o)
 	if err != nil {
 		return err
 	}
 	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": undo})
+		err = feeds.JSONLine(c.App.Writer, map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": path})
+	} else {
+		_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: "+
+			"zankv-repair apply %s\n", term.Count(r.Written, "key"), r.Equal, r.Left, path)
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: zankv-repair apply %s\n", term.Count(r.Written, "key"), r.Equal, r.Left, undo)
+	if err == nil && r.Left > 0 {
+		err = failure.New(failure.Conflict, leftAdvice, "%s left", term.Count(r.Left, "key"))
+	}
+	return err
+}
+
+func (a *applying) showLeft(group []*apply.Outcome) (err error) {
+	for _, o := range group {
+		switch e := o.Entry; {
+		case o.Left == "" || err != nil:
+		case a.c.Bool("json"):
+			object := inDatabase(e.Database, map[string]any{"line": e.Line, "left": o.Left})
+			err = feeds.JSONLine(a.c.App.Writer, named(e.Key, object))
+		default:
+			_, err = fmt.Fprintf(a.c.App.Writer, "left alone: line %d, %s: %s\n", e.Line, e.Name(), term.Plain(o.Left))
+		}
+	}
+	return err
+}
+
+// printLacking prints the entries of an undo file that the plan's cluster A lacks.
+func (a *applying) printLacking() error {
+	c, count, selected := a.c, 0, 0
+	have, err := a.sides.A.Databases(c.Context)
+	if err != nil {
+		return err
+	}
+	clients := map[int]*redis.Client{0: a.sides.Redis[0]}
+	client := func(number int) (*redis.Client, error) {
+		if clients[number] == nil && have[number] != nil {
+			d, err := apply.Connect(c.Context, have[number], nil, c.String("password"))
+			if err != nil {
+				return nil, err
+			}
+			clients[number], a.closers = d.Redis[0], append(a.closers, d.Close)
+		}
+		return clients[number], nil
+	}
+	out := bufio.NewWriter(c.App.Writer)
+	err = apply.Lacking(c.Context, a.plan.Next, client, func(number int, cmd *apply.Command) (err error) {
+		if count++; c.Bool("json") {
+			return feeds.JSONLine(out, inDatabase(number, map[string]any{"command": cmd.Words()}))
+		}
+		if number != selected {
+			fmt.Fprintf(out, "SELECT %d\n", number)
+			selected = number
+		}
+		_, err = fmt.Fprintln(out, cmd.Line())
+		return err
+	})
+	if err = cmp.Or(err, out.Flush()); err == nil && !c.Bool("json") {
+		fmt.Fprintf(c.App.ErrWriter, "%s lacks %s. That includes any that clients have removed there\n",
+			a.sides.A.Cluster(), term.Count(count, "saved entry"))
+	}
 	return err
 }
 
@@ -146,66 +226,66 @@ func countPlan(path string) (counts map[plan.Choice]uint64, further []int, err e
 	return nil, nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
 }
 
-// applyOptions opens the plan and its clusters. A plan that has only put lines and names no nodes of B
+// open opens the plan and its clusters. A plan that has only put lines and names no nodes of B
 // is carried out in A alone, unless an option asks for B.
-func applyOptions(c *cli.Context, path string, onlyPuts bool) (o apply.Options, done func(), err error) {
-	var closers []io.Closer
-	closeAll := func() {
-		for _, one := range closers {
-			one.Close()
-		}
-	}
-	defer func() {
-		if err != nil {
-			closeAll()
-		}
-	}()
-	f, err := os.Open(path)
+func (a *applying) open(onlyPuts bool) error {
+	c := a.c
+	f, err := os.Open(a.path)
 	if err != nil {
-		return o, nil, err
+		return err
 	}
-	closers = append(closers, f)
-	if o.Plan, err = plan.NewReader(f); err != nil {
-		return o, nil, err
+	a.closers = append(a.closers, func() { f.Close() })
+	if a.plan, err = plan.NewReader(f); err != nil {
+		return err
 	}
+	head := a.plan.Head
 	var sides [2]*contents.Live
-	flags := []string{"a", "b"}
-	if onlyPuts && o.Plan.Head.B.Nodes == "" && !c.IsSet("b") && !strings.EqualFold(c.String("through"), "b") {
-		flags = flags[:1]
+	if c.Bool("print") && !onlyPuts {
+		return misused(c, "print", errors.New("it is for an undo file, and this is a plan of diff"))
 	}
-	for i, flag := range flags {
-		party := []plan.Party{o.Plan.Head.A, o.Plan.Head.B}[i]
-		if !c.IsSet(flag) {
-			if err := c.Set(flag, party.Nodes); err != nil {
-				return o, nil, err
-			}
-		}
-		peer, err := dial(c, flag)
-		if err != nil {
-			return o, nil, err
-		}
-		closers = append(closers, peer)
-		if sides[i], err = contents.Open(c.Context, peer, o.Plan.Head.Namespace); err != nil {
-			return o, nil, fmt.Errorf("--%s: %w", flag, err)
-		}
-		if sides[i].Cluster() != party.Cluster {
-			return o, nil, failure.New(failure.Invalid, "name nodes of "+party.Cluster, "--%s is cluster %s, but the plan is for %s", flag, sides[i].Cluster(), party.Cluster)
-		}
-		client, err := peer.Redis(c.Context, o.Plan.Head.Namespace, c.String("password"))
-		if err != nil {
-			return o, nil, err
-		}
-		pooled := *client.Options()
-		client.Close()
-		pooled.PoolSize = apply.Connections
-		o.Redis[i] = redis.NewClient(&pooled)
-		closers = append(closers, o.Redis[i])
+	if sides[0], err = a.openParty("a", head.A); err != nil {
+		return err
 	}
-	o.A, o.B = sides[0], sides[1]
-	if o.Through, err = through(c, sides); err == nil && o.B != nil {
-		err = apply.Carried(c.Context, sides[o.Through], sides[1-o.Through])
+	if !onlyPuts || head.B.Nodes != "" || c.IsSet("b") || strings.EqualFold(c.String("through"), "b") {
+		if sides[1], err = a.openParty("b", head.B); err != nil {
+			return err
+		}
 	}
-	return o, closeAll, err
+	if a.through, err = through(c, sides); err != nil {
+		return err
+	}
+	if c.Bool("print") { // the winner is the cluster that got the writes
+		sides = [2]*contents.Live{sides[a.through]}
+	}
+	if a.sides, err = apply.Connect(c.Context, sides[0], sides[1], c.String("password")); err != nil {
+		return err
+	}
+	if a.closers = append(a.closers, a.sides.Close); sides[1] == nil {
+		return nil
+	}
+	return apply.Carried(c.Context, sides[a.through], sides[1-a.through])
+}
+
+func (a *applying) openParty(flag string, party plan.Party) (*contents.Live, error) {
+	if !a.c.IsSet(flag) {
+		if err := a.c.Set(flag, party.Nodes); err != nil {
+			return nil, err
+		}
+	}
+	peer, err := dial(a.c, flag)
+	if err != nil {
+		return nil, err
+	}
+	a.closers = append(a.closers, func() { peer.Close() })
+	live, err := contents.Open(a.c.Context, peer, a.plan.Head.Namespace)
+	if err != nil {
+		return nil, fmt.Errorf("--%s: %w", flag, err)
+	}
+	if live.Cluster() != party.Cluster {
+		return nil, failure.New(failure.Invalid, "name nodes of "+party.Cluster,
+			"--%s is cluster %s, but the plan is for %s", flag, live.Cluster(), party.Cluster)
+	}
+	return live, nil
 }
 
 // named adds a key to an object for --json. As in the feed, "enc":"base64" says that it isn't UTF-8.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -32,12 +33,28 @@ func command(t *testing.T, words string, more ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// must runs a command that must succeed and print nothing on standard error. It returns the
+// TestMain keeps the undo files, which commands leave in the working directory, out of the repository.
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "zankv-repair")
+	if err == nil {
+		err = os.Chdir(dir)
+	}
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	m.Run()
+}
+
+// undoFile matches the line that names an undo file.
+var undoFile = regexp.MustCompile(`to undo it: zankv-repair apply (\S+)\n`)
+
+// must runs a command that must succeed, and may only name an undo file on standard error. It returns the
 // standard output.
 func must(t *testing.T, words string, more ...string) string {
 	t.Helper()
 	r := command(t, words, more...)
-	if r.code != 0 || r.stderr != "" {
+	if r.code != 0 || undoFile.ReplaceAllString(r.stderr, "") != "" {
 		t.Fatalf("%s %q: exit %d: %s", words, more, r.code, r.stderr)
 	}
 	return r.stdout

@@ -26,6 +26,11 @@ func timeoutFlag(d time.Duration) cli.Flag {
 	return &cli.DurationFlag{Name: "timeout", Value: d, Usage: "give up after this `TIME`; 0: never"}
 }
 
+func passwordFlag() cli.Flag {
+	return &cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"},
+		Usage: "the namespace's `PASSWORD`, if it has one"}
+}
+
 func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name, Usage: usage} }
 
 // clusterFlag returns --nodes, the cluster that a command works on.
@@ -53,11 +58,21 @@ func kafkaURIs(c *cli.Context) ([]string, error) {
 
 // dial returns a client of the cluster at the addresses in a flag.
 func dial(c *cli.Context, flag string) (*client.Cluster, error) {
-	all := clusterclient.Addresses(c.String(flag))
-	if len(all) == 0 {
-		return nil, failure.Misuse(fmt.Errorf("%s: --%s is missing: name at least one node's gRPC address, as 127.0.0.1:12382", c.Command.Name, flag))
+	all, err := addresses(c, flag)
+	if err != nil {
+		return nil, err
 	}
 	return client.Dial(all), nil
+}
+
+// addresses returns the addresses in a flag, of which there must be one.
+func addresses(c *cli.Context, flag string) ([]string, error) {
+	all := clusterclient.Addresses(c.String(flag))
+	if len(all) == 0 {
+		return nil, failure.Misuse(fmt.Errorf(
+			"%s: --%s is missing: name at least one node's gRPC address, as 127.0.0.1:12382", c.Command.Name, flag))
+	}
+	return all, nil
 }
 
 // misused returns an error that names the command, its wrong option and the reason.

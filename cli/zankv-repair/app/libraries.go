@@ -5,20 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/database"
-	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -92,33 +89,6 @@ func (m *comparison) compareLibraries() error {
 
 func repeatLibraries(names []string) string {
 	return "run " + diff.LibraryCommands(names) + " in the cluster that clients can write to"
-}
-
-// refusingLibraries makes apply fail for a plan that names libraries, after it has written the keys.
-func refusingLibraries(apply cli.ActionFunc) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		if err := apply(c); err != nil {
-			return err
-		}
-		f, err := textfile.Open(c.Args().First())
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		r, err := plan.NewReader(f)
-		for err == nil {
-			_, err = r.Next()
-		}
-		if !errors.Is(err, io.EOF) {
-			return err
-		}
-		if len(r.Libraries()) == 0 {
-			return nil
-		}
-		return failure.New(failure.Refused,
-			repeatLibraries(r.Libraries())+", and the syncer carries it to the other one",
-			"apply writes only keys, and leaves out %s", libraries.Named(r.Libraries()))
-	}
 }
 
 // lostLibraries returns the libraries whose latest change is in --nodes and not in --survivor.

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/loss"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -24,10 +26,10 @@ func lossCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "loss",
 		Usage:     "list unreplicated writes: those that a cluster acknowledged and the survivor never received",
-		UsageText: "zankv-repair loss --nodes HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--replay] [--json]",
+		UsageText: "zankv-repair loss --nodes HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--by-key] [--replay] [--json]",
 		Description: `Prints a line for each write. If the survivor has a later write of the same string, field,
 member or expiry, that write supersedes it, and the line says so. A running syncer from the cluster to the survivor
-delivers the missing writes in the meantime; pause it to see all of them.
+delivers the missing writes in the meantime; pause it to see all of them. --by-key prints a line for each key instead.
 
 With three or more clusters, it also lists the writes that the cluster has received from a third one, if the
 survivor takes that cluster's changes too. So if a dead cluster fed two others, one of them shows what the other
@@ -52,9 +54,10 @@ Exit codes:
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --nodes"},
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served in the meantime"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},
+			&cli.BoolFlag{Name: "by-key", Usage: "sum up the writes of each key in one line"},
 			&cli.BoolFlag{Name: "replay", Usage: "send the writes that are safe"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask before --replay"},
-			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"},
+			passwordFlag(),
 			jsonFlag(), timeoutFlag(0),
 		},
 		Action: whole(withLostLibraries(runLoss)),
@@ -100,14 +103,19 @@ func showLoss(c *cli.Context, lost *loss.Lost) error {
 	missing, covered, unread := uint64(0), uint64(0), lost.Unread
 	for _, d := range lost.Databases {
 		r := &loss.Replay{Database: d, Password: c.String("password")}
+		summary := loss.Summary{}
 		err := d.Find(c.Context, func(w *loss.Write) error {
 			missing, r.Bytes = missing+1, r.Bytes+int64(len(w.JSON))
 			if w.Covered.Time != 0 {
 				covered++
 			}
+			if c.Bool("by-key") {
+				summary.Add(w)
+				return nil
+			}
 			return showWrite(c, d, w)
 		})
-		switch {
+		switch err = cmp.Or(err, showSummary(c, d, summary)); {
 		case err != nil && (len(lost.Databases) == 1 || c.Context.Err() != nil):
 			return err
 		case err != nil:
@@ -165,6 +173,22 @@ func showWrite(c *cli.Context, d *loss.Database, w *loss.Write) error {
 	return err
 }
 
+func showSummary(c *cli.Context, d *loss.Database, s loss.Summary) (err error) {
+	for _, k := range s.Keys() {
+		if c.Bool("json") {
+			err = feeds.JSONLine(c.App.Writer, named(k.Key, inDatabase(d.Number, map[string]any{
+				"type": k.Type.String(), "writes": k.Writes, "covered": k.Covered, "first": k.First, "last": k.Last,
+			})))
+		} else {
+			_, err = fmt.Fprintf(c.App.Writer, "%s  %s\n", (&plan.Entry{Key: k.Key, Database: d.Number}).Name(), k)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func showLeft(c *cli.Context, d *loss.Database, key []byte, why string) error {
 	row, in := map[string]any{"left": why}, ""
 	if d.Number != 0 {
@@ -181,23 +205,27 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 	if err := program.Confirm(c, "Send the missing writes of keys that nobody has written in "+survivor+" since?"); err != nil {
 		return err
 	}
-	sent, left := uint64(0), uint64(0)
+	var sent, present, left uint64
 	for _, r := range all {
 		r.Left = func(key []byte, why string) error {
 			left++
 			return showLeft(c, r.Database, key, why)
 		}
-		keys, err := r.Run(c.Context)
-		if err != nil {
+		if err := r.Run(c.Context); err != nil {
 			return err
 		}
-		sent += keys
+		sent, present = sent+r.Sent, present+r.Present
+	}
+	object := map[string]any{"sent": sent, "left": left}
+	text := fmt.Sprintf("sent the writes of %s, and skipped those of %d", term.Count(sent, "key"), left)
+	if present > 0 {
+		object["present"] = present
+		text += fmt.Sprintf("; %s already has those of %d", survivor, present)
 	}
 	if c.Bool("json") {
-		err = feeds.JSONLine(c.App.Writer, map[string]any{"sent": sent, "left": left})
+		err = feeds.JSONLine(c.App.Writer, object)
 	} else {
-		_, err = fmt.Fprintf(c.App.Writer, "sent the writes of %s, and skipped those of %d\n",
-			term.Count(sent, "key"), left)
+		_, err = fmt.Fprintln(c.App.Writer, text)
 	}
 	if err == nil && left > 0 {
 		err = &failure.Failure{Code: failure.Differ}

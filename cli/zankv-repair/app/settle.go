@@ -32,17 +32,18 @@ diverged key, or a held-back change to one, is resolved by writing the whole key
 cluster (DUMP and RESTORE). Side "there" then needs --other, the cluster that the change came from. So does a side
 of which the row has only a digest.
 
-apply refuses if the key has changed since the conflict; --force writes the chosen side anyway. Even with --force,
-it refuses if the key is changed concurrently. Without --force, content that the key already has isn't written
-again. Finally the row is removed; for a whole key, all rows about it are.
+Keeping the content of an open cluster always succeeds, and loses no write of its clients. Otherwise apply refuses
+if the key has changed since the conflict; --force writes the chosen side anyway, unless the key is changed
+concurrently. Without --force, content that the key already has isn't written again. A whole key counts as resolved
+when it has reached the other cluster. Finally the row is removed; for a whole key, all rows about it are.
 
 With --prefer, it resolves many diverged keys at once: all of them, or those that pass the filters. "newest" takes
-the side that was written last, for each key. It first shows what it will do, and asks for confirmation. A key that
-clients write to in the meantime stays as it is. Then it removes all rows about the resolved keys from both
-clusters' logs. If clients may not write to the cluster with the log, a whole key is written in the other cluster.
+the side that was written last, for each key. It first shows what it will do, and asks for confirmation. It names
+each key that it has to leave, and then exits with 6. If clients may not write to the cluster with the log, a whole
+key is written in the other cluster.
 
-With --undo FILE, the overwritten content is saved first, as a plan: zankv-repair apply FILE brings it back. A
-diverged key then needs --other for both sides.
+The losing content is saved first, as a plan. zankv-repair apply FILE brings it back. With --print, that command
+only prints the list and stream entries that the winner lacks.
 
 Examples:
    zankv-repair conflicts apply 3f2a9c01d4e8 --side here --nodes 10.1.0.1:12382 --dry-run
@@ -57,10 +58,11 @@ Examples:
 			&cli.StringFlag{Name: "side", Usage: "`SIDE` whose content to write: here or there"},
 			nodesFlag("other", "`HOST:GRPC[,…]` of the cluster that the change came from"),
 			&cli.BoolFlag{Name: "force", Usage: "write even if the key was changed since the conflict"},
-			&cli.StringFlag{Name: "undo", Usage: "save the overwritten content in the new `FILE`, for zankv-repair apply"},
+			&cli.StringFlag{Name: "undo", DefaultText: "zankv-conflicts-TIME.undo",
+				Usage: "save the losing content in the new `FILE`, for zankv-repair apply"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the commands that would be run"},
-			&cli.StringFlag{Name: "password", EnvVars: []string{"ZANKV_PASSWORD"}, Usage: "the namespace's `PASSWORD`, if it has one"}), filterFlags()...),
-		Action: settle,
+			passwordFlag()), filterFlags()...),
+		Action: continuing(settle),
 	}
 }
 
@@ -72,7 +74,7 @@ func settle(c *cli.Context) error {
 	case many && len(named) > 0:
 		err = failure.Misuse(errors.New("apply: name one id, or choose keys by filters or --all, not both"))
 	case many:
-		return settleMany(c)
+		return resolveMany(c)
 	case len(named) != 1:
 		err = failure.Misuse(errors.New("apply: name one id, as conflicts list shows it, or many keys by filters or --all with --prefer"))
 	}
@@ -88,82 +90,54 @@ func settle(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		log := logs.Of(rows[0])
-		return withUndo(c, log, cluster, source(rows[0]), func(undo *apply.Undo) error {
-			return settleRow(ctx, c, log, rows[0], side, undo)
-		})
+		if conflicts.Whole(rows[0]) {
+			return resolveRow(ctx, c, logs.Of(rows[0]), rows[0], side)
+		}
+		return settleRegister(ctx, c, logs.Of(rows[0]), cluster, conflicts.Options{Row: rows[0], Side: side})
 	})
 }
 
-// withUndo calls write with the file of --undo, or with nil. The file names nodes only of the cluster
-// that gets the writes. So, like conflicts apply, it needs neither the other cluster nor a syncer.
-func withUndo(c *cli.Context, log *conflicts.Log, here, there string, write func(*apply.Undo) error) error {
-	path := c.String("undo")
-	if !c.IsSet("undo") || c.Bool("dry-run") {
-		return write(nil)
-	}
-	head := plan.Head{Namespace: c.String("namespace")}
-	head.A, head.B = plan.Party{Cluster: here, Nodes: c.String("nodes")}, plan.Party{Cluster: there}
-	if c.IsSet("other") {
-		roles, err := log.Cluster.Roles(c.Context, log.Namespace)
-		if err != nil {
-			return err
-		}
-		if roles.Closed() {
-			head.A, head.B = plan.Party{Cluster: there, Nodes: c.String("other")}, plan.Party{Cluster: here}
-		}
-	}
-	undo, err := apply.CreateUndo(path, head)
-	if err != nil {
+// settleRegister settles the row in o, which is about a single register.
+func settleRegister(ctx context.Context, c *cli.Context, log *conflicts.Log, cluster string, o conflicts.Options,
+) (err error) {
+	if o.Here, err = log.Cluster.Redis(ctx, log.Namespace, c.String("password")); err != nil {
 		return err
 	}
-	defer undo.Close()
-	undo.Database = log.Database
-	err = write(undo)
-	if !undo.Empty() && !c.Bool("json") {
-		fmt.Fprintf(c.App.ErrWriter, "to undo it: zankv-repair apply %s\n", path)
-	}
-	return err
-}
-
-func settleRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *client.Row, side conflicts.Side, undo *apply.Undo) error {
-	here, err := log.Cluster.Redis(ctx, log.Namespace, c.String("password"))
-	if err != nil {
-		return err
-	}
-	defer here.Close()
-	o := conflicts.Options{Row: row, Side: side, Here: here, Undo: undo, Force: c.Bool("force"), DryRun: c.Bool("dry-run")}
+	defer o.Here.Close()
+	o.Force, o.DryRun = c.Bool("force"), c.Bool("dry-run")
+	var there *redis.Client
 	if c.IsSet("other") {
-		var there *redis.Client
-		defer func() {
-			if there != nil {
-				there.Close()
-			}
-		}()
 		o.Other = func(ctx context.Context) (_ *redis.Client, err error) {
-			if there == nil {
-				there, err = other(ctx, c, row)
-			}
+			there, err = other(ctx, c, o.Row)
 			return there, err
 		}
 	}
-	began := time.Now()
-	result, err := conflicts.Apply(ctx, o)
+	shown := settled{row: o.Row}
+	write := func(undo *apply.Undo) error {
+		if o.Undo = undo; undo != nil {
+			undo.Database = log.Database
+		}
+		cmd, err := conflicts.Apply(ctx, o)
+		if there != nil {
+			there.Close()
+		}
+		if cmd != nil {
+			shown.commands, shown.written = []*apply.Command{cmd}, !o.DryRun
+		}
+		return err
+	}
+	if o.DryRun {
+		err = write(nil)
+	} else if shown.undo, err = withUndo(c, plan.Party{Cluster: cluster, Nodes: c.String("nodes")}, source(o.Row),
+		write); err == nil {
+		if shown.purged, err = log.Purge(ctx, []*client.Row{o.Row}); err != nil {
+			err = fmt.Errorf("it is written, but its row is still there: %w", err)
+		}
+	}
 	if err != nil {
 		return err
 	}
-	purged := uint64(0)
-	if !o.DryRun {
-		if conflicts.Whole(row) {
-			purged, err = log.PurgeKeys(ctx, [][]byte{row.Key()}, began.UnixNano())
-		} else {
-			purged, err = log.Purge(ctx, []*client.Row{row})
-		}
-		if err != nil {
-			return fmt.Errorf("it is written, but its row is still there: %w", err)
-		}
-	}
-	return showApplied(c, row, result, purged)
+	return shown.show(c)
 }
 
 // other returns a client of the cluster in --other. It returns an error if the row's change came
@@ -179,7 +153,7 @@ func other(ctx context.Context, c *cli.Context, row *client.Row) (*redis.Client,
 		return nil, fmt.Errorf("--other: %w", err)
 	}
 	if source := source(row); top.Cluster != source {
-		return nil, failure.New(failure.Invalid, "name nodes of "+source, "--other is cluster %s, but this came from %s", top.Cluster, source)
+		return nil, wrongOther(top.Cluster, source)
 	}
 	return cluster.Redis(ctx, row.Namespace, c.String("password"))
 }
@@ -191,49 +165,62 @@ func source(row *client.Row) string {
 	return row.Record.Source.Cluster
 }
 
-func showApplied(c *cli.Context, row *client.Row, r *conflicts.Result, purged uint64) error {
+// settled is the result for one row.
+type settled struct {
+	row      *client.Row
+	commands []*apply.Command // none if the key needs no write
+	undo     *apply.Undo
+	purged   uint64
+	// elsewhere: the write goes to the other cluster. same: both clusters had the same whole key.
+	written, elsewhere, same bool
+}
+
+func (a *settled) show(c *cli.Context) error {
 	if c.Bool("json") {
-		return feeds.JSONLine(c.App.Writer, map[string]any{"id": row.ID().String(), "commands": commands(r), "written": r.Written, "purged": purged})
+		return feeds.JSONLine(c.App.Writer, namingUndo(a.undo, map[string]any{
+			"id": a.row.ID().String(), "commands": commands(a.commands), "written": a.written, "purged": a.purged,
+		}))
 	}
 	var said []string
 	switch {
-	case r.Command == nil:
+	case a.commands == nil:
 		said = append(said, "nothing to write: the key already has that content")
-	case r.Written && r.Elsewhere:
-		said = append(said, "wrote in the other cluster, because clients may not write to this one: "+written(r))
-	case r.Written:
-		said = append(said, "wrote "+written(r))
+	case a.written && a.elsewhere:
+		said = append(said, "wrote in the other cluster, because clients may not write to this one: "+written(a.commands))
+	case a.written:
+		said = append(said, "wrote "+written(a.commands))
 	default:
-		said = append(said, "would write "+written(r))
+		said = append(said, "would write "+written(a.commands))
 	}
-	if r.Same {
+	if a.same {
 		said = append(said, "nothing is restored: both clusters had the same content")
 	}
 	switch {
-	case purged == 1:
+	case a.purged == 1:
 		said = append(said, "the row is removed from the conflict log")
-	case purged > 1:
-		said = append(said, fmt.Sprintf("the key's %d rows are removed from the conflict log", purged))
+	case a.purged > 1:
+		said = append(said, fmt.Sprintf("the key's %d rows are removed from the conflict log", a.purged))
 	}
 	_, err := fmt.Fprintln(c.App.Writer, strings.Join(said, "\n"))
 	return err
 }
 
 // commands returns the words of the commands that settle a row, for JSON.
-func commands(r *conflicts.Result) [][]string {
+func commands(of []*apply.Command) [][]string {
 	all := [][]string{}
-	for _, cmd := range []*apply.Command{r.Made, r.Command} {
-		if cmd != nil {
-			all = append(all, cmd.Words())
-		}
+	for _, cmd := range of {
+		all = append(all, cmd.Words())
 	}
 	return all
 }
 
-func written(r *conflicts.Result) string {
-	if r.Made == nil {
-		return r.Command.String()
+// written describes the commands of one key.
+func written(all []*apply.Command) string {
+	switch len(all) {
+	case 0:
+		return ""
+	case 1:
+		return all[0].String()
 	}
-	return fmt.Sprintf("%s and %s in one transaction, so that the deletion reaches the other cluster",
-		r.Made, r.Command)
+	return fmt.Sprintf("%s and %s in one transaction, so that the deletion reaches the other cluster", all[0], all[1])
 }

@@ -115,7 +115,7 @@ func TestUndoConflicts(t *testing.T) {
 		file, lost := settle(t, "changed")
 		do(t, w.A, "hset changed other later")
 		r := command(t, "apply --no-confirm "+file)
-		if r.code != 0 || !strings.Contains(r.stdout, "it was changed since") || do(t, w.A, "hget changed other") != "later" {
+		if r.code != 6 || !strings.Contains(r.stdout, "it was changed since") || do(t, w.A, "hget changed other") != "later" {
 			t.Errorf("%+v", r)
 		}
 
@@ -133,7 +133,7 @@ func TestUndoConflicts(t *testing.T) {
 		}
 		r = command(t, "apply --no-confirm "+withSum("if="+strings.Repeat("?", 32)))
 		sum := regexp.MustCompile(`if=\w+`).FindString(r.stdout)
-		if r.code != 0 || sum == "" || do(t, w.A, "hget changed other") != "later" {
+		if r.code != 6 || sum == "" || do(t, w.A, "hget changed other") != "later" {
 			t.Fatalf("%+v", r)
 		}
 		// With --b, apply waits for the other cluster.

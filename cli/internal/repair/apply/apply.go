@@ -1,20 +1,18 @@
 // Package apply carries out a plan: it gives keys the same content in two clusters again.
 //
-// Model. All writes go into one cluster, as the commands of a client (RESTORE, DEL), and the syncer
-// carries them to the other one. So a key has one version in both. Before a group of keys is
-// written, the content that will be lost is on disk in an undo file, which is a plan too. After it
-// the keys are compared, and a key that the other cluster held back is written once more.
-//
-// One carries out a plan of one line that its caller makes while the key is watched. The conflict log
-// is settled that way. It shares with Run the only code that writes keys: see rewrite.
+// Model. All writes go into one cluster, as the commands of a client, and the syncer carries them to the other
+// one. So a key has one version in both. Each write is a script, which the partition's leader runs atomically.
+// To *keep* a key, it restores the key's own dump, which needs no condition. Any other change runs only if the
+// key still has the content that was read. Write is the only code of zankv-repair that writes keys.
 //
 // Invariants:
 //
-//  1. A key that was written after the plan was made is left alone. WATCH covers the time from the
-//     check to the write.
-//  2. The undo file has what a write replaces before it is written.
-//  3. The undo file says which lines of the plan are done. So a second run continues, and writes no
-//     key again that it already wrote.
+//  1. No client's write is lost in the cluster that gets the writes.
+//  2. The undo file has the content that a write gives up before it is written.
+//  3. The undo file says which lines of the plan are done. So a second run continues.
+//  4. A key counts as written only when both clusters were compared afterwards, unless Options.Unconfirmed is set.
+//
+// Cost: three round trips for a batch of 1,000 keys or 16 MiB, and a few more for a group of 5,000 keys.
 package apply
 
 import (
@@ -23,46 +21,49 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
 const (
-	// atOnce is how many keys are written at the same time.
-	atOnce = 8
-	// group is how many keys are written before they are compared.
-	group = 128
-	// passes is how often a key is written. The other cluster may hold back the first write of a key
-	// that differs, and accepts a later one.
+	// GroupKeys is how many keys are written before they are compared. groupBytes bounds their lines.
+	GroupKeys  = 5000
+	groupBytes = 16 << 20
+	// passes is how often a key is written. If the other cluster's clock is ahead, it may hold back the first write.
+	// Its own writes have arrived by the time that is known, so the next version is above them.
 	passes = 3
 )
 
-// Sides is a database in the two clusters of a plan.
-type Sides struct {
-	// A and B are the clusters, and Redis their clients. Run closes neither. For a plan that has only
-	// put lines, B may be nil. Then Run writes into A, and doesn't wait for the syncer.
-	A, B  *contents.Live
-	Redis [2]*redis.Client
-}
-
 // Options say what to carry out, and where.
 type Options struct {
-	Plan *plan.Reader
-	// Sides has the plan's namespace, and Further those of its databases that the plan names.
-	Sides
-	Further map[int]Sides
+	// Next returns the plan's lines, and then io.EOF.
+	Next func() (*plan.Entry, error)
+	// Databases has the plan's namespace as number 0, and those of its databases that the plan names.
+	Databases map[int]Sides
 	// Through is the index of the cluster that gets the writes: 0 for A, 1 for B.
 	Through int
 	Undo    *Undo
-	// Left is called for each line that isn't carried out, with the reason.
-	Left func(e *plan.Entry, why string)
+	// Rewrite writes keys that are equal, too. Force ignores the versions in the plan. Unconfirmed doesn't wait
+	// for the other cluster. DryRun only reads and decides.
+	Rewrite, Force, Unconfirmed, DryRun bool
+	// Report gets the outcomes of each group of lines. They belong to one database.
+	Report func([]*Outcome) error
+}
+
+// Outcome is what became of a line.
+type Outcome struct {
+	Entry *plan.Entry
+	// Left is the reason why the line wasn't carried out, or "". Equal means that there was nothing to do.
+	Left  string
+	Equal bool
+	// Commands describe the write. Same means that both clusters had the same content before it.
+	Commands []*Command
+	Same     bool
+
+	written bool
 }
 
 // Result counts the keys of a plan.
@@ -76,9 +77,8 @@ type run struct {
 	// ahead is an entry that was read, and belongs to the next group.
 	ahead *plan.Entry
 	// The other fields belong to the database of the present group.
-	sides   [2]*contents.Live
-	clients [2]*redis.Client
-	keys    *diff.Keys // nil without B
+	sides Sides
+	keys  *diff.Keys // nil if the other cluster isn't waited for
 	// busy has the keys of the last comparison that clients wrote all the time.
 	busy map[string]bool
 }
@@ -87,35 +87,45 @@ type run struct {
 func Run(ctx context.Context, o Options) (*Result, error) {
 	r := &run{Options: o, busy: map[string]bool{}}
 	for {
-		entries, err := r.next()
+		group, err := r.next()
 		if err != nil && !errors.Is(err, io.EOF) {
 			return &r.result, err
 		}
-		if len(entries) > 0 {
-			if err := r.group(ctx, entries); err != nil {
+		if len(group) > 0 {
+			if err := r.carryOut(ctx, group); err != nil {
 				return &r.result, err
 			}
 		}
 		if err != nil {
-			return &r.result, o.Undo.End()
+			return &r.result, o.Undo.end()
 		}
+	}
+}
+
+// Lines returns an Options.Next for some entries.
+func Lines(entries []*plan.Entry) func() (*plan.Entry, error) {
+	return func() (e *plan.Entry, _ error) {
+		if len(entries) == 0 {
+			return nil, io.EOF
+		}
+		e, entries = entries[0], entries[1:]
+		return e, nil
 	}
 }
 
 // use makes a database the present one.
 func (r *run) use(ctx context.Context, number int) (err error) {
-	s, ok := r.Sides, number == 0
-	if !ok {
-		s, ok = r.Further[number]
-	}
+	s, ok := r.Databases[number]
 	switch {
 	case !ok:
 		return fmt.Errorf("the plan was edited meanwhile: it didn't name database %d", number)
-	case s.A == r.sides[0]:
+	case s.A == r.sides.A:
 		return nil
 	}
-	r.sides, r.clients, r.Undo.Database = [2]*contents.Live{s.A, s.B}, s.Redis, number
-	if s.B != nil {
+	if r.sides = s; r.Undo != nil {
+		r.Undo.Database = number
+	}
+	if s.B != nil && !r.Unconfirmed && !r.DryRun {
 		r.keys, err = diff.NewKeys(ctx, diff.Options{A: s.A, B: s.B, Busy: func(key []byte) error {
 			r.busy[string(key)] = true
 			return nil
@@ -124,131 +134,140 @@ func (r *run) use(ctx context.Context, number int) (err error) {
 	return err
 }
 
-// next returns the next entries that aren't done. They belong to one database.
-func (r *run) next() (entries []*plan.Entry, err error) {
-	size := 0
-	for len(entries) < group && size < 16<<20 {
+// next returns the next lines that aren't done. They belong to one database, and name each key once.
+func (r *run) next() (group []*Outcome, err error) {
+	named := map[string]bool{}
+	for size := 0; len(group) < GroupKeys && size < groupBytes; {
 		e := r.ahead
 		if r.ahead = nil; e == nil {
-			if e, err = r.Plan.Next(); err != nil {
-				return entries, err
+			if e, err = r.Next(); err != nil {
+				return group, err
 			}
 		}
-		if e.Line <= r.Undo.Done || e.Choice == plan.Leave {
+		if r.Undo.covers(e.Line) || e.Choice == plan.Leave {
 			continue
 		}
-		if len(entries) > 0 && e.Database != entries[0].Database {
+		if len(group) > 0 && e.Database != group[0].Entry.Database || named[string(e.Key)] {
 			r.ahead = e
 			break
 		}
-		entries = append(entries, e)
-		size += len(e.Dump)
+		group, size, named[string(e.Key)] = append(group, &Outcome{Entry: e}), size+len(e.Key)+len(e.Dump), true
 	}
-	return entries, nil
+	return group, nil
 }
 
-// group carries out some entries, and waits until both clusters have them.
-func (r *run) group(ctx context.Context, entries []*plan.Entry) error {
-	if err := r.use(ctx, entries[0].Database); err != nil {
+// carryOut writes a group, and waits until both clusters have it.
+func (r *run) carryOut(ctx context.Context, group []*Outcome) (err error) {
+	if err := r.use(ctx, group[0].Entry.Database); err != nil {
 		return err
 	}
-	last := entries[len(entries)-1].Line
-	entries, err := r.differing(ctx, entries)
-	if err != nil {
+	due := group
+	if !r.Rewrite && r.keys != nil {
+		if due, err = r.unequal(ctx, group); err != nil {
+			return err
+		}
+	}
+	for pass := 0; len(due) > 0 && pass < passes; pass++ {
+		if err := r.write(ctx, due); err != nil {
+			return err
+		}
+		if due, err = r.heldBack(ctx, due); err != nil {
+			return err
+		}
+	}
+	for _, o := range due {
+		o.Left = fmt.Sprintf("it still differs after %d writes", passes)
+	}
+	for _, o := range group {
+		switch {
+		case o.Left != "":
+			r.result.Left++
+		case o.Equal:
+			r.result.Equal++
+		default:
+			r.result.Written++
+		}
+	}
+	if err := r.Report(group); err != nil {
 		return err
 	}
-	var written []*plan.Entry
-	for some := range slices.Chunk(entries, atOnce) {
-		done, err := r.write(ctx, some)
+	return r.Undo.through(group[len(group)-1].Entry.Line)
+}
+
+// unequal returns the lines whose keys aren't known to be equal, and those that don't depend on that.
+func (r *run) unequal(ctx context.Context, group []*Outcome) ([]*Outcome, error) {
+	differ, err := r.compare(ctx, group)
+	return slices.DeleteFunc(slices.Clone(group), func(o *Outcome) bool {
+		key := string(o.Entry.Key)
+		o.Equal = o.Entry.Choice != plan.Put && differ[key] == nil && !r.busy[key]
+		return o.Equal
+	}), err
+}
+
+// write carries out lines, batch by batch.
+func (r *run) write(ctx context.Context, lines []*Outcome) error {
+	keys := keysOf(lines)
+	return Batches(ctx, keys, r.sides.Redis[:], func(from, to int) error {
+		now, err := r.sides.look(ctx, keys[from:to])
 		if err != nil {
 			return err
 		}
-		written = append(written, done...)
-	}
-	if err := r.settle(ctx, written); err != nil {
-		return err
-	}
-	return r.Undo.Through(last)
-}
-
-// differing returns the entries whose keys still differ, and those that don't depend on that.
-func (r *run) differing(ctx context.Context, entries []*plan.Entry) ([]*plan.Entry, error) {
-	if r.keys == nil {
-		return entries, nil
-	}
-	differ := map[string]bool{}
-	clear(r.busy)
-	err := r.keys.Compare(ctx, keysOf(entries), func(d *diff.Difference) error {
-		differ[string(d.Key)] = true
-		return nil
-	})
-	maps.Copy(differ, r.busy) // they aren't known to be equal
-	left := slices.DeleteFunc(slices.Clone(entries), func(e *plan.Entry) bool { return e.Choice != plan.Put && !differ[string(e.Key)] })
-	r.result.Equal += uint64(len(entries) - len(left))
-	return left, err
-}
-
-func keysOf(entries []*plan.Entry) [][]byte {
-	keys := make([][]byte, len(entries))
-	for i, e := range entries {
-		keys[i] = e.Key
-	}
-	slices.SortFunc(keys, bytes.Compare)
-	return slices.CompactFunc(keys, bytes.Equal)
-}
-
-// settle compares the written keys, and writes those again that the other cluster held back.
-func (r *run) settle(ctx context.Context, written []*plan.Entry) error {
-	keys := keysOf(written)
-	for pass := 1; r.keys != nil && len(keys) > 0; pass++ {
-		var differ [][]byte
-		err := r.keys.Compare(ctx, keys, func(d *diff.Difference) error {
-			if d.Unsent[r.Through] {
-				return r.stuck()
+		var changes []*Change
+		var changed []*Outcome
+		for i, o := range lines[from:to] {
+			if change := r.decide(o, &now[i]); change != nil {
+				changes, changed, o.Commands = append(changes, change), append(changed, o), shown(change.Commands)
 			}
-			differ = append(differ, d.Key)
+		}
+		if r.DryRun {
 			return nil
-		})
-		if err != nil || len(differ) == 0 {
-			return err
 		}
-		if pass == passes {
-			return failure.New(failure.Error, "check them with conflicts list --diverged, and run diff again",
-				"%d keys still differ after %d writes, the first is %.80q", len(differ), passes, differ[0])
+		err = Write(ctx, r.sides.Redis[r.Through], r.Undo, changes...)
+		if Closed(err) {
+			return failure.New(failure.Refused, "write to the open cluster. If none is open, zankv-repair status says "+
+				"how to open one", "cluster %s is closed to clients", r.sides.live()[r.Through].Cluster())
 		}
-		for _, key := range differ {
-			if err := r.again(ctx, key); err != nil {
-				return err
+		for i, o := range changed {
+			if o.written = changes[i].Err == nil; !o.written {
+				o.Left = changes[i].Err.Error()
 			}
 		}
-		keys = differ
-	}
-	return nil
-}
-
-func (r *run) stuck() error {
-	from, to := r.sides[r.Through], r.sides[1-r.Through]
-	return failure.New(failure.Unavailable, fmt.Sprintf("start it, and run apply again: zankv-cdc sync --source %s --target %s", from.Peer, to.Peer),
-		"keys are written in %s, but no syncer carries them to %s", from.Cluster(), to.Cluster())
-}
-
-// again writes a key as it is, with a new version.
-func (r *run) again(ctx context.Context, key []byte) error {
-	err := One(ctx, r.clients[r.Through], nil, key, func(ctx context.Context, tx *redis.Tx) (*Change, error) {
-		now, err := Read(ctx, tx, key)
-		return now.Replace(key, now), err
+		return err
 	})
-	if errors.Is(err, redis.TxFailedErr) { // a client wrote the key at the same moment: that write is as good
-		return nil
-	}
-	return err
 }
 
-// explain adds what to do to the error of a write.
-func (r *run) explain(key []byte, err error) error {
-	if Closed(err) {
-		return failure.New(failure.Refused, "clients must be able to write there: POST /synceronly?enable=false, or name the other cluster with --through",
-			"cluster %s is closed to clients", r.sides[r.Through].Cluster())
+// heldBack waits until the written keys have arrived, and returns the lines of those that still differ.
+func (r *run) heldBack(ctx context.Context, lines []*Outcome) ([]*Outcome, error) {
+	if r.keys == nil {
+		return nil, nil
 	}
-	return fmt.Errorf("write key %.80q: %w", key, err)
+	lines = slices.DeleteFunc(slices.Clone(lines), func(o *Outcome) bool { return !o.written || o.Left != "" })
+	differ, err := r.compare(ctx, lines)
+	for _, d := range differ {
+		if from, to := r.sides.live()[r.Through], r.sides.live()[1-r.Through]; d.Unsent[r.Through] {
+			return nil, failure.New(failure.Unavailable,
+				fmt.Sprintf("start it, and run the command again: zankv-cdc sync --source %s --target %s", from.Peer, to.Peer),
+				"keys are written in %s, but no syncer carries them to %s", from.Cluster(), to.Cluster())
+		}
+	}
+	return slices.DeleteFunc(lines, func(o *Outcome) bool { return differ[string(o.Entry.Key)] == nil }), err
+}
+
+// compare returns the differences of some lines' keys, and sets busy.
+func (r *run) compare(ctx context.Context, lines []*Outcome) (map[string]*diff.Difference, error) {
+	keys, differ := keysOf(lines), map[string]*diff.Difference{}
+	slices.SortFunc(keys, bytes.Compare)
+	clear(r.busy)
+	return differ, r.keys.Compare(ctx, keys, func(d *diff.Difference) error {
+		differ[string(d.Key)] = d
+		return nil
+	})
+}
+
+func keysOf(lines []*Outcome) [][]byte {
+	keys := make([][]byte, len(lines))
+	for i, o := range lines {
+		keys[i] = o.Entry.Key
+	}
+	return keys
 }

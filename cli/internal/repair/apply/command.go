@@ -3,6 +3,7 @@ package apply
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -11,8 +12,8 @@ import (
 // Command is a Redis command.
 type Command struct {
 	words [][]byte
-	// payload is the index of the word that is a serialised value; 0 if there is none.
-	payload int
+	// payload is the index of the word that is a serialised value, or 0. size is that value's.
+	payload, size int
 }
 
 // NewCommand returns a command. Each word is a string or a []byte.
@@ -29,12 +30,45 @@ func NewCommand(name string, words ...any) *Command {
 	return c
 }
 
-func (c *Command) args() []any {
+// Args returns the words for a Redis client.
+func (c *Command) Args() []any {
 	all := make([]any, len(c.words))
 	for i, w := range c.words {
 		all[i] = w
 	}
 	return all
+}
+
+// shown returns commands without their serialised values. They can only be printed.
+func shown(commands []*Command) (all []*Command) {
+	for _, c := range commands {
+		if c.payload > 0 {
+			c = &Command{words: slices.Clone(c.words), payload: c.payload, size: c.size}
+			c.words[c.payload] = nil
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// Line returns the command as a line of redis-cli's input. Any bytes survive that.
+func (c *Command) Line() string {
+	line := slices.Clone(c.words[0])
+	for _, w := range c.words[1:] {
+		line = append(line, ` "`...)
+		for _, b := range w {
+			switch {
+			case b == '"' || b == '\\':
+				line = append(line, '\\', b)
+			case b < ' ' || b > '~':
+				line = fmt.Appendf(line, `\x%02x`, b)
+			default:
+				line = append(line, b)
+			}
+		}
+		line = append(line, '"')
+	}
+	return string(line)
 }
 
 // Words returns the command's words for people and JSON. Binary words are in base64 after
@@ -44,7 +78,7 @@ func (c *Command) Words() []string {
 	for i, w := range c.words {
 		switch {
 		case c.payload > 0 && i == c.payload:
-			all[i] = fmt.Sprintf("<%d bytes of DUMP>", len(w))
+			all[i] = fmt.Sprintf("<%d bytes of DUMP>", c.size)
 		case utf8.Valid(w):
 			all[i] = string(w)
 		default:

@@ -15,8 +15,8 @@ import (
 // createdWithin is how long a syncer may take to notice a new database and to create it in its target.
 const createdWithin = time.Minute
 
-// Database returns a further database of s's namespace in both clusters. The caller closes the
-// clients, also after an error.
+// Database returns a further database of s's namespace in both clusters. The caller closes it,
+// also after an error.
 //
 // If the cluster that gets the writes lacks the database, it is created there. The syncer creates
 // it in the other cluster, and Database waits for that.
@@ -28,7 +28,7 @@ func (s *Sides) Database(ctx context.Context, number, through int) (d Sides, err
 			d.Redis[i] = redis.NewClient(&selecting)
 		}
 	}
-	homes := [2]*contents.Live{s.A, s.B}
+	homes := s.live()
 	var sides [2]*contents.Live
 	find := func(i int) error {
 		all, err := homes[i].Databases(ctx)
@@ -62,7 +62,7 @@ func (s *Sides) Database(ctx context.Context, number, through int) (d Sides, err
 
 // ready returns nil if the clusters in homes have the database, and its writes go to the other one.
 func (s *Sides) ready(ctx context.Context, homes [2]*contents.Live, number, through int) error {
-	sides := [2]*contents.Live{s.A, s.B}
+	sides := s.live()
 	for i, home := range homes {
 		if home != nil && sides[i] == nil {
 			return failure.New(failure.Refused, "run a syncer of this release from "+homes[through].Cluster(),

@@ -2,67 +2,70 @@ package apply
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
-// Undo is the undo file of a plan. It is a plan with put lines, and says in comments which lines of
-// the first plan are done:
+// Undo is an undo file: a plan whose put lines have the contents that were given up. That of a plan file also says
+// in comments which of its lines are done:
 //
 //	#plan SHA256
 //	#done LINE
 //	#end
+//
+// A line whose write didn't happen becomes a comment. A nil Undo saves nothing.
 type Undo struct {
-	// Done is the last line of the plan that is done.
-	Done int
 	// Ended: the whole plan was carried out.
 	Ended bool
 	// Database is the database of the keys that are written next.
 	Database int
-	file     *os.File
-	// wrote has the digests of what was written since the last done line, by plan.Entry.Name.
-	wrote map[string]string
-	// last is the offset of the lines that were saved last.
-	last int64
-	// head is the size of the first lines if CreateUndo made the file.
-	head int64
+
+	file *os.File
+	size int64
+	plan string // the digest of the plan file, or ""
+	done int    // the last line of that plan that is done
+	// recent has the latest line of each key since the last done line, by plan.Entry.Name.
+	recent map[string]saved
+	lines  int // the number of put lines
 }
+
+// saved has the digests of a put line: of the content that was written, and of the one that was given up.
+type saved struct{ after, lost string }
 
 // unknownSum stands in a put line for the digest of a content that isn't written yet. It is as long as
 // any digest, so that one can take its place.
 const unknownSum = "????????????????????????????????"
 
-// CreateUndo creates an undo file for calls of One. It fails with failure.Exists if the file exists.
-// Close removes it again if it is Empty.
-func CreateUndo(path string, head plan.Head) (*Undo, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil, failure.New(failure.Exists, "name another file with --undo", "%s exists", path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	text := plan.AppendHead(nil, head, undoNote)
-	u := &Undo{file: f, head: int64(len(text))}
-	if err := u.write(text, ""); err != nil {
-		return nil, errors.Join(err, f.Close(), os.Remove(path))
-	}
-	return u, nil
+var undoNotes = []string{
+	"This undoes a plan: zankv-repair apply gives each key the content that was replaced.",
+	"With --print, it only prints the list and stream entries that the keys lack.",
 }
 
-const undoNote = "This undoes a plan: zankv-repair apply gives each key the content that was replaced."
+// CreateUndo creates an undo file. It fails with failure.Exists if the file exists. Close removes it again
+// if it is Empty.
+func CreateUndo(path string, head plan.Head) (*Undo, error) {
+	if _, err := os.Lstat(path); err == nil {
+		return nil, failure.New(failure.Exists, "name another file with --undo", "%s exists", path)
+	}
+	return ExtendUndo(path, head)
+}
+
+// ExtendUndo is CreateUndo for a file that may exist. It doesn't save the content again that it has of a key.
+func ExtendUndo(path string, head plan.Head) (*Undo, error) { return openUndo(path, "", head) }
 
 // OpenUndo opens or creates the undo file of a plan. It fails with failure.Conflict if the file
 // belongs to another plan, or another process writes it.
@@ -71,21 +74,35 @@ func OpenUndo(path, planFile string, head plan.Head) (*Undo, error) {
 	if err != nil {
 		return nil, err
 	}
+	return openUndo(path, sum, head)
+}
+
+func openUndo(path, sum string, head plan.Head) (*Undo, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	u := &Undo{file: f, wrote: map[string]string{}}
+	u := &Undo{file: f, plan: sum, recent: map[string]saved{}}
 	if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, failure.New(failure.Conflict, "wait for it to end",
+		err = failure.New(failure.Conflict, "wait for it to end",
 			"another process is applying this plan: it has locked %s", path)
+	} else if err = u.load(path); err == nil && u.size == 0 {
+		err = u.begin(head)
 	}
-	if err = u.load(path, sum, head); err != nil {
+	if err != nil {
 		f.Close()
 		return nil, err
 	}
 	return u, nil
+}
+
+func (u *Undo) begin(head plan.Head) error {
+	text := plan.AppendHead(nil, head, undoNotes...)
+	if u.plan != "" {
+		text = append(text, "# The lines with #plan, #done and #end let apply continue; leave them as they are.\n"...)
+		text = append(text, "#plan "+u.plan+"\n"...)
+	}
+	return cmp.Or(u.write(text), durable.SyncDir(filepath.Dir(u.file.Name())))
 }
 
 func sumOf(path string) (string, error) {
@@ -100,9 +117,9 @@ func sumOf(path string) (string, error) {
 }
 
 // load reads what an earlier run has written, and cuts off a last line that isn't whole.
-func (u *Undo) load(path, sum string, head plan.Head) error {
-	lines, size, mine := bufio.NewReader(u.file), int64(0), false
-	for {
+func (u *Undo) load(path string) error {
+	of := ""
+	for lines := bufio.NewReader(u.file); ; {
 		line, err := lines.ReadString('\n')
 		if errors.Is(err, io.EOF) {
 			break
@@ -110,35 +127,29 @@ func (u *Undo) load(path, sum string, head plan.Head) error {
 		if err != nil {
 			return err
 		}
-		size += int64(len(line))
+		u.size += int64(len(line))
 		line = strings.TrimSuffix(line, "\n")
-		if of, ok := strings.CutPrefix(line, "#plan "); ok {
-			if mine = of == sum; !mine {
-				return failure.New(failure.Conflict, "if the plan was edited, name another undo file with --undo", "%s is the undo file of another plan", path)
-			}
+		if sum, ok := strings.CutPrefix(line, "#plan "); ok {
+			of = sum
 		}
 		if err := u.line(line); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	if size > 0 && !mine {
-		return failure.New(failure.Conflict, "name another one with --undo", "%s exists, and isn't the undo file of this plan", path)
+	switch {
+	case u.size == 0 || of == u.plan:
+		return u.file.Truncate(u.size)
+	case of != "":
+		return failure.New(failure.Conflict, "if the plan was edited, name another undo file with --undo",
+			"%s is the undo file of another plan", path)
 	}
-	if err := u.file.Truncate(size); err != nil {
-		return err
-	}
-	if _, err := u.file.Seek(size, io.SeekStart); err != nil {
-		return err
-	}
-	if size > 0 {
-		return nil
-	}
-	return u.write(plan.AppendHead(nil, head, undoNote, "The lines with #plan, #done and #end let apply continue; leave them as they are."), "#plan "+sum+"\n")
+	return failure.New(failure.Conflict, "name another one with --undo",
+		"%s exists, and isn't the undo file of this plan", path)
 }
 
 func (u *Undo) line(line string) error {
-	if _, err := fmt.Sscanf(line, "#done %d", &u.Done); err == nil {
-		clear(u.wrote)
+	if _, err := fmt.Sscanf(line, "#done %d", &u.done); err == nil {
+		clear(u.recent)
 	}
 	u.Ended = u.Ended || line == "#end"
 	if !strings.HasPrefix(line, string(plan.Put)+" ") {
@@ -146,76 +157,128 @@ func (u *Undo) line(line string) error {
 	}
 	e, err := plan.Parse(line)
 	if err == nil {
-		u.wrote[e.Name()] = e.Sum
+		u.lines++
+		u.recent[e.Name()] = saved{e.Sum, (&Content{Dump: e.Dump, ExpireAt: e.ExpireAt}).sum()}
 	}
 	return err
 }
 
-// write writes text and syncs the file.
-func (u *Undo) write(text []byte, more string) error {
-	if _, err := u.file.Write(append(text, more...)); err != nil {
+// write appends text, and syncs the file.
+func (u *Undo) write(text []byte) error {
+	if _, err := u.file.WriteAt(text, u.size); err != nil {
 		return err
 	}
+	u.size += int64(len(text))
 	return u.file.Sync()
 }
 
-// save writes lines durably.
-func (u *Undo) save(lines []*plan.Entry) (err error) {
-	if len(lines) == 0 {
+// entry returns the put line of a change.
+func (u *Undo) entry(c *Change) *plan.Entry {
+	e := &plan.Entry{
+		Choice: plan.Put, Key: c.Key, Database: u.Database, Sum: unknownSum, ExpireAt: c.Lost.ExpireAt, Dump: c.Lost.Dump,
+	}
+	if c.whole != nil {
+		e.Sum = c.whole.sum()
+	}
+	return e
+}
+
+// save writes the contents that some changes give up, durably. Of a key that is too large, a comment has the
+// part that is overwritten.
+func (u *Undo) save(changes []*Change) error {
+	if u == nil {
 		return nil
 	}
-	if u.last, err = u.file.Seek(0, io.SeekCurrent); err != nil {
-		return err
-	}
 	var text []byte
-	for _, e := range lines {
-		e.Database = u.Database
-		text = plan.Append(text, e)
+	for _, c := range changes {
+		if c.Lost == nil {
+			continue
+		}
+		e, lost := u.entry(c), c.Lost.sum()
+		switch {
+		case c.Lost.TooLarge:
+			text = fmt.Appendf(text, "# %s is too large to be saved. %s was %q\n", e.Name(), c.Probe.Line(), c.Probed)
+		case u.recent[e.Name()].lost == lost && (c.keeps || u.recent[e.Name()].after == e.Sum):
+			continue
+		default:
+			c.line, u.recent[e.Name()] = u.size+int64(len(text)), saved{e.Sum, lost}
+			text = plan.Append(text, e)
+		}
+		u.lines++
 	}
-	return u.write(text, "")
+	if text == nil {
+		return nil
+	}
+	return u.write(text)
 }
 
-// completeLast writes the line that was saved last once more, with its digest in place of unknownSum.
-// All other bytes stay as they are, so a crash can't damage the content in it.
-func (u *Undo) completeLast(e *plan.Entry) error {
-	e.Database, e.Sum = u.Database, fmt.Sprintf("%-*s", len(unknownSum), e.Sum)
-	if _, err := u.file.WriteAt(plan.Append(nil, e), u.last); err != nil {
+// complete writes a change's line once more, with its digest in place of unknownSum. All other bytes stay as
+// they are, so a crash can't damage the content in it.
+func (u *Undo) complete(c *Change) error {
+	e := u.entry(c)
+	e.Sum = fmt.Sprintf("%-*s", len(unknownSum), e.Sum)
+	if _, err := u.file.WriteAt(plan.Append(nil, e), c.line); err != nil {
 		return err
 	}
 	return u.file.Sync()
 }
 
-// dropLast removes the lines that were saved last.
-func (u *Undo) dropLast() error {
-	_, err := u.file.Seek(u.last, io.SeekStart)
-	return errors.Join(err, u.file.Truncate(u.last))
+// strike turns the lines of the changes that weren't made into comments.
+func (u *Undo) strike(changes []*Change) error {
+	for _, c := range changes {
+		if c.Err == nil || c.line == 0 {
+			continue
+		}
+		if _, err := u.file.WriteAt([]byte("#"), c.line); err != nil {
+			return err
+		}
+		u.lines--
+		delete(u.recent, u.name(c.Key))
+	}
+	return nil
 }
 
-// Empty reports whether CreateUndo made the file, and it has no key.
-func (u *Undo) Empty() bool {
-	size, err := u.file.Seek(0, io.SeekCurrent)
-	return err == nil && u.head > 0 && size == u.head
+func (u *Undo) name(key []byte) string { return (&plan.Entry{Key: key, Database: u.Database}).Name() }
+
+// has reports whether a key was saved since the last done line.
+func (u *Undo) has(key []byte) bool { return u != nil && u.recent[u.name(key)] != saved{} }
+
+// wrote reports whether an earlier run of the plan has written this content of a key, and then ended.
+func (u *Undo) wrote(key []byte, c *Content) bool {
+	return u != nil && u.plan != "" && u.recent[u.name(key)].after == c.sum()
 }
 
-// Wrote reports whether an earlier run that was ended wrote this content of a key.
-func (u *Undo) Wrote(key []byte, sum string) bool {
-	e := plan.Entry{Key: key, Database: u.Database}
-	return u.wrote[e.Name()] == sum
+// covers reports whether a line of the plan is done.
+func (u *Undo) covers(line int) bool { return u != nil && u.plan != "" && line <= u.done }
+
+// through records that the plan is done up to a line.
+func (u *Undo) through(line int) error {
+	if u == nil || u.plan == "" {
+		return nil
+	}
+	u.done = line
+	clear(u.recent)
+	return u.write(fmt.Appendf(nil, "#done %d\n", line))
 }
 
-// Through records that the plan is done up to a line.
-func (u *Undo) Through(line int) error {
-	u.Done = line
-	return u.write(fmt.Appendf(nil, "#done %d\n", line), "")
+// end records that the plan is done.
+func (u *Undo) end() error {
+	if u == nil || u.plan == "" {
+		return nil
+	}
+	return u.write([]byte("#end\n"))
 }
 
-// End records that the plan is done.
-func (u *Undo) End() error { return u.write([]byte("#end\n"), "") }
+// Path returns the file's name.
+func (u *Undo) Path() string { return u.file.Name() }
 
-// Close closes the file.
+// Empty reports whether the file has neither a key nor the progress of a plan.
+func (u *Undo) Empty() bool { return u == nil || u.lines == 0 && u.plan == "" }
+
+// Close closes the file, and removes it if it is Empty.
 func (u *Undo) Close() error {
 	if u.Empty() {
-		return errors.Join(u.file.Close(), os.Remove(u.file.Name()))
+		return errors.Join(os.Remove(u.file.Name()), u.file.Close())
 	}
 	return u.file.Close()
 }

@@ -1,13 +1,22 @@
 package conflicts
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // Log is the conflict log of one database.
@@ -17,6 +26,54 @@ type Log struct {
 	// Database is the number that Namespace has in the namespace which the user named.
 	Database   int
 	Partitions []uint32 // those to read
+	Cut        store.Partitioning
+}
+
+// OpenLog returns the log of all partitions of a database.
+func OpenLog(ctx context.Context, cluster *client.Cluster, namespace string, database int) (*Log, error) {
+	cut, err := links.CutOf(ctx, cluster, namespace)
+	l := &Log{Cluster: cluster, Namespace: namespace, Database: database, Cut: cut}
+	for number := range cut.Partitions {
+		l.Partitions = append(l.Partitions, number)
+	}
+	return l, err
+}
+
+// inParallel calls do for 0 to n-1, so that the round trips don't add up. It returns the first error.
+func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(64)
+	for i := range n {
+		group.Go(func() error { return do(ctx, i) })
+	}
+	return group.Wait()
+}
+
+// Groups calls f with the rows that pass the filter, up to apply.GroupKeys at a time, and sorted by key within
+// each call. It reads all partitions at once.
+func (l *Log) Groups(ctx context.Context, filter *replaypb.Filter, f func([]*client.Row) error) error {
+	var mu sync.Mutex
+	var rows []*client.Row
+	flush := func() error {
+		group := rows
+		rows = nil
+		slices.SortFunc(group, func(a, b *client.Row) int { return bytes.Compare(a.Key(), b.Key()) })
+		return f(group)
+	}
+	err := inParallel(ctx, len(l.Partitions), func(ctx context.Context, i int) error {
+		return l.Cluster.Conflicts(ctx, l.Namespace, l.Partitions[i], filter, 0, func(r *client.Row) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if rows = append(rows, r); len(rows) < apply.GroupKeys {
+				return ctx.Err()
+			}
+			return flush()
+		})
+	})
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return flush()
 }
 
 // Each calls f with the rows that pass the filter, partition by partition. limit bounds their total
@@ -105,20 +162,33 @@ func (l Logs) ambiguous(id string, rows []*client.Row) error {
 		"%s matches several ids: %s", id, strings.Join(all, ", "))
 }
 
+// perCall is the number of keys or rows in one request.
+const perCall = 250
+
 // Purge removes rows and returns how many of them still existed.
-func (l *Log) Purge(ctx context.Context, rows []*client.Row) (removed uint64, err error) {
+func (l *Log) Purge(ctx context.Context, rows []*client.Row) (uint64, error) {
 	ids := map[uint32][][]byte{}
 	for _, r := range rows {
 		ids[r.Partition] = append(ids[r.Partition], r.RowID)
 	}
-	for _, number := range l.Partitions {
-		n, err := l.Cluster.Purge(ctx, l.Namespace, number, ids[number])
-		removed += n
-		if err != nil {
-			return removed, err
+	var removed atomic.Uint64
+	err := eachChunk(ctx, ids, func(ctx context.Context, number uint32, some [][]byte) error {
+		n, err := l.Cluster.Purge(ctx, l.Namespace, number, some)
+		removed.Add(n)
+		return err
+	})
+	return removed.Load(), err
+}
+
+// eachChunk calls do in parallel for the items of each partition, with at most perCall of them.
+func eachChunk[T any](ctx context.Context, items map[uint32][]T, do func(context.Context, uint32, []T) error) error {
+	var calls []func(context.Context) error
+	for number, all := range items {
+		for some := range slices.Chunk(all, perCall) {
+			calls = append(calls, func(ctx context.Context) error { return do(ctx, number, some) })
 		}
 	}
-	return removed, nil
+	return inParallel(ctx, len(calls), func(ctx context.Context, i int) error { return calls[i](ctx) })
 }
 
 // PurgeAll removes the rows that pass the filter, and returns their number. Its memory is bounded.
@@ -146,25 +216,27 @@ func (l *Log) PurgeAll(ctx context.Context, filter *replaypb.Filter) (removed ui
 	return removed, nil
 }
 
-// OfKeys calls f with all rows about the given keys that were decided up to a time (ns).
-func (l *Log) OfKeys(ctx context.Context, keys [][]byte, until int64, f func(*client.Row) error) error {
-	wanted, patterns := make(map[string]bool, len(keys)), make([]string, 0, len(keys))
+// OfKeys calls f with all rows about the given keys, from one goroutine at a time. A row may come twice.
+func (l *Log) OfKeys(ctx context.Context, keys [][]byte, f func(*client.Row)) error {
+	wanted, patterns := make(map[string]bool, len(keys)), map[uint32][]string{}
 	for _, key := range keys {
-		wanted[string(key)] = true
-		patterns = append(patterns, pattern(key))
+		number := l.Cut.PartitionOf(key)
+		wanted[string(key)], patterns[number] = true, append(patterns[number], pattern(key))
 	}
-	for _, diverged := range []bool{false, true} {
-		err := l.Each(ctx, &replaypb.Filter{Keys: patterns, Until: until, Diverged: diverged}, 0, func(r *client.Row) error {
-			if !wanted[string(r.Key())] {
+	var mu sync.Mutex
+	return eachChunk(ctx, patterns, func(ctx context.Context, number uint32, some []string) error {
+		return inParallel(ctx, 2, func(ctx context.Context, kind int) error {
+			filter := &replaypb.Filter{Keys: some, Diverged: kind == 1}
+			return l.Cluster.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
+				mu.Lock()
+				defer mu.Unlock()
+				if wanted[string(r.Key())] {
+					f(r)
+				}
 				return nil
-			}
-			return f(r)
+			})
 		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	})
 }
 
 // pattern returns a glob-style pattern that matches a key. Patterns are text, so it has a question
@@ -181,18 +253,4 @@ func pattern(key []byte) string {
 		b.WriteByte(c)
 	}
 	return b.String()
-}
-
-// PurgeKeys removes all rows about the given keys that were decided up to a time (ns), and returns
-// their number.
-func (l *Log) PurgeKeys(ctx context.Context, keys [][]byte, until int64) (removed uint64, err error) {
-	var rows []*client.Row
-	err = l.OfKeys(ctx, keys, until, func(r *client.Row) error {
-		rows = append(rows, &client.Row{Partition: r.Partition, RowID: r.RowID}) // without the content
-		return nil
-	})
-	if err != nil {
-		return 0, err
-	}
-	return l.Purge(ctx, rows)
 }

@@ -1,11 +1,11 @@
 package conflicts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -16,10 +16,31 @@ import (
 )
 
 // reader reads a cluster's keys.
-type reader struct{ apply.Doer }
+type reader struct{ *redis.Client }
 
-// maxPayload bounds a dumped value, because no event can be larger.
-const maxPayload = 64 << 20
+// guard returns a change without commands that is made only if the record's key stays as it is. Of a key that is
+// too large to be read, only the register must stay.
+func (r reader) guard(ctx context.Context, rec *conflict.Record) (*apply.Change, error) {
+	now, err := apply.Read(ctx, r.Client, rec.Key)
+	if err != nil {
+		return nil, err
+	}
+	change := &apply.Change{Key: rec.Key, Old: now[0], Lost: &now[0]}
+	if !change.Old.TooLarge {
+		return change, nil
+	}
+	change.Probe = apply.NewCommand("PEXPIRETIME", rec.Key)
+	if rec.Register == conflict.RegisterElement {
+		name := map[event.Type]string{event.TypeSet: "SISMEMBER", event.TypeZSet: "ZSCORE"}[rec.There.Type]
+		change.Probe = apply.NewCommand(cmp.Or(name, "HGET"), rec.Key, rec.Sub)
+	}
+	reply, err := r.Do(ctx, change.Probe.Args()...).Result()
+	if errors.Is(err, redis.Nil) {
+		return change, nil
+	}
+	change.Probed = fmt.Append(nil, reply)
+	return change, err
+}
 
 // register reads the current content of a record's register.
 func (r reader) register(ctx context.Context, rec *conflict.Record) (content, error) {
@@ -85,39 +106,19 @@ func (r reader) expiry(ctx context.Context, key []byte) (int64, error) {
 
 // key reads a whole key.
 func (r reader) key(ctx context.Context, key []byte) (content, error) {
-	whole, err := apply.Read(ctx, r, key)
-	if err != nil || whole.Dump == nil {
+	all, err := apply.Read(ctx, r.Client, key)
+	if err == nil && all[0].TooLarge {
+		err = errors.New(apply.Oversized)
+	}
+	if err != nil || all[0].Dump == nil {
 		return content{}, err
 	}
-	v, err := rdb.Decode(whole.Dump, maxPayload)
+	whole := all[0]
+	v, err := rdb.Decode(whole.Dump, apply.MaxPayload)
 	if err != nil {
 		return content{}, fmt.Errorf("DUMP of key %q: %w", clip(key), err)
 	}
 	return content{exists: true, kind: v.Type, value: v.String, items: v.Items, expireAt: whole.ExpireAt}, nil
-}
-
-// lastWritten returns a time up to a second before the last write of a key, or the zero Time if the
-// key doesn't exist.
-func (r reader) lastWritten(ctx context.Context, key []byte) (time.Time, error) {
-	idle, err := r.Do(ctx, "OBJECT", "IDLETIME", key).Int64()
-	if err != nil {
-		if errors.Is(err, redis.Nil) || strings.Contains(err.Error(), "no such key") {
-			err = nil
-		}
-		return time.Time{}, err
-	}
-	now, err := r.Do(ctx, "TIME").Slice()
-	if err != nil || len(now) != 2 {
-		return time.Time{}, fmt.Errorf("TIME gave %v: %w", now, err)
-	}
-	var s, us int64
-	if _, err := fmt.Sscan(fmt.Sprint(now[0]), &s); err != nil {
-		return time.Time{}, fmt.Errorf("TIME gave %v: %w", now, err)
-	}
-	if _, err := fmt.Sscan(fmt.Sprint(now[1]), &us); err != nil {
-		return time.Time{}, fmt.Errorf("TIME gave %v: %w", now, err)
-	}
-	return time.Unix(s-idle-1, us*1e3), nil
 }
 
 func isWrongType(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "WRONGTYPE") }

@@ -1,10 +1,10 @@
 package conflicts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -19,8 +19,9 @@ import (
 type Side uint8
 
 const (
-	Here  Side = 1 // the content stored in the cluster of the conflict log
-	There Side = 2 // the content that arrived
+	Newest Side = 0 // whichever was written last; only for diverged keys
+	Here   Side = 1 // the content stored in the cluster of the conflict log
+	There  Side = 2 // the content that arrived
 )
 
 // String returns the side's name on the command line.
@@ -48,61 +49,24 @@ type Options struct {
 	DryRun bool
 }
 
-// Result is the outcome of Apply, or with DryRun the plan.
-type Result struct {
-	// Command is the write that settles the row; nil if none is needed. Made, if not nil, is
-	// written before it in the same transaction.
-	Made, Command *apply.Command
-	Written       bool
-	// Elsewhere: it was written in the other cluster, because clients may not write to this one.
-	Elsewhere bool
-	// Same: both clusters had the same whole key, so the choice restores nothing.
-	Same bool
-}
-
-// Apply settles a row. The caller has to remove the row itself. It fails with failure.Refused if
-// the key isn't as the conflict left it, or if the content isn't available. It fails with
-// failure.Conflict if the key was written during the call.
-//
-// A whole key is written in the other cluster if clients may not write to this one. The change then
-// comes back from there.
-func Apply(ctx context.Context, o Options) (*Result, error) {
-	result, err := applyIn(ctx, &o, o.Here, false)
-	if apply.Closed(err) && Whole(o.Row) && o.Other != nil {
-		var other *redis.Client
-		if other, err = o.Other(ctx); err == nil {
-			result, err = applyIn(ctx, &o, other, true)
-		}
-	}
+// Apply settles a row about a single register. It returns the command for that, or nil if none is needed. The
+// caller has to remove the row itself. It fails with failure.Refused if the register isn't as the conflict left
+// it, or if the content isn't available. It fails with failure.Conflict if the key was written during the call.
+func Apply(ctx context.Context, o Options) (*apply.Command, error) {
+	s := &settling{Options: o, here: reader{o.Here}}
+	change, err := s.here.guard(ctx, o.Row.Record) // before the register is read, so that it covers that too
 	if err != nil {
 		return nil, explain(err, o.Row)
 	}
-	return result, nil
-}
-
-// applyIn settles the row by a plan of one line in one of the clusters.
-func applyIn(ctx context.Context, o *Options, in *redis.Client, elsewhere bool) (*Result, error) {
-	result := &Result{Elsewhere: elsewhere}
-	err := apply.One(ctx, in, o.Undo, o.Row.Key(), func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
-		s := &settling{Options: *o, here: reader{tx}, elsewhere: elsewhere}
-		if elsewhere {
-			s.here = reader{o.Here}
-			s.Other = func(context.Context) (*redis.Client, error) { return in, nil }
-		}
-		change, err := s.plan(ctx)
-		if result.Same = s.same; err != nil || change == nil {
-			return nil, err
-		}
-		if result.Command = change.Commands[len(change.Commands)-1]; len(change.Commands) > 1 {
-			result.Made = change.Commands[0]
-		}
-		if o.DryRun {
-			return nil, nil
-		}
-		return change, nil
-	})
-	result.Written = err == nil && result.Command != nil && !o.DryRun
-	return result, err
+	cmd, err := s.planRegister(ctx)
+	if err == nil && cmd != nil && !o.DryRun {
+		change.Commands = []*apply.Command{cmd}
+		err = apply.Write(ctx, o.Here, o.Undo, change)
+	}
+	if err = cmp.Or(err, change.Err); err != nil {
+		return nil, explain(err, o.Row)
+	}
+	return cmd, nil
 }
 
 func explain(err error, row *client.Row) error {
@@ -111,7 +75,7 @@ func explain(err error, row *client.Row) error {
 	}
 	what := fmt.Sprintf("key %q", clip(row.Key()))
 	switch {
-	case errors.Is(err, redis.TxFailedErr):
+	case errors.Is(err, apply.ErrChanged):
 		return failure.New(failure.Conflict, "check it with conflicts show, and decide again",
 			"a client wrote %s at the same moment: nothing was changed", what)
 	case apply.Closed(err):
@@ -125,28 +89,7 @@ func explain(err error, row *client.Row) error {
 // settling is the state of one Apply.
 type settling struct {
 	Options
-	here      reader
-	elsewhere bool // the write goes into the other cluster
-	same      bool // see Result.Same
-}
-
-// Whole reports whether a row is settled by writing the whole key.
-func Whole(row *client.Row) bool { return row.Record == nil || row.Record.NeedsWholeKey() }
-
-// plan returns the change that settles the row, or nil if none is needed.
-func (s *settling) plan(ctx context.Context) (*apply.Change, error) {
-	if Whole(s.Row) {
-		return s.planWhole(ctx)
-	}
-	cmd, err := s.planRegister(ctx)
-	if err != nil || cmd == nil {
-		return nil, err
-	}
-	change := &apply.Change{Commands: []*apply.Command{cmd}}
-	if s.Undo != nil { // otherwise a field of a hash that is too large for DUMP can be settled, too
-		change.Lost, err = apply.Read(ctx, s.here, s.Row.Key())
-	}
-	return change, err
+	here reader
 }
 
 // planRegister returns the command that writes the row's register, or nil if none is needed.
@@ -167,7 +110,7 @@ func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 		return nil, err
 	}
 	if rec.Register == conflict.RegisterExpiry && !now.exists {
-		return nil, failure.New(failure.Refused, "remove the row: conflicts purge "+rec.ID.String(),
+		return nil, failure.New(failure.Refused, "write the key again, or leave the row to expire",
 			"key %q doesn't exist, so it can't get an expiry", clip(rec.Key))
 	}
 	same := err == nil && now.is(stands, rec)
@@ -190,8 +133,7 @@ func (s *settling) planRegister(ctx context.Context) (*apply.Command, error) {
 }
 
 func (s *settling) changed(how string) error {
-	return failure.New(failure.Refused, "check the key, and add --force to overwrite it; or remove the row: "+
-		"conflicts purge "+s.Row.ID().String(),
+	return failure.New(failure.Refused, "check the key, and add --force to overwrite it",
 		"key %q was changed since: %s", clip(s.Row.Key()), how)
 }
 
@@ -269,63 +211,4 @@ func elementCommand(rec *conflict.Record, c content) *apply.Command {
 		return apply.NewCommand("ZADD", key, score(c.score), sub)
 	}
 	return apply.NewCommand("ZREM", key, sub)
-}
-
-// planWhole returns the change that writes the whole key as it is in the chosen cluster. It returns
-// nil if both clusters are known to have the same. A diverged key that exists is written even then:
-// its versions differ, so its next change would be held back again.
-func (s *settling) planWhole(ctx context.Context) (*apply.Change, error) {
-	key := s.Row.Key()
-	if s.Other == nil && (s.Side == There || s.Undo != nil) {
-		return nil, failure.New(failure.Refused, "name that cluster with --other HOST:GRPC",
-			"key %q has diverged, and only the other cluster has its whole content for --side there", clip(key))
-	}
-	here, err := apply.Read(ctx, s.here, key)
-	if err != nil {
-		return nil, fmt.Errorf("read the whole key in this cluster: %w", err)
-	}
-	var there apply.Content
-	if s.Other != nil {
-		other, err := s.Other(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if there, err = apply.Read(ctx, other, key); err != nil {
-			return nil, fmt.Errorf("read the whole key in the other cluster: %w", err)
-		}
-		if s.same = there.Equal(&here); s.same && (s.Row.Diverged == nil || here.Dump == nil) {
-			return nil, nil
-		}
-	}
-	if !s.Force && !s.same {
-		if err := s.untouched(ctx); err != nil {
-			return nil, err
-		}
-	}
-	chosen, lost, old := here, there, here
-	if s.Side == There {
-		chosen, lost = there, here
-	}
-	if s.elsewhere {
-		old = there
-	}
-	change := chosen.Replace(key, old)
-	change.Lost = lost
-	return change, nil
-}
-
-// untouched refuses a key that was written after the last conflict. The time of the key's last
-// write is known only to the second.
-func (s *settling) untouched(ctx context.Context) error {
-	var since int64
-	if d := s.Row.Diverged; d != nil {
-		since = d.LastAt
-	} else {
-		since = s.Row.Record.DecidedAt
-	}
-	written, err := s.here.lastWritten(ctx, s.Row.Key())
-	if err == nil && written.After(time.Unix(0, since)) {
-		err = s.changed(fmt.Sprintf("it was written here at about %s, the conflict was at %s", written.UTC().Format(time.RFC3339), time.Unix(0, since).UTC().Format(time.RFC3339)))
-	}
-	return err
 }

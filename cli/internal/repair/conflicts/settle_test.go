@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/conflict"
 )
@@ -85,10 +86,7 @@ func row(rec conflict.Record) *client.Row {
 	return &client.Row{Namespace: local.Namespace, Record: &rec}
 }
 
-// later returns a time after all writes of a test, however slow the machine is.
-func later() int64 { return time.Now().Add(time.Hour).UnixNano() }
-
-func settle(t *testing.T, o Options) *Result {
+func settle(t *testing.T, o Options) *apply.Command {
 	t.Helper()
 	o.Here = here
 	r, err := Apply(t.Context(), o)
@@ -159,29 +157,29 @@ func TestRegisters(t *testing.T) {
 			o := Options{Row: row(c.rec), Side: c.side}
 			o.DryRun = true
 			before := do(t, here, "dump k") + do(t, here, "pexpiretime k")
-			if r := settle(t, o); r.Written || do(t, here, "dump k")+do(t, here, "pexpiretime k") != before {
+			if said(settle(t, o)) != c.wrote || do(t, here, "dump k")+do(t, here, "pexpiretime k") != before {
 				t.Error("a dry run has written")
 			}
 			o.DryRun = false
 			r := settle(t, o)
-			if got := said(r); got != c.wrote || r.Written != (c.wrote != "") {
+			if got := said(r); got != c.wrote {
 				t.Errorf("wrote %q, want %q", got, c.wrote)
 			}
 			if got := do(t, here, c.look); got != c.want {
 				t.Errorf("%s: %s, want %s", c.look, got, c.want)
 			}
-			if r := settle(t, o); r.Written {
+			if r := settle(t, o); r != nil {
 				t.Errorf("written again: %s", said(r))
 			}
 		})
 	}
 }
 
-func said(r *Result) string {
-	if r.Command == nil {
+func said(r *apply.Command) string {
+	if r == nil {
 		return ""
 	}
-	return r.Command.String()
+	return r.String()
 }
 
 // A key that has changed since the conflict is overwritten only with Force. One that changes during
@@ -232,7 +230,7 @@ func TestDigest(t *testing.T) {
 	big.Value, big.Digest, big.Size = nil, digest([]byte(long)), 100
 	rec = conflict.Record{Register: conflict.RegisterKey, Op: event.OpSet, Rule: conflict.RuleTimestamp, Action: conflict.Overwrite, Key: []byte("e"), Here: str("old"), There: big}
 	do(t, here, "set e "+long)
-	if r := settle(t, Options{Row: row(rec), Side: There}); r.Command != nil {
+	if r := settle(t, Options{Row: row(rec), Side: There}); r != nil {
 		t.Errorf("it stands there: %s", said(r))
 	}
 	if settle(t, Options{Row: row(rec), Side: Here}); do(t, here, "get e") != "old" {
@@ -240,93 +238,20 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-func diverged(key string, at int64) *client.Row {
-	return &client.Row{Namespace: local.Namespace, Diverged: &conflict.Diverged{Key: []byte(key), Source: "dc-a", Type: event.TypeSet, LastAt: at}}
-}
-
-// A diverged key, and a change held back from one, is settled by writing the whole key from the
-// chosen cluster, with its expiry.
-func TestWhole(t *testing.T) {
-	held := row(conflict.Record{
-		Register: conflict.RegisterElement, Sub: []byte("m"), Op: event.OpSAdd, Rule: conflict.RuleStrict, Action: conflict.Diverge, Key: []byte("w"),
-		Here: conflict.Side{Type: event.TypeSet}, There: conflict.Side{Exists: true, Type: event.TypeSet}, DecidedAt: later(),
-	})
-	for _, r := range []*client.Row{diverged("w", later()), held} {
-		do(t, here, "del w")
-		do(t, there, "del w")
-		do(t, here, "sadd w a b")
-		do(t, there, "sadd w c")
-		do(t, there, "pexpireat w 4102444800000")
-		if r := settle(t, Options{Row: r, Side: Here}); !strings.HasPrefix(said(r), "RESTORE w 0 <") || do(t, here, "scard w") != "2" {
-			t.Errorf("here: %s", said(r))
-		}
-		refused(t, Options{Row: r, Side: There}, failure.Refused, "--other")
-		if settle(t, Options{Row: r, Side: There, Other: fromThere}); do(t, here, "smembers w") != "[c]" || do(t, here, "pexpiretime w") != "4102444800000" {
-			t.Errorf("there: %s, %s", do(t, here, "smembers w"), do(t, here, "pexpiretime w"))
-		}
-		for _, side := range []Side{Here, There} {
-			got := settle(t, Options{Row: r, Side: side, Other: fromThere})
-			if !got.Same || got.Written != (r.Diverged != nil) { // a diverged key needs one version
-				t.Errorf("both clusters have the same: %+v", got)
-			}
-		}
-		do(t, there, "del w")
-		if r := settle(t, Options{Row: r, Side: There, Other: fromThere}); said(r) != "DEL w" || do(t, here, "exists w") != "0" {
-			t.Errorf("there, removed: %s", said(r))
-		}
-	}
-	do(t, here, "sadd w later")
-	refused(t, Options{Row: diverged("w", time.Now().Add(-time.Minute).UnixNano()), Side: Here}, failure.Refused, "was written here")
-	if r := settle(t, Options{Row: diverged("w", time.Now().Add(-time.Minute).UnixNano()), Side: Here, Force: true}); !r.Written {
-		t.Error("not forced")
-	}
-}
-
-// If the chosen side has no key, the removal must reach the other cluster. DEL of a missing key
-// would be no change.
-func TestWholeAbsent(t *testing.T) {
-	do(t, here, "del n")
-	do(t, there, "del n")
-	do(t, there, "sadd n a")
-	r := settle(t, Options{Row: diverged("n", later()), Side: Here})
-	if r.Made == nil || r.Made.String() != `SET n ""` || said(r) != "DEL n" || do(t, here, "exists n") != "0" {
-		t.Errorf("%v, %s", r.Made, said(r))
-	}
-	do(t, here, "sadd n b")
-	do(t, there, "del n")
-	if r := settle(t, Options{Row: diverged("n", later()), Side: There, Other: fromThere}); r.Made != nil || said(r) != "DEL n" || do(t, here, "exists n") != "0" {
-		t.Errorf("%v, %s", r.Made, said(r))
-	}
-}
-
-// The newest side is the one with the later logged write, unless a cluster has a later one.
-func TestNewest(t *testing.T) {
-	do(t, here, "del o")
-	do(t, there, "del o")
-	for _, c := range []struct {
-		logged Written
-		want   Side
-	}{{Written{Here: 2, There: 1}, Here}, {Written{Here: 1, There: 2}, There}} {
-		if got, err := Newest(t.Context(), []byte("o"), c.logged, here, there); err != nil || got != c.want {
-			t.Errorf("%+v: %s, %v", c.logged, got, err)
-		}
-	}
-	do(t, there, "set o later")
-	if got, err := Newest(t.Context(), []byte("o"), Written{Here: time.Now().Add(-time.Minute).UnixNano()}, here, there); err != nil || got != There {
-		t.Errorf("written there since: %s, %v", got, err)
-	}
-}
-
 // A write between the read and the write of Apply isn't overwritten.
 func TestMeanwhile(t *testing.T) {
-	do(t, here, "sadd v a")
-	do(t, there, "sadd v b")
-	o := Options{Row: diverged("v", later()), Side: There, Other: func(context.Context) (*redis.Client, error) {
-		do(t, here, "sadd v meanwhile")
+	long := strings.Repeat("x", 100)
+	rec := conflict.Record{
+		Register: conflict.RegisterElement, Sub: []byte("f"), Op: event.OpHSet, Rule: conflict.RuleTimestamp, Action: conflict.Ignore, Key: []byte("v"),
+		Here: field("old"), There: conflict.Side{Exists: true, Type: event.TypeHash, Size: 100, Digest: digest([]byte(long))},
+	}
+	do(t, here, "hset v f old")
+	do(t, there, "hset v f "+long)
+	refused(t, Options{Row: row(rec), Side: There, Other: func(context.Context) (*redis.Client, error) {
+		do(t, here, "hset v f meanwhile")
 		return there, nil
-	}}
-	refused(t, o, failure.Conflict, "a client wrote key")
-	if got := do(t, here, "sismember v meanwhile"); got != "1" {
-		t.Error("written over")
+	}}, failure.Conflict, "a client wrote key")
+	if got := do(t, here, "hget v f"); got != "meanwhile" {
+		t.Errorf("the field is %s", got)
 	}
 }

@@ -3,9 +3,9 @@ package loss
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -26,24 +26,25 @@ type Replay struct {
 	// Left is called for each key whose writes aren't sent, with the reason.
 	Left func(key []byte, why string) error
 
+	// Sent counts the keys whose writes Run has sent, and Present those that the survivor had already.
+	Sent, Present uint64
+
 	client *redis.Client // of the survivor
-	sent   uint64
 }
 
 // partBytes is the size of the writes that are held in memory at once.
 const partBytes = 64 << 20
 
 // Run sends the missing writes of the keys that nobody has written in the survivor since. A key's
-// writes are applied in order to its content there, and the result is written by one command. It
-// returns the number of keys. Keys that were sent before aren't sent again. It creates the database
-// if the survivor lacks it.
-func (r *Replay) Run(ctx context.Context) (sent uint64, err error) {
+// writes are applied in order to its content there, and the result is written by one command. Keys
+// that were sent before aren't sent again. It creates the database if the survivor lacks it.
+func (r *Replay) Run(ctx context.Context) (err error) {
 	d := r.Database
 	if err := d.create(ctx, r.Password); err != nil {
-		return 0, err
+		return err
 	}
 	if r.client, err = d.peer.Redis(ctx, d.Name, r.Password); err != nil {
-		return 0, err
+		return err
 	}
 	defer r.client.Close()
 	parts := uint64(1 + r.Bytes/partBytes)
@@ -62,79 +63,106 @@ func (r *Replay) Run(ctx context.Context) (sent uint64, err error) {
 			err = r.send(ctx, keys)
 		}
 		if err != nil {
-			return r.sent, err
-		}
-	}
-	return r.sent, nil
-}
-
-// errExpired means that a key's writes build on content that has expired in the survivor, which never got
-// the write that prolonged it. The rows are still there, but no command reads them.
-var errExpired = errors.New("the key has expired")
-
-// send sends the writes of some keys.
-func (r *Replay) send(ctx context.Context, keys map[string][]*Write) error {
-	one := func(key []byte, stored *apply.Content) error {
-		why, err := r.key(ctx, key, keys[string(key)], stored)
-		switch {
-		case err != nil:
-			return fmt.Errorf("key %s: %w", clip(key), err)
-		case why != "":
-			return r.Left(key, why)
-		}
-		r.sent++
-		return nil
-	}
-	var expired [][]byte
-	for key := range keys {
-		if err := one([]byte(key), nil); errors.Is(err, errExpired) {
-			expired = append(expired, []byte(key))
-		} else if err != nil {
 			return err
 		}
 	}
-	return r.Database.survivor.Rows(ctx, expired, func(key []byte, rows *event.Fold) error {
-		var stored apply.Content
-		if meta, ok := rows.Get(key); ok && meta.Type != event.TypeStream {
-			stored = apply.Content{Dump: dump(rows, key, &meta), ExpireAt: meta.ExpireAt}
+	return nil
+}
+
+// send sends the writes of some keys, in a few round trips for each batch.
+func (r *Replay) send(ctx context.Context, writes map[string][]*Write) error {
+	var keys [][]byte
+	for _, key := range slices.Sorted(maps.Keys(writes)) {
+		keys = append(keys, []byte(key))
+	}
+	for some := range slices.Chunk(keys, apply.GroupKeys) {
+		err := apply.Batches(ctx, some, []*redis.Client{r.client}, func(from, to int) error {
+			return r.sendBatch(ctx, some[from:to], writes)
+		})
+		if err != nil {
+			return err
 		}
-		return one(key, &stored)
+	}
+	return nil
+}
+
+func (r *Replay) sendBatch(ctx context.Context, keys [][]byte, writes map[string][]*Write) error {
+	survivor := r.Database.survivor
+	now, err := apply.Read(ctx, r.client, keys...)
+	if err != nil {
+		return err
+	}
+	// Without a wall clock no row counts as expired. A later write that has expired still supersedes ours.
+	states, err := survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64}, keys, 0)
+	if err != nil {
+		return err
+	}
+	var expired [][]byte
+	for i, key := range keys {
+		if _, partial := decisive(writes[string(key)]); partial && now[i].Dump == nil && !now[i].TooLarge && states[i].Exists() {
+			expired = append(expired, key)
+		}
+	}
+	stored, err := r.expiredContents(ctx, expired)
+	if err != nil {
+		return err
+	}
+	var changes []*apply.Change
+	for i, key := range keys {
+		change, why := r.decide(key, writes[string(key)], &states[i], now[i], stored[string(key)])
+		if change != nil {
+			changes = append(changes, change)
+		} else if why == "" {
+			r.Present++
+		} else if err := r.Left(key, why); err != nil {
+			return err
+		}
+	}
+	if err := apply.Write(ctx, r.client, nil, changes...); err != nil {
+		return err
+	}
+	for _, c := range changes {
+		if c.Err == nil {
+			r.Sent++
+		} else if err := r.Left(c.Key, c.Err.Error()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expiredContents reads keys that have expired in the survivor, which never got the write that prolonged them. Their
+// rows are still there, but no command reads them.
+func (r *Replay) expiredContents(ctx context.Context, keys [][]byte) (map[string]*apply.Content, error) {
+	all := map[string]*apply.Content{}
+	return all, r.Database.survivor.Rows(ctx, keys, func(key []byte, rows *event.Fold) error {
+		if meta, ok := rows.Get(key); ok && meta.Type != event.TypeStream {
+			all[string(key)] = &apply.Content{Dump: dump(rows, key, &meta), ExpireAt: meta.ExpireAt}
+		}
+		return nil
 	})
 }
 
-// key sends the writes of one key, or returns why not. stored is nil, or the key's content after errExpired.
-func (r *Replay) key(ctx context.Context, key []byte, writes []*Write, stored *apply.Content) (why string, err error) {
-	if slices.ContainsFunc(writes, func(w *Write) bool { return !w.Replays }) {
-		return "a range of keys was removed at once", nil
+// decide returns the change that sends the writes of one key, or the reason why they can't be sent. It returns
+// neither if the key has them already. expired is nil, or the content that they build on in place of now.
+func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now apply.Content, expired *apply.Content,
+) (_ *apply.Change, why string) {
+	switch {
+	case slices.ContainsFunc(writes, func(w *Write) bool { return !w.Replays }):
+		return nil, "a range of keys was removed at once"
+	case now.TooLarge:
+		return nil, apply.Oversized
+	case is.Newest().Later(writes[len(writes)-1].Version) && replayed(key, is, &now, writes):
+		return nil, ""
 	}
-	survivor := r.Database.survivor
-	err = apply.One(ctx, r.client, nil, key, func(ctx context.Context, tx *redis.Tx) (*apply.Change, error) {
-		// Without a wall clock no row counts as expired. A later write that has expired still supersedes ours.
-		states, err := survivor.States(ctx, contents.Scope{Watermark: math.MaxInt64}, [][]byte{key}, 0)
-		if err != nil {
-			return nil, err
-		}
-		if why = obstacle(survivor.Cluster(), states[0].Newest(), writes); why != "" {
-			return nil, nil
-		}
-		now, err := apply.Read(ctx, tx, key)
-		if err != nil {
-			return nil, err
-		}
-		if _, partial := decisive(writes); partial && stored == nil && now.Dump == nil && states[0].Exists() {
-			return nil, errExpired
-		}
-		next, err := after(key, cmp.Or(stored, &now), writes)
-		if err != nil {
-			why = err.Error()
-			return nil, nil
-		}
-		return next.Replace(key, now), nil
-	})
-	if errors.Is(err, redis.TxFailedErr) {
-		return "somebody wrote it at this moment", nil
+	if why := obstacle(r.Database.survivor.Cluster(), is.Newest(), writes); why != "" {
+		return nil, why
 	}
-	return why, err
+	next, err := after(key, cmp.Or(expired, &now), writes)
+	if err != nil {
+		return nil, err.Error()
+	}
+	return next.Replace(key, now), ""
 }
 
 // obstacle returns why a key's writes can't be sent, or "". newest is its latest version in the survivor.

@@ -1,15 +1,52 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
-// Connections is how many connections to each cluster Run uses.
-const Connections = atOnce + 2
+// Sides is a database in the two clusters of a plan.
+type Sides struct {
+	// A and B are the clusters, and Redis their clients. B may be nil if no line takes its content. Then Run
+	// writes into A, and doesn't wait for the syncer.
+	A, B  *contents.Live
+	Redis [2]*redis.Client
+}
+
+// Connect returns the Sides of a database. b may be nil. Close them after use.
+func Connect(ctx context.Context, a, b *contents.Live, password string) (s Sides, err error) {
+	s = Sides{A: a, B: b}
+	var group sync.WaitGroup
+	var errs [2]error
+	for i, live := range s.live() {
+		if live != nil {
+			group.Go(func() { s.Redis[i], errs[i] = live.Peer.Redis(ctx, live.Namespace, password) })
+		}
+	}
+	group.Wait()
+	if err = cmp.Or(errs[:]...); err != nil {
+		s.Close()
+	}
+	return s, err
+}
+
+// Close closes the Redis clients.
+func (s *Sides) Close() {
+	for _, client := range s.Redis {
+		if client != nil {
+			client.Close()
+		}
+	}
+}
+
+func (s *Sides) live() [2]*contents.Live { return [2]*contents.Live{s.A, s.B} }
 
 // Carried returns an error if changes of one cluster never went to the other one.
 func Carried(ctx context.Context, from, to *contents.Live) error {
