@@ -34,7 +34,7 @@ Exit codes and error codes:
    5  unavailable    no node answered in time; try again
    5  incomplete     diff or loss ended early, diff skipped keys, or status skipped a cluster or topic; the message \
                      says why
-   6  conflict       it was changed concurrently, or another run is in progress
+   6  conflict       it was changed concurrently, a chosen key was left, or another run is in progress
    7  missing        failover opened the survivor, which is known to lack data`
 
 // New returns the command, for one call of program.Run.
@@ -48,7 +48,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		ErrWriter:   stderr,
 		Commands: program.TakePassword(
 			diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
-			switchoverCommand(), failoverCommand(), statusCommand(), closeCommand(), restoredCommand(),
+			switchoverCommand(), failoverCommand(), failbackCommand(), statusCommand(), closeCommand(),
+			restoredCommand(),
 		),
 	})
 	program.Each(app.Commands, func(c *cli.Command) {

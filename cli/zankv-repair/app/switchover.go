@@ -15,6 +15,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 )
 
+// switchWithin limits the time in which clients can write to neither cluster, by default.
+const switchWithin = 10 * time.Minute
+
 func switchFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{
 		nodesFlag("to", "`HOST:GRPC[,…]` of the cluster that clients will write to"),
@@ -79,7 +82,7 @@ Exit codes:
    6  another run is in progress, or has changed the roles meanwhile
 
 The error describes the state, how to continue, and how to roll back.`,
-		Flags: switchFlags(10*time.Minute,
+		Flags: switchFlags(switchWithin,
 			nodesFlag("from", "`HOST:GRPC[,…]` of the cluster that clients write to now"),
 			&cli.DurationFlag{Name: "max-lag", Value: time.Minute,
 				Usage: "maximum lag of --to at the start, as a `TIME`; clients can write to neither cluster for " +
@@ -108,15 +111,20 @@ func runSwitchover(c *cli.Context) error {
 	default:
 		return misused(c, "verify", fmt.Errorf("%q: want before, full or none", o.Verify))
 	}
-	if !signal.Ignored(syscall.SIGHUP) { // a lost terminal mustn't leave both clusters closed
-		var stop context.CancelFunc
-		c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
-		defer stop()
-	}
+	defer surviveHangup(c)()
 	if c.Bool("abort") {
 		return switchover.Abort(c.Context, o)
 	}
 	return switchover.Planned(c.Context, o)
+}
+
+// surviveHangup makes a lost terminal end the context instead of the process, which would leave both clusters closed.
+func surviveHangup(c *cli.Context) (stop context.CancelFunc) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return func() {}
+	}
+	c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
+	return stop
 }
 
 func failoverCommand() *cli.Command {
@@ -136,7 +144,7 @@ func failoverCommand() *cli.Command {
 With --changefeeds, the step take-over then creates the dead cluster's Kafka changefeeds in --to. Each continues
 its topic with a snapshot.
 
-The report explains what to do when the dead cluster is back. If the command ends early, run it again on any
+When the dead cluster is back, run failback. If the command ends early, run it again on any
 machine.
 
 Examples:

@@ -3,6 +3,7 @@ package apply
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -210,6 +211,27 @@ func (u *Undo) save(changes []*Change) error {
 		return nil
 	}
 	return u.write(text)
+}
+
+// SaveSide saves one cluster's content of some keys, which a link may replace with the other one's. It returns
+// the keys that are too large for that.
+func (u *Undo) SaveSide(ctx context.Context, s *Sides, side int, keys [][]byte) (tooLarge [][]byte, err error) {
+	err = Batches(ctx, keys, s.Redis[:], func(from, to int) error {
+		now, err := s.look(ctx, keys[from:to])
+		if err != nil {
+			return err
+		}
+		var changes []*Change
+		for i, key := range keys[from:to] {
+			if has := &now[i].has; has[side].TooLarge {
+				tooLarge = append(tooLarge, key)
+			} else {
+				changes = append(changes, &Change{Key: key, Lost: &has[side], whole: &has[1-side], keeps: true})
+			}
+		}
+		return u.save(changes)
+	})
+	return tooLarge, err
 }
 
 // complete writes a change's line once more, with its digest in place of unknownSum. All other bytes stay as

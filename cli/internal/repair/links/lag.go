@@ -39,10 +39,32 @@ func (l Lag) Behind() time.Duration {
 // Lag compares To's checkpoints with the last events of From's partitions. It fails with failure.Refused if
 // a pair of partitions that can share keys has no checkpoint, or is in a full sync.
 func (l Link) Lag(ctx context.Context, namespace string) (Lag, error) {
-	sources, from, err := PlacesAndCut(ctx, l.From.Cluster, namespace)
+	goal, err := l.Goal(ctx, namespace)
 	if err != nil {
 		return Lag{}, err
 	}
+	return l.LagBehind(ctx, goal)
+}
+
+// Goal has the last events of From's partitions of one database, at some moment.
+type Goal struct {
+	namespace string
+	sources   []*replaypb.PlacesResponse
+	cut       store.Partitioning
+}
+
+// Goal returns the present one.
+func (l Link) Goal(ctx context.Context, namespace string) (*Goal, error) {
+	sources, cut, err := PlacesAndCut(ctx, l.From.Cluster, namespace)
+	if err != nil {
+		return nil, err
+	}
+	return &Goal{namespace, sources, cut}, nil
+}
+
+// LagBehind is Lag for a goal that may be older. So it reaches 0 while clients write.
+func (l Link) LagBehind(ctx context.Context, goal *Goal) (Lag, error) {
+	namespace, sources, from := goal.namespace, goal.sources, goal.cut
 	places, to, err := PlacesAndCut(ctx, l.To.Cluster, namespace)
 	if err != nil {
 		return Lag{}, err

@@ -36,6 +36,9 @@ type Database struct {
 	shared   []string       // see Lost
 }
 
+// Survivor returns the database in the survivor, or nil if that lacks it.
+func (d *Database) Survivor() *contents.Live { return d.survivor }
+
 // InCluster returns a namespace of a lost cluster that runs again.
 func InCluster(ctx context.Context, cluster *client.Cluster, namespace string, survivor *client.Cluster,
 ) (*Lost, error) {

@@ -43,6 +43,8 @@ type Write struct {
 	// Version is the write's own version, and Covered a later one of the same registers in the
 	// survivor; zero if there is none for one of them.
 	Version, Covered contents.Version
+	// Stored are the survivor's versions of the registers that it writes.
+	Stored []contents.Version
 	// Replays reports whether the write can be sent again.
 	Replays bool
 
@@ -232,7 +234,7 @@ func (f *finder) flush(ctx context.Context) error {
 		if first = ends[i]; w.byVersion && arrived(w.Version, stored) {
 			continue
 		}
-		w.Covered = covering(w.Version, stored)
+		w.Stored, w.Covered = stored, covering(w.Version, stored)
 		if err := f.found(w); err != nil {
 			return err
 		}

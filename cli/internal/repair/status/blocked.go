@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/replay/viakafka"
 )
 
@@ -19,18 +20,25 @@ type Blocked struct {
 // blocking are the troubles with a topic that last until an administrator acts.
 var blocking = []changefeed.Code{changefeed.CodeTopic, changefeed.CodeBrokerAuth, changefeed.CodeHistory}
 
+// BlockedBy returns the trouble that blocks a changefeed as an end of a link through Kafka, or nil.
+func BlockedBy(f *admin.Status) *changefeed.Trouble {
+	if _, ok := viakafka.LinkOf(&f.Spec); !ok || f.Spec.Paused {
+		return nil
+	}
+	for n := range f.Partitions {
+		if t := f.Progress[n].Trouble; t != nil && slices.Contains(blocking, t.Code) {
+			return t
+		}
+	}
+	return nil
+}
+
 // blocked adds the blocked ends of links through Kafka.
 func (s *survey) blocked() {
 	for _, k := range s.all {
 		for _, f := range k.feeds {
-			if _, ok := viakafka.LinkOf(&f.Spec); !ok || f.Spec.Paused {
-				continue
-			}
-			for n := range f.Partitions {
-				if t := f.Progress[n].Trouble; t != nil && slices.Contains(blocking, t.Code) {
-					s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, t.Action})
-					break
-				}
+			if t := BlockedBy(&f); t != nil {
+				s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, t.Action})
 			}
 		}
 	}

@@ -43,6 +43,8 @@ func (p *Printer) Say(l Line) {
 		fmt.Fprintf(p.Out, "    ok (%s): %s\n", term.Seconds(float64(l.TookMS)/1000), text)
 	case l.State == Failed:
 		fmt.Fprintln(p.Out, "    failed") // the returned error has the details
+	case l.State == Detail:
+		fmt.Fprintf(p.Out, "    %s\n", text)
 	case l.State == Warning:
 		fmt.Fprintf(p.Out, "    note: %s\n", text)
 	default:

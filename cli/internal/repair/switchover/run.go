@@ -68,6 +68,7 @@ const (
 	Failed   = "failed"
 	Undone   = "undone"
 	Warning  = "warning"
+	Detail   = "detail"   // belongs to the step that runs
 	Finished = "finished" // the whole switch
 	Aborted  = "aborted"  // the whole switch
 )

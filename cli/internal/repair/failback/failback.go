@@ -1,0 +1,201 @@
+// Package failback leads from a failover back to the old primary. Below, A is the old primary, which has
+// returned, and B is the cluster that clients write to.
+//
+// Model. A run reads the clusters and does what is left: it closes A, saves A's unsent writes, runs both links,
+// settles the keys that differ, and switches over. It keeps no state, so it may be killed and repeated on any
+// machine. Where data would be given up, it ends with a question, which an option answers in the next run.
+//
+// Invariants:
+//
+//  1. It resumes no link before A's unsent writes are on disk, and each contested key has its answer. A key is
+//     contested if an unsent write would overwrite what B's clients have written since the failover.
+//  2. Content that loses is on disk before it is replaced. No file of an earlier run is replaced.
+//  3. It never forgets a cluster or deletes a topic, and discards a restored cluster only on request.
+//  4. A dry run changes nothing, neither in the clusters nor on disk.
+package failback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+	"github.com/zankv/zankv/cli/internal/term"
+)
+
+// Options configure a failback.
+type Options struct {
+	// Switch has the options of the final switchover. Its From is B, and its To is A. Run sets its Say.
+	Switch switchover.Options
+	// Standby leaves the switchover out.
+	Standby bool
+	// Dir gets the files. By default it is in the working directory, named after A and the time of the failover.
+	Dir      string
+	Password string
+	// Contested and Diverged are the ids of the clusters whose content stays; "" asks. Diverged may be Newest.
+	Contested, Diverged string
+	// Rebuilt accepts that A has lost its log, and DiscardRestored empties an A that was filled from a backup.
+	Rebuilt, DiscardRestored bool
+	// Say is called with each Line, by one goroutine at a time.
+	Say func(Line)
+}
+
+// Newest is the answer that takes, for each key, the side that was written last.
+const Newest = "newest"
+
+// Line is a message about the run. Besides the states of a switchover's lines, it has the following ones.
+type Line struct {
+	switchover.Line
+	// Namespace, Database and Key name the key of an Unsent, Contested or Diverged line.
+	Namespace string
+	Database  int
+	Key       []byte
+	File      string // of a Saved line
+	Flag      string // that answers a Question
+}
+
+// States of a Line.
+const (
+	Unsent    = "unsent"
+	Contested = "contested"
+	Diverged  = "diverged"
+	Saved     = "saved"
+	Question  = "question"
+)
+
+// run is what the steps share: the clusters, the files and the output.
+type run struct {
+	Options
+	// link leads from A to B.
+	link  links.Link
+	a, b  links.End
+	files *files
+	// namespaces are those that B is the primary of, without their databases.
+	namespaces []string
+	// opened has the time (ns) of B's opening by namespace, or 0.
+	opened map[string]int64
+	// thirds are the other clusters that answer, and othersOpen says that clients can write to one.
+	thirds     map[string][]string
+	othersOpen bool
+	// linked says that both links have caught up.
+	linked bool
+
+	step         string
+	number, last int
+}
+
+type step struct {
+	name, title string
+	do          func(context.Context) (string, error)
+}
+
+// Run carries out what is left of a failback. nil promises that A was read as the primary. With Standby it promises
+// that both links run, and that all keys were found equal.
+func Run(ctx context.Context, o Options) error {
+	r := &run{Options: o, opened: map[string]int64{}}
+	r.Switch.Say = func(l switchover.Line) { o.Say(Line{Line: l}) }
+	roles, err := readRoles(ctx, r)
+	if err != nil {
+		return err
+	}
+	if roles.switching || len(r.namespaces) == 0 {
+		return r.switchOver(ctx)
+	}
+	a, b := r.a.ID, r.b.ID
+	inspection := &inspection{run: r}
+	settling := &settling{run: r}
+	steps := []step{
+		{"yield", "close " + a + " to clients", roles.yield},
+		{"inspect", "check that " + a + " can join in again", inspection.check},
+		{"save", fmt.Sprintf("save the writes of %s that %s never received", a, b), (&saving{run: r}).save},
+		{"link", "replicate in both directions", (&linking{run: r}).catchUp},
+		{"settle", "compare the data, and resolve the keys that differ", settling.settle},
+	}
+	for i, s := range steps {
+		r.step, r.number, r.last = s.name, i+1, len(steps)
+		if err := r.do(ctx, s); err != nil {
+			return r.stopped(err)
+		}
+	}
+	r.files.sumUp(r)
+	switch {
+	case r.Switch.DryRun:
+		if !r.Standby {
+			r.Switch.Say(switchover.Line{State: switchover.Proposed, Message: "switch over from " + b + " to " + a})
+		}
+		r.Switch.Say(switchover.Line{State: switchover.Finished, Message: "dry run: nothing was changed"})
+		return nil
+	case !r.Standby:
+		return r.switchOver(ctx)
+	case settling.busy > 0:
+		return failure.New(failure.Incomplete, "repeat it when the writes pause; a switchover compares all keys",
+			"%s follows %s, and no key is known to differ. But %s couldn't be compared, because of constant writes",
+			a, b, term.Count(settling.busy, "key"))
+	}
+	r.Switch.Say(switchover.Line{State: switchover.Finished,
+		Message: fmt.Sprintf("%s is a current standby of %s. Without --standby, this command switches back", a, b)})
+	return nil
+}
+
+func (r *run) switchOver(ctx context.Context) error { return switchover.Planned(ctx, r.Switch) }
+
+func (r *run) do(ctx context.Context, s step) error {
+	began := time.Now()
+	r.progress("%s", s.title)
+	found, err := s.do(ctx)
+	done := switchover.Line{State: switchover.Done, Message: found, TookMS: time.Since(began).Milliseconds()}
+	if q, asks := errors.AsType[*question](err); asks {
+		r.say(Line{Line: switchover.Line{State: Question, Message: q.Message}, Flag: q.flag})
+		return q.Failure
+	}
+	if err != nil {
+		done.State, done.Message = switchover.Failed, err.Error()
+		err = fmt.Errorf("step %s: %w", s.name, err)
+	}
+	r.say(Line{Line: done})
+	return err
+}
+
+// stopped adds to the error of a step where that leaves the clients.
+func (r *run) stopped(err error) error {
+	r.files.sumUp(r)
+	f := failure.Of(err)
+	if errors.Is(err, context.DeadlineExceeded) {
+		f.Code = failure.Unavailable
+	}
+	f.Action = strings.TrimPrefix(fmt.Sprintf("%s. Clients can write to %s meanwhile, and the command may be repeated",
+		f.Action, r.b.ID), ". ")
+	return f
+}
+
+// question is a refusal that an option answers.
+type question struct {
+	*failure.Failure
+	flag string
+}
+
+func ask(flag, answers, format string, args ...any) error {
+	return &question{failure.New(failure.Refused, answers, format, args...), flag}
+}
+
+func (r *run) say(l Line) {
+	l.Step, l.Number, l.Steps = r.step, r.number, r.last
+	r.Say(l)
+}
+
+func (r *run) progress(format string, args ...any) {
+	r.say(Line{Line: switchover.Line{State: switchover.Running, Message: fmt.Sprintf(format, args...)}})
+}
+
+func (r *run) warn(format string, args ...any) {
+	r.say(Line{Line: switchover.Line{State: switchover.Warning, Message: fmt.Sprintf(format, args...)}})
+}
+
+// show names a key.
+func (r *run) show(state string, d *database, key []byte, text string) {
+	r.say(Line{Line: switchover.Line{State: state, Message: text}, Namespace: d.Home, Database: d.Number, Key: key})
+}

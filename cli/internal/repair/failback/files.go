@@ -1,0 +1,86 @@
+package failback
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
+)
+
+// files is the directory of one failback. All runs from one working directory share it:
+//
+//	NAMESPACE-TIME.jsonl   A's unsent writes up to that time, as export writes them
+//	NAMESPACE.undo         the contents that lost, or that a link may overwrite
+//	NAMESPACE-TIME.plan    the keys that differed at that time, for apply
+type files struct {
+	dir   string
+	named []string // by this run
+}
+
+// newFiles doesn't create the directory. generation is that of B's opening.
+func newFiles(r *run, generation int64) *files {
+	return &files{dir: cmp.Or(r.Dir, fmt.Sprintf("zankv-failback-%s-%s", r.a.ID,
+		time.UnixMilli(generation).UTC().Format("20060102T150405Z")))}
+}
+
+// path returns a file's path, and creates the directory. at (ns) is part of the name, unless it is 0.
+func (f *files) path(namespace string, at int64, suffix string) (string, error) {
+	if at != 0 {
+		namespace += time.Unix(0, at).UTC().Format("-20060102T150405.000000000Z")
+	}
+	err := os.MkdirAll(f.dir, 0o700)
+	if err == nil {
+		err = durable.SyncDir(filepath.Dir(filepath.Clean(f.dir)))
+	}
+	return filepath.Join(f.dir, namespace+suffix), err
+}
+
+// name tells of a file, once in a run.
+func (f *files) name(r *run, path, what string) {
+	if !slices.Contains(f.named, path) {
+		f.named = append(f.named, path)
+		r.say(Line{Line: switchover.Line{State: Saved, Message: what + ": " + path}, File: path})
+	}
+}
+
+// withUndo calls write with the undo file of a database's namespace. It names the file first, because the run may
+// be killed as soon as something is given up.
+func (f *files) withUndo(r *run, d *database, write func(*apply.Undo) error) error {
+	path, err := f.path(d.Home, 0, ".undo")
+	if err != nil {
+		return err
+	}
+	undo, err := apply.ExtendUndo(path, plan.Head{
+		Namespace: d.Home, A: plan.Party{Cluster: r.b.ID, Nodes: r.b.String()}, B: plan.Party{Cluster: r.a.ID},
+	})
+	if err != nil {
+		return err
+	}
+	undo.Database = d.Number
+	f.name(r, path, "contents that lose")
+	return errors.Join(write(undo), undo.Close())
+}
+
+// sumUp says how to use the undo files, including those of earlier runs.
+func (f *files) sumUp(r *run) {
+	all, err := os.ReadDir(f.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.warn("%v", err)
+	}
+	for _, entry := range all {
+		if path := filepath.Join(f.dir, entry.Name()); strings.HasSuffix(path, ".undo") {
+			r.warn("this prints the saved list and stream entries that %s lacks: zankv-repair apply %s --print",
+				r.b.ID, path)
+		}
+	}
+}
