@@ -5,6 +5,20 @@ package glob
 // all names, also the empty one.
 func Selects(pattern, name []byte) bool { return string(pattern) == "*" || Match(pattern, name) }
 
+// Literal returns the only name that a pattern matches. ok is false if the pattern has a wildcard.
+func Literal(pattern []byte) (name []byte, ok bool) {
+	for i := 0; i < len(pattern); i++ {
+		switch b := pattern[i]; {
+		case b == '*' || b == '?' || b == '[':
+			return nil, false
+		case b == '\\' && i+1 < len(pattern):
+			i++
+		}
+		name = append(name, pattern[i])
+	}
+	return name, true
+}
+
 // Match reports whether s matches a glob-style pattern, by the rules of Redis (util.c,
 // stringmatchlen). * matches any bytes and ? any one byte. [abc] and [a-z] match one byte of a
 // class, and [^abc] one byte outside it. \ makes the next byte literal. All other bytes match

@@ -11,6 +11,7 @@ func FuzzMatch(f *testing.F) {
 	f.Add([]byte("a*[^b-d]?\\*"), []byte("axyz*"))
 	f.Add([]byte("**a"), []byte(""))
 	f.Add([]byte("[a-"), []byte("-"))
+	f.Add([]byte(`a\*\b]\`), []byte(`a*b]\`))
 	f.Fuzz(func(t *testing.T, pattern, s []byte) {
 		if len(pattern) > 24 || len(s) > 24 {
 			return
@@ -21,6 +22,9 @@ func FuzzMatch(f *testing.F) {
 		}
 		if got := glob.Match(pattern, s); got != want {
 			t.Errorf("Match(%q, %q) = %v", pattern, s, got)
+		}
+		if name, ok := glob.Literal(pattern); ok && (want != (string(name) == string(s)) || !glob.Match(pattern, name)) {
+			t.Errorf("Literal(%q) = %q", pattern, name)
 		}
 	})
 }

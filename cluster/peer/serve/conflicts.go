@@ -30,7 +30,8 @@ const (
 // filter is a validated Filter. An empty list passes everything.
 type filter struct {
 	tables, reasons, sources, ids []string
-	keys                          [][]byte
+	keys                          map[string]bool // the key patterns without wildcards
+	patterns                      [][]byte        // the others
 	since, until                  int64
 	diverged                      bool
 }
@@ -43,8 +44,13 @@ func newFilter(f *replaypb.Filter, whole bool) (*filter, error) {
 	out := &filter{
 		tables: f.GetTables(), reasons: f.GetReasons(), sources: f.GetSources(), since: f.GetSince(), until: f.GetUntil(), diverged: f.GetDiverged(),
 	}
+	out.keys = make(map[string]bool, len(f.GetKeys()))
 	for _, pattern := range f.GetKeys() {
-		out.keys = append(out.keys, []byte(pattern))
+		if key, ok := glob.Literal([]byte(pattern)); ok {
+			out.keys[string(key)] = true
+		} else {
+			out.patterns = append(out.patterns, []byte(pattern))
+		}
 	}
 	for _, reason := range out.reasons {
 		if !slices.ContainsFunc(conflict.Reasons(), func(r conflict.Reason) bool { return r.String() == reason }) {
@@ -86,7 +92,8 @@ func (f *filter) passesKey(key []byte) bool {
 			return false
 		}
 	}
-	return len(f.keys) == 0 || slices.ContainsFunc(f.keys, func(pattern []byte) bool { return glob.Selects(pattern, key) })
+	return len(f.keys)+len(f.patterns) == 0 || f.keys[string(key)] ||
+		slices.ContainsFunc(f.patterns, func(pattern []byte) bool { return glob.Selects(pattern, key) })
 }
 
 func (f *filter) passesID(id conflict.ID) bool {

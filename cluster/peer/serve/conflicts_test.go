@@ -76,6 +76,8 @@ func TestListFilters(t *testing.T) {
 		{nil, "t0:0 t1:1 t2:2 t0:3 t1:4 t2:5"},
 		{&replaypb.Filter{Tables: []string{"t0", "t2"}}, "t0:0 t2:2 t0:3 t2:5"},
 		{&replaypb.Filter{Keys: []string{"*:4", "t0:?"}}, "t0:0 t0:3 t1:4"},
+		{&replaypb.Filter{Keys: []string{`t\1:1`, "t2:2", "t0:", `t0:\?`}}, "t1:1 t2:2"},
+		{&replaypb.Filter{Keys: []string{"t2:2", "t[1]:4"}}, "t2:2 t1:4"},
 		{&replaypb.Filter{Reasons: []string{conflict.Later.String()}}, "t1:1 t0:3 t2:5"},
 		{&replaypb.Filter{Sources: []string{"dc-c"}, Tables: []string{"t0"}}, "t0:3"},
 		{&replaypb.Filter{Since: 300, Until: 400}, "t2:2 t0:3"},
