@@ -40,14 +40,14 @@ func dial(t *testing.T, nodes ...string) *Cluster {
 
 // Each row comes once and in order, even if the leader changes between two pages.
 func TestConflictsOverLeaders(t *testing.T) {
-	const rows = 600
+	const rows = 2500
 	world := peerstest.New(t, 2, 1)
 	for i := range rows {
 		world.Add(0, record(i))
 	}
 	world.OnPage(func(n int) { world.Lead(n % 2) })
 	c := dial(t, world.Addresses[0])
-	for _, limit := range []int{0, 1, 256, 300} {
+	for _, limit := range []int{0, 1, 1024, 1100} {
 		got := 0
 		err := c.Conflicts(t.Context(), peerstest.Namespace, 0, &replaypb.Filter{}, limit, func(r *Row) error {
 			if want := fmt.Sprintf("t:%d", got); string(r.Key()) != want {

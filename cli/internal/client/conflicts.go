@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"google.golang.org/grpc"
 
@@ -37,71 +38,58 @@ func (r *Row) Key() []byte {
 	return r.Diverged.Key
 }
 
-// page is the number of rows per request. With the contents that they show, that is a few MiB at
-// most.
-const page = 256
-
 // Conflicts calls f with the rows of a partition's conflict log that pass the filter, in the log's
-// order. limit bounds their number; 0 means no limit. If the leader changes, it continues after the
-// last row. An error of f ends it.
+// order. limit bounds their number; 0 means no limit. All rows come in one stream. If it breaks,
+// Conflicts continues after the last row. An error of f ends it.
 func (c *Cluster) Conflicts(ctx context.Context, namespace string, number uint32, filter *replaypb.Filter, limit int, f func(*Row) error) error {
-	var after []byte
-	for given := 0; ; {
-		ask := uint32(page)
-		if limit > 0 {
-			ask = uint32(min(page, limit-given))
-		}
-		rows, err := c.conflicts(ctx, &replaypb.ListRequest{Namespace: namespace, Partition: number, Filter: filter, After: after, Limit: ask})
-		if err != nil {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	req := &replaypb.ListRequest{Namespace: namespace, Partition: number, Filter: filter, Limit: uint32(max(limit, 0))}
+	for {
+		stream, resp, err := c.list(ctx, req)
+		if err != nil || resp == nil {
 			return Wrong(fmt.Sprintf("the conflict log of %s-%d", namespace, number), err)
 		}
-		for _, r := range rows {
-			row := &Row{Namespace: namespace, Partition: number, RowID: r.Id}
-			if row.Record, row.Diverged, err = conflict.Row(r.Id, r.Value); err != nil {
-				return fmt.Errorf("the conflict log of %s-%d: row %x: %w", namespace, number, r.Id, err)
+		for ; err == nil; resp, err = stream.Recv() {
+			for _, r := range resp.Rows {
+				row := &Row{Namespace: namespace, Partition: number, RowID: r.Id}
+				if row.Record, row.Diverged, err = conflict.Row(r.Id, r.Value); err != nil {
+					return fmt.Errorf("the conflict log of %s-%d: row %x: %w", namespace, number, r.Id, err)
+				}
+				if err := f(row); err != nil || req.Limit == 1 {
+					return err
+				}
+				req.After, req.Limit = r.Id, max(req.Limit, 1)-1
 			}
-			if err := f(row); err != nil {
-				return err
-			}
-			after = r.Id
 		}
-		if given += len(rows); len(rows) < int(ask) || limit > 0 && given >= limit {
+		if errors.Is(err, io.EOF) {
 			return nil
 		}
 	}
 }
 
-func (c *Cluster) conflicts(ctx context.Context, req *replaypb.ListRequest) (rows []*replaypb.Row, err error) {
-	err = c.AtLeader(ctx, req.Namespace, req.Partition, func(conn *grpc.ClientConn) error {
-		rows = rows[:0]
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		stream, err := replaypb.NewConflictsClient(conn).List(ctx, req)
-		if err != nil {
+// list opens a stream at the leader, and returns it with its first answer. That is nil if no row passes.
+func (c *Cluster) list(ctx context.Context, req *replaypb.ListRequest) (
+	stream replaypb.Conflicts_ListClient, first *replaypb.ListResponse, err error) {
+	err = c.AtLeader(ctx, req.Namespace, req.Partition, func(conn *grpc.ClientConn) (err error) {
+		if stream, err = replaypb.NewConflictsClient(conn).List(ctx, req); err != nil {
 			return err
 		}
-		for {
-			resp, err := stream.Recv()
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			if rows = append(rows, resp.Rows...); len(rows) > int(req.Limit) {
-				return fmt.Errorf("it sent %d rows where %d were asked for", len(rows), req.Limit)
-			}
+		if first, err = stream.Recv(); errors.Is(err, io.EOF) {
+			return nil
 		}
+		return err
 	})
-	return rows, err
+	return stream, first, err
 }
+
+// purgedAtOnce is the number of row ids in a request. An id has at most 256 bytes.
+const purgedAtOnce = 1 << 14
 
 // Purge removes rows of a partition's conflict log by their row ids, and returns how many of them
 // existed.
 func (c *Cluster) Purge(ctx context.Context, namespace string, number uint32, rowIDs [][]byte) (removed uint64, err error) {
-	for len(rowIDs) > 0 {
-		some := rowIDs[:min(len(rowIDs), page)]
-		rowIDs = rowIDs[len(some):]
+	for some := range slices.Chunk(rowIDs, purgedAtOnce) {
 		err = c.AtLeader(ctx, namespace, number, func(conn *grpc.ClientConn) error {
 			resp, err := replaypb.NewConflictsClient(conn).Purge(ctx, &replaypb.PurgeRequest{Namespace: namespace, Partition: number, Ids: some})
 			removed += resp.GetRemoved()

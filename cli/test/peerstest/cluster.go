@@ -168,6 +168,9 @@ func (r *replica) ReplicationStatus() (intake.ReplicationStatus, error) {
 }
 
 func (r *replica) Conflicts(after []byte, limit int, pass func(*conflict.Record, *conflict.Diverged) bool) (rows []intake.ConflictRow, next []byte, err error) {
+	if !r.Leading() {
+		return nil, nil, partition.ErrClosed
+	}
 	c := r.node.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
