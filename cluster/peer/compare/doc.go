@@ -11,7 +11,7 @@
 //  1. Each answer is about one state of a partition that its leader had applied during the call.
 //  2. Digests depend neither on the partition nor on the cluster, if watermark and wall are equal.
 //
-// Concurrency: a Server may be used from any goroutine. It answers a few calls at a time, and
-// refuses further ones with problem.Overload. Cost: a call reads its range once. It uses 16 bytes a
-// bucket, and some 100 bytes for each key that it returns.
+// Concurrency: a Server may be used from any goroutine. It answers a few calls at a time. Up to
+// 4096 more wait, and it refuses further ones with problem.Overload. Cost: a call reads its range
+// once. It uses 16 bytes a bucket, and some 100 bytes for each key that it returns.
 package compare

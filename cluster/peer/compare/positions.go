@@ -12,7 +12,7 @@ func (s *Server) Positions(ctx context.Context, req *comparepb.PositionsRequest)
 	if n := len(req.GetTimes()); n > maxKeys {
 		return nil, problem.New(problem.Invalid, "compare: %d times: want at most %d", n, maxKeys)
 	}
-	p, name, done, err := s.led(req.GetNamespace(), req.GetPartition())
+	p, name, done, err := s.led(ctx, req.GetNamespace(), req.GetPartition())
 	if err != nil {
 		return nil, err
 	}

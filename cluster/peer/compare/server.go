@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
 	"google.golang.org/grpc"
@@ -16,8 +17,8 @@ import (
 )
 
 const (
-	// maxCalls is how many calls read at the same time.
-	maxCalls = 16
+	// maxCalls is how many calls read at the same time, and maxWaiting how many more wait for that.
+	maxCalls, maxWaiting = 16, 4096
 	// maxBuckets and maxKeys limit the size of an answer.
 	maxBuckets = 1 << 16
 	maxKeys    = 1 << 12
@@ -47,8 +48,9 @@ type Directory interface {
 // Server serves Compare for one node.
 type Server struct {
 	comparepb.UnimplementedCompareServer
-	dir  Directory
-	free chan struct{}
+	dir     Directory
+	free    chan struct{}
+	waiting atomic.Int32
 }
 
 // NewServer returns a server for the replicas that dir finds.
@@ -57,13 +59,27 @@ func NewServer(dir Directory) *Server { return &Server{dir: dir, free: make(chan
 // Register adds the service to g.
 func (s *Server) Register(g grpc.ServiceRegistrar) { comparepb.RegisterCompareServer(g, s) }
 
-// led returns a partition that this node leads, and its name. The caller calls done when it has
-// answered.
-func (s *Server) led(namespace string, number uint32) (p Partition, name string, done func(), err error) {
+// awaitTurn takes a place in free. A tool asks all partitions at once, and a refusal would cost it a
+// round trip.
+func (s *Server) awaitTurn(ctx context.Context) error {
+	defer s.waiting.Add(-1)
+	if s.waiting.Add(1) > maxWaiting {
+		return problem.New(problem.Overload, "compare: %d calls are waiting already", maxWaiting)
+	}
 	select {
 	case s.free <- struct{}{}:
-	default:
-		return nil, "", nil, problem.New(problem.Overload, "compare: %d calls are being answered already", maxCalls)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// led returns a partition that this node leads, and its name. The caller calls done when it has
+// answered.
+func (s *Server) led(ctx context.Context, namespace string, number uint32) (
+	p Partition, name string, done func(), err error) {
+	if err := s.awaitTurn(ctx); err != nil {
+		return nil, "", nil, err
 	}
 	name = fmt.Sprintf("%.64q-%d", namespace, number)
 	p, leader, err := s.dir.Partition(namespace, number)
@@ -82,7 +98,7 @@ func (s *Server) led(namespace string, number uint32) (p Partition, name string,
 
 // look calls read with a snapshot of a partition that this node leads.
 func (s *Server) look(ctx context.Context, scope *comparepb.Scope, read func(context.Context, *store.Snapshot) error) error {
-	p, name, done, err := s.led(scope.GetNamespace(), scope.GetPartition())
+	p, name, done, err := s.led(ctx, scope.GetNamespace(), scope.GetPartition())
 	if err != nil {
 		return err
 	}

@@ -2,11 +2,16 @@ package compare_test
 
 import (
 	"log/slog"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/local"
+	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 )
 
@@ -68,4 +73,34 @@ func TestRefusals(t *testing.T) {
 	if answers != 2 || elsewhere != 2 {
 		t.Errorf("%d answers and %d references to the leader, want 2 of each", answers, elsewhere)
 	}
+}
+
+// slowDirectory takes a second to find that a partition is unknown.
+type slowDirectory struct{}
+
+func (slowDirectory) Partition(string, uint32) (compare.Partition, string, error) {
+	time.Sleep(time.Second)
+	return nil, "", compare.ErrUnknown
+}
+
+func TestCallsWaitForTheirTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reading, waiting, surplus = 16, 4096, 3
+		s, began := compare.NewServer(slowDirectory{}), time.Now()
+		var calls sync.WaitGroup
+		var refused atomic.Int32
+		for range reading + waiting + surplus {
+			calls.Go(func() {
+				_, err := s.Digests(t.Context(), &comparepb.DigestsRequest{})
+				if p, ok := problem.Of(err); ok && p.Kind == problem.Overload {
+					refused.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		calls.Wait()
+		if took, want := time.Since(began), (1+waiting/reading)*time.Second; refused.Load() != surplus || took != want {
+			t.Errorf("got %d refusals and %v, want %d and %v", refused.Load(), took, surplus, want)
+		}
+	})
 }
