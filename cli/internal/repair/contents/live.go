@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -17,6 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -25,11 +28,15 @@ import (
 )
 
 const (
-	// atOnce is how many partitions are asked at the same time.
+	// atOnce is how many calls a node answers at the same time.
 	atOnce = 16
+	// partitionsAtOnce is how many partitions are asked at the same time.
+	partitionsAtOnce = 1024
 	// keysAtOnce is how many keys are looked up by one call at most, and keysAtLeast unless there are fewer.
 	keysAtOnce, keysAtLeast = 1000, 64
 )
+
+var overloadPauses = wait.Backoff{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond, Jitter: true}
 
 // Live is a running cluster.
 type Live struct {
@@ -68,7 +75,7 @@ func (l *Live) Read() int64 { return l.read.Load() }
 // error.
 func (l *Live) each(ctx context.Context, do func(context.Context, comparepb.CompareClient, uint32) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
+	group.SetLimit(partitionsAtOnce)
 	for number := range l.cut.Partitions {
 		group.Go(func() error { return l.at(ctx, number, do) })
 	}
@@ -77,7 +84,17 @@ func (l *Live) each(ctx context.Context, do func(context.Context, comparepb.Comp
 
 func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, comparepb.CompareClient, uint32) error) error {
 	err := l.Peer.AtLeader(ctx, l.Namespace, number, func(conn *grpc.ClientConn) error {
-		return do(ctx, comparepb.NewCompareClient(conn), number)
+		// Up to release 1.2.0, a busy node refuses a call instead of queueing it. The calls before it
+		// may take longer than AtLeader's patience.
+		for tries := 0; ; tries++ {
+			err := do(ctx, comparepb.NewCompareClient(conn), number)
+			if p, ok := problem.Of(err); !ok || p.Kind != problem.Overload {
+				return err
+			}
+			if err := wait.For(ctx, overloadPauses.Pause(tries)); err != nil {
+				return err
+			}
+		}
 	})
 	if status.Code(err) == codes.Unimplemented {
 		return failure.New(failure.NotSupported, "upgrade all nodes of that cluster first: deployments/manual/upgrading.md",
@@ -238,7 +255,7 @@ func (l *Live) byPartition(ctx context.Context, n int, key func(int) []byte, do 
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	if n > atOnce*keysAtOnce { // fewer keys take one round trip, however many partitions they have
-		group.SetLimit(atOnce)
+		group.SetLimit(max(atOnce, atOnce*keysAtOnce*len(all)/n))
 	}
 	for number, indexes := range all {
 		// Few partitions get several calls each, so that their nodes use several cores.

@@ -9,7 +9,10 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
@@ -23,6 +26,10 @@ const LastSwitch = "last-switch"
 // beforeSwitch is how long before a switch the changes begin that count as later. When a cluster
 // dies, its last changes are missing in the other one, and they are older than the switch.
 const beforeSwitch = time.Hour
+
+// logsAtOnce is how many partitions' logs are read at the same time. A node serves 1024 feeds, and its
+// syncers need some.
+const logsAtOnce = 256
 
 // Times has a time (ns) for each database. 0 is before all changes.
 type Times [database.Count]int64
@@ -62,14 +69,20 @@ func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, e
 // partition it can be long before the next event, but it is after the last event of every partition.
 func (l *Live) before(ctx context.Context, cut map[uint32]Place) (int64, error) {
 	latest, earliest := int64(0), int64(math.MaxInt64)
+	var mu sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(logsAtOnce)
 	for number, p := range cut {
-		last, next, err := l.around(ctx, number, p)
-		if err != nil {
-			return 0, err
-		}
-		latest, earliest = max(latest, last), min(earliest, next)
+		group.Go(func() error {
+			last, next, err := l.around(ctx, number, p)
+			mu.Lock()
+			defer mu.Unlock()
+			latest, earliest = max(latest, last), min(earliest, next)
+			return err
+		})
 	}
-	return max(min(latest, earliest)-1, 0), nil
+	err := group.Wait()
+	return max(min(latest, earliest)-1, 0), err
 }
 
 // around returns the times of the last event up to a position, and of the first event from there on.

@@ -1,9 +1,13 @@
 package contents
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
@@ -44,18 +48,30 @@ func (l *Live) Positions(ctx context.Context, versions []Made) ([]string, error)
 	})
 }
 
-// Conflicts calls found for each row of the conflict log about one of the keys.
+// filterKeys is how many keys a node accepts in a filter.
+const filterKeys = 10_000
+
+// Conflicts calls found for each row of the conflict log about one of the keys. Calls may overlap.
 func (l *Live) Conflicts(ctx context.Context, keys [][]byte, diverged bool, found func(key []byte)) error {
-	return l.byPartition(ctx, len(keys), func(i int) []byte { return keys[i] }, func(ctx context.Context, number uint32, indexes []int) error {
-		filter := &replaypb.Filter{Diverged: diverged}
-		for _, i := range indexes {
-			filter.Keys = append(filter.Keys, pattern(keys[i]))
+	patterns := map[uint32][]string{}
+	for _, key := range keys {
+		number := l.cut.PartitionOf(key)
+		patterns[number] = append(patterns[number], pattern(key))
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(partitionsAtOnce)
+	for number, all := range patterns {
+		for some := range slices.Chunk(all, filterKeys) { // each call reads the partition's whole log
+			group.Go(func() error {
+				filter := &replaypb.Filter{Keys: some, Diverged: diverged}
+				return l.Peer.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
+					found(r.Key())
+					return nil
+				})
+			})
 		}
-		return l.Peer.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
-			found(r.Key())
-			return nil
-		})
-	})
+	}
+	return group.Wait()
 }
 
 // pattern returns a pattern that matches a key, and others only if the key isn't UTF-8, because a
@@ -64,7 +80,7 @@ func pattern(key []byte) string {
 	var b strings.Builder
 	for i, r := range string(key) {
 		switch {
-		case r == '\uFFFD' && key[i] != 0xEF: // not UTF-8
+		case r == '\uFFFD' && !bytes.HasPrefix(key[i:], []byte("\uFFFD")): // not UTF-8
 			b.WriteByte('?')
 		case strings.ContainsRune(`*?[]\^-`, r):
 			b.WriteByte('\\')

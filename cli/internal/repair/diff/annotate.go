@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
@@ -15,33 +17,26 @@ func (r *run) annotate(ctx context.Context, all []*Difference) error {
 	for i, d := range all {
 		byKey[string(d.Key)], keys[i] = d, d.Key
 	}
+	var mu sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
 	for _, l := range r.ways.live {
 		if l == nil {
 			continue
 		}
-		if err := positions(ctx, l, all); err != nil {
-			return err
-		}
-	}
-	var mu sync.Mutex
-	for _, kind := range []string{"conflict", "diverged"} { // the latter counts more
-		for _, l := range r.ways.live {
-			if l == nil {
-				continue
-			}
-			err := l.Conflicts(ctx, keys, kind == "diverged", func(key []byte) {
-				mu.Lock()
-				defer mu.Unlock()
-				if d := byKey[string(key)]; d != nil {
-					d.Conflict = kind
-				}
+		group.Go(func() error { return positions(ctx, l, all) })
+		for _, kind := range []string{"conflict", "diverged"} {
+			group.Go(func() error {
+				return l.Conflicts(ctx, keys, kind == "diverged", func(key []byte) {
+					mu.Lock()
+					defer mu.Unlock()
+					if d := byKey[string(key)]; d != nil && d.Conflict != "diverged" { // that counts more
+						d.Conflict = kind
+					}
+				})
 			})
-			if err != nil {
-				return err
-			}
 		}
 	}
-	return nil
+	return group.Wait()
 }
 
 // positions adds the positions of the writes that a cluster made.

@@ -2,7 +2,6 @@ package diff
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -97,20 +96,15 @@ func (r *run) busy(key []byte) error {
 	return r.Busy(key)
 }
 
-// annotated is how many differences are looked up at once in logs and conflict logs.
-const annotated = 200
-
 func (r *run) report(ctx context.Context, all []*Difference) error {
-	for some := range slices.Chunk(all, annotated) {
-		if r.Details {
-			if err := r.annotate(ctx, some); err != nil {
-				return err
-			}
+	if r.Details {
+		if err := r.annotate(ctx, all); err != nil {
+			return err
 		}
-		for _, d := range some {
-			if err := r.Found(d); err != nil {
-				return err
-			}
+	}
+	for _, d := range all {
+		if err := r.Found(d); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,0 +1,62 @@
+package drills
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// On the virtual clock only distance and timers take time, so the time of a diff counts its round trips.
+func TestDistantDiff(t *testing.T) {
+	const keys, roundTrips = 1500, 40
+	for _, partitions := range []int{1, 40} {
+		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			play(t, 1, setup{delay: farAway, partitions: [2]int{partitions, partitions}}, func(d *drill) {
+				d.divergeLists(keys)
+				for _, flags := range []string{"", " --since last-switch --plan plan.txt"} {
+					for _, c := range d.clusters() {
+						d.remove("plan.txt")
+						line := "zankv-repair diff --a " + d.primary.GRPC + " --b " + d.standby.GRPC + flags
+						began := time.Now()
+						out := d.finish(d.spawnOn(c.Host.Neighbour().Dial, &screen{}, line), 1).String()
+						if got := int(time.Since(began) / (2 * farAway)); got > roundTrips {
+							d.Errorf("%s beside %s: got %d round trips, want at most %d", line, c, got, roundTrips)
+						}
+						for _, part := range []string{"  diverged\n", " at dc-a/", " at dc-b/"} {
+							if got := strings.Count(out, part); got != keys {
+								d.Errorf("%s: got %q %d times, want %d", line, part, got, keys)
+							}
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+// divergeLists pushes to the same lists before and after a switch without links, and then links the clusters.
+func (d *drill) divergeLists(n int) {
+	push := func() {
+		sure(d.primary.clients[0].Pipelined(d.ctx, func(p redis.Pipeliner) error {
+			for i := range n {
+				p.RPush(d.ctx, fmt.Sprint([]string{"cart:", "a-[*]\\:", "\xef\xff:"}[i%3], i), d.primary.ID)
+			}
+			return nil
+		}))(d)
+	}
+	d.link(d.standby)
+	d.catchUp()
+	d.unlinkAll()
+	push()
+	d.run("zankv-repair close --nodes " + d.primary.GRPC)
+	d.primary, d.standby = d.standby, d.primary
+	d.run("curl -X POST http://" + d.primary.HTTP + "/synceronly?enable=false")
+	pass(time.Second)
+	push()
+	d.linkAll()
+	d.catchUp()
+	pass(15 * time.Second) // the checkpoints of idle streams advance
+}
