@@ -1,7 +1,6 @@
 package app
 
 import (
-	"context"
 	"fmt"
 	"os/signal"
 	"slices"
@@ -119,12 +118,17 @@ func runSwitchover(c *cli.Context) error {
 }
 
 // surviveHangup makes a lost terminal end the context instead of the process, which would leave both clusters closed.
-func surviveHangup(c *cli.Context) (stop context.CancelFunc) {
+func surviveHangup(c *cli.Context) (stop func()) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return func() {}
 	}
-	c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
-	return stop
+	outer := c.Context
+	ctx, cancel := signal.NotifyContext(outer, syscall.SIGHUP)
+	c.Context = ctx
+	return func() {
+		cancel()
+		c.Context = outer
+	}
 }
 
 func failoverCommand() *cli.Command {

@@ -34,6 +34,8 @@ type Undo struct {
 	Ended bool
 	// Database is the database of the keys that are written next.
 	Database int
+	// Saved, unless it is nil, is called when contents are on disk, before their keys are written.
+	Saved func()
 
 	file *os.File
 	size int64
@@ -207,10 +209,15 @@ func (u *Undo) save(changes []*Change) error {
 		}
 		u.lines++
 	}
-	if text == nil {
-		return nil
+	if text != nil {
+		if err := u.write(text); err != nil {
+			return err
+		}
 	}
-	return u.write(text)
+	if u.Saved != nil && !u.Empty() {
+		u.Saved()
+	}
+	return nil
 }
 
 // SaveSide saves one cluster's content of some keys, which a link may replace with the other one's. It returns

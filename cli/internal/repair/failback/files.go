@@ -53,8 +53,8 @@ func (f *files) name(r *run, path, what string) {
 	}
 }
 
-// withUndo calls write with the undo file of a database's namespace. It names the file first, because the run may
-// be killed as soon as something is given up.
+// withUndo calls write with the undo file of a database's namespace. It names the file before a key is written,
+// because the run may be killed right afterwards.
 func (f *files) withUndo(r *run, d *database, write func(*apply.Undo) error) error {
 	path, err := f.path(d.Home, 0, ".undo")
 	if err != nil {
@@ -66,8 +66,7 @@ func (f *files) withUndo(r *run, d *database, write func(*apply.Undo) error) err
 	if err != nil {
 		return err
 	}
-	undo.Database = d.Number
-	f.name(r, path, "contents that lose")
+	undo.Database, undo.Saved = d.Number, func() { f.name(r, path, "losing contents") }
 	return errors.Join(write(undo), undo.Close())
 }
 
