@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/conflicts"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/store"
 )
 
 const conflictsDescription = `A conflict arises when a change from another cluster meets content that the other
@@ -67,7 +66,6 @@ func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluste
 				return err
 			}
 		}
-		log.Cut = store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
 		if log.Partitions, err = partitions(c, top.Partitions); err != nil {
 			return err
 		}

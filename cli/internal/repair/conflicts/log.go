@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +17,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/links"
-	"github.com/zankv/zankv/cluster/store"
 )
 
 // Log is the conflict log of one database.
@@ -26,13 +26,12 @@ type Log struct {
 	// Database is the number that Namespace has in the namespace which the user named.
 	Database   int
 	Partitions []uint32 // those to read
-	Cut        store.Partitioning
 }
 
 // OpenLog returns the log of all partitions of a database.
 func OpenLog(ctx context.Context, cluster *client.Cluster, namespace string, database int) (*Log, error) {
 	cut, err := links.CutOf(ctx, cluster, namespace)
-	l := &Log{Cluster: cluster, Namespace: namespace, Database: database, Cut: cut}
+	l := &Log{Cluster: cluster, Namespace: namespace, Database: database}
 	for number := range cut.Partitions {
 		l.Partitions = append(l.Partitions, number)
 	}
@@ -162,9 +161,6 @@ func (l Logs) ambiguous(id string, rows []*client.Row) error {
 		"%s matches several ids: %s", id, strings.Join(all, ", "))
 }
 
-// perCall is the number of keys or rows in one request.
-const perCall = 250
-
 // Purge removes rows and returns how many of them still existed.
 func (l *Log) Purge(ctx context.Context, rows []*client.Row) (uint64, error) {
 	ids := map[uint32][][]byte{}
@@ -172,23 +168,13 @@ func (l *Log) Purge(ctx context.Context, rows []*client.Row) (uint64, error) {
 		ids[r.Partition] = append(ids[r.Partition], r.RowID)
 	}
 	var removed atomic.Uint64
-	err := eachChunk(ctx, ids, func(ctx context.Context, number uint32, some [][]byte) error {
-		n, err := l.Cluster.Purge(ctx, l.Namespace, number, some)
+	numbers := slices.Collect(maps.Keys(ids))
+	err := inParallel(ctx, len(numbers), func(ctx context.Context, i int) error {
+		n, err := l.Cluster.Purge(ctx, l.Namespace, numbers[i], ids[numbers[i]])
 		removed.Add(n)
 		return err
 	})
 	return removed.Load(), err
-}
-
-// eachChunk calls do in parallel for the items of each partition, with at most perCall of them.
-func eachChunk[T any](ctx context.Context, items map[uint32][]T, do func(context.Context, uint32, []T) error) error {
-	var calls []func(context.Context) error
-	for number, all := range items {
-		for some := range slices.Chunk(all, perCall) {
-			calls = append(calls, func(ctx context.Context) error { return do(ctx, number, some) })
-		}
-	}
-	return inParallel(ctx, len(calls), func(ctx context.Context, i int) error { return calls[i](ctx) })
 }
 
 // PurgeAll removes the rows that pass the filter, and returns their number. Its memory is bounded.
@@ -214,43 +200,4 @@ func (l *Log) PurgeAll(ctx context.Context, filter *replaypb.Filter) (removed ui
 		}
 	}
 	return removed, nil
-}
-
-// OfKeys calls f with all rows about the given keys, from one goroutine at a time. A row may come twice.
-func (l *Log) OfKeys(ctx context.Context, keys [][]byte, f func(*client.Row)) error {
-	wanted, patterns := make(map[string]bool, len(keys)), map[uint32][]string{}
-	for _, key := range keys {
-		number := l.Cut.PartitionOf(key)
-		wanted[string(key)], patterns[number] = true, append(patterns[number], pattern(key))
-	}
-	var mu sync.Mutex
-	return eachChunk(ctx, patterns, func(ctx context.Context, number uint32, some []string) error {
-		return inParallel(ctx, 2, func(ctx context.Context, kind int) error {
-			filter := &replaypb.Filter{Keys: some, Diverged: kind == 1}
-			return l.Cluster.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
-				mu.Lock()
-				defer mu.Unlock()
-				if wanted[string(r.Key())] {
-					f(r)
-				}
-				return nil
-			})
-		})
-	})
-}
-
-// pattern returns a glob-style pattern that matches a key. Patterns are text, so it has a question
-// mark for any other byte, and may match more.
-func pattern(key []byte) string {
-	var b strings.Builder
-	for _, c := range key {
-		switch {
-		case c < ' ' || c > '~':
-			c = '?'
-		case strings.IndexByte(`*?[]\`, c) >= 0:
-			b.WriteByte('\\')
-		}
-		b.WriteByte(c)
-	}
-	return b.String()
 }

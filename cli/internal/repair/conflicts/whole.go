@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -77,10 +78,28 @@ func (p *Pair) forgotten(ctx context.Context, keys [][]byte, states []contents.S
 		}
 	}
 	at := map[string]int64{}
-	return at, p.Here.OfKeys(ctx, gone, func(r *client.Row) {
+	return at, ofKeys(ctx, p.A, gone, func(r *client.Row) {
 		if rec := r.Record; rec != nil && rec.Register != conflict.RegisterExpiry {
 			at[string(rec.Key)] = max(at[string(rec.Key)], rec.Here.Version.Time)
 		}
+	})
+}
+
+// ofKeys calls f with all rows about some keys, from one goroutine at a time.
+func ofKeys(ctx context.Context, in *contents.Live, keys [][]byte, f func(*client.Row)) error {
+	wanted := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		wanted[string(key)] = true
+	}
+	var mu sync.Mutex
+	return inParallel(ctx, 2, func(ctx context.Context, diverged int) error {
+		return in.Conflicts(ctx, keys, diverged == 1, func(r *client.Row) {
+			mu.Lock()
+			defer mu.Unlock()
+			if wanted[string(r.Key())] {
+				f(r)
+			}
+		})
 	})
 }
 
@@ -102,7 +121,7 @@ func (p *Pair) Forget(ctx context.Context, group []*apply.Outcome, until int64, 
 	var rows [2][]*client.Row
 	var open [2][][]byte
 	err := inParallel(ctx, len(logs), func(ctx context.Context, i int) error {
-		return logs[i].OfKeys(ctx, keys, func(r *client.Row) {
+		return ofKeys(ctx, []*contents.Live{p.A, p.B}[i], keys, func(r *client.Row) {
 			switch {
 			case r.Diverged != nil && r.Diverged.Source == sources[i]:
 				open[i] = append(open[i], r.Key())

@@ -51,8 +51,9 @@ func (l *Live) Positions(ctx context.Context, versions []Made) ([]string, error)
 // filterKeys is how many keys a node accepts in a filter.
 const filterKeys = 10_000
 
-// Conflicts calls found for each row of the conflict log about one of the keys. Calls may overlap.
-func (l *Live) Conflicts(ctx context.Context, keys [][]byte, diverged bool, found func(key []byte)) error {
+// Conflicts calls found for each row of the conflict log about one of the keys, and perhaps about others.
+// Calls may overlap.
+func (l *Live) Conflicts(ctx context.Context, keys [][]byte, diverged bool, found func(*client.Row)) error {
 	patterns := map[uint32][]string{}
 	for _, key := range keys {
 		number := l.cut.PartitionOf(key)
@@ -65,7 +66,7 @@ func (l *Live) Conflicts(ctx context.Context, keys [][]byte, diverged bool, foun
 			group.Go(func() error {
 				filter := &replaypb.Filter{Keys: some, Diverged: diverged}
 				return l.Peer.Conflicts(ctx, l.Namespace, number, filter, 0, func(r *client.Row) error {
-					found(r.Key())
+					found(r)
 					return nil
 				})
 			})

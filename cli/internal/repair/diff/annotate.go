@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
@@ -26,10 +27,10 @@ func (r *run) annotate(ctx context.Context, all []*Difference) error {
 		group.Go(func() error { return positions(ctx, l, all) })
 		for _, kind := range []string{"conflict", "diverged"} {
 			group.Go(func() error {
-				return l.Conflicts(ctx, keys, kind == "diverged", func(key []byte) {
+				return l.Conflicts(ctx, keys, kind == "diverged", func(row *client.Row) {
 					mu.Lock()
 					defer mu.Unlock()
-					if d := byKey[string(key)]; d != nil && d.Conflict != "diverged" { // that counts more
+					if d := byKey[string(row.Key())]; d != nil && d.Conflict != "diverged" { // that counts more
 						d.Conflict = kind
 					}
 				})

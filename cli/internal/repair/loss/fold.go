@@ -10,7 +10,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
-	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
@@ -64,56 +63,6 @@ func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content,
 		return next, nil
 	}
 	return apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
-}
-
-// replayed reports whether a key is as Replay leaves it: its last write was of the whole key, and it has the effects
-// of all missing writes.
-func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Write) bool {
-	if is.Floor != is.Version && !is.Type.OneValue() {
-		return false
-	}
-	last := &writes[len(writes)-1].Line.Mutation
-	var has apply.Content
-	if now.Dump != nil {
-		v, err := rdb.Decode(now.Dump, apply.MaxPayload)
-		if err != nil || v.Type == event.TypeStream {
-			return false
-		}
-		if _, partial := decisive(writes); partial && v.Type == event.TypeList {
-			return hasPushes(v.Items, now.ExpireAt, writes)
-		}
-		var fold event.Fold
-		fold.Apply(row(key, &v, now.ExpireAt, last.Type))
-		meta, _ := fold.Get(key)
-		has = apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: now.ExpireAt}
-	} else if last.Op.Removes() && last.Op.OnElements() && last.Count == 0 {
-		return true
-	}
-	again, err := after(key, now, writes) // only a list's writes have another effect the second time
-	return err == nil && again.Equal(&has)
-}
-
-// hasPushes reports whether a list has the length and the expiry that some writes left, and the items that they
-// pushed after their last removal.
-func hasPushes(items []rdb.Item, expireAt int64, writes []*Write) bool {
-	count := map[string]int{}
-	for _, item := range items {
-		count[string(item.Name)]++
-	}
-	changes := slices.DeleteFunc(slices.Clone(writes), func(w *Write) bool { return !w.Line.Mutation.Op.OnElements() })
-	for _, w := range slices.Backward(changes) {
-		m := &w.Line.Mutation
-		if m.Op.Removes() {
-			break
-		}
-		for _, e := range m.Elements {
-			if count[string(e.Value)]--; count[string(e.Value)] < 0 && m.Op != event.OpLSet {
-				return false
-			}
-		}
-	}
-	return expireAt == writes[len(writes)-1].Line.Mutation.ExpireAt &&
-		(len(changes) == 0 || changes[len(changes)-1].Line.Mutation.Count == uint64(len(items)))
 }
 
 // row returns a mutation that writes a value. A string becomes a bitmap if the first missing write

@@ -1,0 +1,70 @@
+package loss
+
+import (
+	"slices"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cluster/command/rdb"
+)
+
+// replayed reports whether a key is as Replay leaves it: its last write was of the whole key, and it has the effects
+// of all missing writes.
+func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Write) bool {
+	if is.Floor != is.Version && !is.Type.OneValue() {
+		return false
+	}
+	var v rdb.Value
+	var has apply.Content
+	last := &writes[len(writes)-1].Line.Mutation
+	if now.Dump != nil {
+		var err error
+		if v, err = rdb.Decode(now.Dump, apply.MaxPayload); err != nil || v.Type == event.TypeStream {
+			return false
+		}
+		var fold event.Fold
+		fold.Apply(row(key, &v, now.ExpireAt, last.Type))
+		meta, _ := fold.Get(key)
+		has = apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: now.ExpireAt}
+	}
+	if _, partial := decisive(writes); partial && last.Type == event.TypeList {
+		return (now.Dump == nil || v.Type == event.TypeList && now.ExpireAt == last.ExpireAt) && hasEnds(v.Items, writes)
+	}
+	again, err := after(key, now, writes) // only a list's writes have another effect the second time
+	return err == nil && again.Equal(&has)
+}
+
+// hasEnds reports whether a list ends on both sides with the items that some writes have left there. Its content
+// before them is unknown.
+func hasEnds(items []rdb.Item, writes []*Write) bool {
+	var head, tail [][]byte // the outermost item comes last
+	grown := 0
+	for _, w := range writes {
+		m := &w.Line.Mutation
+		end := &tail
+		if m.Op == event.OpLPush || m.Op == event.OpLPop {
+			end = &head
+		}
+		switch n := len(m.Elements); m.Op {
+		case event.OpLPush, event.OpRPush:
+			for i := range m.Elements {
+				*end = append(*end, m.Elements[i].Value)
+			}
+			grown += n
+		case event.OpLPop, event.OpRPop:
+			*end, grown = (*end)[:max(len(*end)-n, 0)], grown-n
+		case event.OpLRem:
+			head, tail, grown = nil, nil, grown-n
+		case event.OpLSet, event.OpLInsert:
+			head, tail = nil, nil
+		}
+	}
+	for i := range items {
+		if i < len(head) && !slices.Equal(items[i].Name, head[len(head)-1-i]) ||
+			i < len(tail) && !slices.Equal(items[len(items)-1-i].Name, tail[len(tail)-1-i]) {
+			return false
+		}
+	}
+	return len(items) >= grown
+}
