@@ -205,7 +205,7 @@ func TestReplayTwice(t *testing.T) {
 	if r := command(t, words); r.code != 0 || !strings.HasSuffix(r.stdout, "of 0 keys, and skipped those of 0; dc-b already has those of 12\n") {
 		t.Errorf("%+v", r)
 	}
-	do(t, w.B, "lset later 0 a")
+	do(t, w.B, "rpush later a")
 	if r := command(t, words); r.code != 1 || strings.Count(r.stdout, "has a later write") != 1 || do(t, w.B, "lrange list 0 -1") != "[b c d]" {
 		t.Errorf("%+v", r)
 	}

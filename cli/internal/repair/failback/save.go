@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -33,7 +34,9 @@ type saving struct {
 	// contested counts the keys without an answer, and libraries names such libraries and indexes.
 	contested int
 	libraries []string
-	paused    bool
+	// partial are the databases whose log lacks unsent writes.
+	partial []string
+	paused  bool
 }
 
 // unsent is what A's log has for one database.
@@ -134,6 +137,7 @@ func (s *saving) unlisted(name string, err error) error {
 	if !slices.Contains([]failure.Code{failure.NotFound, failure.Compacted, failure.Mismatch}, failure.Of(err).Code) {
 		return err
 	}
+	s.partial = append(s.partial, name)
 	s.warn("the unsent writes to %s can't be listed, so only its keys are checked: %s", name, failure.Of(err).Message)
 	return nil
 }
@@ -196,7 +200,13 @@ func (s *saving) export(ctx context.Context, name string, last int64) error {
 			_ = os.Remove(file) // Export names a file that is in its way
 		}
 		_, err = loss.Export(ctx, s.a.Cluster, name, path, func(from *contents.Live) ([]tail.Partition, error) {
-			return loss.Missing(ctx, from, s.b.Cluster)
+			all, err := loss.Missing(ctx, from, s.b.Cluster)
+			for i := range all {
+				if slices.Contains(s.partial, from.Namespace) { // the rest of its log is better than nothing
+					all[i].From = feed.Earliest()
+				}
+			}
+			return all, err
 		})
 	}
 	if err == nil {
