@@ -84,7 +84,7 @@ func (l *Live) each(ctx context.Context, do func(context.Context, comparepb.Comp
 
 func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, comparepb.CompareClient, uint32) error) error {
 	err := l.Peer.AtLeader(ctx, l.Namespace, number, func(conn *grpc.ClientConn) error {
-		// Up to release 1.2.0, a busy node refuses a call instead of queueing it. The calls before it
+		// Up to release 1.1.0, a busy node refuses a call instead of queueing it. The calls before it
 		// may take longer than AtLeader's patience.
 		for tries := 0; ; tries++ {
 			err := do(ctx, comparepb.NewCompareClient(conn), number)
