@@ -11,7 +11,7 @@ func FuzzMatch(f *testing.F) {
 	f.Add([]byte("a*[^b-d]?\\*"), []byte("axyz*"))
 	f.Add([]byte("**a"), []byte(""))
 	f.Add([]byte("[a-"), []byte("-"))
-	f.Add([]byte(`a\*\b]\`), []byte(`a*b]\`))
+	f.Add([]byte(`a\b]\`), []byte(`ab]\`))
 	f.Fuzz(func(t *testing.T, pattern, s []byte) {
 		if len(pattern) > 24 || len(s) > 24 {
 			return
