@@ -23,9 +23,11 @@ type Config struct {
 	Namespace string
 	Partition uint32
 	From      From
-	// Follow continues for ever at the end of the log. Without it, the Reader prefers the leader,
-	// because the leader's log ends with the last acknowledged write.
+	// Follow continues for ever at the end of the log. Without it, the Reader ends at the leader,
+	// because only the leader has certainly applied the last acknowledged write.
 	Follow bool
+	// Stale lets a Reader without Follow end at any replica, so that it never waits for a leader.
+	Stale bool
 	// GiveUp is how long the Reader looks for a serving replica before Next fails; 0 means for
 	// ever.
 	GiveUp time.Duration
@@ -67,14 +69,15 @@ type Reader struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	in      incoming
-	last    event.Stamp    // stamp of the last returned event, or the start of the first stream
-	reached event.Position // position up to which all events came: last's or a bookmark's
-	begun   bool           // last and reached are known
-	conn    *connection[feedpb.SubscribeResponse]
-	search  search
-	item    Item
-	done    bool
+	in         incoming
+	last       event.Stamp    // stamp of the last returned event, or the start of the first stream
+	reached    event.Position // position up to which all events came: last's or a bookmark's
+	begun      bool           // last and reached are known
+	conn       *connection[feedpb.SubscribeResponse]
+	search     search
+	item       Item
+	done       bool
+	redirected bool // a follower's stream has ended, and the search began again at the leader
 }
 
 // Open returns a reader. It connects at the first call of Next. When ctx ends, any wait of the
@@ -120,7 +123,7 @@ func (r *Reader) Buffered() bool { return r.in.left() }
 
 // Next waits for the next event or bookmark. Without Follow it returns io.EOF at the end of the
 // log. It returns an *Error if no replica can continue from the reader's position, and ctx's error
-// if ctx has ended.
+// if ctx has ended. If only the leader is missing for Config.GiveUp, the error wraps ErrUnconfirmed.
 func (r *Reader) Next() (*Item, error) {
 	for {
 		if r.done {
@@ -176,9 +179,24 @@ func (r *Reader) receive() (*Item, error) {
 	case *feedpb.SubscribeResponse_Bookmark:
 		return r.bookmark(body.Bookmark)
 	case *feedpb.SubscribeResponse_End:
-		r.done = true
+		err = r.end(body.End)
 	}
 	return nil, err
+}
+
+// end handles the end of a replica's log. A follower may be behind, and a restarted replica applies
+// its last entries only after an election. So the reader continues at the leader.
+func (r *Reader) end(e *feedpb.End) error {
+	switch {
+	case !e.GetUnconfirmed() || r.cfg.Stale:
+		r.done = true
+	case r.redirected:
+		return ErrUnconfirmed
+	default:
+		r.redirected, r.search.queue = true, nil
+		r.drop()
+	}
+	return nil
 }
 
 // begin checks that a new stream continues after the last returned event.

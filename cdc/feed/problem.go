@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -22,6 +23,9 @@ const (
 	Ahead     Kind = Kind(feedpb.Problem_AHEAD)     // the position is beyond the applied entries
 	Mismatch  Kind = Kind(feedpb.Problem_MISMATCH)  // the position belongs to another history
 )
+
+// ErrUnconfirmed means that a replica's log was read to its end, but the replica isn't the leader.
+var ErrUnconfirmed = errors.New("no leader confirms the end of the log, so its last writes may be missing")
 
 // Error is a problem that a server reports.
 type Error struct {

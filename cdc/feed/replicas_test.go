@@ -69,12 +69,29 @@ func TestWhichReplica(t *testing.T) {
 	})
 }
 
+// A follower has the oldest events, and lacks the newest.
+func TestTheLogEndsAtTheLeader(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		h := feedtest.NewHistory()
+		h.Fill(2, 60)
+		c := feedtest.NewCellInMemory(t, h, 2)
+		c.Nodes[0].Replica.Truncate(20)
+		c.Nodes[1].Replica.Hold(50)
+		same(t, collect(t, open(t, c, feed.Earliest(), false), -1), h.Stamps())
+		c.Nodes[0].Stop()
+		r := openConfig(t, c, feed.Config{From: feed.Latest(), GiveUp: time.Second})
+		if _, err := r.Next(); !errors.Is(err, feed.ErrUnconfirmed) {
+			t.Fatalf("without a leader: got %v, want %v", err, feed.ErrUnconfirmed)
+		}
+	})
+}
+
 func TestReplicaThatIsNotHere(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 20)
 	c := feedtest.NewCell(t, h, 3)
 	c.Nodes[0].Replica = nil
-	cfg := feed.Config{Nodes: []string{c.Nodes[0].Address}, Namespace: "default", Partition: 3}
+	cfg := feed.Config{Nodes: []string{c.Nodes[0].Address}, Namespace: "default", Partition: 3, Stale: true}
 	r, err := feed.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -38,6 +38,9 @@ func (s *subscription) name() string { return fmt.Sprintf("%s-%d", s.req.Namespa
 func (s *subscription) serve(ctx context.Context) error {
 	s.led = time.Now()
 	s.current()
+	// Ask before reading the state: a replica that becomes leader in between applies more entries.
+	replica, known := s.src.(ConsumerSource)
+	unconfirmed := known && !replica.Leading()
 	st, err := s.src.State()
 	if err != nil {
 		return err
@@ -56,7 +59,8 @@ func (s *subscription) serve(ctx context.Context) error {
 			return err
 		}
 		if !s.req.Follow {
-			return s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_End{End: &feedpb.End{Position: feedpb.PositionOf(c.at)}}})
+			end := &feedpb.End{Position: feedpb.PositionOf(c.at), Unconfirmed: unconfirmed}
+			return s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_End{End: end}})
 		}
 		if c.switched { // clients wait until a link has told its target that nothing follows
 			c.switched = false

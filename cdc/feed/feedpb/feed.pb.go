@@ -794,8 +794,11 @@ func (x *Bookmark) GetTime() int64 {
 
 // End says that all entries were sent that were applied when the stream began.
 type End struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      *Position              `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position *Position              `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The replica wasn't the leader then, so acknowledged writes may follow. Releases up to 1.2.0 never
+	// set it.
+	Unconfirmed   bool `protobuf:"varint,2,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +838,13 @@ func (x *End) GetPosition() *Position {
 		return x.Position
 	}
 	return nil
+}
+
+func (x *End) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 type PartitionsRequest struct {
@@ -2242,9 +2252,10 @@ const file_feed_proto_rawDesc = "" +
 	"\x05event\x18\x05 \x01(\fR\x05event\"S\n" +
 	"\bBookmark\x123\n" +
 	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x10R\x04time\":\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\"\\\n" +
 	"\x03End\x123\n" +
-	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\"1\n" +
+	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12 \n" +
+	"\vunconfirmed\x18\x02 \x01(\bR\vunconfirmed\"1\n" +
 	"\x11PartitionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"N\n" +
 	"\x12PartitionsResponse\x128\n" +

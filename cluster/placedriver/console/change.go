@@ -45,7 +45,7 @@ func changeOf(item *feed.Item, m *event.Mutation) change {
 // feedOf says how to read a partition of the visit's namespace.
 func (c *Console) feedOf(v *visit, nodes []string, partition uint32, from feed.From) feed.Config {
 	return feed.Config{
-		Nodes: nodes, Namespace: v.ns.Name, Partition: partition, From: from, GiveUp: askWithin,
+		Nodes: nodes, Namespace: v.ns.Name, Partition: partition, From: from, Stale: true, GiveUp: askWithin,
 		Dial: []grpc.DialOption{c.opts.Dial.Option()},
 	}
 }

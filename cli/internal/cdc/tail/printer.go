@@ -3,6 +3,7 @@ package tail
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -23,15 +24,16 @@ type printer struct {
 	validator  event.Validator
 	any        bool // an event came, shown or not
 
-	chunk *chunk
-	home  chan *chunk
-	out   chan<- *chunk
+	chunk       *chunk
+	home        chan *chunk
+	out         chan<- *chunk
+	unconfirmed chan<- error
 }
 
 func newPrinter(ctx context.Context, cfg *Config, p Partition, out chan<- *chunk) *printer {
 	pr := &printer{
 		ctx: ctx, feed: cfg.Feed, state: p.Snapshot, format: cfg.Format(), until: p.Until,
-		heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out,
+		heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out, unconfirmed: cfg.unconfirmed,
 	}
 	pr.feed.Namespace, pr.feed.Partition, pr.feed.From = cmp.Or(p.Namespace, cfg.Feed.Namespace), p.Number, p.From
 	pr.chunk = <-pr.home
@@ -44,6 +46,13 @@ func (p *printer) run() {
 	err := p.print()
 	if p.chunk == nil { // the merger has ended
 		return
+	}
+	if errors.Is(err, feed.ErrUnconfirmed) { // the other partitions go on
+		select {
+		case p.unconfirmed <- err:
+		default:
+		}
+		err = io.EOF
 	}
 	p.chunk.err = err
 	p.send()

@@ -45,6 +45,8 @@ type Config struct {
 	Count uint64
 	// Heartbeats prints the positions of idle partitions while it follows.
 	Heartbeats bool
+
+	unconfirmed chan error // has the first feed.ErrUnconfirmed
 }
 
 // Partition is a partition to print.
@@ -60,15 +62,18 @@ type Partition struct {
 
 // Run prints to out until every partition has reached the end of its log or its Until, Count events
 // were shown, ctx ends, or the reader of out closes it. None of these is an error. A *feed.Error
-// means that a partition's feed can't continue; the events before it are printed.
+// means that a partition's feed can't continue; the events before it are printed. If a partition has
+// no leader, Run prints all partitions to their ends, and then returns feed.ErrUnconfirmed.
 func Run(ctx context.Context, out io.Writer, cfg Config) error {
 	if len(cfg.Partitions) == 0 {
 		return errors.New("tail: no partitions given")
 	}
 	w := bufio.NewWriterSize(out, 64<<10)
+	cfg.unconfirmed = make(chan error, 1)
 	err := copyEvents(ctx, w, &cfg)
 	if errors.Is(err, io.EOF) {
-		err = nil
+		close(cfg.unconfirmed)
+		err = <-cfg.unconfirmed
 	}
 	if flushErr := w.Flush(); err == nil {
 		err = flushErr

@@ -19,6 +19,7 @@ import (
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -43,6 +44,9 @@ type Exported struct {
 // Export writes the events of a namespace into files, as lines of JSON: those of database 0 to path,
 // and those of database N to path.dbN. begin returns where the events of a database begin. The files
 // get their names when all are whole, and path comes last. Nothing is replaced.
+//
+// If a partition has no leader, Export saves what its replicas have applied, and then fails with
+// failure.Unavailable.
 func Export(ctx context.Context, cluster *client.Cluster, namespace, path string,
 	begin func(*contents.Live) ([]tail.Partition, error),
 ) (files []Exported, err error) {
@@ -56,6 +60,7 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 		}
 	}
 	all := clusterclient.Databases(top, namespace)
+	var unconfirmed error
 	for _, d := range all {
 		from, err := contents.Open(ctx, cluster, d.Name)
 		if err != nil {
@@ -67,7 +72,11 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 		}
 		f := Exported{Path: pathOf(path, d.Number-all[0].Number)}
 		defer os.Remove(f.Path + ".part")
-		if f.Size, err = write(ctx, from, partitions, f.Path+".part"); err != nil {
+		if f.Size, err = write(ctx, from, partitions, f.Path+".part"); errors.Is(err, feed.ErrUnconfirmed) {
+			unconfirmed = failure.New(failure.Unavailable,
+				"keep it, and export to another file once a majority of the nodes runs",
+				"%s is saved, but may lack the last writes: a partition of %s has no leader", path, d.Name)
+		} else if err != nil {
 			return nil, err
 		}
 		files = append(files, f)
@@ -77,7 +86,7 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 			return nil, err
 		}
 	}
-	return files, nil
+	return files, unconfirmed
 }
 
 func write(ctx context.Context, from *contents.Live, partitions []tail.Partition, path string) (size int64, err error) {
@@ -91,10 +100,10 @@ func write(ctx context.Context, from *contents.Live, partitions []tail.Partition
 		return 0, err
 	}
 	defer in.Close()
-	if size, err = io.Copy(out, in); err != nil {
+	if size, err = io.Copy(out, in); err != nil && !errors.Is(err, feed.ErrUnconfirmed) {
 		return 0, fmt.Errorf("export: %w", err)
 	}
-	return size, out.Sync()
+	return size, cmp.Or(out.Sync(), err)
 }
 
 // file is the lines of one database in a file.

@@ -173,7 +173,7 @@ func (s *stream) connect(follow bool) (err error) {
 	s.stop = stop
 	s.far, err = feed.Open(ctx, feed.Config{
 		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition,
-		From: s.from, Follow: follow, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
+		From: s.from, Follow: follow, Stale: true, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
 		Dial: []grpc.DialOption{s.feeds.o.Dial.Option()},
 	})
 	if err != nil {
