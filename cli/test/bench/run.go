@@ -75,7 +75,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	}
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName)
 	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName)
-	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil, farSwitchName)
+	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil, farSwitchName, farRepairName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

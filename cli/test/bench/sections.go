@@ -95,6 +95,7 @@ func allSections(o *Options) []Section {
 		largeImportSection(o),
 		switchSection(o),
 		farSwitchSection(o),
+		farRepairSection(o),
 		sentinelSection(o),
 		stopSection(o),
 		prefixSection(o),

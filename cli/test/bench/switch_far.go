@@ -64,6 +64,7 @@ type farPair struct {
 	partitions int
 	line       *processes.Line
 	clusters   [2]*processes.Local
+	syncers    [2]*processes.Process
 	started    []*processes.Process
 }
 
@@ -97,7 +98,7 @@ func (p *farPair) Start(ctx context.Context) (err error) {
 	for from := range p.clusters {
 		syncer := p.o.newProcess(fmt.Sprintf("%s syncer %d", p.name, from), p.o.ZankvCDC, "sync", "--quiet",
 			"--settings", "--source", p.addr(from, processes.GRPCPort), "--target", p.addr(1-from, processes.GRPCPort))
-		syncer.Wrapper, p.started = p.line.Ends[0].Wrapper, append(p.started, syncer)
+		syncer.Wrapper, p.syncers[from], p.started = p.line.Ends[0].Wrapper, syncer, append(p.started, syncer)
 		if err := syncer.Start(); err != nil {
 			return err
 		}
