@@ -75,6 +75,9 @@ func (rec *Record) RowID() []byte {
 // RowID returns the id of the record's row.
 func (d *Diverged) RowID() []byte { return append([]byte{divergedRow}, d.ID[:]...) }
 
+// BeforeDiverged returns a row id above those of all conflicts, and below those of all diverged keys.
+func BeforeDiverged() []byte { return []byte{divergedRow} }
+
 // Row decodes a row of the conflict log, of either kind. The result borrows value.
 func Row(id, value []byte) (rec *Record, d *Diverged, err error) {
 	switch {

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -107,6 +108,9 @@ func (f *filter) passesID(id conflict.ID) bool {
 // each calls do with pages of the selected rows after an id. It ends after limit rows (0: no
 // limit), or when do fails.
 func (t *led) each(ctx context.Context, after []byte, limit uint32, f *filter, do func([]intake.ConflictRow) error) error {
+	if first := conflict.BeforeDiverged(); f.diverged && bytes.Compare(after, first) < 0 {
+		after = first
+	}
 	left := int64(limit)
 	for {
 		most := int64(pageRows)
