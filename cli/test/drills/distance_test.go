@@ -37,6 +37,29 @@ func TestDistantDiff(t *testing.T) {
 	}
 }
 
+// A round trip for each key would make thousands.
+func TestDistantRepair(t *testing.T) {
+	const keys, roundTrips = 1500, 90
+	for _, partitions := range []int{1, 40} {
+		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			play(t, 1, setup{delay: farAway, partitions: [2]int{partitions, partitions}}, func(d *drill) {
+				d.divergeLists(keys)
+				for i, c := range d.clusters() {
+					line := fmt.Sprintf("zankv-repair conflicts apply --no-confirm --nodes %s --other %s %s", d.primary.GRPC,
+						d.standby.GRPC, []string{"--table cart --prefer there", "--all --prefer here"}[i])
+					began := time.Now()
+					d.finish(d.spawnOn(c.Host.Neighbour().Dial, &screen{}, line))
+					got := int(time.Since(began) / (2 * farAway))
+					if got > roundTrips {
+						d.Errorf("%s beside %s: got %d round trips, want at most %d", line, c, got, roundTrips)
+					}
+				}
+				d.run("zankv-repair diff --a " + d.primary.GRPC + " --b " + d.standby.GRPC)
+			})
+		})
+	}
+}
+
 // divergeLists pushes to the same lists before and after a switch without links, and then links the clusters.
 func (d *drill) divergeLists(n int) {
 	push := func() {

@@ -14,7 +14,7 @@ import (
 // A database inherits local_deletion. Readers that need each removal are refused by name.
 func TestLocalDeletion(t *testing.T) {
 	t.Parallel()
-	s := newSide(t, "dc-a", 1, "local_deletion")
+	s := NewSide(t, "dc-a", 1, func(o *local.Options) { o.ExpirationPolicy = "local_deletion" })
 	db := selected(t, s, 1)
 	for _, args := range [][]any{{"set", "gone", "v", "px", 1}, {"set", "stays", "v", "ex", 9000}} {
 		if err := db.Client.Do(t.Context(), args...).Err(); err != nil {

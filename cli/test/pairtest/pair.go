@@ -36,18 +36,16 @@ type Side struct {
 	etcd string
 }
 
-// NewSide starts a cluster of one node.
-func NewSide(t testing.TB, id string, partitions int) *Side {
+// NewSide starts a cluster of one node. changes may alter its options.
+func NewSide(t testing.TB, id string, partitions int, changes ...func(*local.Options)) *Side {
 	t.Helper()
-	return newSide(t, id, partitions, "")
-}
-
-func newSide(t testing.TB, id string, partitions int, expirationPolicy string) *Side {
-	t.Helper()
-	c, err := local.Start(t.Context(), local.Options{
+	o := local.Options{
 		ClusterID: id, DataDir: t.TempDir(), Nodes: 1, Partitions: partitions, Replicas: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
-		ExpirationPolicy: expirationPolicy,
-	})
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	c, err := local.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

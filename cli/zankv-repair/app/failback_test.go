@@ -51,7 +51,7 @@ func (w *failedOver) link(t *testing.T) {
 // failback runs the command, which must exit with a code. It returns the keys, flags and files of its lines by state.
 func (w *failedOver) failback(t *testing.T, code int, flags string) (map[string][]string, string) {
 	t.Helper()
-	r := command(t, fmt.Sprintf("failback --json --from %s --to %s --dir %s --state %[3]s.json %s", w.B.GRPC, w.A.GRPC, w.dir, flags))
+	r := command(t, fmt.Sprintf("failback --timeout 2m --json --from %s --to %s --dir %s --state %[3]s.json %s", w.B.GRPC, w.A.GRPC, w.dir, flags))
 	if r.code != code {
 		t.Fatalf("failback %s: exit code %d, want %d:\n%s%s", flags, r.code, code, r.stdout, r.stderr)
 	}

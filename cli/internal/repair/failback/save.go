@@ -208,6 +208,9 @@ func (s *saving) export(ctx context.Context, name string, last int64) error {
 			}
 			return all, err
 		})
+		if err != nil {
+			_ = os.Remove(path) // the next run would take it for whole
+		}
 	}
 	if err == nil {
 		err = durable.SyncDir(s.files.dir)
