@@ -39,7 +39,7 @@ func TestDistantDiff(t *testing.T) {
 
 // A round trip for each key would make thousands.
 func TestDistantRepair(t *testing.T) {
-	const keys, roundTrips = 1500, 90
+	const keys, roundTrips = 1500, 60
 	for _, partitions := range []int{1, 40} {
 		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			play(t, 1, setup{delay: farAway, partitions: [2]int{partitions, partitions}}, func(d *drill) {
