@@ -60,6 +60,32 @@ func TestDistantRepair(t *testing.T) {
 	}
 }
 
+// The elements of a hash that is written all the time are compared twice.
+func TestDistantDiffOfBusyHashes(t *testing.T) {
+	const hashes, longest = 60, 10 * time.Second
+	play(t, 1, setup{delay: farAway}, func(d *drill) {
+		d.do("set first 1")
+		d.catchUp()
+		began := time.Now()
+		diff := d.spawnOn(d.primary.Host.Neighbour().Dial, d.story.of("ada"), d.command("diff"))
+		for round := 0; diff.running(); round++ {
+			sure(d.primary.clients[0].Pipelined(d.ctx, func(p redis.Pipeliner) error {
+				for i := range hashes {
+					p.HSet(d.ctx, fmt.Sprint("busy:", i), "round", round)
+				}
+				return nil
+			}))(d)
+			pass(20 * time.Millisecond)
+		}
+		if got := strings.Count(d.finish(diff, 5).String(), "written all the time"); got != hashes {
+			d.Errorf("got %d busy keys, want %d", got, hashes)
+		}
+		if took := time.Since(began); took > longest {
+			d.Errorf("got %v, want at most %v", took, longest)
+		}
+	})
+}
+
 // divergeLists pushes to the same lists before and after a switch without links, and then links the clusters.
 func (d *drill) divergeLists(n int) {
 	push := func() {

@@ -1,8 +1,12 @@
 package diff
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
@@ -13,6 +17,9 @@ const (
 	pause = 100 * time.Millisecond
 	// busyAfter is how long a key is looked at in the hope that nobody writes it.
 	busyAfter = 3 * time.Second
+	// elementsAtOnce bounds the elements that are compared at the same time. A collection counts as
+	// elementsAtLeast or more.
+	elementsAtOnce, elementsAtLeast = 1 << 20, 1 << 10
 )
 
 // suspect is a key that differed when it was read.
@@ -49,25 +56,19 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 		if err != nil {
 			return err
 		}
+		verdicts, err := r.judgeAll(ctx, left, states, suspects)
+		if err != nil {
+			return err
+		}
 		var again [][]byte
 		for i, key := range left {
-			now := [2]contents.State{states[0][i], states[1][i]}
-			s := suspects[string(key)]
-			if s == nil {
-				s = &suspect{key: key, since: time.Now(), was: now}
-				suspects[string(key)] = s
-			}
-			v := r.judge(s, &now)
-			if s.ask {
-				if v, err = r.compareElements(ctx, s); err != nil {
-					return err
-				}
-			}
-			switch v {
+			switch verdicts[i] {
 			case open:
 				again = append(again, key)
 			case differs:
-				found[string(key)] = &Difference{Key: key, Database: r.Database, A: now[0], B: now[1], Unsent: s.unsent}
+				found[string(key)] = &Difference{
+					Key: key, Database: r.Database, A: states[0][i], B: states[1][i], Unsent: suspects[string(key)].unsent,
+				}
 			case busy:
 				if err := r.busy(key); err != nil {
 					return err
@@ -87,6 +88,36 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 		}
 	}
 	return r.report(ctx, all)
+}
+
+// judgeAll returns a verdict for each key, and adds new ones to suspects. It compares the elements of
+// busy collections in parallel.
+func (r *run) judgeAll(ctx context.Context, keys [][]byte, states [2][]contents.State, suspects map[string]*suspect,
+) ([]verdict, error) {
+	verdicts := make([]verdict, len(keys))
+	group, ctx := errgroup.WithContext(ctx)
+	room := semaphore.NewWeighted(elementsAtOnce)
+	for i, key := range keys {
+		now := [2]contents.State{states[0][i], states[1][i]}
+		s := suspects[string(key)]
+		if s == nil {
+			s = &suspect{key: key, since: time.Now(), was: now}
+			suspects[string(key)] = s
+		}
+		if verdicts[i] = r.judge(s, &now); !s.ask {
+			continue
+		}
+		size := int64(min(max(now[0].Count, now[1].Count, elementsAtLeast), elementsAtOnce))
+		if err := room.Acquire(ctx, size); err != nil {
+			return nil, cmp.Or(group.Wait(), err)
+		}
+		group.Go(func() (err error) {
+			defer room.Release(size)
+			verdicts[i], err = r.compareElements(ctx, s)
+			return err
+		})
+	}
+	return verdicts, group.Wait()
 }
 
 func (r *run) busy(key []byte) error {
