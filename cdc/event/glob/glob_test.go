@@ -23,7 +23,8 @@ func FuzzMatch(f *testing.F) {
 		if got := glob.Match(pattern, s); got != want {
 			t.Errorf("Match(%q, %q) = %v", pattern, s, got)
 		}
-		if name, ok := glob.Literal(pattern); ok && (want != (string(name) == string(s)) || !glob.Match(pattern, name)) {
+		name, ok := glob.Literal(pattern)
+		if ok && (want != (string(name) == string(s)) || !glob.Match(pattern, name)) {
 			t.Errorf("Literal(%q) = %q", pattern, name)
 		}
 	})

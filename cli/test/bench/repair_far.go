@@ -117,7 +117,8 @@ func (r *farRepair) diverge(ctx context.Context) error {
 	return wait.Until(ctx, processes.Sparingly(func(ctx context.Context) error {
 		for site := range r.clusters {
 			nodes := r.addr(site, processes.GRPCPort)
-			out, err := r.repair(ctx, site, "conflicts", "list", "--diverged", "--json", "--limit", "0", "--nodes", nodes)
+			out, err := r.repair(ctx, site, "conflicts", "list", "--diverged", "--json",
+				"--limit", "0", "--nodes", nodes)
 			if err != nil {
 				return err
 			}
@@ -155,7 +156,8 @@ func (r *farRepair) diff(ctx context.Context, site, want int, flags ...string) e
 		return err
 	}
 	if got := strings.Count(done.Stdout, "\n"); got != want || done.Code != min(want, 1) {
-		return fmt.Errorf("%s: exit code %d: got %d differences, want %d\n%s", done.Line, done.Code, got, want, done.Stderr)
+		return fmt.Errorf("%s: exit code %d: got %d differences, want %d\n%s",
+			done.Line, done.Code, got, want, done.Stderr)
 	}
 	return nil
 }

@@ -67,7 +67,8 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 				again = append(again, key)
 			case differs:
 				found[string(key)] = &Difference{
-					Key: key, Database: r.Database, A: states[0][i], B: states[1][i], Unsent: suspects[string(key)].unsent,
+					Key: key, Database: r.Database, A: states[0][i], B: states[1][i],
+					Unsent: suspects[string(key)].unsent,
 				}
 			case busy:
 				if err := r.busy(key); err != nil {
