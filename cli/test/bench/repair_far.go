@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -92,8 +94,11 @@ func (r *farRepair) diverge(ctx context.Context) error {
 	for _, syncer := range r.syncers {
 		stopProcess(syncer)
 	}
-	transport := &http.Transport{DialContext: r.line.Ends[1].Dial, DisableKeepAlives: true}
-	_, err := nodeapi.Client{HTTP: &http.Client{Transport: transport}}.Do(ctx, nodeapi.Request{
+	web := direct.HTTP(1, func(ctx context.Context, address string) (net.Conn, error) {
+		return r.line.Ends[1].Dial(ctx, "tcp", address)
+	})
+	defer web.CloseIdleConnections()
+	_, err := nodeapi.Client{HTTP: web}.Do(ctx, nodeapi.Request{
 		Method: http.MethodPost, Address: r.addr(1, processes.HTTPPort), Target: "/synceronly?enable=false",
 	})
 	if err != nil {
