@@ -198,20 +198,7 @@ func (w *centres) comeBack(t *testing.T, topics *movingTopics) {
 	})
 	topics.awaitFenced(t, w.b)
 	must(t, "the syncer", w.syncers[w.b].Start())
-	eventually(t, "loss", "--cluster", nodesOf(w.b), "--survivor", nodesOf(w.a))
-	// Keys diverge until each cluster has the other's writes, so the runbook repeats this step.
-	a, b := nodesOf(w.a), nodesOf(w.b)
-	sparingly(t, "the settlement", func(ctx context.Context) error {
-		for _, line := range []string{
-			"conflicts apply --all --no-confirm --prefer here --cluster " + a + " --other " + b,
-			"conflicts apply --all --no-confirm --prefer newest --cluster " + b + " --other " + a,
-			"switchover --dry-run --from " + a + " --to " + b,
-		} {
-			if _, err := processes.Output(ctx, built.Repair, strings.Fields(line)...); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	t.Log(succeeds(t, built.Repair, "failback", "--from", nodesOf(w.a), "--to", nodesOf(w.b), "--standby",
+		"--diverged", "dc-a", "--dir", filepath.Join(w.dir, "failback")))
 	checkRoles(t, w.a, w.b)
 }

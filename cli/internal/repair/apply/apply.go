@@ -198,8 +198,8 @@ func (r *run) carryOut(ctx context.Context, group []*Outcome) (err error) {
 func (r *run) unequal(ctx context.Context, group []*Outcome) ([]*Outcome, error) {
 	differ, err := r.compare(ctx, group)
 	return slices.DeleteFunc(slices.Clone(group), func(o *Outcome) bool {
-		key := string(o.Entry.Key)
-		o.Equal = o.Entry.Choice != plan.Put && differ[key] == nil && !r.busy[key]
+		key := o.Entry.Key
+		o.Equal = o.Entry.Choice != plan.Put && differ[string(key)] == nil && !r.busy[string(key)]
 		return o.Equal
 	}), err
 }

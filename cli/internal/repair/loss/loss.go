@@ -27,7 +27,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -274,5 +273,3 @@ func covering(v contents.Version, versions []contents.Version) (latest contents.
 	}
 	return latest
 }
-
-func clip(key []byte) string { return fmt.Sprintf("%.80q", key) }
