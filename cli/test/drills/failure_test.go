@@ -97,12 +97,14 @@ func (d *drill) remove(prefix string) {
 	}
 }
 
-// replay checks that loss --replay sends each key that it safely can, and names the others.
+// replay checks that loss --replay sends each key that it safely can, and names the others. A key that is as
+// the unsent writes would leave it needs neither.
 func (d *drill) replay(command string) {
 	said := d.run(command, 0, 1).String()
 	for n, old := range d.unsent {
 		left := "left alone: " + strings.Replace(n.String(), " db=", " in default_db", 1) + ":"
 		switch named, since := strings.Contains(said, left), d.contested(n) && d.keys[n].written > d.strayed[n]; {
+		case since && old.String() == d.keys[n].String():
 		case named != since && n.table() != "orders":
 			d.Fatalf("%s: written since: %v, left alone: %v", n, since, named)
 		case !named && !since:
