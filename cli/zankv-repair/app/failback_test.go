@@ -169,6 +169,20 @@ func TestFailbackAsksAboutLaterWrites(t *testing.T) {
 	}
 }
 
+// A write of the whole key also replaces the expiry, which may be all that dc-b's clients have changed.
+func TestFailbackAsksAboutAnExpiry(t *testing.T) {
+	t.Parallel()
+	w := failOver(t, "set booked 0 ex 9000; set again 0 ex 9000", "")
+	doAll(t, w.B, "persist booked; persist again")
+	doAll(t, w.A, "set booked a ex 9000; set again a ex 9000")
+	do(t, w.B, "set again b")
+	said, _ := w.failback(t, 3, "--standby --timeout 20s")
+	wantNamed(t, said, "contested", "booked")
+	w.link(t)
+	w.failback(t, 0, "--standby --contested dc-b")
+	w.wantInBoth(t, map[string]string{"mget booked again": "[0 b]", "pttl booked": "-1"})
+}
+
 func TestFailbackNamesALinkThatRan(t *testing.T) {
 	t.Parallel()
 	w := failOver(t, "", "")

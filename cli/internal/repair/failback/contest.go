@@ -84,14 +84,16 @@ func (c *contest) decideKeys(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-// contests reports whether A's writes of a key would overwrite one of B's clients. A write of the whole key removes
-// older elements, even if B has a later one. Without A's log, only each side's last write is known.
+// contests reports whether A's writes of a key would overwrite one of B's clients. A write of the whole key replaces
+// an older expiry, and removes older elements even if B has a later one. Without A's log, only each side's last
+// write is known.
 func (c *contest) contests(s *sight) bool {
 	if !c.listed {
 		return s.A.Newest().Cluster == c.a.ID && c.meets(s.A.Newest(), s.B.Newest())
 	}
 	whole, ok := c.whole[string(s.Key)]
-	return c.overwriting[string(s.Key)] || ok && s.B.Exists() && !s.B.Type.OneValue() && whole.Later(s.B.Floor)
+	return c.overwriting[string(s.Key)] ||
+		ok && s.B.Exists() && (c.meets(whole, s.B.Expiry) || !s.B.Type.OneValue() && whole.Later(s.B.Floor))
 }
 
 // answer saves A's content of the erasable keys, because a DEL from B would take the entries that only A has. Then
