@@ -1,5 +1,5 @@
-// Package demo shows two data centres on one machine: replication, a conflict and its repair, a switchover
-// and a backup.
+// Package demo shows two data centres on one machine: replication, a failover, the way back with a
+// conflict and its repair, and a backup.
 //
 // It has no short cuts. Clusters, syncers and tools are the installed programs, and each command is printed
 // before it runs. Each step checks its outcome, so a demo that ends well has proved what it says.

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -60,19 +59,15 @@ func (p *process) lastLines() string {
 	return strings.Join(lines[max(len(lines)-3, 0):], "\n")
 }
 
-// stopProcesses returns when all have ended.
-func stopProcesses(all []*process) (err error) {
-	for _, p := range all {
-		p.stopping.Store(true)
-		_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-	}
-	for _, p := range all {
-		select {
-		case <-p.ended:
-		case <-time.After(stopWithin):
-			err = errors.Join(err, p.cmd.Process.Kill())
-			<-p.ended
-		}
+// stop ends the process, and waits for that.
+func (p *process) stop() (err error) {
+	p.stopping.Store(true)
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	select {
+	case <-p.ended:
+	case <-time.After(stopWithin):
+		err = p.cmd.Process.Kill()
+		<-p.ended
 	}
 	return err
 }

@@ -108,21 +108,10 @@ func (sh *shell) start(log string, line ...string) (*process, error) {
 	return p, err
 }
 
-// stop prints the command that ends processes, and waits for their end.
-func (sh *shell) stop(some []*process) error {
-	var ids []string
-	for _, p := range some {
-		ids = append(ids, fmt.Sprint(p.cmd.Process.Pid))
-	}
-	sh.say("$ kill %s", strings.Join(ids, " "))
-	sh.running = slices.DeleteFunc(sh.running, func(p *process) bool { return slices.Contains(some, p) })
-	return stopProcesses(some)
-}
-
 // stopAll ends the processes, the latest first.
 func (sh *shell) stopAll() (err error) {
 	for _, p := range slices.Backward(sh.running) {
-		err = errors.Join(err, stopProcesses([]*process{p}))
+		err = errors.Join(err, p.stop())
 	}
 	return err
 }

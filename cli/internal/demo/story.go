@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +21,7 @@ type story struct {
 	*shell
 	a, b         *site
 	kafka, topic string
-	syncers      []*process
 	app          *application
-	// beforeCut is a position in the log of a, at which the clusters were equal.
-	beforeCut string
 }
 
 type step struct {
@@ -38,11 +34,10 @@ func (s *story) steps() []step {
 		{"Start two clusters of three nodes", s.startClusters},
 		{"Replicate in both directions", s.link},
 		{"Start an application, and read its changes", s.write},
-		{"Cut the link, and write on both sides", s.cut},
-		{"Restore the link, and find what differs", s.findConflict},
-		{"Repair the conflict", s.repair},
-		{"Switch over while the application writes", s.switchOver},
-		{"Back up the new primary", s.backUp},
+		{"Cut the link, and fail over", s.failOver},
+		{"Start the way back, which stops at a conflict", s.findConflict},
+		{"Repair the conflict, and switch back while the application writes", s.failBack},
+		{"Back up the primary", s.backUp},
 	}
 }
 
@@ -91,6 +86,9 @@ func (s *story) reachKafka(ctx context.Context) error {
 }
 
 func (s *story) link(ctx context.Context) error {
+	if _, err := s.run(ctx, 0, "zankv-repair", "close", "--nodes", s.b.nodes()); err != nil {
+		return err
+	}
 	if err := s.startSyncers(); err != nil {
 		return err
 	}
@@ -110,36 +108,19 @@ func (s *story) status() []string {
 }
 
 func (s *story) startSyncers() error {
-	s.syncers = nil
 	for _, pair := range [][2]*site{{s.a, s.b}, {s.b, s.a}} {
 		hops := []string{pair[0].nodes(), pair[1].nodes()}
 		if s.kafka != "" {
 			hops = slices.Insert(hops, 1, "kafka://"+s.kafka+"/"+s.topic+"-"+pair[0].id)
 		}
 		for i := range hops[1:] {
-			p, err := s.start("sync.log", "zankv-cdc", "sync", "--source", hops[i], "--target", hops[i+1])
+			_, err := s.start("sync.log", "zankv-cdc", "sync", "--source", hops[i], "--target", hops[i+1])
 			if err != nil {
 				return err
 			}
-			s.syncers = append(s.syncers, p)
 		}
 	}
 	return nil
-}
-
-// awaitLinks waits until each cluster has all that the other one has written so far.
-func (s *story) awaitLinks(ctx context.Context) error {
-	mark := time.Now().Format(time.RFC3339Nano)
-	for _, from := range []*site{s.a, s.b} {
-		if _, err := s.ask(ctx, from, "SET", "demo:"+from.id, mark); err != nil {
-			return err
-		}
-	}
-	return until(ctx, "both links have caught up", func() bool {
-		inB, _ := s.ask(ctx, s.b, "GET", "demo:"+s.a.id) // a failure shows as a missing mark
-		inA, _ := s.ask(ctx, s.a, "GET", "demo:"+s.b.id)
-		return inA == mark && inB == mark
-	})
 }
 
 func (s *story) write(ctx context.Context) error {
@@ -152,61 +133,42 @@ func (s *story) write(ctx context.Context) error {
 	if err := until(ctx, "the application writes", func() bool { return s.app.orders.Load() >= 3 }); err != nil {
 		return err
 	}
-	out, err := s.run(ctx, 0, "zankv-cdc", "tail", "--nodes", s.a.nodes(), "--partition", "0",
+	_, err := s.run(ctx, 0, "zankv-cdc", "tail", "--nodes", s.a.nodes(), "--partition", "0",
 		"--table", "cart,orders", "--count", "3", "--format", "text")
 	if err != nil {
 		return err
 	}
-	positions := regexp.MustCompile(`(?m)^\d+-\d+`).FindAllString(out, -1)
-	if len(positions) == 0 {
-		return errors.New("tail printed no position")
-	}
-	s.beforeCut = positions[len(positions)-1]
 	s.say("Each line begins with its position in the log: term-index.")
-	return s.awaitLinks(ctx)
+	return until(ctx, "the standby has the cart", func() bool {
+		items, _ := s.ask(ctx, s.b, "LLEN", cart) // a failure shows as a missing cart
+		return items == int64(1)
+	})
 }
 
-func (s *story) cut(ctx context.Context) error {
-	if err := s.stop(s.syncers); err != nil {
+func (s *story) failOver(ctx context.Context) error {
+	link := "sync-default-to-" + s.b.id
+	if s.kafka != "" {
+		link = "sync-default-via-" + s.topic + "-" + s.a.id
+	}
+	if _, err := s.run(ctx, 0, "zankv-cdc", "changefeed", "pause", "--nodes", s.a.nodes(), "-c", link); err != nil {
 		return err
 	}
-	return errors.Join(s.redis(ctx, s.a, "RPUSH", cart, "lamp"), s.redis(ctx, s.b, "RPUSH", cart, "teapot"))
-}
-
-func (s *story) findConflict(ctx context.Context) error {
-	if err := errors.Join(s.startSyncers(), s.awaitLinks(ctx)); err != nil {
+	if err := s.redis(ctx, s.a, "RPUSH", cart, "lamp"); err != nil {
 		return err
 	}
-	s.say("The orders have arrived. But two changes of one list can't be merged, so both clusters hold them back.")
-	_, err := s.run(ctx, 1, "zankv-repair", "diff", "--a", s.a.nodes(), "--b", s.b.nodes(), "--since", s.beforeCut)
-	return err
-}
-
-func (s *story) repair(ctx context.Context) error {
-	list := []string{"zankv-repair", "conflicts", "list", "--nodes", s.a.nodes(), "--diverged"}
-	if _, err := s.run(ctx, 0, list...); err != nil {
-		return err
-	}
-	s.say("Keep the cart of %s. The repair is an ordinary write, which replicates.", s.a.id)
-	_, err := s.run(ctx, 0, "zankv-repair", "conflicts", "apply", "--all", "--prefer", "here",
-		"--nodes", s.a.nodes(), "--other", s.b.nodes(), "--no-confirm")
+	s.say("%s lacks the lamp, and the last orders. %s is alive, so the failover needs --force.", s.b.id, s.a.id)
+	err := s.move(ctx, "zankv-repair", "failover", "--to", s.b.nodes(), "--from-nodes", s.a.nodes(), "--force")
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitLinks(ctx), s.redis(ctx, s.b, "LRANGE", cart, "0", "-1")); err != nil {
-		return err
-	}
-	_, err = s.run(ctx, 0, "zankv-repair", "diff", "--a", s.a.nodes(), "--b", s.b.nodes())
-	return err
+	return s.redis(ctx, s.b, "RPUSH", cart, "teapot")
 }
 
-func (s *story) switchOver(ctx context.Context) error {
-	if _, err := s.run(ctx, 0, "zankv-repair", "close", "--nodes", s.b.nodes()); err != nil {
-		return err
-	}
+// move runs a command that changes the primary, and waits until the application has followed.
+func (s *story) move(ctx context.Context, line ...string) error {
 	before := *s.app.server.Load()
 	s.app.pause.Store(0)
-	if _, err := s.run(ctx, 0, "zankv-repair", "switchover", "--from", s.a.nodes(), "--to", s.b.nodes()); err != nil {
+	if _, err := s.run(ctx, 0, line...); err != nil {
 		return err
 	}
 	switched := s.app.orders.Load()
@@ -214,20 +176,45 @@ func (s *story) switchOver(ctx context.Context) error {
 	if err := until(ctx, "the application follows", follows); err != nil {
 		return err
 	}
+	s.say("The application moved from %s to %s. Its longest write took %d ms.",
+		before, *s.app.server.Load(), time.Duration(s.app.pause.Load()).Milliseconds())
+	return nil
+}
+
+func (s *story) failback(answers ...string) []string {
+	line := []string{"zankv-repair", "failback", "--from", s.b.nodes(), "--to", s.a.nodes(), "--dir", "saved"}
+	return append(line, answers...)
+}
+
+func (s *story) findConflict(ctx context.Context) error {
+	_, err := s.run(ctx, 3, s.failback()...)
+	if err == nil {
+		s.say("The missing orders have arrived. But two changes of one list can't be merged, so the command asks.")
+	}
+	return err
+}
+
+func (s *story) failBack(ctx context.Context) error {
+	if err := s.move(ctx, s.failback("--diverged", s.b.id)...); err != nil {
+		return err
+	}
 	orders, keys := s.app.orders.Load(), []any{"EXISTS"}
 	for n := range orders {
 		keys = append(keys, orderKey(n+1))
 	}
-	if found, err := s.ask(ctx, s.b, keys...); err != nil || found != orders {
-		return errors.Join(fmt.Errorf("%s has %v of the %d acknowledged orders", s.b.id, found, orders), err)
+	if found, err := s.ask(ctx, s.a, keys...); err != nil || found != orders {
+		return errors.Join(fmt.Errorf("%s has %v of the %d acknowledged orders", s.a.id, found, orders), err)
 	}
-	s.say("The application moved from %s to %s. Its longest write took %d ms.\n%s has all %d acknowledged orders.",
-		before, *s.app.server.Load(), time.Duration(s.app.pause.Load()).Milliseconds(), s.b.id, orders)
-	return nil
+	s.say("%s has all %d acknowledged orders. The cart is that of %s, and the lamp is saved.", s.a.id, orders, s.b.id)
+	if err := s.redis(ctx, s.a, "LRANGE", cart, "0", "-1"); err != nil {
+		return err
+	}
+	_, err := s.run(ctx, 0, "zankv-repair", "apply", "saved/default.undo", "--print")
+	return err
 }
 
 func (s *story) backUp(ctx context.Context) error {
-	_, err := s.run(ctx, 0, "backup", "--nodes", s.b.nodes(), "--namespace", "default", "--data-dir", "backups")
+	_, err := s.run(ctx, 0, "backup", "--nodes", s.a.nodes(), "--namespace", "default", "--data-dir", "backups")
 	if err != nil {
 		return err
 	}

@@ -61,12 +61,12 @@ func playDemo(t *testing.T, zankv string, args ...string) string {
 	out, err := demo.Output()
 	must(t, err)
 	want(t, out, `(?s)\$ zankv-cdc tail .* rpush +list +cart:ada +"book".*`+
-		`\$ zankv-repair diff .* --since \d+-\d+\n +"cart:ada" .*"lamp".*"teapot".* diverged\n +1 difference\n.*`+
-		`resolved 1 key.*\["book","lamp"\].*no differences.*`+
-		`\$ zankv-repair switchover .*dc-b has all \d+ acknowledged orders.*\$ backup .* intact\n`)
-	moved := regexp.MustCompile(`moved from \S+:(\d{3})\d\d to \S+:(\d{3})\d\d\.`).FindStringSubmatch(out)
-	if moved == nil || moved[1] == moved[2] {
-		t.Errorf("the application hasn't moved to the other cluster's ports:\n%s", out)
+		`\$ zankv-repair failover .*\$ zankv-repair failback .*diverged [^\n]*"cart:ada" .*"lamp".*"teapot".*`+
+		`--diverged dc-b\n.*resolved 1 key.*dc-a has all \d+ acknowledged orders.*\["book","teapot"\].*`+
+		`--print\n +RPUSH "cart:ada" "lamp"\n.*\$ backup .* intact\n`)
+	moves := regexp.MustCompile(`moved from \S+:(\d{3})\d\d to \S+:(\d{3})\d\d\.`).FindAllStringSubmatch(out, -1)
+	if len(moves) != 2 || moves[0][1] == moves[0][2] || moves[1][2] != moves[0][1] {
+		t.Errorf("the application hasn't moved to the other cluster's ports and back:\n%s", out)
 	}
 	consoles := regexp.MustCompile(`web console (\S+)`).FindAllStringSubmatch(out, -1)
 	answering := func() (n int) {
