@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 )
@@ -126,6 +127,9 @@ func (r *roles) yield(ctx context.Context) (string, error) {
 		if r.Switch.DryRun {
 			continue
 		}
+		if err := r.endSwitch(ctx, name); err != nil {
+			return "", err
+		}
 		if err := r.close(ctx, name); err != nil {
 			return "", err
 		}
@@ -140,15 +144,35 @@ func (r *roles) yield(ctx context.Context) (string, error) {
 	return fmt.Sprintf("clients can't write to %s: %s", r.a.ID, strings.Join(open, ", ")), err
 }
 
+// endSwitch removes from A's record a switchover that the failover has overtaken, because that would block the
+// switch back. Its changefeeds stay paused, since they may run in B. Yielding ends a switch that is still under way.
+func (r *roles) endSwitch(ctx context.Context, name string) error {
+	a := r.inA[name]
+	s := a.Switch
+	if s == nil || a.State == primacy.Leaving || s.Grant != nil && !r.inB[name].Rank().Above(s.Grant.To) {
+		return nil
+	}
+	if len(s.Feeds) > 0 {
+		r.warn("an earlier switchover has paused %s of namespace %s in %s: zankv-cdc changefeed list --nodes %s",
+			term.Count(len(s.Feeds), "changefeed"), name, r.a.ID, r.a)
+	}
+	return r.call(ctx, name, &primacy.Call{Kind: primacy.Finish, Revision: new(a.Revision)})
+}
+
+// call changes A's record of a namespace.
+func (r *roles) call(ctx context.Context, name string, call *primacy.Call) error {
+	got, err := r.a.Switch(ctx, map[string]nodeapi.Switch{name: {Call: call}})
+	if err == nil && got[name].Refusal != nil {
+		err = failure.New(failure.Conflict, "", "namespace %s: %w", name, got[name].Refusal)
+	}
+	return err
+}
+
 func (r *roles) close(ctx context.Context, name string) error {
 	a, rank := r.inA[name], r.inB[name].Rank()
 	yields := rank.Sole && rank.Above(a.Rank()) && rank.Above(a.Heard)
 	if yields && a.Recorded {
-		got, err := r.a.Switch(ctx, map[string]nodeapi.Switch{name: {Call: &primacy.Call{Kind: primacy.Yield, Rank: rank}}})
-		if err == nil && got[name].Refusal != nil {
-			err = failure.New(failure.Conflict, "", "namespace %s: %w", name, got[name].Refusal)
-		}
-		return err
+		return r.call(ctx, name, &primacy.Call{Kind: primacy.Yield, Rank: rank})
 	}
 	if !a.SomeOpen() {
 		return nil
