@@ -195,6 +195,16 @@ func TestFailbackNamesALinkThatRan(t *testing.T) {
 	}
 }
 
+// No link has told either cluster whether it carries users, as after a rebuild. The new primary must not lack them.
+func TestFailbackAdvisesToCarryUsers(t *testing.T) {
+	t.Parallel()
+	w := &failedOver{pairtest.New(t), filepath.Join(t.TempDir(), "saved")}
+	must(t, "failover --force --to "+w.B.GRPC+" --from-nodes 127.0.0.1:1 --state "+t.TempDir()+"/state")
+	if _, text := w.failback(t, 0, "--dry-run"); !strings.Contains(text, w.A.GRPC+" --namespace default --settings`") {
+		t.Error(text)
+	}
+}
+
 func TestFailbackRefuses(t *testing.T) {
 	t.Parallel()
 	w := failOver(t, "", "")

@@ -152,15 +152,7 @@ func (w *way) lag(ctx context.Context, name string) (_ string, err error) {
 
 // command returns the commands that run the way for some namespaces.
 func (w *way) command(ctx context.Context, names []string, inbound []admin.Status) string {
-	settings := ""
-	for _, end := range []links.End{w.a, w.b} {
-		_, noted, _ := end.Profile(names[0]).Read(ctx) // without it, the command only lacks an option
-		for _, p := range noted {
-			if p.Carried {
-				settings = " --settings"
-			}
-		}
-	}
+	settings := w.settingsOption(ctx, names[0])
 	options, topic := " --namespace "+strings.Join(names, ",")+settings, ""
 	if len(inbound) > 0 {
 		topic = links.KafkaLink(&inbound[0]).Topic
@@ -172,6 +164,21 @@ func (w *way) command(ctx context.Context, names []string, inbound []admin.Statu
 	}
 	return fmt.Sprintf("`zankv-cdc sync --source %s --target kafka://BROKER/%s%s` and "+
 		"`zankv-cdc sync --source kafka://BROKER/%[2]s --target %[4]s%[5]s`", w.From, topic, options, w.To, settings)
+}
+
+// settingsOption returns " --settings", unless the links are known to have run without it. A cluster that was
+// rebuilt and forgotten has left no trace of its links, and needs the users most.
+func (w *way) settingsOption(ctx context.Context, name string) string {
+	option := " --settings"
+	for _, l := range []links.Link{w.link, w.link.Reverse()} {
+		_, noted, _ := l.To.Profile(name).Read(ctx) // a failure counts as no trace
+		if p := noted[l.From.ID]; p != nil && p.Carried {
+			return " --settings"
+		} else if p != nil {
+			option = ""
+		}
+	}
+	return option
 }
 
 // feedsOf returns the changefeeds of a link for some databases: those in its source, and the consumers in its
