@@ -46,21 +46,30 @@ func (d *drill) counter() name {
 
 // write sends one transaction, and gives it to the model if it is acknowledged. It returns false if the
 // cluster is closed.
-func (d *drill) write(c *cluster, n name) bool {
-	s := d.keys[n]
+func (d *drill) write(c *cluster, n name) (written bool) {
+	if d.keys[n], written = d.send(c, c.clients[n.db], n, d.keys[n]); written && d.unsent == nil {
+		d.trail[n] = append(d.trail[n], d.keys[n])
+	}
+	return written
+}
+
+// send changes a key that has a given state, and returns its state afterwards. Nothing is written if the cluster is
+// closed, or the client has watched the key and that has changed.
+func (d *drill) send(c *cluster, client redis.Cmdable, n name, was state) (s state, written bool) {
+	s = was
 	if time.Now().UnixMilli() == s.expireAt {
 		pass(time.Millisecond) // the key may or may not exist in its last millisecond
 	}
 	s.written = d.next()
 	commands := d.compose(n, &s)
-	replies, err := c.clients[n.db].TxPipelined(d.ctx, func(p redis.Pipeliner) error {
+	replies, err := client.TxPipelined(d.ctx, func(p redis.Pipeliner) error {
 		for _, args := range commands {
 			p.Do(d.ctx, args...)
 		}
 		return nil
 	})
-	if d.refused(err) {
-		return false
+	if d.refused(err) || errors.Is(err, redis.TxFailedErr) {
+		return was, false
 	}
 	d.tell("%s, database %d: %v", c, n.db, commands)
 	d.must(err)
@@ -68,8 +77,7 @@ func (d *drill) write(c *cluster, n name) bool {
 	if commands[0][0] == "incrby" && got != want {
 		d.Fatalf("%s grants the value %s of %s, want %s", c, got, n, want)
 	}
-	d.keys[n] = s
-	return true
+	return s, true
 }
 
 // compose returns commands that change a key, and changes its state likewise.

@@ -7,12 +7,14 @@
 // A seed draws its clusters: one node or three, a third cluster, and up to 600 ms for a round trip between them.
 // A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
 // switchover also loses its network, or meets that of a second operator. Each operator has their own state files.
+// Half of the seeds go back by failback, in place of the single steps. The application writes meanwhile, and the
+// operators answer its questions either way. When a run is killed, the other operator goes on.
 // A seed repeats these choices only as long as the nodes and tools take the same turns.
 //
 // The oracle is a model that only the application's acknowledged writes feed:
 //
 //  1. Each acknowledged write is present, superseded by a later one or by its expiry, or given up after a tool
-//     has shown the choice.
+//     has shown the choice. A value that failback gives up is in a file that it has named.
 //  2. Nothing that was deleted is back.
 //  3. In the end no expired key and no tombstone is stored, and no consumer retains the log.
 //  4. Both clusters have the users and the last script that the application has, and their Sentinels name the primary.

@@ -38,6 +38,7 @@ type drill struct {
 	syncers          map[string][]*process // by their source
 	kafka            *bridge               // nil for direct links
 	hasBackup        bool
+	failbacks        int // so far; each has its own directories
 
 	users  map[string]bool
 	script string // the last one's name
@@ -57,6 +58,7 @@ type setup struct {
 	large    []string      // the clusters with three nodes
 	mesh     bool          // there is a third cluster, with direct links from and to both others
 	delay    time.Duration // between two clusters, one way
+	failback bool          // the way back from a failover is that command, not the single steps
 	// partitions are those of dc-a and dc-b. The seed draws them if they are 0.
 	partitions [2]int
 }
@@ -94,6 +96,7 @@ func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 			}
 		}()
 		d.ctx, d.keys, d.syncers = direct.WithNetwork(t.Context(), d.office.Dial), map[name]state{}, map[string][]*process{}
+		d.cut()
 		d.manual = d.readRunbook(filepath.Join(sure(root, err)(d), "deployments/manual/recovery.md"))
 		if address != "" {
 			d.kafka = d.bridgeTo(address)

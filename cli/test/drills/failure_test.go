@@ -73,7 +73,14 @@ func (d *drill) comeBack() {
 	if d.sentinel && d.isOpen(d.standby) {
 		d.Fatalf("%s takes a write after its return", d.standby)
 	}
-	d.run(d.command("close"))
+	d.closeByHand()
+}
+
+// closeByHand closes the old primary, unless failback is to do that.
+func (d *drill) closeByHand() {
+	if !d.failback {
+		d.run(d.command("close"))
+	}
 }
 
 // listLoss checks that loss names each key with unsent writes, and saves them. It returns the file.
@@ -174,17 +181,22 @@ func (d *drill) chooseByPlan() {
 	if d.run(diff, 0, 1).code == 0 {
 		return
 	}
+	d.editPlan(file, d.chosen)
+	d.run(d.command("zankv-repair apply"))
+}
+
+// editPlan takes either side of each key in a plan, and tells chosen whether that is the old primary's.
+func (d *drill) editPlan(file string, chosen func(n name, old bool)) {
 	plan := string(sure(os.ReadFile(file))(d))
 	for _, n := range d.names() {
 		line := regexp.MustCompile(`(?m)^take [AB]( ` + n.String() + ` (\d|none))`)
 		if side := pick(d, "A", "B"); line.MatchString(plan) {
 			plan = line.ReplaceAllString(plan, "take "+side+"$1")
 			d.tell("the operator takes %s of %s", side, n)
-			d.chosen(n, side == "A")
+			chosen(n, side == "A")
 		}
 	}
 	d.must(os.WriteFile(file, []byte(plan), 0o600))
-	d.run(d.command("zankv-repair apply"))
 }
 
 // chooseByConflicts takes one side of all diverged keys.
@@ -230,6 +242,10 @@ func (d *drill) rebuild(partitions int, fromBackup bool) {
 	if fromBackup {
 		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
 		d.run("restore --nodes "+d.standby.GRPC+" --data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)
+	}
+	if d.failback {
+		d.failBack(d.drawAnswers())
+		return
 	}
 	d.run(d.command("close"))
 	d.linkAll()

@@ -20,6 +20,10 @@ type handover struct {
 	moved     bool                 // the standby has taken a write
 	held      map[string]time.Time // until when each lock is certainly held
 	locks     int
+	// request is what the application sends besides locks. It reports whether a cluster took it.
+	request func(*cluster) bool
+	// deposed says that the standby is an old primary that may still be open. The application avoids it.
+	deposed bool
 }
 
 func (d *drill) prepareSwitch() *handover {
@@ -27,10 +31,15 @@ func (d *drill) prepareSwitch() *handover {
 		d.link(d.standby)
 	}
 	d.catchUp()
-	line := d.command("switchover")
+	h := d.newHandover(d.command("switchover"))
+	h.back, h.onlyLocks = h.forward+" --abort", d.oneIn(3)
+	return h
+}
+
+func (d *drill) newHandover(line string) *handover {
 	return &handover{
-		drill: d, forward: line, back: line + " --abort",
-		onlyLocks: d.oneIn(3), held: map[string]time.Time{}, locks: 1000 * d.next(),
+		drill: d, forward: line, held: map[string]time.Time{}, locks: 1000 * d.next(),
+		request: func(c *cluster) bool { return d.write(c, pick(d, d.counter(), pick(d, d.names()...))) },
 	}
 }
 
@@ -117,10 +126,10 @@ func (h *handover) serve(done func() bool) {
 			h.Fatal("the switch doesn't end")
 		}
 		for _, c := range h.clusters() {
-			if !h.lock(c, c.clients[0]) || h.onlyLocks {
+			if h.deposed && c == h.standby || !h.lock(c, c.clients[0]) || h.onlyLocks {
 				continue
 			}
-			if h.write(c, pick(h.drill, h.counter(), pick(h.drill, h.names()...))) {
+			if h.request(c) {
 				h.took(c)
 			}
 		}

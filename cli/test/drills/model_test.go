@@ -104,6 +104,8 @@ type model struct {
 	// After a failover, unsent has the old primary's state of each key with writes that it never sent, and
 	// shared the states that both clusters had before.
 	unsent, shared map[name]state
+	// trail has the old primary's state after each of a key's unsent writes.
+	trail map[name][]state
 	// strayed has a key's first unsent write, if the old primary took it after the failover.
 	strayed map[name]int
 }
@@ -114,7 +116,7 @@ func (m *model) next() int {
 }
 
 // cut is called when the standby has all writes so far, and gets no more.
-func (m *model) cut() { m.shared = maps.Clone(m.keys) }
+func (m *model) cut() { m.shared, m.trail = maps.Clone(m.keys), map[name][]state{} }
 
 func (m *model) failOver() {
 	m.unsent, m.keys, m.strayed = m.keys, maps.Clone(m.shared), map[name]int{}

@@ -37,6 +37,7 @@ type trap struct {
 	posts, calls int    // the call is that many writes to the network after that many POST requests
 	sent         bool   // the call is on its way when the mishap comes
 	from         string // the count begins with the first write that contains this
+	after        string // the count begins when the tool has printed this
 }
 
 func (d *drill) drawTrap(m mishap, posts int) *trap {
@@ -50,7 +51,7 @@ func (d *drill) drawTrap(m mishap, posts int) *trap {
 	return t
 }
 
-// run is an operator's switchover or failover.
+// run is an operator's switchover, failover or failback.
 type run struct {
 	*process
 	d      *drill
@@ -68,7 +69,11 @@ func (d *drill) operate(by *operator, from, to *cluster, line string, trap *trap
 	d.must(os.MkdirAll(by.dir, 0o700))
 	r := &run{d: d, by: by, out: d.story.of(by.dir), trap: trap}
 	r.host = pick(d, d.office, d.office, d.primary.Host, to.Host).Neighbour()
-	if verb := strings.Fields(line)[1]; verb == "switchover" || verb == "failover" {
+	switch verb := strings.Fields(line)[1]; verb {
+	case "failback":
+		line += fmt.Sprintf(" --dir %s/failback-%d", by.dir, d.failbacks)
+		fallthrough
+	case "switchover", "failover":
 		line += fmt.Sprintf(" --state %s/%s-%s-%s.json", by.dir, verb, from, to)
 	}
 	if trap != nil {
@@ -100,10 +105,10 @@ func (r *run) reaches(written []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.trap
-	if t == nil || !bytes.Contains(written, []byte(t.from)) {
+	if t == nil || !bytes.Contains(written, []byte(t.from)) || !strings.Contains(r.out.String(), t.after) {
 		return false
 	}
-	t.from = ""
+	t.from, t.after = "", ""
 	if t.posts > 0 && bytes.HasPrefix(written, []byte("POST ")) {
 		t.posts--
 	}

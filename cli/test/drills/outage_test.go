@@ -19,7 +19,7 @@ func (d *drill) outlast(begin outage) {
 	if s := d.status(); d.isOpen(d.standby) && (s.code != 1 || !strings.Contains(s.Namespaces[0].Next, " close ")) {
 		d.Fatalf("both clusters are open, but status doesn't advise to close one: %s", s)
 	}
-	d.run(d.command("close"))
+	d.closeByHand()
 	d.reconnect()
 	d.rejoinAtRandom()
 }
@@ -54,6 +54,9 @@ func (d *drill) cutOff(c *cluster) (end func()) {
 			if !d.stray(c) {
 				d.Fatalf("%s refuses a write, although it reaches no other cluster", c)
 			}
+		}
+		if d.failback {
+			d.strayWidely(c)
 		}
 		d.work(10)
 		cut(false)
@@ -91,8 +94,25 @@ func (d *drill) stray(old *cluster) bool {
 	if _, unsent := d.unsent[n]; !unsent {
 		d.strayed[n] = s.written
 	}
-	d.unsent[n] = s
+	d.unsent[n], d.trail[n] = s, append(d.trail[n], s)
 	return true
+}
+
+// strayWidely writes any keys in an old primary that has received nothing since the failover.
+func (d *drill) strayWidely(old *cluster) {
+	for range 16 {
+		pass(20 * time.Millisecond)
+		n := pick(d, d.names()...)
+		s, unsent := d.unsent[n]
+		if !unsent {
+			s = d.shared[n]
+		}
+		s, written := d.send(old, old.clients[n.db], n, s)
+		if !written {
+			d.Fatalf("%s refuses a write, although it reaches no other cluster", old)
+		}
+		d.unsent[n], d.trail[n] = s, append(d.trail[n], s)
+	}
 }
 
 // isOpen reports whether a cluster takes a write. The write leaves no trace.

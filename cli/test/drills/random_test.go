@@ -13,8 +13,8 @@ import (
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-// TestDrills runs consecutive seeds. The links of every fifth go through Kafka, and every third has Sentinel.
-// Each draws its other ingredients.
+// TestDrills runs consecutive seeds. The links of every fifth go through Kafka, every third has Sentinel, and
+// every second uses failback. Each draws its other ingredients.
 func TestDrills(t *testing.T) {
 	testkit.NeedsProcess(t)
 	start := sync.OnceValues(func() (*processes.Kafka, error) {
@@ -39,6 +39,9 @@ func TestDrills(t *testing.T) {
 	t.Run("death after the drain", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).dieAfterDrain)
 	})
+	t.Run("death after the commit", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
+	})
 	first := testkit.Seed(t)
 	for i := range uint64(testkit.Rounds(t, 5)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
@@ -54,7 +57,7 @@ func TestDrills(t *testing.T) {
 // drawSetup makes the expensive ingredients rare.
 func drawSetup(seed uint64, broker func() string) setup {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	s := setup{broker: broker, sentinel: seed%3 == 0, mesh: broker == nil && rng.IntN(4) == 0}
+	s := setup{broker: broker, sentinel: seed%3 == 0, failback: seed%2 == 0, mesh: broker == nil && rng.IntN(4) == 0}
 	s.delay = []time.Duration{0, 50 * time.Millisecond, 50 * time.Millisecond, 300 * time.Millisecond}[rng.IntN(4)]
 	for _, id := range []string{"dc-a", "dc-b"} {
 		if rng.IntN(7) == 0 {
@@ -70,7 +73,7 @@ func (d *drill) atRandom() {
 	}
 	d.work(80)
 	procedures := 5
-	if d.mesh || d.large != nil {
+	if d.mesh || d.large != nil || d.failback {
 		procedures = 3
 	}
 	for done := 0; done < procedures || !d.standby.alive(); done++ {
@@ -134,8 +137,12 @@ func (d *drill) recoverAtRandom() {
 		d.rebuild(partitions, d.hasBackup && !d.oneIn(4))
 	case 4:
 		d.forget()
-		d.doubtShared()
 		d.comeBack()
+		if d.failback { // lists that only the primary has changed may diverge too, so the runbook takes its side
+			d.failBack(answers{forgotten: true, diverged: d.primary.ID, stays: d.oneIn(2), kills: 2})
+			return
+		}
+		d.doubtShared()
 		d.reunite(pick(d, d.chooseByPlan, d.chooseByConflicts))
 	default:
 		d.comeBack()
@@ -143,8 +150,12 @@ func (d *drill) recoverAtRandom() {
 	}
 }
 
-// rejoinAtRandom goes on with an old primary that is back and closed.
+// rejoinAtRandom goes on with an old primary that is back.
 func (d *drill) rejoinAtRandom() {
+	if d.failback {
+		d.failBack(d.drawAnswers())
+		return
+	}
 	if d.listLoss(); d.oneIn(2) {
 		d.replay(d.command("loss --nodes") + " --replay")
 	}
@@ -154,6 +165,7 @@ func (d *drill) rejoinAtRandom() {
 // salvage lets the old primary run just long enough for an export, and replays the file.
 func (d *drill) salvage() {
 	d.comeBack()
+	d.run(d.command("close"))
 	file := d.listLoss()
 	d.stop(d.standby)
 	d.replay(strings.Replace(d.command("--replay"), "unsent.jsonl", file, 1))
@@ -169,13 +181,15 @@ func TestRunbook(t *testing.T) {
 			func() { d.backUp(); d.comeBack(); d.listLoss(); d.reunite(d.chooseByPlan) },
 			func() { d.comeBack(); d.listLoss(); d.reunite(d.chooseByConflicts) },
 			func() { d.salvage(); d.forget(); d.rebuild(2, true) },
+			func() { d.failback = true; d.rebuild(d.standby.Partitions, true) },
 		} {
 			d.work(60)
 			d.failOver()
 			d.changeUsers()
 			pass(shortLife)
-			way()
-			d.switchWith((*handover).undisturbed)
+			if way(); !d.failback {
+				d.switchWith((*handover).undisturbed)
+			}
 			d.verify()
 		}
 		d.verifyTidy()

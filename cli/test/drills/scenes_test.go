@@ -137,7 +137,11 @@ func (d *drill) dieInSwitch(trap *trap) {
 	d.run(d.command("close"))
 	cleanUp()
 	d.reconnect()
-	d.reunite(d.chooseByPlan)
+	if d.failback {
+		d.failBack(d.drawAnswers())
+	} else {
+		d.reunite(d.chooseByPlan)
+	}
 }
 
 // dieAfterDrain lets the primary die while a switch has paused its changefeed. The failover has to continue it.
