@@ -45,7 +45,8 @@ func TestDistantRepair(t *testing.T) {
 			play(t, 1, setup{delay: farAway, partitions: [2]int{partitions, partitions}}, func(d *drill) {
 				d.divergeLists(keys)
 				for i, c := range d.clusters() {
-					line := fmt.Sprintf("zankv-repair conflicts apply --no-confirm --nodes %s --other %s %s", d.primary.GRPC,
+					line := fmt.Sprintf("zankv-repair conflicts apply --no-confirm --nodes %s --other %s %s",
+						d.primary.GRPC,
 						d.standby.GRPC, []string{"--table cart --prefer there", "--all --prefer here"}[i])
 					began := time.Now()
 					d.finish(d.spawnOn(c.Host.Neighbour().Dial, &screen{}, line))

@@ -29,7 +29,8 @@ func applyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "apply",
 		Usage: "apply a repair plan from diff, so that its keys are equal in both clusters",
-		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] [--undo FILE] [--dry-run] [--no-confirm] [--json]\n" +
+		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] " +
+			"[--undo FILE] [--dry-run] [--no-confirm] [--json]\n" +
 			"zankv-repair apply FILE.undo --print [--a HOST:GRPC[,…]] [--json]",
 		Description: `Writes each key in one cluster, as a client would, and waits until the syncer has replicated
 it to the other one. Taking the side that gets the writes always succeeds, and loses no write of its clients. Any
@@ -126,7 +127,8 @@ func (a *applying) carryOut(further []int) error {
 			"the plan was already applied; %s undoes it", path)
 	}
 	o := apply.Options{
-		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo, Report: a.showLeft,
+		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo,
+		Report: a.showLeft,
 	}
 	for _, number := range further {
 		d, err := a.sides.Database(c.Context, number, a.through)
@@ -139,7 +141,8 @@ func (a *applying) carryOut(further []int) error {
 		return err
 	}
 	if c.Bool("json") {
-		err = feeds.JSONLine(c.App.Writer, map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": path})
+		err = feeds.JSONLine(c.App.Writer,
+			map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": path})
 	} else {
 		_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: "+
 			"zankv-repair apply %s\n", term.Count(r.Written, "key"), r.Equal, r.Left, path)

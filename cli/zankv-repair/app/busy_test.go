@@ -61,11 +61,12 @@ func TestKeepUnderWrites(t *testing.T) {
 		unsent, count string
 		busy          func(n int) []any
 	}{
-		"list":   {"rpush list unsent", "llen list", func(n int) []any { return []any{"rpush", "list", n} }},
-		"stream": {"xadd stream 1-1 f unsent", "xlen stream", func(n int) []any { return []any{"xadd", "stream", "*", "f", n} }},
-		"zset":   {"zadd zset 0.5 0", "zcard zset", func(n int) []any { return []any{"zadd", "zset", n, n} }},
-		"hash":   {"sadd hash unsent", "hlen hash", func(n int) []any { return []any{"hset", "hash", n, n} }},
-		"set":    {"hset set f unsent", "scard set", func(n int) []any { return []any{"sadd", "set", n} }},
+		"list": {"rpush list unsent", "llen list", func(n int) []any { return []any{"rpush", "list", n} }},
+		"stream": {"xadd stream 1-1 f unsent", "xlen stream",
+			func(n int) []any { return []any{"xadd", "stream", "*", "f", n} }},
+		"zset": {"zadd zset 0.5 0", "zcard zset", func(n int) []any { return []any{"zadd", "zset", n, n} }},
+		"hash": {"sadd hash unsent", "hlen hash", func(n int) []any { return []any{"hset", "hash", n, n} }},
+		"set":  {"hset set f unsent", "scard set", func(n int) []any { return []any{"sadd", "set", n} }},
 	}
 	for _, way := range []string{"here", "there", "plan"} {
 		t.Run(way, func(t *testing.T) {
@@ -81,7 +82,8 @@ func TestKeepUnderWrites(t *testing.T) {
 			}
 			w.link(t)
 			for _, s := range []*pairtest.Side{w.A, w.B} {
-				testkit.Eventually(t, "the keys have diverged in "+s.ID, func() bool { return divergedIn(t, s) == len(keys) })
+				testkit.Eventually(t, "the keys have diverged in "+s.ID,
+					func() bool { return divergedIn(t, s) == len(keys) })
 			}
 			undo := filepath.Join(t.TempDir(), "undo")
 			switch all := "conflicts apply --all --no-confirm --undo " + undo + " --prefer " + way; way {
@@ -91,7 +93,8 @@ func TestKeepUnderWrites(t *testing.T) {
 				must(t, all+" --nodes "+w.A.GRPC+" --other "+w.B.GRPC)
 			default:
 				command(t, "diff --prefer B --a "+w.A.GRPC+" --b "+w.B.GRPC+" --plan "+undo+".plan")
-				if got := must(t, "apply --no-confirm --json --undo "+undo+" "+undo+".plan"); !strings.Contains(got, `"written":5`) {
+				if got := must(t, "apply --no-confirm --json --undo "+undo+" "+undo+".plan"); !strings.Contains(got,
+					`"written":5`) {
 					t.Error(got)
 				}
 			}
@@ -121,10 +124,12 @@ func TestLeftKeyIsNoSuccess(t *testing.T) {
 	command(t, "diff --prefer A --a "+w.A.GRPC+" --b "+w.B.GRPC+" --plan "+file)
 	do(t, w.B, "rpush busy later")
 	r := command(t, "apply --no-confirm "+file)
-	if r.code != 6 || !strings.Contains(r.stdout, `"busy": it was changed since`) || strings.Contains(r.stderr, "purge") {
+	if r.code != 6 || !strings.Contains(r.stdout, `"busy": it was changed since`) ||
+		strings.Contains(r.stderr, "purge") {
 		t.Errorf("%+v", r)
 	}
-	if got := do(t, w.B, "lrange busy 0 -1") + do(t, w.B, "lrange calm 0 -1"); got != "[from-dc-b later][from-dc-a]" || divergedIn(t, w.B) != 1 {
+	if got := do(t, w.B, "lrange busy 0 -1") + do(t, w.B, "lrange calm 0 -1"); got != "[from-dc-b later][from-dc-a]" ||
+		divergedIn(t, w.B) != 1 {
 		t.Error(got)
 	}
 }
@@ -139,9 +144,11 @@ func TestKeepChangesNothing(t *testing.T) {
 		"xgroup create empty g $ mkstream")
 	read := make(chan error)
 	go func() {
-		read <- s.Client.XReadGroup(t.Context(), &redis.XReadGroupArgs{Group: "g", Consumer: "c", Streams: []string{"stream", ">"}}).Err()
+		read <- s.Client.XReadGroup(t.Context(),
+			&redis.XReadGroupArgs{Group: "g", Consumer: "c", Streams: []string{"stream", ">"}}).Err()
 	}()
-	testkit.Eventually(t, "the reader is blocked", func() bool { return strings.Contains(do(t, s, "info clients"), "blocked_clients:1") })
+	testkit.Eventually(t, "the reader is blocked",
+		func() bool { return strings.Contains(do(t, s, "info clients"), "blocked_clients:1") })
 	for _, key := range strings.Fields("string distant bitmap hll json hash zset stream empty absent") {
 		before := dumped(t, s, key)
 		now, err := apply.Read(t.Context(), s.Client, []byte(key))
@@ -173,7 +180,8 @@ func TestOversizedKeys(t *testing.T) {
 	}
 	for i := range 5 {
 		part := strings.Repeat("x", 13<<20)
-		err := errors.Join(w.B.Client.RPush(t.Context(), "large", part).Err(), w.B.Client.HSet(t.Context(), "hash", i, part).Err())
+		err := errors.Join(w.B.Client.RPush(t.Context(), "large", part).Err(),
+			w.B.Client.HSet(t.Context(), "hash", i, part).Err())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,12 +190,14 @@ func TestOversizedKeys(t *testing.T) {
 	pairtest.AllArrives(t, w.A, w.B)
 	at := " --nodes " + w.B.GRPC
 	r := command(t, "conflicts apply --all --prefer here --no-confirm --json --other "+w.A.GRPC+at+" --key large")
-	if r.code != 6 || !strings.Contains(r.stdout, `"key":"large","left":"it is larger than max_event_bytes`) || do(t, w.B, "llen large") != "6" {
+	if r.code != 6 || !strings.Contains(r.stdout, `"key":"large","left":"it is larger than max_event_bytes`) ||
+		do(t, w.B, "llen large") != "6" {
 		t.Errorf("%+v", r)
 	}
 	undo := filepath.Join(t.TempDir(), "undo")
 	must(t, fmt.Sprint("conflicts apply --side there --undo ", undo, at, " ", rowOf(t, w.B, "hash", "")["id"]))
-	if saved, _ := os.ReadFile(undo); do(t, w.B, "hget hash f") != "dc-a" || !strings.Contains(string(saved), `HGET "hash" "f" was "dc-b"`) {
+	if saved, _ := os.ReadFile(undo); do(t, w.B, "hget hash f") != "dc-a" ||
+		!strings.Contains(string(saved), `HGET "hash" "f" was "dc-b"`) {
 		t.Errorf("the field is %s, and the undo file has %.500s", do(t, w.B, "hget hash f"), saved)
 	}
 }
@@ -199,14 +209,44 @@ func TestReplayTwice(t *testing.T) {
 		"lpop list; rpush list c d; rpop popped; lpop emptied; hset hash f 1; hdel hash g; del removed; pexpireat expiry 4102444800000;"+
 			"sadd set b; zincrby zset 1 a; incr string; setbit bitmap 9000 1; json.set json $ [1]; rpush later a")
 	words := "loss --replay --by-key --no-confirm --nodes " + w.A.GRPC + " --survivor " + w.B.GRPC
-	if r := command(t, words); r.code != 0 || !strings.Contains(r.stdout, `"list"  list, 2 writes`) || !strings.HasSuffix(r.stdout, "sent the writes of 12 keys, and skipped those of 0\n") {
+	if r := command(t, words); r.code != 0 || !strings.Contains(r.stdout, `"list"  list, 2 writes`) ||
+		!strings.HasSuffix(r.stdout, "sent the writes of 12 keys, and skipped those of 0\n") {
 		t.Fatalf("%+v", r)
 	}
-	if r := command(t, words); r.code != 0 || !strings.HasSuffix(r.stdout, "of 0 keys, and skipped those of 0; dc-b already has those of 12\n") {
+	if r := command(t, words); r.code != 0 ||
+		!strings.HasSuffix(r.stdout, "of 0 keys, and skipped those of 0; dc-b already has those of 12\n") {
 		t.Errorf("%+v", r)
 	}
 	do(t, w.B, "rpush later a")
-	if r := command(t, words); r.code != 1 || strings.Count(r.stdout, "has a later write") != 1 || do(t, w.B, "lrange list 0 -1") != "[b c d]" {
+	if r := command(t, words); r.code != 1 || strings.Count(r.stdout, "has a later write") != 1 ||
+		do(t, w.B, "lrange list 0 -1") != "[b c d]" {
 		t.Errorf("%+v", r)
 	}
+}
+
+// One row is resolved like many. The winner's other members have reached the loser since the conflict.
+func TestKeepOneKey(t *testing.T) {
+	t.Parallel()
+	w := failOver(t, "", "zadd z 1 m; rpush l a")
+	w.A.SetClosed(t, true)
+	doAll(t, w.B, "zadd z 2 m; rpush l b")
+	w.link(t)
+	pairtest.AllArrives(t, w.B, w.A)
+	testkit.Eventually(t, "the keys have diverged", func() bool { return divergedIn(t, w.B) == 2 })
+	do(t, w.B, "zadd z 3 later")
+	pairtest.AllArrives(t, w.B, w.A)
+	must(t, fmt.Sprint("conflicts apply --side there --nodes ", w.A.GRPC, " --other ", w.B.GRPC, " ",
+		rowOf(t, w.A, "z", "--diverged")["id"]))
+
+	do(t, w.B, "rpush l later")
+	id := fmt.Sprint(rowOf(t, w.B, "l", "--diverged")["id"])
+	r := command(t, "conflicts apply --side there --nodes "+w.B.GRPC+" --other "+w.A.GRPC+" "+id)
+	if r.code != 3 || strings.Contains(r.stderr, "purge") {
+		t.Errorf("the open cluster's later write: %+v", r)
+	}
+	undo := undoFile.FindStringSubmatch(command(t, "conflicts apply --side here --nodes "+w.B.GRPC+" "+id).stderr)
+	if undo == nil || command(t, "apply --print "+undo[1]).stdout != "RPUSH \"l\" \"a\"\n" {
+		t.Errorf("without --other, the loser isn't saved: %q", undo)
+	}
+	w.wantInBoth(t, map[string]string{"zrange z 0 -1 withscores": "[m 2 later 3]", "lrange l 0 -1": "[b later]"})
 }

@@ -51,7 +51,8 @@ func (w *failedOver) link(t *testing.T) {
 // failback runs the command, which must exit with a code. It returns the keys, flags and files of its lines by state.
 func (w *failedOver) failback(t *testing.T, code int, flags string) (map[string][]string, string) {
 	t.Helper()
-	r := command(t, fmt.Sprintf("failback --timeout 2m --json --from %s --to %s --dir %s --state %[3]s.json %s", w.B.GRPC, w.A.GRPC, w.dir, flags))
+	r := command(t, fmt.Sprintf("failback --timeout 2m --json --from %s --to %s --dir %s --state %[3]s.json %s",
+		w.B.GRPC, w.A.GRPC, w.dir, flags))
 	if r.code != code {
 		t.Fatalf("failback %s: exit code %d, want %d:\n%s%s", flags, r.code, code, r.stdout, r.stderr)
 	}
@@ -90,7 +91,8 @@ func (w *failedOver) wantInBoth(t *testing.T, replies map[string]string) {
 // dc-a dies with unsent writes. Its queue diverges while the application keeps pushing to dc-b's.
 func TestFailback(t *testing.T) {
 	t.Parallel()
-	w := failOver(t, "rpush jobs first; rpush gone first; set older 0", "rpush jobs unsent; rpush gone unsent; set older a; set only a")
+	w := failOver(t, "rpush jobs first; rpush gone first; set older 0",
+		"rpush jobs unsent; rpush gone unsent; set older a; set only a")
 	doAll(t, w.B, "set older b; del gone")
 	stop := pushing(t, w.B, "jobs")
 
@@ -101,11 +103,13 @@ func TestFailback(t *testing.T) {
 	}
 
 	_, text = w.failback(t, 5, "--timeout 5s")
-	if !strings.Contains(text, "zankv-cdc sync --source "+w.A.GRPC+" --target "+w.B.GRPC) || !pairtest.ClosedTo(t, w.A) {
+	if !strings.Contains(text, "zankv-cdc sync --source "+w.A.GRPC+" --target "+w.B.GRPC) ||
+		!pairtest.ClosedTo(t, w.A) {
 		t.Errorf("it doesn't close dc-a, and name the missing syncer:\n%s", text)
 	}
 	exports, _ := filepath.Glob(w.dir + "/*.jsonl")
-	if r := command(t, "loss --by-key --survivor "+w.B.GRPC+" --file "+strings.Join(exports, " ")); !strings.Contains(r.stdout, `"only"  string, 1 write`) {
+	if r := command(t, "loss --by-key --survivor "+w.B.GRPC+" --file "+strings.Join(exports,
+		" ")); !strings.Contains(r.stdout, `"only"  string, 1 write`) {
 		t.Errorf("the export: %+v", r)
 	}
 
@@ -118,7 +122,8 @@ func TestFailback(t *testing.T) {
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
 		t.Error("the clients weren't switched back")
 	}
-	w.wantInBoth(t, map[string]string{"llen jobs": fmt.Sprint(1 + pushed), "mget older only": "[b a]", "exists gone": "0"})
+	w.wantInBoth(t, map[string]string{"llen jobs": fmt.Sprint(1 + pushed), "mget older only": "[b a]",
+		"exists gone": "0"})
 	lines := strings.Split(strings.TrimSpace(command(t, "apply --print "+w.dir+"/default.undo").stdout), "\n")
 	if slices.Sort(lines); fmt.Sprint(lines) != `[RPUSH "gone" "first" RPUSH "gone" "unsent" RPUSH "jobs" "unsent"]` {
 		t.Errorf("the saved entries are %q", lines)
@@ -133,8 +138,10 @@ func TestFailback(t *testing.T) {
 func TestFailbackAsksAboutLaterWrites(t *testing.T) {
 	t.Parallel()
 	for winner, want := range map[string]map[string]string{
-		"dc-b": {"mget string removed": "[b <nil>]", "hgetall field": "[f b]", "hgetall whole": "[early b late b]", "pttl expiry": "-1"},
-		"dc-a": {"mget string removed": "[a a]", "hgetall field": "[f a]", "hgetall whole": "[late b]", "pexpiretime expiry": "4102444800000"},
+		"dc-b": {"mget string removed": "[b <nil>]", "hgetall field": "[f b]", "hgetall whole": "[early b late b]",
+			"pttl expiry": "-1"},
+		"dc-a": {"mget string removed": "[a a]", "hgetall field": "[f a]", "hgetall whole": "[late b]",
+			"pexpiretime expiry": "4102444800000"},
 	} {
 		t.Run(winner, func(t *testing.T) {
 			t.Parallel()
@@ -157,7 +164,8 @@ func TestFailbackAsksAboutLaterWrites(t *testing.T) {
 
 			w.failback(t, 0, "--standby --contested "+winner)
 			w.wantInBoth(t, want)
-			w.wantInBoth(t, map[string]string{"hgetall apart": "[f b g a]", "get covered": "b", "hgetall before": "[g b]"})
+			w.wantInBoth(t, map[string]string{"hgetall apart": "[f b g a]", "get covered": "b",
+				"hgetall before": "[g b]"})
 			if !pairtest.ClosedTo(t, w.A) {
 				t.Error("the standby is open")
 			}
@@ -209,7 +217,8 @@ func TestFailbackRefuses(t *testing.T) {
 	t.Parallel()
 	w := failOver(t, "", "")
 	swapped := &failedOver{&pairtest.Pair{A: w.B, B: w.A}, w.dir}
-	if _, text := swapped.failback(t, 3, ""); !strings.Contains(text, "dc-b was opened later") || pairtest.ClosedTo(t, w.B) {
+	if _, text := swapped.failback(t, 3, ""); !strings.Contains(text, "dc-b was opened later") ||
+		pairtest.ClosedTo(t, w.B) {
 		t.Error(text)
 	}
 	w.failback(t, 2, "--diverged dc-c")

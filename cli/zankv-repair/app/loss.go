@@ -24,9 +24,10 @@ import (
 
 func lossCommand() *cli.Command {
 	return &cli.Command{
-		Name:      "loss",
-		Usage:     "list unreplicated writes: those that a cluster acknowledged and the survivor never received",
-		UsageText: "zankv-repair loss --nodes HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] [--by-key] [--replay] [--json]",
+		Name:  "loss",
+		Usage: "list unreplicated writes: those that a cluster acknowledged and the survivor never received",
+		UsageText: "zankv-repair loss --nodes HOST:GRPC[,…]|--file FILE --survivor HOST:GRPC[,…] " +
+			"[--by-key] [--replay] [--json]",
 		Description: `Prints a line for each write. If the survivor has a later write of the same string, field,
 member or expiry, that write supersedes it, and the line says so. A running syncer from the cluster to the survivor
 delivers the missing writes in the meantime; pause it to see all of them. --by-key prints a line for each key instead.

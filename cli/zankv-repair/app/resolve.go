@@ -217,7 +217,8 @@ func resolveRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *cl
 		return err
 	}
 	o, shown := group[0], settled{row: row, elsewhere: r.closed}
-	if side == conflicts.There && !o.Same && !c.Bool("force") && o.Entry.A.Time > lastConflict(row) {
+	changed := o.Entry.A.Time > lastConflict(row) && o.Entry.A.Cluster != source(row)
+	if side == conflicts.There && changed && !o.Same && !c.Bool("force") {
 		return failure.New(failure.Refused, "check the key, and add --force to overwrite it",
 			"key %.80q was changed since: it was written here at about %s, the conflict was at %s", row.Key(),
 			term.Time(o.Entry.A.Time), term.Time(lastConflict(row)))
@@ -230,10 +231,11 @@ func resolveRow(ctx context.Context, c *cli.Context, log *conflicts.Log, row *cl
 	case shown.commands == nil:
 		shown.purged, err = r.pairs[log.Database].Forget(ctx, group, r.began.UnixNano(), false)
 	default:
-		shown.undo, err = r.resolve(ctx, apply.Lines([]*plan.Entry{o.Entry}), func(all []*apply.Outcome, n uint64) error {
-			o, shown.commands, shown.written, shown.purged = all[0], all[0].Commands, true, n
-			return nil
-		})
+		shown.undo, err = r.resolve(ctx, apply.Lines([]*plan.Entry{o.Entry}),
+			func(all []*apply.Outcome, n uint64) error {
+				o, shown.commands, shown.written, shown.purged = all[0], all[0].Commands, true, n
+				return nil
+			})
 	}
 	switch {
 	case err != nil:

@@ -40,13 +40,17 @@ func TestApplyMany(t *testing.T) {
 	w := pairtest.New(t)
 	diverge(t, w, "jobs:1", "jobs:2", "work:1", "work:2")
 	words := "conflicts apply --cluster " + w.A.GRPC + " --other " + w.B.GRPC
-	if r := command(t, words+" --prefer newest --all"); r.code != 2 || !strings.Contains(r.stderr, "Resolve 4 keys") || strings.Count(r.stdout, "there, dc-b") != 4 {
+	if r := command(t, words+" --prefer newest --all"); r.code != 2 || !strings.Contains(r.stderr, "Resolve 4 keys") ||
+		strings.Count(r.stdout, "there, dc-b") != 4 {
 		t.Errorf("unconfirmed: %+v", r)
 	}
-	if got := must(t, words+" --prefer here --table jobs --dry-run"); !strings.Contains(got, "would resolve 2 keys") || !strings.Contains(got, "here, dc-a") || strings.Contains(got, "work") {
+	if got := must(t, words+" --prefer here --table jobs --dry-run"); !strings.Contains(got, "would resolve 2 keys") ||
+		!strings.Contains(got, "here, dc-a") || strings.Contains(got, "work") {
 		t.Error(got)
 	}
-	if got := must(t, words+" --prefer here --table jobs --dry-run --json"); strings.Count(got, `"side":"here","written":false`) != 2 || !strings.Contains(got, `"RESTORE","jobs:1"`) || !strings.Contains(got, `"keys":2`) {
+	if got := must(t, words+" --prefer here --table jobs --dry-run --json"); strings.Count(got,
+		`"side":"here","written":false`) != 2 || !strings.Contains(got, `"RESTORE","jobs:1"`) ||
+		!strings.Contains(got, `"keys":2`) {
 		t.Error(got)
 	}
 	if n := divergedIn(t, w.A); n != 4 {
@@ -59,8 +63,10 @@ func TestApplyMany(t *testing.T) {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		for key, want := range map[string]string{"jobs:1": "[from-dc-a]", "jobs:2": "[from-dc-a]", "work:1": "[from-dc-b]", "work:2": "[from-dc-b]"} {
-			testkit.Eventually(t, key+" is settled in "+s.ID, func() bool { return do(t, s, "lrange "+key+" 0 -1") == want })
+		for key, want := range map[string]string{"jobs:1": "[from-dc-a]", "jobs:2": "[from-dc-a]",
+			"work:1": "[from-dc-b]", "work:2": "[from-dc-b]"} {
+			testkit.Eventually(t, key+" is settled in "+s.ID,
+				func() bool { return do(t, s, "lrange "+key+" 0 -1") == want })
 		}
 		testkit.Eventually(t, "no key is diverged in "+s.ID, func() bool { return divergedIn(t, s) == 0 })
 	}
@@ -84,7 +90,8 @@ func TestApplyWhereClosed(t *testing.T) {
 		t.Error(got)
 	}
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		testkit.Eventually(t, "jobs is settled in "+s.ID, func() bool { return do(t, s, "lrange jobs 0 -1") == "[from-dc-b]" && divergedIn(t, s) == 1 })
+		testkit.Eventually(t, "jobs is settled in "+s.ID,
+			func() bool { return do(t, s, "lrange jobs 0 -1") == "[from-dc-b]" && divergedIn(t, s) == 1 })
 	}
 	w.B.SetClosed(t, false)
 	do(t, w.A, "lset same 0 x")
@@ -131,7 +138,9 @@ func TestFirstWayBack(t *testing.T) {
 				}
 				key := fmt.Sprint(client, ":", n%50)
 				for _, line := range []string{
-					"set s%s " + fmt.Sprint(n), "hset h%s f " + fmt.Sprint(n), "rpush l%s x", "sadd m%s " + fmt.Sprint(n), "zadd z%s " + fmt.Sprint(n) + " x", "setbit b%s " + fmt.Sprint(n) + " 1", "del d%s", "rpush d%s x",
+					"set s%s " + fmt.Sprint(n), "hset h%s f " + fmt.Sprint(n), "rpush l%s x",
+					"sadd m%s " + fmt.Sprint(n), "zadd z%s " + fmt.Sprint(n) + " x",
+					"setbit b%s " + fmt.Sprint(n) + " 1", "del d%s", "rpush d%s x",
 				} {
 					do(t, a, strings.Replace(line, "%s", key, 1))
 				}
@@ -175,7 +184,8 @@ func TestCounters(t *testing.T) {
 	pairtest.Carry(t, w.A, w.B)
 	pairtest.Carry(t, w.B, w.A)
 	for _, s := range []*pairtest.Side{w.A, w.B} {
-		testkit.Eventually(t, "both counts are in "+s.ID, func() bool { return do(t, s, "hvals hits") == "[7 3]" && do(t, s, "get visits") == "3" })
+		testkit.Eventually(t, "both counts are in "+s.ID,
+			func() bool { return do(t, s, "hvals hits") == "[7 3]" && do(t, s, "get visits") == "3" })
 		testkit.Eventually(t, "both scores are in "+s.ID, func() bool {
 			return do(t, s, "zunion 2 {pages}:dc-a {pages}:dc-b withscores") == "[home 10]"
 		})

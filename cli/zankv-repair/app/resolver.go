@@ -90,7 +90,8 @@ func (r *resolver) identify(other string) error {
 }
 
 func wrongOther(got, want string) error {
-	return failure.New(failure.Invalid, "name nodes of "+want, "--other is cluster %s, but this came from %s", got, want)
+	return failure.New(failure.Invalid, "name nodes of "+want, "--other is cluster %s, but this came from %s", got,
+		want)
 }
 
 // route chooses the cluster that gets the writes: the open one. Of two open ones it prefers the winner, because

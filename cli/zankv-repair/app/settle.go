@@ -186,7 +186,8 @@ func (a *settled) show(c *cli.Context) error {
 	case a.commands == nil:
 		said = append(said, "nothing to write: the key already has that content")
 	case a.written && a.elsewhere:
-		said = append(said, "wrote in the other cluster, because clients may not write to this one: "+written(a.commands))
+		said = append(said, "wrote in the other cluster, because clients may not write to this one: "+
+			written(a.commands))
 	case a.written:
 		said = append(said, "wrote "+written(a.commands))
 	default:

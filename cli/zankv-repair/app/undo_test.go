@@ -115,7 +115,8 @@ func TestUndoConflicts(t *testing.T) {
 		file, lost := settle(t, "changed")
 		do(t, w.A, "hset changed other later")
 		r := command(t, "apply --no-confirm "+file)
-		if r.code != 6 || !strings.Contains(r.stdout, "it was changed since") || do(t, w.A, "hget changed other") != "later" {
+		if r.code != 6 || !strings.Contains(r.stdout, "it was changed since") ||
+			do(t, w.A, "hget changed other") != "later" {
 			t.Errorf("%+v", r)
 		}
 

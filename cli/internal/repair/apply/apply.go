@@ -246,7 +246,8 @@ func (r *run) heldBack(ctx context.Context, lines []*Outcome) ([]*Outcome, error
 	for _, d := range differ {
 		if from, to := r.sides.live()[r.Through], r.sides.live()[1-r.Through]; d.Unsent[r.Through] {
 			return nil, failure.New(failure.Unavailable,
-				fmt.Sprintf("start it, and run the command again: zankv-cdc sync --source %s --target %s", from.Peer, to.Peer),
+				fmt.Sprintf("start it, and run the command again: zankv-cdc sync --source %s --target %s", from.Peer,
+					to.Peer),
 				"keys are written in %s, but no syncer carries them to %s", from.Cluster(), to.Cluster())
 		}
 	}

@@ -88,7 +88,8 @@ func Batches(ctx context.Context, keys [][]byte, clients []*redis.Client, do fun
 			continue
 		}
 		group.Go(func() error {
-			replies[c] = pipeline(ctx, client, len(keys), func(i int) [][]any { // only STRLEN sees a sparse bitmap's size
+			// Only STRLEN sees the size of a sparse bitmap.
+			replies[c] = pipeline(ctx, client, len(keys), func(i int) [][]any {
 				return [][]any{{"MEMORY", "USAGE", keys[i], "SAMPLES", 1000}, {"STRLEN", keys[i]}}
 			})
 			return nil

@@ -32,7 +32,8 @@ func TestLackingItems(t *testing.T) {
 }
 
 func TestLineQuotesAsRedisCLI(t *testing.T) {
-	if got, want := NewCommand("RPUSH", "a b", "\"\\\n\xffé", "").Line(), `RPUSH "a b" "\"\\\x0a\xff\xc3\xa9" ""`; got != want {
+	if got, want := NewCommand("RPUSH", "a b", "\"\\\n\xffé", "").Line(),
+		`RPUSH "a b" "\"\\\x0a\xff\xc3\xa9" ""`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -52,7 +52,8 @@ func (s *Sides) live() [2]*contents.Live { return [2]*contents.Live{s.A, s.B} }
 func Carried(ctx context.Context, from, to *contents.Live) error {
 	reach, err := to.Reach(ctx)
 	if err == nil && !reach.Knows(from.Cluster()) {
-		err = failure.New(failure.Refused, fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s", from.Peer, to.Peer),
+		err = failure.New(failure.Refused,
+			fmt.Sprintf("start one: zankv-cdc sync --source %s --target %s", from.Peer, to.Peer),
 			"the writes go into %s, and no syncer has ever carried its changes to %s", from.Cluster(), to.Cluster())
 	}
 	return err
@@ -80,5 +81,6 @@ func Open(ctx context.Context, sides [2]*contents.Live) (int, error) {
 	case open[1]:
 		return 1, nil
 	}
-	return 0, failure.New(failure.Refused, "let clients write to one of them: POST /synceronly?enable=false", "clients can write neither to %s nor to %s", sides[0].Cluster(), sides[1].Cluster())
+	return 0, failure.New(failure.Refused, "let clients write to one of them: POST /synceronly?enable=false",
+		"clients can write neither to %s nor to %s", sides[0].Cluster(), sides[1].Cluster())
 }

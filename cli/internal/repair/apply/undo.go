@@ -178,7 +178,8 @@ func (u *Undo) write(text []byte) error {
 // entry returns the put line of a change.
 func (u *Undo) entry(c *Change) *plan.Entry {
 	e := &plan.Entry{
-		Choice: plan.Put, Key: c.Key, Database: u.Database, Sum: unknownSum, ExpireAt: c.Lost.ExpireAt, Dump: c.Lost.Dump,
+		Choice: plan.Put, Key: c.Key, Database: u.Database, Sum: unknownSum, ExpireAt: c.Lost.ExpireAt,
+		Dump: c.Lost.Dump,
 	}
 	if c.whole != nil {
 		e.Sum = c.whole.sum()
@@ -269,8 +270,10 @@ func (u *Undo) strike(changes []*Change) error {
 
 func (u *Undo) name(key []byte) string { return (&plan.Entry{Key: key, Database: u.Database}).Name() }
 
-// has reports whether a key was saved since the last done line.
-func (u *Undo) has(key []byte) bool { return u != nil && u.recent[u.name(key)] != saved{} }
+// has reports whether a run of the plan has saved a key since the last done line.
+func (u *Undo) has(key []byte) bool {
+	return u != nil && u.plan != "" && u.recent[u.name(key)] != saved{}
+}
 
 // wrote reports whether an earlier run of the plan has written this content of a key, and then ended.
 func (u *Undo) wrote(key []byte, c *Content) bool {

@@ -77,7 +77,8 @@ func Write(ctx context.Context, client *redis.Client, undo *Undo, changes ...*Ch
 			c.Err, failed = err, cmp.Or(failed, err)
 		case refused(err) && strings.Contains(err.Error(), "NOPERM"):
 			c.Err, failed = err, cmp.Or[error](failed, failure.New(failure.Refused,
-				"let the user run EVAL, DUMP, RESTORE and the commands that write the key", "key %.80q: %w", c.Key, err))
+				"let the user run EVAL, DUMP, RESTORE and the commands that write the key", "key %.80q: %w", c.Key,
+				err))
 		case refused(err) && exceedsLimit(err):
 			c.Err = err
 		default: // it may be written, so the undo file keeps its line

@@ -242,8 +242,10 @@ func TestDigest(t *testing.T) {
 func TestMeanwhile(t *testing.T) {
 	long := strings.Repeat("x", 100)
 	rec := conflict.Record{
-		Register: conflict.RegisterElement, Sub: []byte("f"), Op: event.OpHSet, Rule: conflict.RuleTimestamp, Action: conflict.Ignore, Key: []byte("v"),
-		Here: field("old"), There: conflict.Side{Exists: true, Type: event.TypeHash, Size: 100, Digest: digest([]byte(long))},
+		Register: conflict.RegisterElement, Sub: []byte("f"), Op: event.OpHSet, Rule: conflict.RuleTimestamp,
+		Action: conflict.Ignore, Key: []byte("v"),
+		Here: field("old"), There: conflict.Side{Exists: true, Type: event.TypeHash, Size: 100,
+			Digest: digest([]byte(long))},
 	}
 	do(t, here, "hset v f old")
 	do(t, there, "hset v f "+long)

@@ -38,7 +38,8 @@ func (p *Pair) Plan(ctx context.Context, rows []*client.Row, side Side) ([]*plan
 	for i, live := range []*contents.Live{p.A, p.B} {
 		if live != nil {
 			group.Go(func() (err error) {
-				states[i], err = live.States(asking, contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()},
+				states[i], err = live.States(asking,
+					contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().UnixMilli()},
 					keys, 0)
 				return err
 			})
@@ -57,7 +58,8 @@ func (p *Pair) Plan(ctx context.Context, rows []*client.Row, side Side) ([]*plan
 	all := make([]*plan.Entry, len(rows))
 	for i, r := range rows {
 		here, there := &states[0][i], &states[1][i]
-		all[i] = &plan.Entry{Choice: plan.TakeA, Key: keys[i], Database: p.Here.Database, A: here.Present(), B: there.Present()}
+		all[i] = &plan.Entry{Choice: plan.TakeA, Key: keys[i], Database: p.Here.Database, A: here.Present(),
+			B: there.Present()}
 		if side == There || side == Newest &&
 			max(written(there), r.Diverged.Latest.Time) > max(written(here), logged[string(keys[i])]) {
 			all[i].Choice = plan.TakeB

@@ -69,7 +69,8 @@ func (c *contest) decideKeys(ctx context.Context, keys [][]byte) error {
 		var erasable [][]byte
 		for i := range all {
 			switch s := &all[i]; {
-			case s.same || s.B.Newest().Time < c.since || s.B.Newest().Cluster == c.a.ID && !c.overwriting[string(s.Key)]:
+			case s.same || s.B.Newest().Time < c.since: // B's clients have nothing to lose
+			case s.B.Newest().Cluster == c.a.ID && !c.overwriting[string(s.Key)]: // a link has begun to deliver it
 			case c.contests(s):
 				contested = append(contested, s)
 				c.show(Contested, c.database, s.Key, s.Contents(c.a.ID, c.b.ID))
@@ -136,7 +137,8 @@ func (c *contest) saveSide(ctx context.Context, side int, keys [][]byte) error {
 		switch {
 		case err != nil || len(tooLarge) == 0:
 		case side != sideB || c.Switch.Force: // A's log has its unsent writes
-			c.warn("%s can't be saved, such as %.80q: %s", term.Count(len(tooLarge), "key"), tooLarge[0], apply.Oversized)
+			c.warn("%s can't be saved, such as %.80q: %s", term.Count(len(tooLarge), "key"), tooLarge[0],
+				apply.Oversized)
 		default:
 			return ask("--force", apply.Oversized+". --force goes on without it", "key %.80q of %s can't be saved",
 				tooLarge[0], c.b.ID)

@@ -56,8 +56,8 @@ func (in *inspection) sameNamespaces(ctx context.Context) error {
 			return slices.Contains(homes[i], name) || len(named) > 0 && !slices.Contains(named, name)
 		})
 		if len(lacking) > 0 {
-			return ask("--namespace", fmt.Sprintf("create that in %s with placedriver ctl namespace create, or leave it "+
-				"out with --namespace %s", end.ID, strings.Join(in.namespaces, ",")),
+			return ask("--namespace", fmt.Sprintf("create that in %s with placedriver ctl namespace create, "+
+				"or leave it out with --namespace %s", end.ID, strings.Join(in.namespaces, ",")),
 				"%s lacks namespace %s, which %s has", end.ID, strings.Join(lacking, ", "), ends[1-i].ID)
 		}
 	}
@@ -86,7 +86,8 @@ func (in *inspection) findThirds(ctx context.Context) error {
 			if nodes := links.NodesOf(feeds, name, peer.Cluster); peer.State != "" && len(nodes) > 0 {
 				in.thirds[peer.Cluster] = nodes
 			} else {
-				in.warn("not checked: whether %s has writes of %s to %s that %s lacks", peer.Cluster, in.a.ID, name, in.b.ID)
+				in.warn("not checked: whether %s has writes of %s to %s that %s lacks", peer.Cluster, in.a.ID, name,
+					in.b.ID)
 			}
 		}
 	}
@@ -180,7 +181,8 @@ func (in *inspection) settings(ctx context.Context, name string) error {
 			later = append(later, setting)
 		}
 	}
-	said := fmt.Sprintf("%s has a later change than %s in namespace %s: %s", in.a.ID, in.b.ID, name, profile.List(later))
+	said := fmt.Sprintf("%s has a later change than %s in namespace %s: %s", in.a.ID, in.b.ID, name,
+		profile.List(later))
 	switch {
 	case len(later) == 0:
 	case in.Standby || in.Switch.Force:
@@ -210,7 +212,8 @@ func (in *inspection) unrestored(ctx context.Context, name string) error {
 	switch {
 	case !in.DiscardRestored:
 		return ask("--discard-restored", fmt.Sprintf("add --discard-restored to delete them, so that %s fills %s. "+
-			"To replicate them instead: zankv-repair restored --nodes %s --namespace %s --keep", in.b.ID, in.a.ID, in.a, name),
+			"To replicate them instead: zankv-repair restored --nodes %s --namespace %s --keep", in.b.ID, in.a.ID,
+			in.a, name),
 			"namespace %s of %s was filled from a backup, and its %s would overwrite newer ones", name, in.a.ID, keys)
 	case in.Switch.DryRun:
 		in.warn("would discard %s of namespace %s in %s", keys, name, in.a.ID)

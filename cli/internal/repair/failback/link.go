@@ -123,7 +123,8 @@ func (w *way) look(ctx context.Context, names []string) (waits []string, err err
 
 // stateOf returns the best state among the changefeeds of one database.
 func stateOf(all []admin.Status, name string) string {
-	return links.StateOf(slices.DeleteFunc(slices.Clone(all), func(f admin.Status) bool { return f.Spec.Namespace != name }))
+	return links.StateOf(slices.DeleteFunc(slices.Clone(all),
+		func(f admin.Status) bool { return f.Spec.Namespace != name }))
 }
 
 // lag describes how far a database is from its goal, or returns "".

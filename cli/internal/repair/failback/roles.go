@@ -89,7 +89,8 @@ func (r *run) checkOptions() error {
 	case !slices.Contains(ids, r.Contested):
 		return failure.New(failure.Invalid, "", "--contested %.80q: want %s or %s", r.Contested, r.b.ID, r.a.ID)
 	case !slices.Contains(append(ids, Newest), r.Diverged):
-		return failure.New(failure.Invalid, "", "--diverged %.80q: want %s, %s or %s", r.Diverged, r.b.ID, r.a.ID, Newest)
+		return failure.New(failure.Invalid, "", "--diverged %.80q: want %s, %s or %s", r.Diverged, r.b.ID, r.a.ID,
+			Newest)
 	}
 	return nil
 }

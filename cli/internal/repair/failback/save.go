@@ -60,17 +60,20 @@ func (s *saving) save(ctx context.Context) (string, error) {
 	}
 	switch a, b := s.a.ID, s.b.ID; {
 	case s.contested > 0:
-		return "", ask("--contested", fmt.Sprintf("add --contested %s to keep its content, or --contested %s to deliver "+
-			"the writes. The loser is saved either way", b, a),
+		return "", ask("--contested", fmt.Sprintf("add --contested %s to keep its content, or --contested %s "+
+			"to deliver the writes. The loser is saved either way", b, a),
 			"%s wrote %s later than %s did, so its link would overwrite what clients have written there since",
 			a, term.Count(s.contested, "key"), b)
 	case len(s.libraries) > 0:
-		return "", ask("--contested", fmt.Sprintf("to keep the version of %s, run %s there again. Or add --contested %s",
-			b, diff.LibraryCommands(s.libraries), a), "%s changed %s later than %s did", a, libraries.Named(s.libraries), b)
+		return "", ask("--contested", fmt.Sprintf("to keep the version of %s, run %s there again. "+
+			"Or add --contested %s",
+			b, diff.LibraryCommands(s.libraries), a), "%s changed %s later than %s did", a,
+			libraries.Named(s.libraries), b)
 	case s.writes == 0:
 		return "no write is known to be missing", nil
 	}
-	return fmt.Sprintf("%s never received %s of %s", s.b.ID, term.Count(s.writes, "write"), term.Count(s.keys, "key")), nil
+	return fmt.Sprintf("%s never received %s of %s", s.b.ID, term.Count(s.writes, "write"),
+		term.Count(s.keys, "key")), nil
 }
 
 func (s *saving) saveNamespace(ctx context.Context, name string) error {
@@ -250,7 +253,8 @@ func (s *saving) delivered(ctx context.Context, d *database, since int64) error 
 		text := fmt.Sprintf("a link from %s has run in %s since the failover. Unless an earlier failback started it, "+
 			"the writes that it delivered were neither saved nor checked", s.a.ID, d.Name)
 		if overwritten > 0 {
-			text += fmt.Sprintf(". They overwrote %s of %s: zankv-repair conflicts list --nodes %s --namespace %s --since %s",
+			text += fmt.Sprintf(". They overwrote %s of %s: zankv-repair conflicts list "+
+				"--nodes %s --namespace %s --since %s",
 				term.Count(overwritten, "write"), s.b.ID, s.b, d.Name, time.Unix(0, since).UTC().Format(time.RFC3339))
 		}
 		s.warn("%s", text)

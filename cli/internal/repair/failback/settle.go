@@ -50,12 +50,13 @@ func (s *settling) settle(ctx context.Context) (string, error) {
 	}
 	switch a, b := s.a.ID, s.b.ID; {
 	case s.undecided > 0:
-		answers := fmt.Sprintf("add --diverged %s to keep its content, which works while clients write; or --diverged %s, "+
-			"or --diverged %s. The loser is saved either way", b, a, Newest)
+		answers := fmt.Sprintf("add --diverged %s to keep its content, which works while clients write; "+
+			"or --diverged %s, or --diverged %s. The loser is saved either way", b, a, Newest)
 		for _, path := range s.plans {
 			answers += ". To choose for each key, edit the plan, and run: zankv-repair apply " + path
 		}
-		return "", ask("--diverged", answers, "%s and %s have different contents in %s", a, b, term.Count(s.undecided, "key"))
+		return "", ask("--diverged", answers, "%s and %s have different contents in %s", a, b,
+			term.Count(s.undecided, "key"))
 	case s.left > 0:
 		return "", failure.New(failure.Conflict, fmt.Sprintf("--diverged %s succeeds while clients write to a key", b),
 			"%s left", term.Count(s.left, "key"))
@@ -193,7 +194,8 @@ func (s *settling) writePlan(name string, lines []*plan.Entry) error {
 		return err
 	}
 	w, err := plan.Create(path, plan.Head{
-		Namespace: name, A: plan.Party{Cluster: s.a.ID, Nodes: s.a.String()}, B: plan.Party{Cluster: s.b.ID, Nodes: s.b.String()},
+		Namespace: name, A: plan.Party{Cluster: s.a.ID, Nodes: s.a.String()},
+		B: plan.Party{Cluster: s.b.ID, Nodes: s.b.String()},
 	}, "a failback")
 	if err != nil {
 		return err

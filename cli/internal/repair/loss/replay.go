@@ -99,7 +99,8 @@ func (r *Replay) sendBatch(ctx context.Context, keys [][]byte, writes map[string
 	}
 	var expired [][]byte
 	for i, key := range keys {
-		if _, partial := decisive(writes[string(key)]); partial && now[i].Dump == nil && !now[i].TooLarge && states[i].Exists() {
+		if _, partial := decisive(writes[string(key)]); partial && now[i].Dump == nil && !now[i].TooLarge &&
+			states[i].Exists() {
 			expired = append(expired, key)
 		}
 	}

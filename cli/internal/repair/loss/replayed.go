@@ -29,7 +29,8 @@ func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Writ
 		has = apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: now.ExpireAt}
 	}
 	if _, partial := decisive(writes); partial && last.Type == event.TypeList {
-		return (now.Dump == nil || v.Type == event.TypeList && now.ExpireAt == last.ExpireAt) && hasEnds(v.Items, writes)
+		return (now.Dump == nil || v.Type == event.TypeList && now.ExpireAt == last.ExpireAt) &&
+			hasEnds(v.Items, writes)
 	}
 	again, err := after(key, now, writes) // only a list's writes have another effect the second time
 	return err == nil && again.Equal(&has)

@@ -73,7 +73,8 @@ func part(p *Checkpoint) string {
 func (report *Report) advice(b *bytes.Buffer) {
 	from, to, all := NodesOf(report.From, report.fromNodes), report.toNodes, strings.Join(report.namespaces, ",")
 	say := func(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
-	say("\nWhen %s is back, one command saves its unsent writes, repairs both clusters and switches back:\n", report.From)
+	say("\nWhen %s is back, one command saves its unsent writes, repairs both clusters and switches back:\n",
+		report.From)
 	say("     zankv-repair failback --from %s --to %s --namespace %s", to, from, all+report.switchOptions)
 	say("\nThese are its single steps:\n")
 	say("1. Keep its clients out, before its network is open to them. POST /synceronly?enable=true on one of its nodes does the same:")

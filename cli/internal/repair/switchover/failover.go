@@ -222,8 +222,9 @@ func (f *failover) aftermath() string {
 			"shows that, with the remedy", strings.Join(f.journal.Others, ", "), dead, to)
 	}
 	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, run zankv-repair failback "+
-		"--from %[5]s --to %[4]s, or follow the steps in %[3]s.txt. These list the unreplicated writes of %[2]s, and the "+
-		"keys that still differ: zankv-repair loss --nodes %[4]s --survivor %[5]s, and zankv-repair diff --a %[4]s --b %[5]s",
+		"--from %[5]s --to %[4]s, or follow the steps in %[3]s.txt. These list the unreplicated writes "+
+		"of %[2]s, and the keys that still differ: zankv-repair loss --nodes %[4]s --survivor %[5]s, and "+
+		"zankv-repair diff --a %[4]s --b %[5]s",
 		f.link.To.ID, dead, f.journal.Report, from, to) + others
 }
 
