@@ -44,8 +44,9 @@ const (
 	busy                   // it is written all the time
 )
 
-// confirm reads keys again until it is certain which of them differ, and reports those.
-func (r *run) confirm(ctx context.Context, keys [][]byte) error {
+// confirm reads keys again until it is certain which of them differ, and reports those. With onlyChanged,
+// it leaves out the keys that weren't changed after Options.Since.
+func (r *run) confirm(ctx context.Context, keys [][]byte, onlyChanged bool) error {
 	found := map[string]*Difference{}
 	suspects := map[string]*suspect{}
 	for left := keys; len(left) > 0; {
@@ -56,6 +57,14 @@ func (r *run) confirm(ctx context.Context, keys [][]byte) error {
 		if err != nil {
 			return err
 		}
+		if onlyChanged && !r.allChanged(&states) {
+			if left, err = r.changed(ctx, left); err != nil {
+				return err
+			}
+			onlyChanged = false
+			continue // the states must be read after the last look at the streams
+		}
+		onlyChanged = false
 		verdicts, err := r.judgeAll(ctx, left, states, suspects)
 		if err != nil {
 			return err

@@ -54,7 +54,7 @@ type Options struct {
 	// Busy, if it isn't nil, gets each key that Result.Busy counts.
 	Busy func(key []byte) error
 	// Unequal, if it isn't nil, gets the keys that were unequal when Run read them, instead of Found.
-	// The changes of most of them are on their way.
+	// The changes of most of them are on their way. It ignores Since.
 	Unequal func(keys [][]byte) error
 	// Through is called after all keys below key were compared; nil is the end.
 	Through func(key []byte) error
@@ -126,7 +126,7 @@ func NewKeys(ctx context.Context, o Options) (*Keys, error) {
 // Compare calls found with each of the keys that differs. They must be in byte order.
 func (k *Keys) Compare(ctx context.Context, keys [][]byte, found func(*Difference) error) error {
 	k.run.Found = found
-	return k.run.confirm(ctx, keys)
+	return k.run.confirm(ctx, keys, false)
 }
 
 // Run compares the two sides.
@@ -227,16 +227,13 @@ func (r *run) window(ctx context.Context) ([]byte, error) {
 		return next, nil
 	}
 	keys, err := r.list(ctx, buckets, differ)
-	if err == nil && r.Since > 0 {
-		keys, err = r.changed(ctx, keys)
-	}
 	if err != nil || len(keys) == 0 {
 		return next, err
 	}
 	if r.Unequal != nil {
 		return next, r.Unequal(keys)
 	}
-	return next, r.confirm(ctx, keys)
+	return next, r.confirm(ctx, keys, r.Since > 0)
 }
 
 // list returns the keys with different digests in some buckets, in byte order.

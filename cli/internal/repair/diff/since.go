@@ -7,6 +7,17 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
+// allChanged reports whether the states of some keys show a change after Options.Since for each. That spares
+// reading them for changed.
+func (r *run) allChanged(states *[2][]contents.State) bool {
+	for n := range states[0] {
+		if max(states[0][n].Newest().Time, states[1][n].Newest().Time) <= r.Since {
+			return false
+		}
+	}
+	return true
+}
+
 // changed returns those of the keys that may have been changed after Options.Since, on either side.
 //
 // The sides can't select these keys while they compute digests. If a key was removed or has expired
