@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -69,6 +71,33 @@ func (w *failedOver) failback(t *testing.T, code int, flags string) (map[string]
 	return said, r.stdout + r.stderr
 }
 
+// untilItWaits runs the command, and interrupts it when it asks for a syncer. It returns the output.
+func (w *failedOver) untilItWaits(t *testing.T, flags string) string {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	out := &interrupter{at: "no link runs", cancel: cancel}
+	line := fmt.Sprintf("zankv-repair failback --timeout 2m --json --from %s --to %s --dir %s %s",
+		w.B.GRPC, w.A.GRPC, w.dir, flags)
+	if program.Run(ctx, New(strings.NewReader(""), out, out), strings.Fields(line)); ctx.Err() == nil {
+		t.Fatalf("it didn't wait for a syncer:\n%s", out.text)
+	}
+	return out.text
+}
+
+// interrupter collects output, and cancels when a text appears.
+type interrupter struct {
+	at, text string
+	cancel   func()
+}
+
+func (i *interrupter) Write(p []byte) (int, error) {
+	if i.text += string(p); strings.Contains(i.text, i.at) {
+		i.cancel()
+	}
+	return len(p), nil
+}
+
 func wantNamed(t *testing.T, said map[string][]string, state, want string) {
 	t.Helper()
 	if got := strings.Join(said[state], " "); got != want {
@@ -102,7 +131,7 @@ func TestFailback(t *testing.T) {
 		t.Errorf("the dry run has written files, or closed dc-a:\n%s", text)
 	}
 
-	_, text = w.failback(t, 5, "--timeout 5s")
+	text = w.untilItWaits(t, "")
 	if !strings.Contains(text, "zankv-cdc sync --source "+w.A.GRPC+" --target "+w.B.GRPC) ||
 		!pairtest.ClosedTo(t, w.A) {
 		t.Errorf("it doesn't close dc-a, and name the missing syncer:\n%s", text)
@@ -184,7 +213,7 @@ func TestFailbackAsksAboutAnExpiry(t *testing.T) {
 	doAll(t, w.B, "persist booked; persist again")
 	doAll(t, w.A, "set booked a ex 9000; set again a ex 9000")
 	do(t, w.B, "set again b")
-	said, _ := w.failback(t, 3, "--standby --timeout 20s")
+	said, _ := w.failback(t, 3, "--standby")
 	wantNamed(t, said, "contested", "booked")
 	w.link(t)
 	w.failback(t, 0, "--standby --contested dc-b")
@@ -242,7 +271,7 @@ func TestFailbackToARebuiltCluster(t *testing.T) {
 	wantNamed(t, said, "question", "--rebuilt")
 	said, _ = w.failback(t, 3, "--rebuilt")
 	wantNamed(t, said, "contested", "k")
-	w.failback(t, 5, "--rebuilt --contested dc-b --timeout 3s")
+	w.untilItWaits(t, "--rebuilt --contested dc-b")
 	service, err := admin.Dial([]string{w.B.GRPC})
 	if err == nil { // the changefeed has the old address
 		err = errors.Join(service.Remove(t.Context(), "sync-default-to-dc-a"), service.Close())
