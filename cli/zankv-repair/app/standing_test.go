@@ -110,7 +110,7 @@ func TestReport(t *testing.T) {
 			runPrinted(t, w, line)
 		}
 	}
-	if ran != 13 {
+	if ran != 14 {
 		t.Errorf("%d commands:\n%s", ran, report)
 	}
 	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
@@ -126,6 +126,8 @@ func runPrinted(t *testing.T, w *pairtest.Pair, line string) {
 	t.Helper()
 	words := strings.Fields(line)
 	switch strings.Join(words[:2], " ") {
+	case "zankv-repair failback": // the single steps follow it, and the drills run it in earnest
+		must(t, strings.Join(words[1:], " ")+" --dry-run")
 	case "zankv-cdc sync":
 		if words[3] == w.A.GRPC { // the other one runs already
 			pairtest.Carry(t, w.A, w.B)
