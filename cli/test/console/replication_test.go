@@ -150,7 +150,7 @@ func TestConflictsAndTheirCommands(t *testing.T) {
 	// Keep dc-b's side of everything.
 	for _, command := range commands(page) {
 		if strings.Contains(command, "--side there") {
-			run(t, command, 0)
+			run(t, command+" --undo "+t.TempDir()+"/undo", 0)
 		}
 	}
 	if got := fmt.Sprint(a.Client.LRange(t.Context(), "cart:2", 0, -1).Val(), a.Client.Get(t.Context(), "price:2").Val()); got != "[book teapot]6" {

@@ -105,6 +105,12 @@ func ofKeys(ctx context.Context, in *contents.Live, keys [][]byte, f func(*clien
 	})
 }
 
+// obsolete reports whether a record was decided up to a time (ns), or tells that content of that time was
+// overwritten. The write that resolves a key leaves such a record where it arrives.
+func obsolete(rec *conflict.Record, until int64) bool {
+	return rec.DecidedAt <= until || rec.Action == conflict.Overwrite && rec.Here.Version.Time <= until
+}
+
 // Forget removes the history of resolved keys from both logs, up to a time (ns), and returns the number of rows
 // that A's log had. The record of a diverged key is never removed: the write that resolves the key does that. So
 // Forget marks each key as left that still has one.
@@ -127,7 +133,7 @@ func (p *Pair) Forget(ctx context.Context, group []*apply.Outcome, until int64, 
 			switch {
 			case r.Diverged != nil && r.Diverged.Source == sources[i]:
 				open[i] = append(open[i], r.Key())
-			case r.Diverged == nil && r.Record.DecidedAt <= until: // without its content
+			case r.Diverged == nil && obsolete(r.Record, until): // without its content
 				rows[i] = append(rows[i], &client.Row{Partition: r.Partition, RowID: r.RowID,
 					Record: &conflict.Record{Key: r.Key()}})
 			}
