@@ -44,7 +44,7 @@ if not dump then redis.call('SET', k, '') return {redis.call('DEL', k)} end
 return {redis.call('RESTORE', k, at == tonumber(ARGV[1]) and ARGV[1] or at, dump, 'REPLACE', 'ABSTTL')}`
 
 // changeScript gets the expected expiry and SHA-1, whether to return the content afterwards, and commands, each
-// after the number of its words. The first command reads what is hashed. It returns {} if the key has changed.
+// after the number of its words. The SHA-1 is that of the first command's reply. It returns {} if the key has changed.
 const changeScript = `local k, i = KEYS[1], 4
 local function run() local n = ARGV[i]; i = i + n + 1; return redis.call(unpack(ARGV, i - n, i - 1)) end
 local function expiry() return math.max(redis.call('PEXPIRETIME', k), 0) end

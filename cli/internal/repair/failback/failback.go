@@ -1,9 +1,9 @@
 // Package failback leads from a failover back to the old primary. Below, A is the old primary, which has
 // returned, and B is the cluster that clients write to.
 //
-// Model. A run reads the clusters and does what is left: it closes A, saves A's unsent writes, runs both links,
-// settles the keys that differ, and switches over. It keeps no state, so it may be killed and repeated on any
-// machine. Where data would be given up, it ends with a question, which an option answers in the next run.
+// Model. A run reads the clusters and takes the remaining steps: it closes A, saves A's unsent writes, runs both
+// links, settles the keys that differ, and switches over. It keeps no state, so it may be killed and repeated on
+// any machine. Where data would be given up, it ends with a question, which an option answers in the next run.
 //
 // Invariants:
 //
@@ -93,8 +93,8 @@ type step struct {
 	do          func(context.Context) (string, error)
 }
 
-// Run carries out what is left of a failback. nil promises that A was read as the primary. With Standby it promises
-// that both links run, and that all keys were found equal.
+// Run carries out the remaining steps of a failback. nil promises that A was read as the primary. With Standby it
+// promises that both links run, and that all keys were found equal.
 func Run(ctx context.Context, o Options) error {
 	r := &run{Options: o, opened: map[string]int64{}}
 	r.Switch.Say = func(l switchover.Line) { o.Say(Line{Line: l}) }
