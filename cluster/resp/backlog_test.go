@@ -57,6 +57,22 @@ func TestPipelineIsSentSlowly(t *testing.T) {
 	})
 }
 
+// The server reads a pipeline as fast as it comes, so the round whose reply gets stuck may be a short one.
+func TestPipelineStallsInAShortRound(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		c, began := newCluster(t, 1, nil, oneNamespace(1)).nodes[0].dial(NamespacePort), time.Now()
+		c.send(echoes(20))
+		for range 2000 {
+			synctest.Wait()
+			c.send(echoes(1))
+		}
+		if took := time.Since(began); took >= tickEvery {
+			t.Errorf("sending took %v", took)
+		}
+		c.wantEchoes(2020)
+	})
+}
+
 func TestPipelineBehindAStuckMessage(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := newCluster(t, 1, nil, oneNamespace(1)).nodes[0]

@@ -31,6 +31,7 @@ type input struct {
 	argv    [][]byte     // arguments of the round's commands
 	ended   bool         // the client has disconnected
 	filled  bool         // the last read filled the buffer, so there may be more to read
+	hurried int64        // tick up to which the client counts as sending a pipeline, because it filled the buffer
 	calm    int          // rounds since the query buffer was last half full
 	mem     atomic.Int64 // bytes reserved from the node's budget
 	idle    atomic.Int64 // tick at which waiting for the client began; busy during a round
@@ -97,10 +98,16 @@ func (in *input) read() bool {
 		in.warm.Store(true)
 	}
 	in.buf = in.buf[:len(in.buf)+n]
-	in.filled = len(in.buf) == cap(in.buf)
+	if in.filled = len(in.buf) == cap(in.buf); in.filled {
+		in.hurried = in.srv.tick.Load() + 1
+	}
 	in.meter.counts.in += uint64(n)
 	return true
 }
+
+// pipelines reports whether the client may be in the middle of a pipeline. The last read alone doesn't tell: it is
+// short whenever the server has caught up with the client.
+func (in *input) pipelines() bool { return in.filled || in.srv.tick.Load() <= in.hurried }
 
 // maybeWakeLocked interrupts a read that has waited for restAfter, once. It leaves out the first read, because
 // a TLS handshake doesn't survive that. The caller holds Server.mu.

@@ -55,7 +55,7 @@ func (o *output) write(b []byte) {
 		}
 		defer o.srv.budget.reserve(-unpaid)
 	}
-	if len(b) > 0 && o.in.backlog.allow(o.in.filled || len(b) >= mayStall) {
+	if len(b) > 0 && o.in.backlog.allow(o.in.pipelines() || len(b) >= mayStall) {
 		defer o.in.backlog.stop()
 	}
 	for len(b) > 0 && o.broken == nil {
