@@ -24,6 +24,7 @@ func TestBackupAtBoot(t *testing.T) {
 	}
 	backup := processes.New("backup", filepath.Join(t.TempDir(), "log"), built.Backup, args("1s")...)
 	t.Cleanup(backup.Kill)
+	showLogs(t, backup.LogTail)
 	must(t, "the wait", backup.StartUntil(bounded(t), "waiting up to 2m0s for the cluster"))
 	for _, n := range c.Nodes {
 		must(t, "start", n.Start())

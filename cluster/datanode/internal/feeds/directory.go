@@ -24,8 +24,11 @@ type directory struct{ feeds *Service }
 // Source implements feed.Directory.
 func (d directory) Source(namespace string, number uint32) (feed.Source, error) {
 	ns := d.feeds.o.Table.Lookup(namespace)
-	if ns == nil || int64(number) >= int64(len(ns.Replicas)) {
-		return nil, d.feeds.unknown(namespace)
+	if ns == nil {
+		return nil, d.feeds.absent(namespace)
+	}
+	if int64(number) >= int64(len(ns.Replicas)) {
+		return nil, feed.ErrUnknown
 	}
 	if ns.Meta.Deleted() {
 		return nil, deletedFeed(&ns.Meta)
@@ -42,7 +45,7 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	view := d.feeds.o.Meta.View()
 	ns := view.Namespaces[namespace]
 	if ns == nil {
-		return nil, d.feeds.unknown(namespace)
+		return nil, d.feeds.absent(namespace)
 	}
 	if ns.Deleted() {
 		return nil, deletedFeed(&ns.Namespace)
@@ -62,10 +65,14 @@ func (d directory) Partitions(_ context.Context, namespace string) ([]feed.Parti
 	return parts, nil
 }
 
-// unknown returns the error for a namespace or partition that this node doesn't know. A changefeed gives up
-// on feed.ErrUnknown, but must wait for a namespace that etcd has lost.
-func (sv *Service) unknown(namespace string) error {
-	for _, node := range sv.o.Meta.View().Nodes {
+// absent returns the error for a namespace that this node lacks. A reader gives up on feed.ErrUnknown, but must
+// wait for a node that is starting, and for a namespace that etcd has lost.
+func (sv *Service) absent(namespace string) error {
+	view := sv.o.Meta.View()
+	if view.Revision == 0 || view.Namespaces[namespace] != nil {
+		return fmt.Errorf("this node hasn't opened namespace %.80q yet", namespace)
+	}
+	for _, node := range view.Nodes {
 		if slices.Contains(node.Lost, namespace) {
 			return fmt.Errorf("etcd has lost namespace %s: zankv namespace restore brings it back", namespace)
 		}

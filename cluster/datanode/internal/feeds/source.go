@@ -33,7 +33,7 @@ func (s *Source) Partitions(_ context.Context, namespace string) (uint32, error)
 	}
 	n, ok := s.feeds.partitionsOf(namespace)
 	if !ok {
-		return 0, s.feeds.unknown(namespace)
+		return 0, s.feeds.absent(namespace)
 	}
 	return n, nil
 }

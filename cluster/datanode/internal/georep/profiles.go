@@ -34,7 +34,9 @@ type Profiles struct {
 }
 
 func (p *Profiles) home(namespace string) (*meta.Namespace, error) {
-	switch ns := p.Table.Lookup(namespace); {
+	switch ns, view := p.Table.Lookup(namespace), p.Meta.View(); {
+	case ns == nil && (view.Revision == 0 || view.Namespaces[namespace] != nil):
+		return nil, problem.New(problem.Overload, "replay: this node hasn't opened namespace %.80q yet", namespace)
 	case ns == nil:
 		return nil, problem.New(problem.Unknown, "replay: cluster %s has no namespace %.80q", p.ClusterID, namespace)
 	case ns.Meta.Database != 0:

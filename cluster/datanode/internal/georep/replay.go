@@ -53,6 +53,9 @@ func (d replayDirectory) Cluster() string { return d.cluster }
 // Target implements serve.Directory.
 func (d replayDirectory) Target(name string, number uint32) (serve.Target, string, error) {
 	view := d.meta.View()
+	if view.Revision == 0 { // the node is starting, and the caller has to ask again
+		return nil, "", nil
+	}
 	ns := view.Namespaces[name]
 	if ns == nil || int64(number) >= int64(len(ns.Partitions)) {
 		return nil, "", serve.ErrUnknown
