@@ -140,12 +140,21 @@ func (r *Replica) join(state *store.State) error {
 	return nil
 }
 
-// markStart writes a chain mark at the applied position if the log begins there.
+// markStart makes the log begin at a chain mark. A truncation changes the log and the store, and a stop may
+// keep either change alone.
 func (a *applier) markStart() error {
-	if applied := a.store.State().Applied; applied.IsZero() || a.log.FirstIndex() != applied.Index+1 {
+	applied, base := a.store.State().Applied, a.log.FirstIndex()-1
+	switch {
+	case applied.IsZero():
 		return nil
+	case applied.Index == base:
+		return a.markBase()
 	}
-	return a.markBase()
+	oldest, ok, err := a.store.OldestMark()
+	if err != nil || !ok || oldest.Index <= base || oldest.Index > a.log.LastIndex() {
+		return err
+	}
+	return a.log.Truncate(oldest.Index)
 }
 
 // begin finishes an installation that a crash interrupted, and opens the store unless that can wait. It

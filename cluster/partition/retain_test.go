@@ -80,6 +80,31 @@ func TestRetention(t *testing.T) {
 	})
 }
 
+// The log's next append makes a truncation durable. A quiet partition that stops before it gets the entries back,
+// although the store has trimmed their marks. Its limits may be higher by then.
+func TestRestartRepeatsATruncation(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		limits := Retention{Age: time.Hour, Bytes: 1, MaxBytes: 1}
+		c := newCluster(t, 1, func(o *Options) { o.Retention = limits })
+		m := c.leader()
+		for range 20 {
+			c.do("incr", "n")
+		}
+		must(t, m.replica.Flush())
+		m.look()
+		want := m.replica.FirstIndex()
+		must(t, m.replica.Flush())
+		m.shutdown()
+		limits = Retention{}
+		m.start()
+		c.do("incr", "n")
+		if got := m.replica.FirstIndex(); got != want || want < 20 {
+			t.Errorf("the log begins with %d, and began with %d", got, want)
+		}
+		m.startsAtAMark()
+	})
+}
+
 // A quiet partition drops all entries that its limits don't keep. After a crash right after that,
 // the log still begins at a mark.
 func TestQuietPartitionReleases(t *testing.T) {

@@ -78,6 +78,17 @@ func markAtOrBefore(r engine.Reader, index uint64) (m ChainMark, ok bool, err er
 	return m, err == nil, err
 }
 
+// OldestMark returns the first mark that wasn't trimmed. ok is false if there is none.
+func (s *Store) OldestMark() (m ChainMark, ok bool, err error) {
+	end := prefixEnd(nil, []byte{famOwn, ownMark})
+	err = scan(s.engine, appendMarkKey(nil, 0), end, func(key, value []byte) (more bool, err error) {
+		m, err = decodeMark(key, value)
+		ok = err == nil
+		return false, err
+	})
+	return m, ok, err
+}
+
 // trimAtOnce bounds the marks that one TrimMarks removes. The next call removes more.
 const trimAtOnce = 4096
 
