@@ -249,8 +249,20 @@ func TestCompactedPosition(t *testing.T) {
 	must(t, "SET", client.Set(t.Context(), "first", "v", 0).Err())
 	first := changes(t, succeeds(t, built.CDC, tailArgs(c, "default", 0)...))[0]
 	compact(t, c, client)
+	stopCompacting(t, c, c.Nodes[0])
+	client = plain(t, c.Nodes[0].Bound("default"))
 	t.Run("tail", func(t *testing.T) { tailCompacted(t, c, first) })
 	t.Run("XREAD", func(t *testing.T) { xreadCompacted(t, client, first.Position) })
+}
+
+// stopCompacting restarts a node with a long log, so that its oldest position stays the same from call to call.
+func stopCompacting(t *testing.T, c *processes.Cluster, n *processes.Node) {
+	t.Helper()
+	must(t, "stop", n.Stop(bounded(t)))
+	n.Config.WALRetainBytes, n.Config.WALRetainSeconds, n.Config.WALMaxDiskBytes = 4<<30, 3600, 8<<30
+	must(t, "configure", n.WriteConfig())
+	must(t, "start", n.Start())
+	must(t, "ready", c.Ready(bounded(t), n))
 }
 
 func tailCompacted(t *testing.T, c *processes.Cluster, first change) {

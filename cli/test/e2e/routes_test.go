@@ -98,6 +98,8 @@ func TestNoForward(t *testing.T) {
 		if n == leader {
 			continue
 		}
+		stale := plain(t, n.Bound(nsNoForward))
+		testkit.Await(t, "a replica on "+n.Name, func() error { return stale.Do(ctx, "stale.get", "t:k").Err() })
 		err := plain(t, n.Redis()).Get(ctx, key).Err()
 		want := "ERR_CLUSTER_CHANGED: partition of the namespace is not leader on the node : Err handle command get : ERR handle command get, " + key
 		if err == nil || err.Error() != want {
