@@ -38,6 +38,11 @@ type Config struct {
 	// only if it is less than the server's own; 0 means the server's own (20 ms). A smaller value
 	// costs both sides processor time while the partition is busy.
 	Linger time.Duration
+	// Uncompressed turns off compression, which a reader asks for if the replica is far away.
+	Uncompressed bool
+	// Checksums lets the server protect batches with a checksum instead of the chain, which halves its CPU time for
+	// large values. The Reader still computes the chain, and the server checks it whenever a stream is resumed.
+	Checksums bool
 	// Dial are additional gRPC dial options. For TLS and the operator's token give the Option of
 	// direct.Credentials, or set the variables ZANKV_TLS_CA, ZANKV_TLS_CERT and ZANKV_TLS_KEY.
 	Dial []grpc.DialOption
@@ -61,6 +66,9 @@ type Item struct {
 	// ServerTime is set in a bookmark. It is the server's wall clock when it had applied nothing
 	// beyond the bookmark and knew a leader.
 	ServerTime time.Time
+	// Reading and Checking are set in the first item after a batch has arrived. They say how long the server took
+	// to make the batch, or 0 if it doesn't say, and how long the Reader took to check it.
+	Reading, Checking time.Duration
 }
 
 // Reader reads one partition's feed. It is for one goroutine.
@@ -78,6 +86,8 @@ type Reader struct {
 	item       Item
 	done       bool
 	redirected bool // a follower's stream has ended, and the search began again at the leader
+
+	reading, checking time.Duration // for the next item
 }
 
 // Open returns a reader. It connects at the first call of Next. When ctx ends, any wait of the
@@ -156,6 +166,7 @@ func (r *Reader) takeEvent() *Item {
 	}
 	r.last, r.reached = r.in.stamp, r.in.stamp.Position
 	r.item = Item{Event: &r.in.ev, Stamp: &r.in.stamp, Names: r.in.names, Bookmark: r.reached}
+	r.item.Reading, r.item.Checking, r.reading, r.checking = r.reading, r.checking, 0, 0
 	return &r.item
 }
 
@@ -236,10 +247,11 @@ func (r *Reader) begin(b *feedpb.Base) error {
 // takeBatch checks a batch. If it begins with repeated events, they must lead to the reader's
 // position.
 func (r *Reader) takeBatch(b *feedpb.Batch) error {
-	before := r.in.stamp.Position.Compare(r.last.Position) < 0
+	before, began := r.in.stamp.Position.Compare(r.last.Position) < 0, time.Now()
 	if err := r.in.check(b); err != nil {
 		return err
 	}
+	r.reading, r.checking = time.Duration(b.ReadingNs), time.Since(began)
 	if before {
 		if err := r.checkRepeats(); err != nil {
 			return r.in.refuse(err)

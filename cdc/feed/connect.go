@@ -1,13 +1,10 @@
 package feed
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-
-	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
@@ -18,15 +15,15 @@ func (r *Reader) connect() error {
 	if err != nil {
 		return err
 	}
-	r.conn, err = connect(&r.search, address, r.cfg.Silence, func(ctx context.Context, c feedpb.FeedClient) (grpc.ServerStreamingClient[feedpb.SubscribeResponse], error) {
-		return c.Subscribe(ctx, r.request())
-	})
+	r.conn, err = connect[feedpb.SubscribeResponse](&r.search, address, r.cfg.Silence,
+		feedpb.Feed_Subscribe_FullMethodName, func(far bool) any { return r.request(far) })
 	return err
 }
 
 // request returns a request for the events after the reader's position.
-func (r *Reader) request() *feedpb.SubscribeRequest {
+func (r *Reader) request(far bool) *feedpb.SubscribeRequest {
 	req := &feedpb.SubscribeRequest{Namespace: r.cfg.Namespace, Partition: r.cfg.Partition, Follow: r.cfg.Follow, LingerMs: uint32(r.cfg.Linger.Milliseconds())}
+	req.Compress, req.Checksums = far && !r.cfg.Uncompressed, r.cfg.Checksums
 	from := r.cfg.From
 	if r.begun {
 		from = After(r.reached, r.last.Chain).Of(r.last.History)

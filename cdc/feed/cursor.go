@@ -21,6 +21,8 @@ type logScanner struct {
 	names event.Names
 	// switched is set by an entry about the partition's role.
 	switched bool
+	// unchained leaves stamp's chain as it is, for a reader that computes the chain alone.
+	unchained bool
 
 	ev      event.Event
 	scratch event.Scratch
@@ -63,7 +65,9 @@ func (c *logScanner) step(e *raftpb.Entry) (bool, error) {
 	}
 	c.stamp.Prev, c.stamp.PrevChain = c.stamp.Position, c.stamp.Chain
 	c.stamp.Position = c.at
-	c.stamp.Chain = event.NextChain(c.stamp.PrevChain, &c.stamp, &c.ev, c.names, &c.scratch)
+	if !c.unchained {
+		c.stamp.Chain = event.NextChain(c.stamp.PrevChain, &c.stamp, &c.ev, c.names, &c.scratch)
+	}
 	return true, nil
 }
 

@@ -2,9 +2,9 @@
 // committed events from any retained position. feed.proto defines the service.
 //
 // Model. A replica's log is the feed. Server reads entries from it up to the applied index, skips
-// those that are no events, and sends the rest unchanged. So a stream costs the node no copy of the
-// log, and no state but the stream's own. A follower serves it as well as the leader. Source is the
-// interface to a replica.
+// those that are no events, and sends the rest unchanged, or compressed to a far reader. So a stream
+// costs the node no copy of the log, and no state but the stream's own. A follower serves it as well
+// as the leader. Source is the interface to a replica.
 //
 // A stream can start at every retained position, and knows the position and chain of the event
 // before it exactly. The server takes them from a mark at or before that point, which is a log
@@ -21,7 +21,7 @@
 //  1. Only applied, and so committed, entries are sent.
 //  2. Positions only grow, and every record names the position before it.
 //  3. At the end of each batch, the chain computed from the received events equals the chain that
-//     the server computed from its log.
+//     the server computed from its log. With Config.Checksums, the batch's CRC-32C is compared instead.
 //  4. A stream that resumes after a position continues exactly there. Both sides check the history,
 //     the position and the chain at it.
 //

@@ -214,15 +214,15 @@ func askPartition(ctx context.Context, n client.Node, namespace string, partitio
 type connection[T any] struct {
 	address string
 	client  *client.Client // its own, so that streams share no flow control
-	stream  grpc.ServerStreamingClient[T]
+	stream  grpc.ClientStream
 	cancel  context.CancelFunc
 	silent  *time.Timer
 }
 
-// connect opens a stream to a replica. The stream is canceled if it delivers nothing for the
-// duration silence.
-func connect[T any](s *search, address string, silence time.Duration,
-	call func(context.Context, feedpb.FeedClient) (grpc.ServerStreamingClient[T], error)) (*connection[T], error) {
+// connect calls a method of a replica. It makes the request once it is connected, and so knows whether the replica
+// is far away. The stream is canceled if it delivers nothing for the duration silence.
+func connect[T any](s *search, address string, silence time.Duration, method string,
+	request func(far bool) any) (*connection[T], error) {
 	own := client.New(client.Options{GRPC: streamOptions(s.dial)})
 	conn, err := own.Conn(address)
 	if err != nil {
@@ -230,7 +230,13 @@ func connect[T any](s *search, address string, silence time.Duration,
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	c := &connection[T]{address: address, client: own, cancel: cancel, silent: time.AfterFunc(silence, cancel)}
-	c.stream, err = call(ctx, feedpb.NewFeedClient(conn))
+	began := time.Now()
+	if c.stream, err = conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method); err == nil {
+		err = c.stream.SendMsg(request(time.Since(began) >= farFrom))
+	}
+	if err == nil {
+		err = c.stream.CloseSend()
+	}
 	if err != nil {
 		c.close()
 		return nil, err
@@ -255,7 +261,8 @@ func (c *connection[T]) close() {
 // without closing the connection.
 func (c *connection[T]) receive(silence time.Duration) (*T, error) {
 	c.silent.Reset(silence)
-	m, err := c.stream.Recv()
+	m := new(T)
+	err := c.stream.RecvMsg(m)
 	if !c.silent.Stop() && err != nil {
 		return nil, fmt.Errorf("feed: %s said nothing for %s", c.address, silence)
 	}

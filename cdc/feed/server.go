@@ -106,7 +106,7 @@ func (s *Server) Subscribe(req *feedpb.SubscribeRequest, stream grpc.ServerStrea
 	if err != nil {
 		return toStatus(err)
 	}
-	sub := &subscription{server: s, src: src, req: req, stream: stream}
+	sub := &subscription{server: s, src: src, req: req, stream: stream, compressor: compressor{wanted: req.Compress}}
 	return toStatus(sub.serve(stream.Context()))
 }
 

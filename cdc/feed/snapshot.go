@@ -34,6 +34,7 @@ func (s *Server) Snapshot(req *feedpb.SnapshotRequest, stream grpc.ServerStreami
 	}
 	defer reader.Close()
 	out := &snapshot{server: s, req: req, stream: stream, reader: reader, cut: reader.Cut()}
+	out.compressor.wanted = req.Compress
 	return toStatus(out.serve(src.ClusterID()))
 }
 
@@ -74,6 +75,8 @@ type snapshot struct {
 	stream grpc.ServerStreamingServer[feedpb.SnapshotResponse]
 	reader StateReader
 	cut    Cut
+
+	compressor compressor
 
 	digest   event.Chain // digest over everything sent
 	rows     uint64
@@ -137,9 +140,6 @@ func (s *snapshot) serve(cluster string) error {
 	}
 }
 
-// keptRows bounds the memory that is kept after a large value.
-const keptRows = 1 << 20
-
 // sendRows sends rows. An empty message tells the reader that the scan goes on.
 func (s *snapshot) sendRows(rows []event.Mutation) error {
 	m := &feedpb.SnapshotRows{Count: uint32(len(rows))}
@@ -147,10 +147,11 @@ func (s *snapshot) sendRows(rows []event.Mutation) error {
 		m.Event = event.Append(slices.Grow(s.encoded[:0], sizeOf(rows)), &event.Event{
 			Format: event.FormatOf(rows), Time: s.cut.Time, Wall: s.cut.Wall, Term: s.cut.Applied.Term, Mutations: rows,
 		})
-		if cap(m.Event) <= keptRows {
+		if cap(m.Event) <= keptBytes {
 			s.encoded = m.Event
 		}
 		s.digest = nextDigest((*[len(s.digest)]byte)(&s.digest), m.Event)
+		m.Event, m.PlainSize = s.compressor.compress(m.Event)
 	}
 	m.Digest = append(m.Digest, s.digest[:]...)
 	s.count(rows)

@@ -46,6 +46,8 @@ type SnapshotConfig struct {
 	// Libraries asks for the libraries of functions and the definitions of indexes. Each partition
 	// has all of its namespace.
 	Libraries bool
+	// Uncompressed turns off compression, which a reader asks for if the replica is far away.
+	Uncompressed bool
 	// GiveUp is how long OpenSnapshot looks for a serving replica; 0 means for ever.
 	GiveUp time.Duration
 	// Silence is how long the stream may deliver no message before it is given up; 0 means 15 s. A
@@ -174,9 +176,11 @@ func (r *SnapshotReader) connect() error {
 	}
 	req := &feedpb.SnapshotRequest{Namespace: r.cfg.Namespace, Partition: r.cfg.Partition, AfterKey: r.cfg.AfterKey, BeforeKey: r.cfg.BeforeKey, AtLeast: feedpb.PositionOf(r.cfg.AtLeast), Tombstones: r.cfg.Tombstones, Keys: r.cfg.Keys, Libraries: r.cfg.Libraries}
 	req.MostBytes = r.cfg.MostBytes
-	r.conn, err = connect(&r.search, address, r.cfg.Silence, func(ctx context.Context, c feedpb.FeedClient) (grpc.ServerStreamingClient[feedpb.SnapshotResponse], error) {
-		return c.Snapshot(ctx, req)
-	})
+	r.conn, err = connect[feedpb.SnapshotResponse](&r.search, address, r.cfg.Silence,
+		feedpb.Feed_Snapshot_FullMethodName, func(far bool) any {
+			req.Compress = far && !r.cfg.Uncompressed
+			return req
+		})
 	if err != nil {
 		return err
 	}
@@ -258,7 +262,10 @@ func (r *SnapshotReader) Next() (*event.Event, event.Names, error) {
 }
 
 // check decodes rows and checks that they are unaltered.
-func (r *SnapshotReader) check(b *feedpb.SnapshotRows) error {
+func (r *SnapshotReader) check(b *feedpb.SnapshotRows) (err error) {
+	if b.Event, err = expand(b.Event, b.PlainSize); err != nil {
+		return r.altered("%d rows after %d: %w", b.Count, r.rows, err)
+	}
 	r.digest = nextDigest(&r.digest, b.Event)
 	if string(b.Digest) != string(r.digest[:]) {
 		return r.altered("%d rows after %d give digest %x, the server has %x", b.Count, r.rows, r.digest, b.Digest)

@@ -23,6 +23,9 @@ type subscription struct {
 	req    *feedpb.SubscribeRequest
 	stream grpc.ServerStreamingServer[feedpb.SubscribeResponse]
 
+	compressor compressor
+	began      time.Time // when gRPC accepted the last batch, or the stream began
+
 	records []byte // the batch that is being filled
 	count   uint32
 	sent    time.Time // when the last batch or bookmark was sent
@@ -54,6 +57,7 @@ func (s *subscription) serve(ctx context.Context) error {
 	if err := s.sendBase(c, st); err != nil {
 		return err
 	}
+	c.unchained, s.began = s.req.Checksums, time.Now()
 	for {
 		if err := s.copy(ctx, c, want, st.Applied.Index); err != nil {
 			return err
@@ -162,23 +166,9 @@ func (s *subscription) add(c *logScanner, data []byte) error {
 			return err
 		}
 	}
-	if s.records == nil {
-		// gRPC may read a message after Send has returned, so each batch has memory of its own.
-		s.records = make([]byte, 0, s.batchSize(len(data)))
-	}
 	s.records = appendRecord(s.records, c.stamp.Position, c.stamp.Prev, data)
 	s.count++
 	return nil
-}
-
-// batchSize returns how much memory to allocate for a batch whose first event has the given size.
-// If no batch was sent recently, the partition is quiet, and the batch will mostly have one event.
-func (s *subscription) batchSize(first int) int {
-	const overhead = 64
-	if s.lingering() {
-		return max(batchBytes, first) + overhead
-	}
-	return first + overhead
 }
 
 // flush sends the batch. chain is the chain after its last event.
@@ -188,14 +178,22 @@ func (s *subscription) flush(c *logScanner, chain event.Chain) error {
 	}
 	s.server.metrics.Events.Add(uint64(s.count))
 	s.server.metrics.Bytes.Add(uint64(len(s.records)))
-	batch := &feedpb.Batch{Records: s.records, Chain: chain[:], Count: s.count}
+	batch := &feedpb.Batch{Chain: chain[:], Count: s.count}
+	if c.unchained {
+		batch.Chain, batch.Checksum = nil, new(checksum(s.records))
+	}
+	batch.Records, batch.PlainSize = s.compressor.compress(s.records)
+	batch.ReadingNs = max(int64(time.Since(s.began)), 1)
 	if len(c.names) > s.names {
 		batch.Names, s.names = slices.Clone(c.names), len(c.names)
 	}
-	s.records, s.count = nil, 0
+	s.records, s.count = s.records[:0], 0 // gRPC has copied the message when Send returns
+	if cap(s.records) > keptBytes {
+		s.records = nil
+	}
 	err := s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_Batch{Batch: batch}})
 	s.sent = time.Now()
-	s.batch = s.sent
+	s.batch, s.began = s.sent, s.sent
 	return err
 }
 
@@ -227,6 +225,7 @@ func (s *subscription) wait(ctx context.Context, c *logScanner) (uint64, error) 
 		case !errors.Is(err, context.DeadlineExceeded):
 			return 0, err
 		}
+		s.records, s.compressor.buf = nil, nil // an idle stream holds no buffers
 		if s.current(); time.Since(s.led) > s.server.opts.Leaderless {
 			return 0, status.Errorf(codes.Unavailable, "feed %s: this replica has known no leader for %s: ask another one", s.name(), s.server.opts.Leaderless)
 		}

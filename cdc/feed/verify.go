@@ -2,6 +2,7 @@ package feed
 
 import (
 	"fmt"
+	"hash/crc32"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -38,7 +39,15 @@ func (in *incoming) begin(b *feedpb.Base) error {
 func (in *incoming) left() bool { return in.returned < len(in.chains) }
 
 // check accepts a batch if all its records are right.
-func (in *incoming) check(b *feedpb.Batch) error {
+func (in *incoming) check(b *feedpb.Batch) (err error) {
+	if b.Records, err = expand(b.Records, b.PlainSize); err != nil {
+		return in.refuse(fmt.Errorf("feed: the events after %s: the content was altered: %w", in.stamp.Position, err))
+	}
+	summed := len(b.Chain) == 0 && b.Checksum != nil
+	if summed && checksum(b.Records) != *b.Checksum {
+		return in.refuse(fmt.Errorf("feed: the events after %s have another checksum than on the server: the "+
+			"content was altered", in.stamp.Position))
+	}
 	in.records, in.chains, in.returned = b.Records, in.chains[:0], 0
 	if len(b.Names) > 0 {
 		in.names = append(in.names[:0], b.Names...)
@@ -67,12 +76,16 @@ func (in *incoming) check(b *feedpb.Batch) error {
 		in.chains = append(in.chains, st.Chain)
 		rest = more
 	}
-	if string(b.Chain) != string(st.Chain[:]) || int(b.Count) != len(in.chains) {
+	if !summed && string(b.Chain) != string(st.Chain[:]) || int(b.Count) != len(in.chains) {
 		return in.refuse(fmt.Errorf("feed: %d events up to %s give chain %s; the server has %d and chain %x: the content was altered",
 			len(in.chains), st.Position, st.Chain, b.Count, b.Chain))
 	}
 	return nil
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func checksum(records []byte) uint32 { return crc32.Checksum(records, castagnoli) }
 
 func (in *incoming) refuse(err error) error {
 	in.chains = in.chains[:0]

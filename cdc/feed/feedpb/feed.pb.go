@@ -156,8 +156,12 @@ type SubscribeRequest struct {
 	Follow bool                    `protobuf:"varint,8,opt,name=follow,proto3" json:"follow,omitempty"` // continue at the end of the log
 	// The minimum time between two batches at the end of the log, in ms, for a reader that prefers many small batches soon. The server's own applies if
 	// this is 0 or longer.
-	LingerMs      uint32 `protobuf:"varint,9,opt,name=linger_ms,json=lingerMs,proto3" json:"linger_ms,omitempty"`
-	History       uint64 `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"` // for the position in at
+	LingerMs uint32 `protobuf:"varint,9,opt,name=linger_ms,json=lingerMs,proto3" json:"linger_ms,omitempty"`
+	History  uint64 `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"` // for the position in at
+	// The server may compress each batch's records. Releases before 1.2.0 ignore this field and the next.
+	Compress bool `protobuf:"varint,11,opt,name=compress,proto3" json:"compress,omitempty"`
+	// The server may send each batch with a checksum in place of the chain, which saves it hashing the events.
+	Checksums     bool `protobuf:"varint,12,opt,name=checksums,proto3" json:"checksums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +281,20 @@ func (x *SubscribeRequest) GetHistory() uint64 {
 		return x.History
 	}
 	return 0
+}
+
+func (x *SubscribeRequest) GetCompress() bool {
+	if x != nil {
+		return x.Compress
+	}
+	return false
+}
+
+func (x *SubscribeRequest) GetChecksums() bool {
+	if x != nil {
+		return x.Checksums
+	}
+	return false
 }
 
 type isSubscribeRequest_From interface {
@@ -599,7 +617,12 @@ type Batch struct {
 	Count   uint32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"` // number of records
 	// Cluster ids by number, as in Base. They are set if there are more than the stream has named so far, because an entry that is no event
 	// may have assigned them.
-	Names         []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
+	Names     []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
+	PlainSize uint32   `protobuf:"varint,5,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"` // if it isn't 0, records is compressed with zstd, and had this size
+	Checksum  *uint32  `protobuf:"fixed32,6,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`             // CRC-32C of the uncompressed records, if chain is empty
+	// How long the server took to make the batch, from the time at which the network accepted the one before. It
+	// includes waiting for events.
+	ReadingNs     int64 `protobuf:"varint,7,opt,name=reading_ns,json=readingNs,proto3" json:"reading_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -660,6 +683,27 @@ func (x *Batch) GetNames() []string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *Batch) GetPlainSize() uint32 {
+	if x != nil {
+		return x.PlainSize
+	}
+	return 0
+}
+
+func (x *Batch) GetChecksum() uint32 {
+	if x != nil && x.Checksum != nil {
+		return *x.Checksum
+	}
+	return 0
+}
+
+func (x *Batch) GetReadingNs() int64 {
+	if x != nil {
+		return x.ReadingNs
+	}
+	return 0
 }
 
 // Record is one event.
@@ -1183,7 +1227,9 @@ type SnapshotRequest struct {
 	// If it isn't 0, a collection's rows may end as soon as its JSON is known to take more bytes. The count in
 	// its last row is then that of the whole collection. An older server sends all rows. It doesn't go with
 	// tombstones.
-	MostBytes     uint64 `protobuf:"varint,55,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"`
+	MostBytes uint64 `protobuf:"varint,55,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"`
+	// The server may compress the rows. Releases before 1.2.0 ignore it.
+	Compress      bool `protobuf:"varint,9,opt,name=compress,proto3" json:"compress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1279,6 +1325,13 @@ func (x *SnapshotRequest) GetMostBytes() uint64 {
 		return x.MostBytes
 	}
 	return 0
+}
+
+func (x *SnapshotRequest) GetCompress() bool {
+	if x != nil {
+		return x.Compress
+	}
+	return false
 }
 
 type SnapshotResponse struct {
@@ -1631,6 +1684,7 @@ type SnapshotRows struct {
 	Count uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"` // number of mutations
 	// SHA-256 over the digest before (32 bytes; before the first rows, the base's chain) and the event's bytes.
 	Digest        []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	PlainSize     uint32 `protobuf:"varint,4,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"` // if it isn't 0, event is compressed with zstd, and had this size for the digest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1684,6 +1738,13 @@ func (x *SnapshotRows) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *SnapshotRows) GetPlainSize() uint32 {
+	if x != nil {
+		return x.PlainSize
+	}
+	return 0
 }
 
 // SnapshotEnd says that all rows were sent.
@@ -2204,7 +2265,7 @@ const file_feed_proto_rawDesc = "" +
 	"feed.proto\x12\rzankv.feed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xcd\x02\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\x87\x03\n" +
 	"\x10SubscribeRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1c\n" +
@@ -2216,7 +2277,9 @@ const file_feed_proto_rawDesc = "" +
 	"\x06follow\x18\b \x01(\bR\x06follow\x12\x1b\n" +
 	"\tlinger_ms\x18\t \x01(\rR\blingerMs\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistoryB\x06\n" +
+	" \x01(\x06R\ahistory\x12\x1a\n" +
+	"\bcompress\x18\v \x01(\bR\bcompress\x12\x1c\n" +
+	"\tchecksums\x18\f \x01(\bR\tchecksumsB\x06\n" +
 	"\x04from\"m\n" +
 	"\x06Resume\x123\n" +
 	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12\x14\n" +
@@ -2237,12 +2300,18 @@ const file_feed_proto_rawDesc = "" +
 	"prev_chain\x18\x05 \x01(\fR\tprevChain\x12\x14\n" +
 	"\x05names\x18\x06 \x03(\tR\x05names\x12/\n" +
 	"\x06oldest\x18\a \x01(\v2\x17.zankv.feed.v1.PositionR\x06oldest\x12\x18\n" +
-	"\ahistory\x18\b \x01(\x06R\ahistory\"c\n" +
+	"\ahistory\x18\b \x01(\x06R\ahistory\"\xcf\x01\n" +
 	"\x05Batch\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\fR\arecords\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x14\n" +
-	"\x05names\x18\x04 \x03(\tR\x05names\"\x84\x01\n" +
+	"\x05names\x18\x04 \x03(\tR\x05names\x12\x1d\n" +
+	"\n" +
+	"plain_size\x18\x05 \x01(\rR\tplainSize\x12\x1f\n" +
+	"\bchecksum\x18\x06 \x01(\aH\x00R\bchecksum\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"reading_ns\x18\a \x01(\x03R\treadingNsB\v\n" +
+	"\t_checksum\"\x84\x01\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1b\n" +
@@ -2283,7 +2352,7 @@ const file_feed_proto_rawDesc = "" +
 	"\blimit_ms\x18\b \x01(\x03R\alimitMs\x125\n" +
 	"\tconsumers\x18\t \x03(\v2\x17.zankv.feed.v1.ConsumerR\tconsumers\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\xae\x02\n" +
+	" \x01(\x06R\ahistory\"\xca\x02\n" +
 	"\x0fSnapshotRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2297,7 +2366,8 @@ const file_feed_proto_rawDesc = "" +
 	"\x04keys\x18\a \x03(\fR\x04keys\x12\x1c\n" +
 	"\tlibraries\x18\b \x01(\bR\tlibraries\x12\x1d\n" +
 	"\n" +
-	"most_bytes\x187 \x01(\x04R\tmostBytes\"\xb0\x01\n" +
+	"most_bytes\x187 \x01(\x04R\tmostBytes\x12\x1a\n" +
+	"\bcompress\x18\t \x01(\bR\bcompress\"\xb0\x01\n" +
 	"\x10SnapshotResponse\x121\n" +
 	"\x04base\x18\x01 \x01(\v2\x1b.zankv.feed.v1.SnapshotBaseH\x00R\x04base\x121\n" +
 	"\x04rows\x18\x02 \x01(\v2\x1b.zankv.feed.v1.SnapshotRowsH\x00R\x04rows\x12.\n" +
@@ -2333,11 +2403,13 @@ const file_feed_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x12.zankv.feed.v1.GapR\x05value:\x028\x01\"3\n" +
 	"\x03Gap\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x10R\x05after\x12\x16\n" +
-	"\x06before\x18\x02 \x01(\x10R\x06before\"R\n" +
+	"\x06before\x18\x02 \x01(\x10R\x06before\"q\n" +
 	"\fSnapshotRows\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\fR\x06digest\"x\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\x12\x1d\n" +
+	"\n" +
+	"plain_size\x18\x04 \x01(\rR\tplainSize\"x\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x12\n" +
@@ -2511,6 +2583,7 @@ func file_feed_proto_init() {
 		(*SubscribeResponse_Bookmark)(nil),
 		(*SubscribeResponse_End)(nil),
 	}
+	file_feed_proto_msgTypes[5].OneofWrappers = []any{}
 	file_feed_proto_msgTypes[15].OneofWrappers = []any{
 		(*SnapshotResponse_Base)(nil),
 		(*SnapshotResponse_Rows)(nil),

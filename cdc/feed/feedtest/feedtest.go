@@ -277,6 +277,8 @@ type Cell struct {
 	// Listen and Dial put further servers and clients on the cell's network.
 	Listen func(address string) (net.Listener, error)
 	Dial   []grpc.DialOption
+	// Connect is the function in Dial, for a cell in memory.
+	Connect direct.Dial
 }
 
 // Node is one gRPC server of a cell and its directory.
@@ -306,7 +308,9 @@ func NewCell(t testing.TB, h *History, n int) *Cell {
 // NewCellInMemory is NewCell for a test in a bubble. Clients must use the cell's Dial.
 func NewCellInMemory(t testing.TB, h *History, n int) *Cell {
 	host := memnet.New().Host()
-	return (&Cell{t: t, h: h, Listen: host.Listen, Dial: []grpc.DialOption{direct.Dial(host.Dial).Option()}}).start(n)
+	c := &Cell{t: t, h: h, Listen: host.Listen, Connect: host.Dial}
+	c.Dial = []grpc.DialOption{c.Connect.Option()}
+	return c.start(n)
 }
 
 func (c *Cell) start(n int) *Cell {

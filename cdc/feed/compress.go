@@ -1,0 +1,48 @@
+package feed
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/packed"
+	"github.com/zankv/zankv/cdc/event/limits"
+)
+
+// farFrom is the time to connect from which a reader asks for compression. Connecting takes two round trips. On a
+// shorter line, compression costs more time than it saves.
+const farFrom = 10 * time.Millisecond
+
+// keptBytes bounds the memory that a stream keeps after a large value.
+const keptBytes = 1 << 20
+
+// compressor compresses the messages of one stream, if its reader has asked for that.
+type compressor struct {
+	wanted bool
+	buf    []byte
+}
+
+// compress returns the data to send, which is valid until the next call. plainSize is 0 if the data is plain.
+func (c *compressor) compress(plain []byte) (data []byte, plainSize uint32) {
+	if !c.wanted {
+		return plain, 0
+	}
+	data, ok := packed.Compress(c.buf, plain)
+	if cap(data) <= keptBytes {
+		c.buf = data
+	}
+	if !ok {
+		return plain, 0
+	}
+	return data, uint32(len(plain))
+}
+
+// expand reverses compress.
+func expand(data []byte, plainSize uint32) ([]byte, error) {
+	switch {
+	case plainSize == 0:
+		return data, nil
+	case plainSize > limits.Message:
+		return nil, fmt.Errorf("a compressed message of %d bytes, want at most %d", plainSize, limits.Message)
+	}
+	return packed.Expand(data, int(plainSize))
+}
