@@ -936,7 +936,7 @@ func (x *OpenResponse) GetHistory() uint64 {
 
 type ApplyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only the first part has a header. The data of all parts together is one encoded Range or Chunk.
+	// Only the first part has a header. The data of all parts up to the last is one encoded Range or Chunk.
 	Header        *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Data          []byte  `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	Last          bool    `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
@@ -1580,13 +1580,17 @@ func (x *Chunk) GetEvents() [][]byte {
 }
 
 type ApplyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reached       *Cursor                `protobuf:"bytes,1,opt,name=reached,proto3" json:"reached,omitempty"`
-	Through       []byte                 `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`      // of a chunk
-	Part          uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`           // expected next
-	Applied       uint64                 `protobuf:"varint,3,opt,name=applied,proto3" json:"applied,omitempty"`     // mutations that took effect
-	Skipped       uint64                 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`     // mutations that were already here
-	Conflicts     uint64                 `protobuf:"varint,5,opt,name=conflicts,proto3" json:"conflicts,omitempty"` // mutations that got a row in the conflict log
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reached   *Cursor                `protobuf:"bytes,1,opt,name=reached,proto3" json:"reached,omitempty"`
+	Through   []byte                 `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`      // of a chunk
+	Part      uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`           // expected next
+	Applied   uint64                 `protobuf:"varint,3,opt,name=applied,proto3" json:"applied,omitempty"`     // mutations that took effect
+	Skipped   uint64                 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`     // mutations that were already here
+	Conflicts uint64                 `protobuf:"varint,5,opt,name=conflicts,proto3" json:"conflicts,omitempty"` // mutations that got a row in the conflict log
+	// How long the partition took to apply it, and how long the node had it from its last part on. Releases before
+	// 1.2.0 set neither.
+	ApplyingNs    int64 `protobuf:"varint,7,opt,name=applying_ns,json=applyingNs,proto3" json:"applying_ns,omitempty"`
+	HeldNs        int64 `protobuf:"varint,8,opt,name=held_ns,json=heldNs,proto3" json:"held_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1659,6 +1663,20 @@ func (x *ApplyResponse) GetSkipped() uint64 {
 func (x *ApplyResponse) GetConflicts() uint64 {
 	if x != nil {
 		return x.Conflicts
+	}
+	return 0
+}
+
+func (x *ApplyResponse) GetApplyingNs() int64 {
+	if x != nil {
+		return x.ApplyingNs
+	}
+	return 0
+}
+
+func (x *ApplyResponse) GetHeldNs() int64 {
+	if x != nil {
+		return x.HeldNs
 	}
 	return 0
 }
@@ -3157,14 +3175,17 @@ const file_replay_proto_rawDesc = "" +
 	"\anumbers\x18\x03 \x03(\rR\anumbers\x12\x14\n" +
 	"\x05event\x18\x04 \x01(\fR\x05event\"\x1f\n" +
 	"\x05Chunk\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events\"\xc2\x01\n" +
+	"\x06events\x18\x01 \x03(\fR\x06events\"\xfc\x01\n" +
 	"\rApplyResponse\x121\n" +
 	"\areached\x18\x01 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
 	"\x04part\x18\x06 \x01(\rR\x04part\x12\x18\n" +
 	"\aapplied\x18\x03 \x01(\x04R\aapplied\x12\x18\n" +
 	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1c\n" +
-	"\tconflicts\x18\x05 \x01(\x04R\tconflicts\"\xe4\x03\n" +
+	"\tconflicts\x18\x05 \x01(\x04R\tconflicts\x12\x1f\n" +
+	"\vapplying_ns\x18\a \x01(\x03R\n" +
+	"applyingNs\x12\x17\n" +
+	"\aheld_ns\x18\b \x01(\x03R\x06heldNs\"\xe4\x03\n" +
 	"\fBeginRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12/\n" +
@@ -3297,12 +3318,13 @@ const file_replay_proto_rawDesc = "" +
 	"\aOUTCOME\x10\t\x12\v\n" +
 	"\aREFUSED\x10\n" +
 	"\x12\v\n" +
-	"\aHISTORY\x10\v2\xb7\x05\n" +
+	"\aHISTORY\x10\v2\x87\x06\n" +
 	"\x06Replay\x12O\n" +
 	"\bTopology\x12 .zankv.replay.v1.TopologyRequest\x1a!.zankv.replay.v1.TopologyResponse\x12[\n" +
 	"\fOpenDatabase\x12$.zankv.replay.v1.OpenDatabaseRequest\x1a%.zankv.replay.v1.OpenDatabaseResponse\x12C\n" +
 	"\x04Open\x12\x1c.zankv.replay.v1.OpenRequest\x1a\x1d.zankv.replay.v1.OpenResponse\x12H\n" +
-	"\x05Apply\x12\x1d.zankv.replay.v1.ApplyRequest\x1a\x1e.zankv.replay.v1.ApplyResponse(\x01\x12E\n" +
+	"\x05Apply\x12\x1d.zankv.replay.v1.ApplyRequest\x1a\x1e.zankv.replay.v1.ApplyResponse(\x01\x12N\n" +
+	"\tApplyMany\x12\x1d.zankv.replay.v1.ApplyRequest\x1a\x1e.zankv.replay.v1.ApplyResponse(\x010\x01\x12E\n" +
 	"\x05Begin\x12\x1d.zankv.replay.v1.BeginRequest\x1a\x1d.zankv.replay.v1.OpenResponse\x12E\n" +
 	"\x05Adopt\x12\x1d.zankv.replay.v1.AdoptRequest\x1a\x1d.zankv.replay.v1.OpenResponse\x12I\n" +
 	"\x06Forget\x12\x1e.zankv.replay.v1.ForgetRequest\x1a\x1f.zankv.replay.v1.ForgetResponse\x12L\n" +
@@ -3428,26 +3450,28 @@ var file_replay_proto_depIdxs = []int32{
 	7,  // 49: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
 	11, // 50: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
 	13, // 51: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	23, // 52: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	25, // 53: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	26, // 54: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	28, // 55: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	30, // 56: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	36, // 57: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	39, // 58: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 59: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	8,  // 60: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
-	12, // 61: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	22, // 62: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	12, // 63: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	12, // 64: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	27, // 65: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	29, // 66: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	31, // 67: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	37, // 68: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	40, // 69: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	59, // [59:70] is the sub-list for method output_type
-	48, // [48:59] is the sub-list for method input_type
+	13, // 52: zankv.replay.v1.Replay.ApplyMany:input_type -> zankv.replay.v1.ApplyRequest
+	23, // 53: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	25, // 54: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	26, // 55: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	28, // 56: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	30, // 57: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	36, // 58: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	39, // 59: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 60: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	8,  // 61: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	12, // 62: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	22, // 63: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	22, // 64: zankv.replay.v1.Replay.ApplyMany:output_type -> zankv.replay.v1.ApplyResponse
+	12, // 65: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	12, // 66: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	27, // 67: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	29, // 68: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	31, // 69: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	37, // 70: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	40, // 71: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	60, // [60:72] is the sub-list for method output_type
+	48, // [48:60] is the sub-list for method input_type
 	48, // [48:48] is the sub-list for extension type_name
 	48, // [48:48] is the sub-list for extension extendee
 	0,  // [0:48] is the sub-list for field type_name

@@ -32,6 +32,7 @@ const (
 	Replay_OpenDatabase_FullMethodName = "/zankv.replay.v1.Replay/OpenDatabase"
 	Replay_Open_FullMethodName         = "/zankv.replay.v1.Replay/Open"
 	Replay_Apply_FullMethodName        = "/zankv.replay.v1.Replay/Apply"
+	Replay_ApplyMany_FullMethodName    = "/zankv.replay.v1.Replay/ApplyMany"
 	Replay_Begin_FullMethodName        = "/zankv.replay.v1.Replay/Begin"
 	Replay_Adopt_FullMethodName        = "/zankv.replay.v1.Replay/Adopt"
 	Replay_Forget_FullMethodName       = "/zankv.replay.v1.Replay/Forget"
@@ -57,6 +58,11 @@ type ReplayClient interface {
 	// Apply writes a range of a sender's changes, or a chunk of its snapshot. The data may come in
 	// several parts.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ApplyRequest, ApplyResponse], error)
+	// ApplyMany is Apply for several ranges or chunks of one sender, which it sends without waiting for answers. The
+	// target applies and answers them in order, and ends the call at its first refusal. In each chunk but the call's
+	// first it takes the part number from its previous answer. It ends the call without an error if that answer isn't
+	// the one that the chunk expects. Releases before 1.2.0 lack this call.
+	ApplyMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyRequest, ApplyResponse], error)
 	// Begin begins a full sync, or continues one with a newer snapshot. The chunks that follow belong
 	// to the snapshot at base.
 	Begin(ctx context.Context, in *BeginRequest, opts ...grpc.CallOption) (*OpenResponse, error)
@@ -123,6 +129,19 @@ func (c *replayClient) Apply(ctx context.Context, opts ...grpc.CallOption) (grpc
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Replay_ApplyClient = grpc.ClientStreamingClient[ApplyRequest, ApplyResponse]
+
+func (c *replayClient) ApplyMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyRequest, ApplyResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Replay_ServiceDesc.Streams[1], Replay_ApplyMany_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ApplyRequest, ApplyResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replay_ApplyManyClient = grpc.BidiStreamingClient[ApplyRequest, ApplyResponse]
 
 func (c *replayClient) Begin(ctx context.Context, in *BeginRequest, opts ...grpc.CallOption) (*OpenResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -192,6 +211,11 @@ type ReplayServer interface {
 	// Apply writes a range of a sender's changes, or a chunk of its snapshot. The data may come in
 	// several parts.
 	Apply(grpc.ClientStreamingServer[ApplyRequest, ApplyResponse]) error
+	// ApplyMany is Apply for several ranges or chunks of one sender, which it sends without waiting for answers. The
+	// target applies and answers them in order, and ends the call at its first refusal. In each chunk but the call's
+	// first it takes the part number from its previous answer. It ends the call without an error if that answer isn't
+	// the one that the chunk expects. Releases before 1.2.0 lack this call.
+	ApplyMany(grpc.BidiStreamingServer[ApplyRequest, ApplyResponse]) error
 	// Begin begins a full sync, or continues one with a newer snapshot. The chunks that follow belong
 	// to the snapshot at base.
 	Begin(context.Context, *BeginRequest) (*OpenResponse, error)
@@ -227,6 +251,9 @@ func (UnimplementedReplayServer) Open(context.Context, *OpenRequest) (*OpenRespo
 }
 func (UnimplementedReplayServer) Apply(grpc.ClientStreamingServer[ApplyRequest, ApplyResponse]) error {
 	return status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedReplayServer) ApplyMany(grpc.BidiStreamingServer[ApplyRequest, ApplyResponse]) error {
+	return status.Error(codes.Unimplemented, "method ApplyMany not implemented")
 }
 func (UnimplementedReplayServer) Begin(context.Context, *BeginRequest) (*OpenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Begin not implemented")
@@ -324,6 +351,13 @@ func _Replay_Apply_Handler(srv interface{}, stream grpc.ServerStream) error {
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Replay_ApplyServer = grpc.ClientStreamingServer[ApplyRequest, ApplyResponse]
+
+func _Replay_ApplyMany_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ReplayServer).ApplyMany(&grpc.GenericServerStream[ApplyRequest, ApplyResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replay_ApplyManyServer = grpc.BidiStreamingServer[ApplyRequest, ApplyResponse]
 
 func _Replay_Begin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(BeginRequest)
@@ -459,6 +493,12 @@ var Replay_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Apply",
 			Handler:       _Replay_Apply_Handler,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "ApplyMany",
+			Handler:       _Replay_ApplyMany_Handler,
+			ServerStreams: true,
 			ClientStreams: true,
 		},
 	},

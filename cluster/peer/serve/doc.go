@@ -18,6 +18,7 @@
 //  4. A replica gets only complete, well-formed ranges and chunks whose versions have cluster
 //     names.
 //  5. If a call's outcome is unknown, the answer never says that it was refused.
+//  6. ApplyMany applies and answers its requests in order, and applies none after a failure.
 //
 // Concurrency: all methods of a Server may be called from any goroutine. The buffers of a call are
 // never reused, because a replica that was told to stop may still read them. Only the budget is

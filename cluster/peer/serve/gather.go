@@ -48,22 +48,28 @@ func (s *Server) receive(from receiver) *parts {
 
 func (p *parts) end() { close(p.want) }
 
-// next returns the next part. It waits for at most quiet.
+// next returns a part that has to come. It waits for at most quiet.
 func (p *parts) next(ctx context.Context) (*replaypb.ApplyRequest, error) {
-	timer := time.NewTimer(p.quiet)
+	msg, err := p.within(ctx, p.quiet)
+	if errors.Is(err, io.EOF) {
+		return nil, malformed("the stream ended before its last part")
+	}
+	return msg, err
+}
+
+// within returns the next part, or io.EOF if the sender has closed the stream. No call may follow an error.
+func (p *parts) within(ctx context.Context, patience time.Duration) (*replaypb.ApplyRequest, error) {
+	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	p.want <- struct{}{}
 	select {
 	case got := <-p.found:
-		if errors.Is(got.err, io.EOF) {
-			return nil, malformed("the stream ended before its last part")
-		}
 		if got.err == nil && len(got.msg.Data) > MaxPart {
 			return nil, problem.New(problem.Invalid, "replay: a part of %d bytes: want at most %d", len(got.msg.Data), MaxPart)
 		}
 		return got.msg, got.err
 	case <-timer.C:
-		return nil, status.Errorf(codes.DeadlineExceeded, "replay: nothing was sent for %s", p.quiet)
+		return nil, status.Errorf(codes.DeadlineExceeded, "replay: nothing was sent for %s", patience)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

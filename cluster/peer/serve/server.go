@@ -33,7 +33,7 @@ type Options struct {
 	// Quiet is how long a call may send nothing (15 s). CallWithin is the deadline of the whole
 	// call (5 min).
 	Quiet, CallWithin time.Duration
-	// MaxCalls limits the concurrent calls of Apply (4096).
+	// MaxCalls limits the concurrent calls of Apply and ApplyMany (4096).
 	MaxCalls int
 	// OpenDatabase serves the call of that name (nil: the call is unimplemented).
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
@@ -51,7 +51,6 @@ type Server struct {
 	dir       Directory
 	opts      Options
 	budget    *budget
-	unpack    unpacker
 	receivers sync.WaitGroup
 	calls     atomic.Int64
 	metrics   Metrics

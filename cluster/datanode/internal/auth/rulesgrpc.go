@@ -39,6 +39,7 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Replay/Places":       sends,
 	"/zankv.replay.v1.Replay/Open":         receives,
 	"/zankv.replay.v1.Replay/Apply":        receives,
+	"/zankv.replay.v1.Replay/ApplyMany":    receives,
 	"/zankv.replay.v1.Replay/Begin":        relinks,
 	"/zankv.replay.v1.Replay/Adopt":        relinks,
 	"/zankv.replay.v1.Replay/Forget":       relinks,
