@@ -10,6 +10,7 @@ const (
 	CodeNoOwner         Code = "no-owner"
 	CodeSourceDown      Code = "source-unreachable" // no replica serves the feed
 	CodeSourceSlow      Code = "source-slow"        // the feed has more, but delivers it slowly
+	CodeLineSlow        Code = "line-slow"          // both ends of a link wait for the network between them
 	CodeHistory         Code = "history-mismatch"   // the position belongs to another history
 	CodeLogCompacted    Code = "log-compacted"      // the log no longer has the next events
 	CodePlaceAtRisk     Code = "place-at-risk"      // the log will soon drop the next events

@@ -15,7 +15,13 @@ type Meter struct {
 	// delay of answers that the sink reported.
 	WaitSource, Encoding, WaitQuota, WaitSink, Throttled atomic.Int64
 	// SinkCalls and SinkNanos are the number of writes to the sink and their total duration.
+	// If writes overlap, each counts from the answer to the one before.
 	SinkCalls, SinkNanos atomic.Int64
+	// TargetNanos is the part of SinkNanos that another cluster spent applying the writes. SourceNanos is the time
+	// in which the feed waited for its node, and not for the network. Each stays 0 if that side doesn't report it.
+	TargetNanos, SourceNanos atomic.Int64
+	// ToSource and ToSink measure the networks between the worker and both ends of a link.
+	ToSource, ToSink RoundTrip
 
 	// Linger is how long the sink lets changes gather before it writes them. So much lag is normal.
 	Linger atomic.Int64

@@ -92,6 +92,9 @@ type Figures struct {
 	EventsPerSecond float64 `json:"events_per_second"`
 	BytesPerSecond  float64 `json:"bytes_per_second"`
 	ETASeconds      float64 `json:"eta_seconds"`
+	// RoundTripSeconds is that of a link: from its worker to the source, plus from its worker to the sink. It is 0 if
+	// it isn't known, and for other changefeeds.
+	RoundTripSeconds float64 `json:"round_trip_seconds,omitempty"`
 
 	Events    uint64 `json:"events"`
 	Mutations uint64 `json:"mutations"`

@@ -18,6 +18,8 @@ type Item struct {
 	Position event.Position
 	// Time is set for bookmarks: the wall clock of the replica that made it, in ns since 1970.
 	Time int64
+	// Reading and Checking are those of feed.Item, for a stream that comes over the network.
+	Reading, Checking time.Duration
 }
 
 // Stream reads a partition's feed from a place on. It is for one goroutine.

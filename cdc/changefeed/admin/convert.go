@@ -156,6 +156,7 @@ func figuresToPB(f *changefeed.Figures) *adminpb.Figures {
 		EventsPerSecond: f.EventsPerSecond, BytesPerSecond: f.BytesPerSecond, EtaSeconds: f.ETASeconds,
 		Events: f.Events, Mutations: f.Mutations, Filtered: f.Filtered, Messages: f.Messages, Bytes: f.Bytes, Retries: f.Retries,
 		Snapshots: f.Snapshots, BufferedBytes: f.Buffered, OldestRetained: f.OldestRetained, HeadroomBytes: f.HeadroomBytes,
+		RoundTripSeconds: f.RoundTripSeconds,
 	}
 }
 
@@ -165,7 +166,7 @@ func figuresFromPB(f *adminpb.Figures) changefeed.Figures {
 		EventsPerSecond: f.GetEventsPerSecond(), BytesPerSecond: f.GetBytesPerSecond(), ETASeconds: f.GetEtaSeconds(),
 		Events: f.GetEvents(), Mutations: f.GetMutations(), Filtered: f.GetFiltered(), Messages: f.GetMessages(), Bytes: f.GetBytes(),
 		Retries: f.GetRetries(), Snapshots: f.GetSnapshots(), Buffered: f.GetBufferedBytes(), OldestRetained: f.GetOldestRetained(),
-		HeadroomBytes: f.GetHeadroomBytes(),
+		HeadroomBytes: f.GetHeadroomBytes(), RoundTripSeconds: f.GetRoundTripSeconds(),
 	}
 }
 

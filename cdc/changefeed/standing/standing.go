@@ -105,6 +105,8 @@ type Totals struct {
 	BytesPerSecond  float64 `json:"bytes_per_second"`
 	Retries         uint64  `json:"retries"`
 	Buffered        int64   `json:"buffered_bytes"`
+	// RoundTripSeconds is the longest of a link's running partitions; 0 if it isn't known.
+	RoundTripSeconds float64 `json:"round_trip_seconds,omitempty"`
 	// Owned is the number of partitions with an owner.
 	Owned int `json:"owned"`
 }
@@ -131,6 +133,7 @@ func Total(all []Partition) Totals {
 		t.Buffered += f.Buffered
 		if all[i].Owner != "" {
 			t.Owned++
+			t.RoundTripSeconds = max(t.RoundTripSeconds, f.RoundTripSeconds)
 		}
 	}
 	if complete {

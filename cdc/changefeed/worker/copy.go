@@ -127,7 +127,13 @@ func (a *attempt) await(stream changefeed.Stream) (*changefeed.Item, error) {
 	a.w.waiting.Store(begin.UnixNano())
 	item, err := stream.Next(a.read)
 	a.w.waiting.Store(0)
-	a.w.meter.WaitSource.Add(int64(time.Since(begin)))
+	waited := time.Since(begin)
+	if err == nil {
+		waited -= item.Checking
+		a.w.meter.Encoding.Add(int64(item.Checking))
+		a.w.meter.SourceNanos.Add(int64(item.Reading))
+	}
+	a.w.meter.WaitSource.Add(int64(waited))
 	return item, err
 }
 

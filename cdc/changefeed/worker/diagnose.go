@@ -41,6 +41,11 @@ type Signs struct {
 	Retried  uint64
 	// LagGrowth is the growth of the lag in bytes a second.
 	LagGrowth float64
+	// FallsBehind is how long a link's lag has grown, once that is worth a warning; otherwise 0.
+	FallsBehind time.Duration
+	// SourceBusy is the share of the time in which a link's feed waited for the source. TargetBusy is the share
+	// of the writes' duration in which its target applied them. Each is 0 if it isn't known.
+	SourceBusy, TargetBusy float64
 }
 
 // Thresholds of a diagnosis.
@@ -58,7 +63,8 @@ const (
 // Normal it is the stage that takes most of the time, if the changefeed lags. It returns nil if
 // nothing holds it back, and leaves Trouble.Since empty.
 func Diagnose(s *Signs) (changefeed.State, *changefeed.Trouble) {
-	for _, warning := range []func(*Signs) *changefeed.Trouble{atRisk, failing, lost, behind, unsaved, doubtful} {
+	warnings := []func(*Signs) *changefeed.Trouble{atRisk, failing, lost, behind, unsaved, doubtful, fallsBehind}
+	for _, warning := range warnings {
 		if t := warning(s); t != nil {
 			return changefeed.Warning, t
 		}
@@ -189,6 +195,14 @@ func slow(s *Signs) *changefeed.Trouble {
 		return nil
 	case share == f.WaitQuota:
 		return quota(s)
+	case share == f.WaitSink && idles(s.TargetBusy):
+		return slowLine(s, changefeed.StageSink, "the target applies changes", s.TargetBusy)
+	case share == f.WaitSource && idles(s.SourceBusy):
+		return slowLine(s, changefeed.StageLogRead, "the feed waits for the source", s.SourceBusy)
+	case share == f.WaitSink && s.TargetBusy > 0:
+		return slowTarget(s)
+	case share == f.WaitSource && s.SourceBusy > 0:
+		return slowSource(s)
 	case share == f.WaitSink:
 		return slowSink(s)
 	case share == f.Encoding:

@@ -30,8 +30,9 @@ type FeedSourceOptions struct {
 	Dial []grpc.DialOption
 	// GiveUp is how long replicas may fail to answer before that counts as a failure; 0 is 5 s.
 	GiveUp time.Duration
-	// Linger is passed on as feed.Config.Linger.
-	Linger time.Duration
+	// Linger, Uncompressed and Checksums are passed on to feed.Config.
+	Linger                  time.Duration
+	Uncompressed, Checksums bool
 	// Logger logs replicas that can't serve; nil discards the messages.
 	Logger *slog.Logger
 }
@@ -106,7 +107,8 @@ func (s *FeedSource) Open(_ context.Context, namespace string, partition uint32,
 	ctx, cancel := context.WithCancel(context.Background())
 	r, err := feed.Open(ctx, feed.Config{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, From: from, Follow: true, GiveUp: s.o.GiveUp,
-		Linger: s.o.Linger, Dial: s.o.Dial, Logger: s.o.Logger,
+		Linger: s.o.Linger, Uncompressed: s.o.Uncompressed, Checksums: s.o.Checksums,
+		Dial: s.o.Dial, Logger: s.o.Logger,
 	})
 	if err != nil {
 		cancel()
@@ -145,6 +147,7 @@ func (f *feedStream) Next(ctx context.Context) (*changefeed.Item, error) {
 		return nil, err
 	}
 	f.item = changefeed.Item{Event: item.Event, Stamp: item.Stamp, Names: item.Names, Position: item.Bookmark}
+	f.item.Reading, f.item.Checking = item.Reading, item.Checking
 	if item.Event == nil {
 		f.item.Time = item.ServerTime.UnixNano()
 	}
@@ -164,6 +167,7 @@ func (s *FeedSource) Snapshot(ctx context.Context, namespace string, partition u
 	r, err := feed.OpenSnapshot(life, feed.SnapshotConfig{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, AtLeast: want.AtLeast, AfterKey: want.AfterKey, Tombstones: want.Tombstones,
 		Keys: want.Keys, MostBytes: want.MostBytes, GiveUp: s.o.GiveUp, Dial: s.o.Dial, Logger: s.o.Logger,
+		Uncompressed: s.o.Uncompressed,
 	})
 	if err != nil {
 		cancel()

@@ -8,11 +8,12 @@ import (
 
 // sample holds the values of a meter at one moment.
 type sample struct {
-	at            time.Time
-	events, bytes uint64
-	retries       uint64
-	waits         [5]int64
-	calls, nanos  int64
+	at             time.Time
+	events, bytes  uint64
+	retries        uint64
+	waits          [5]int64
+	calls, nanos   int64
+	source, target int64
 }
 
 // window holds the samples of about the last ten seconds.
@@ -27,6 +28,7 @@ func (w *window) add(now time.Time, m *changefeed.Meter, source time.Duration) {
 		at: now, events: m.Events.Load(), bytes: m.Bytes.Load(), retries: m.Retries.Load(),
 		waits: [5]int64{m.WaitSource.Load() + int64(source), m.Encoding.Load(), m.WaitQuota.Load(), m.WaitSink.Load(), m.Throttled.Load()},
 		calls: m.SinkCalls.Load(), nanos: m.SinkNanos.Load(),
+		source: m.SourceNanos.Load(), target: m.TargetNanos.Load(),
 	}
 	w.n++
 }
@@ -48,6 +50,18 @@ func (w *window) rates(f *changefeed.Figures) (call time.Duration, retries uint6
 		call = time.Duration((newest.nanos - oldest.nanos) / calls)
 	}
 	return call, newest.retries - oldest.retries
+}
+
+// busy returns how busy the clusters at the ends of a link were over the window. See Signs.
+func (w *window) busy() (source, target float64) {
+	newest, oldest := w.ends()
+	if elapsed := newest.at.Sub(oldest.at); elapsed > 0 {
+		source = min(float64(newest.source-oldest.source)/float64(elapsed), 1)
+	}
+	if writing := newest.nanos - oldest.nanos; writing > 0 {
+		target = min(float64(newest.target-oldest.target)/float64(writing), 1)
+	}
+	return source, target
 }
 
 func (w *window) ends() (newest, oldest *sample) {

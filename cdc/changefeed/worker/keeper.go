@@ -12,13 +12,14 @@ import (
 
 // keeper holds the state of the keeper goroutine between its rounds.
 type keeper struct {
-	window  window
-	trying  time.Time // since when the sink has repeated a request; zero if it doesn't
-	trend   trend
-	headAt  time.Time // time of the head that trend used last
-	saved   changefeed.Progress
-	savedAt time.Time
-	paidFor time.Time // until then the saves so far use up the allowance of one for each SavesEvery
+	window   window
+	trying   time.Time // since when the sink has repeated a request; zero if it doesn't
+	trend    trend
+	slipping slipping
+	headAt   time.Time // time of the head that trend used last
+	saved    changefeed.Progress
+	savedAt  time.Time
+	paidFor  time.Time // until then the saves so far use up the allowance of one for each SavesEvery
 }
 
 // keep computes the figures every second and saves the checkpoint when that is due.
@@ -247,6 +248,11 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	}
 	growth, bytesGrowth := k.trend.growth()
 	f.ETASeconds, s.LagGrowth = eta(f.LagEntries, growth), bytesGrowth
+	if w.spec.IsLink() {
+		f.RoundTripSeconds = (w.meter.ToSource.Estimate() + w.meter.ToSink.Estimate()).Seconds()
+		s.SourceBusy, s.TargetBusy = k.window.busy()
+		s.FallsBehind = k.slipping.observe(now, f.LagSeconds)
+	}
 	if s.Linger = time.Duration(w.meter.Linger.Load()).Seconds(); f.LagSeconds < s.Linger+1 {
 		f.ETASeconds = max(f.ETASeconds, 0) // it grows until the next write
 	}

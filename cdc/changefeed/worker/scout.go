@@ -50,11 +50,16 @@ func (w *worker) holdDue() (event.Position, event.Chain, bool) {
 func (w *worker) updateHead(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	began := time.Now()
 	head, err := w.o.Source.Head(ctx, w.spec.Namespace, w.partition)
 	if err != nil {
 		w.log.Debug("the end of the log is unknown", "err", err)
 		return
 	}
+	if w.asksAgain && !w.spec.Inbound() { // the first call also connects, and a topic's end takes several
+		w.meter.ToSource.Observe(time.Since(began))
+	}
+	w.asksAgain = true
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.mu.head, w.mu.headAt = head, time.Now()

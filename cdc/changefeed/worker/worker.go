@@ -87,6 +87,8 @@ type worker struct {
 		resume changefeed.Resume
 	}
 	keeper keeper
+	// asksAgain says that the source has answered a question for the end of its log.
+	asksAgain bool
 }
 
 // watched is a writer together with the function that ends its attempt.

@@ -869,25 +869,26 @@ func (x *Trouble) GetSince() int64 {
 }
 
 type Figures struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	LagEntries      uint64                 `protobuf:"varint,1,opt,name=lag_entries,json=lagEntries,proto3" json:"lag_entries,omitempty"`
-	LagBytes        uint64                 `protobuf:"varint,2,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
-	LagSeconds      float64                `protobuf:"fixed64,3,opt,name=lag_seconds,json=lagSeconds,proto3" json:"lag_seconds,omitempty"`
-	EventsPerSecond float64                `protobuf:"fixed64,4,opt,name=events_per_second,json=eventsPerSecond,proto3" json:"events_per_second,omitempty"`
-	BytesPerSecond  float64                `protobuf:"fixed64,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	EtaSeconds      float64                `protobuf:"fixed64,6,opt,name=eta_seconds,json=etaSeconds,proto3" json:"eta_seconds,omitempty"`
-	Events          uint64                 `protobuf:"varint,7,opt,name=events,proto3" json:"events,omitempty"`
-	Mutations       uint64                 `protobuf:"varint,8,opt,name=mutations,proto3" json:"mutations,omitempty"`
-	Filtered        uint64                 `protobuf:"varint,9,opt,name=filtered,proto3" json:"filtered,omitempty"`
-	Messages        uint64                 `protobuf:"varint,10,opt,name=messages,proto3" json:"messages,omitempty"`
-	Bytes           uint64                 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Retries         uint64                 `protobuf:"varint,12,opt,name=retries,proto3" json:"retries,omitempty"`
-	Snapshots       uint64                 `protobuf:"varint,13,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
-	BufferedBytes   int64                  `protobuf:"varint,14,opt,name=buffered_bytes,json=bufferedBytes,proto3" json:"buffered_bytes,omitempty"`
-	OldestRetained  string                 `protobuf:"bytes,15,opt,name=oldest_retained,json=oldestRetained,proto3" json:"oldest_retained,omitempty"`
-	HeadroomBytes   int64                  `protobuf:"varint,16,opt,name=headroom_bytes,json=headroomBytes,proto3" json:"headroom_bytes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	LagEntries       uint64                 `protobuf:"varint,1,opt,name=lag_entries,json=lagEntries,proto3" json:"lag_entries,omitempty"`
+	LagBytes         uint64                 `protobuf:"varint,2,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
+	LagSeconds       float64                `protobuf:"fixed64,3,opt,name=lag_seconds,json=lagSeconds,proto3" json:"lag_seconds,omitempty"`
+	EventsPerSecond  float64                `protobuf:"fixed64,4,opt,name=events_per_second,json=eventsPerSecond,proto3" json:"events_per_second,omitempty"`
+	BytesPerSecond   float64                `protobuf:"fixed64,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	EtaSeconds       float64                `protobuf:"fixed64,6,opt,name=eta_seconds,json=etaSeconds,proto3" json:"eta_seconds,omitempty"`
+	Events           uint64                 `protobuf:"varint,7,opt,name=events,proto3" json:"events,omitempty"`
+	Mutations        uint64                 `protobuf:"varint,8,opt,name=mutations,proto3" json:"mutations,omitempty"`
+	Filtered         uint64                 `protobuf:"varint,9,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	Messages         uint64                 `protobuf:"varint,10,opt,name=messages,proto3" json:"messages,omitempty"`
+	Bytes            uint64                 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Retries          uint64                 `protobuf:"varint,12,opt,name=retries,proto3" json:"retries,omitempty"`
+	Snapshots        uint64                 `protobuf:"varint,13,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
+	BufferedBytes    int64                  `protobuf:"varint,14,opt,name=buffered_bytes,json=bufferedBytes,proto3" json:"buffered_bytes,omitempty"`
+	OldestRetained   string                 `protobuf:"bytes,15,opt,name=oldest_retained,json=oldestRetained,proto3" json:"oldest_retained,omitempty"`
+	HeadroomBytes    int64                  `protobuf:"varint,16,opt,name=headroom_bytes,json=headroomBytes,proto3" json:"headroom_bytes,omitempty"`
+	RoundTripSeconds float64                `protobuf:"fixed64,17,opt,name=round_trip_seconds,json=roundTripSeconds,proto3" json:"round_trip_seconds,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Figures) Reset() {
@@ -1028,6 +1029,13 @@ func (x *Figures) GetOldestRetained() string {
 func (x *Figures) GetHeadroomBytes() int64 {
 	if x != nil {
 		return x.HeadroomBytes
+	}
+	return 0
+}
+
+func (x *Figures) GetRoundTripSeconds() float64 {
+	if x != nil {
+		return x.RoundTripSeconds
 	}
 	return 0
 }
@@ -1717,7 +1725,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05since\x18\x05 \x01(\x03R\x05since\"\x92\x04\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\"\xc0\x04\n" +
 	"\aFigures\x12\x1f\n" +
 	"\vlag_entries\x18\x01 \x01(\x04R\n" +
 	"lagEntries\x12\x1b\n" +
@@ -1738,7 +1746,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\tsnapshots\x18\r \x01(\x04R\tsnapshots\x12%\n" +
 	"\x0ebuffered_bytes\x18\x0e \x01(\x03R\rbufferedBytes\x12'\n" +
 	"\x0foldest_retained\x18\x0f \x01(\tR\x0eoldestRetained\x12%\n" +
-	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\">\n" +
+	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\x12,\n" +
+	"\x12round_trip_seconds\x18\x11 \x01(\x01R\x10roundTripSeconds\">\n" +
 	"\rCreateRequest\x12-\n" +
 	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xfc\x04\n" +
 	"\rUpdateRequest\x12\x0e\n" +
