@@ -15,7 +15,7 @@ import (
 
 const (
 	// batchTarget is the size of a record batch before compression while there is more to send.
-	// Larger batches don't make the broker faster.
+	// Larger batches make only a far broker faster: see depth.
 	batchTarget = 512 << 10
 	// maxBatchBytes is the largest record batch that we send, whatever the topic allows. A broker
 	// accepts requests of up to 100 MiB.
@@ -26,7 +26,7 @@ const (
 	renewAfter = time.Hour
 )
 
-// stream appends record batches to one partition of a topic, one at a time. It is the sink's
+// stream appends record batches to one partition of a topic, in rounds. It is the sink's
 // message.Appender, for one goroutine. Close may be called from any.
 type stream struct {
 	sink      *Sink
@@ -45,7 +45,8 @@ type stream struct {
 
 	leader    string    // address; "" if unknown
 	holdUntil time.Time // the broker wants no request before this time
-	failed    error     // the error that ended the stream
+	depth     depth
+	failed    error // the error that ended the stream
 	closed    atomic.Bool
 }
 
@@ -66,16 +67,19 @@ func (s *stream) Append(ctx context.Context, b *message.Batch) error {
 		s.failed = &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, What: "kafka: append to a closed stream", Action: actionBug}
 	}
 	for rest := b.Messages; len(rest) > 0 && s.failed == nil; {
-		n := s.span(rest)
-		s.failed = s.write(ctx, rest[:n])
-		rest = rest[n:]
+		var batches [][]message.Message
+		for most := s.depth.batches(); len(rest) > 0 && len(batches) < most; {
+			n := s.span(rest)
+			batches, rest = append(batches, rest[:n]), rest[n:]
+		}
+		s.failed = s.write(ctx, batches)
 	}
 	return s.failed
 }
 
 // span returns the number of messages for the next record batch, at least one.
 func (s *stream) span(messages []message.Message) int {
-	most := min(s.limit, batchTarget)
+	most := min(s.limit, s.depth.batchBytes())
 	size := batchHeader + len(s.encoder.closing)
 	for i := range messages {
 		size += s.encoder.bound(&messages[i])
@@ -86,36 +90,60 @@ func (s *stream) span(messages []message.Message) int {
 	return len(messages)
 }
 
-// write encodes messages as one record batch and sends it.
-func (s *stream) write(ctx context.Context, messages []message.Message) error {
+// write sends some messages as one record batch each. It encodes one batch at a time.
+func (s *stream) write(ctx context.Context, batches [][]message.Message) error {
 	if time.Since(s.renewed) > renewAfter {
 		if err := s.renew(ctx); err != nil {
 			return err
 		}
 	}
-	size := int64(batchHeader + len(s.encoder.closing))
-	for i := range messages {
-		size += int64(s.encoder.bound(&messages[i]))
-	}
-	buf, err := s.sink.memory.acquire(ctx, s.budget, 2*size)
+	size := s.largest(batches)
+	buf, err := s.sink.memory.acquire(ctx, s.budget, 2*int64(size))
 	if err != nil {
 		return problem(err, "partition %d of topic %s: waiting for memory to encode a batch", s.partition, s.topic)
 	}
 	defer s.sink.memory.release(buf)
-	batch := s.encode(buf, messages, int(size))
-	if len(batch) > s.limit {
-		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Action: actionBug,
-			What: fmt.Sprintf("kafka: a message of %d bytes, for a record batch of at most %d", len(batch), s.limit)}
-	}
 	if hold := time.Until(s.holdUntil); hold > 0 && wait.For(ctx, hold) != nil {
-		return s.refused(ctx, ctx.Err(), len(batch))
+		return s.refused(ctx, ctx.Err(), size)
 	}
-	offset, err := s.send(ctx, batch)
+	r, began := &round{batches: len(batches)}, time.Now()
+	r.write = func(i int, send func([]byte) error) error {
+		p := s.producer
+		for _, before := range batches[:i] {
+			p.sequence = p.after(len(before))
+		}
+		batch := s.encode(buf, &p, batches[i], size, began)
+		if len(batch) > s.limit {
+			return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Action: actionBug,
+				What: fmt.Sprintf("kafka: a message of %d bytes, for a record batch of at most %d",
+					len(batch), s.limit)}
+		}
+		return send(batch)
+	}
+	offsets, err := s.send(ctx, r)
 	if err != nil {
-		return s.refused(ctx, err, len(batch))
+		return s.refused(ctx, err, r.failedSize())
 	}
-	s.producer.sequence = s.producer.after(len(messages))
-	return s.advance(offset, len(messages))
+	s.depth.succeeded(began)
+	for i, messages := range batches {
+		s.producer.sequence = s.producer.after(len(messages))
+		if err := s.advance(offsets[i], len(messages)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// largest returns a bound of the sizes of some record batches.
+func (s *stream) largest(batches [][]message.Message) (most int) {
+	for _, messages := range batches {
+		size := batchHeader + len(s.encoder.closing)
+		for i := range messages {
+			size += s.encoder.bound(&messages[i])
+		}
+		most = max(most, size)
+	}
+	return most
 }
 
 // advance records the offset of a batch. Offsets only grow. A smaller one means that the partition
@@ -140,9 +168,8 @@ func (s *stream) advance(offset int64, n int) error {
 }
 
 // encode encodes messages as a record batch of about size bytes.
-func (s *stream) encode(buf *buffers, messages []message.Message, size int) []byte {
+func (s *stream) encode(buf *buffers, p *producer, messages []message.Message, size int, now time.Time) []byte {
 	b := room(buf.encoded, size)
-	now := time.Now()
 	first := recordTime(&messages[0], now)
 	latest := first
 	for i := range messages {
@@ -152,7 +179,7 @@ func (s *stream) encode(buf *buffers, messages []message.Message, size int) []by
 	}
 	buf.encoded = b
 	b, c := buf.compress(s.sink.config.Compression)
-	putHeader(b, &s.producer, c, len(messages), first, latest)
+	putHeader(b, p, c, len(messages), first, latest)
 	return b
 }
 
@@ -175,29 +202,24 @@ func room(buf []byte, size int) []byte {
 	return append(buf[:0], make([]byte, batchHeader)...)
 }
 
-// send repeats a record batch until the broker has it, and returns the offset of its first record.
-// Repeats carry the same sequence number. If the broker already has the batch, it only says so.
-func (s *stream) send(ctx context.Context, batch []byte) (offset int64, err error) {
+// send completes a round, and repeats its batches until the broker has them. It returns the offset of each one's
+// first record. If the broker already has a batch, it only says so.
+func (s *stream) send(ctx context.Context, r *round) (offsets [roundBatches]int64, err error) {
+	r.topic, r.partition = s.topic, s.partition
+	r.answered = func(i int, answer produced) error {
+		s.throttled(answer.throttled)
+		if offsets[i] = answer.offset; answer.code == int16(kafkago.DuplicateSequenceNumber) {
+			return nil
+		}
+		return answer.err()
+	}
 	err = s.persist(ctx, func(ctx context.Context) error {
 		if err := s.findLeader(ctx); err != nil {
 			return err
 		}
-		var answer produced
-		err := s.sink.cluster.with(ctx, s.leader, func(c *conn) (err error) {
-			answer, err = c.produce(ctx, s.topic, s.partition, batch)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		s.throttled(answer.throttled)
-		offset = answer.offset
-		if answer.code == int16(kafkago.DuplicateSequenceNumber) {
-			return nil
-		}
-		return answer.err()
+		return r.send(ctx, s.sink.cluster, s.leader)
 	})
-	return offset, err
+	return offsets, err
 }
 
 // persist repeats a request. Meanwhile the meter shows the reason, so that people see it before the

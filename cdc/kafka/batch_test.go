@@ -42,7 +42,7 @@ func everything() []message.Message {
 func encoded(messages []message.Message, compacted bool, c Compression) []byte {
 	s := &stream{sink: &Sink{config: &Config{Compression: c}}, encoder: newRecordEncoder(identity{"dc-a", "default", 3, "json", "orders", 1<<64 - 1, "dc-a", 0, "", ""}, compacted),
 		producer: producer{1 << 40, 1<<15 - 1, 1<<31 - 1}}
-	return slices.Clone(s.encode(&buffers{}, messages, 100))
+	return slices.Clone(s.encode(&buffers{}, &s.producer, messages, 100, time.Now()))
 }
 
 // TestEncoding checks that kafka-go and the reader decode the original messages, with every
@@ -194,7 +194,7 @@ func TestSpan(t *testing.T) {
 	many := changes(1, 500)
 	for rest := many; len(rest) > 0; {
 		n := s.span(rest)
-		if size := len(s.encode(&buffers{}, rest[:n], 0)); n < 1 || size > s.limit {
+		if size := len(s.encode(&buffers{}, &s.producer, rest[:n], 0, time.Now())); n < 1 || size > s.limit {
 			t.Fatalf("%d messages make a batch of %d bytes", n, size)
 		}
 		if rest = rest[n:]; n < 5 && len(rest) > 0 {

@@ -26,7 +26,7 @@ const (
 	maxIdle = 64
 )
 
-// cluster is a pool of connections to a Kafka cluster, each for one request at a time. It runs no
+// cluster is a pool of connections to a Kafka cluster, each for one caller at a time. It runs no
 // goroutine: a caller waits for its answer. Its methods may be called from any goroutine.
 type cluster struct {
 	dialer    *dialer

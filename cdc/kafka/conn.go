@@ -153,12 +153,17 @@ func (c *conn) exchange(ctx context.Context, buf []byte, most int, send func(id 
 	if err := send(c.correlation); err != nil {
 		return nil, c.explain(ctx, err)
 	}
+	return c.answerTo(ctx, c.correlation, buf, most)
+}
+
+// answerTo reads the next answer, which must be to the request with this number.
+func (c *conn) answerTo(ctx context.Context, request int32, buf []byte, most int) ([]byte, error) {
 	frame, err := c.frame(buf, most)
 	if err != nil {
 		return nil, c.explain(ctx, err)
 	}
-	if id := int32(be.Uint32(frame[4:])); id != c.correlation {
-		return nil, fmt.Errorf("answer %d to request %d: %w", id, c.correlation, errNotKafka)
+	if id := int32(be.Uint32(frame[4:])); id != request {
+		return nil, fmt.Errorf("answer %d to request %d: %w", id, request, errNotKafka)
 	}
 	return frame, nil
 }

@@ -3,7 +3,7 @@
 // Model. A Sink writes the topic of one changefeed. The namespace's partition n goes into Kafka's
 // partition n, unless records of state are spread by their keys (see spread). Each message
 // (message.Message) is one record. A stream appends record batches to
-// one partition, one at a time. It writes under a producer id and an epoch that the owner got at
+// one partition, with up to five in flight. It writes under a producer id and an epoch that the owner got at
 // the takeover. Topic and Reader return the messages in order.
 //
 // A record has the key, value and headers of a message. All header values are text:

@@ -40,21 +40,19 @@ type produced struct {
 	throttled time.Duration
 }
 
-// produce sends a record batch to the leader of a partition, and waits for the answer.
-func (c *conn) produce(ctx context.Context, topic string, partition uint32, batch []byte) (produced, error) {
-	version, err := c.version(protocol.Produce, leastProduce, mostProduce)
-	if err != nil {
-		return produced{}, err
+// produce sends a record batch to the leader of a partition. The caller has called bound.
+func (c *conn) produce(topic string, partition uint32, version int16, batch []byte) error {
+	c.correlation++
+	header, err := produceHeader(topic, partition, len(batch), version, c.correlation)
+	if err == nil {
+		_, err = (&net.Buffers{header, batch}).WriteTo(c.Conn)
 	}
-	frame, err := c.exchange(ctx, nil, maxAnswer, func(id int32) error {
-		header, err := produceHeader(topic, partition, len(batch), version, id)
-		if err != nil {
-			return err
-		}
-		request := net.Buffers{header, batch}
-		_, err = request.WriteTo(c.Conn)
-		return err
-	})
+	return err
+}
+
+// produced reads the answer to the Produce request with this number.
+func (c *conn) produced(ctx context.Context, request int32, version int16) (produced, error) {
+	frame, err := c.answerTo(ctx, request, nil, maxAnswer)
 	if err != nil {
 		return produced{}, err
 	}

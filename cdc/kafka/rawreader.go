@@ -46,9 +46,9 @@ type RawReader struct {
 }
 
 // Reader returns a reader that begins at an offset. It fetches up to size bytes at a time, or one
-// record batch if that is larger; 0 and the maximum are 1 MiB. The caller closes the reader.
+// record batch if that is larger; 0 means 1 MiB, and the maximum is 4 MiB. The caller closes the reader.
 func (t *RawTopic) Reader(partition uint32, offset int64, size int) *RawReader {
-	size = min(cmp.Or(size, fetchBytes), fetchBytes)
+	size = min(cmp.Or(size, fetchBytes), pollBytes)
 	return &RawReader{topic: t, next: wanted{source{t.name, partition}, offset, size}, end: -1}
 }
 

@@ -21,6 +21,7 @@ type RawWriter struct {
 	producer  producer
 	next      int64     // offset after the last acknowledged record
 	holdUntil time.Time // the broker wants no request before this time
+	depth     depth
 	failed    error
 }
 
@@ -59,18 +60,36 @@ func (c *RawClient) newProducer(ctx context.Context) (p producer, err error) {
 // Append fails.
 func (w *RawWriter) Append(ctx context.Context, records ...RawRecord) (offset int64, err error) {
 	offset = w.next
-	for rest := records; len(rest) > 0 && w.failed == nil; {
-		n, size := w.span(rest)
-		w.failed = w.write(ctx, rest[:n], size)
-		if len(rest) == len(records) {
-			offset = w.next - int64(n)
+	for rest, first := records, true; len(rest) > 0 && w.failed == nil; first = false {
+		var batches []rawBatch
+		batches, rest = w.cut(rest)
+		if w.failed = w.write(ctx, batches); first {
+			offset = batches[0].offset
 		}
-		rest = rest[n:]
 	}
 	if w.failed != nil {
 		return 0, w.failed
 	}
 	return offset, nil
+}
+
+// rawBatch is the content of a record batch.
+type rawBatch struct {
+	records  []RawRecord
+	size     int // a bound
+	producer producer
+	offset   int64 // once it is stored
+}
+
+// cut returns the record batches of the next round, and the remaining records.
+func (w *RawWriter) cut(records []RawRecord) (batches []rawBatch, rest []RawRecord) {
+	p := w.producer
+	for most := w.depth.batches(); len(records) > 0 && len(batches) < most; {
+		n, size := w.span(records)
+		batches = append(batches, rawBatch{records: records[:n], size: size, producer: p})
+		records, p.sequence = records[n:], p.after(n)
+	}
+	return batches, records
 }
 
 // span returns the number of records for the next record batch, at least one, and a bound of the
@@ -79,7 +98,7 @@ func (w *RawWriter) span(records []RawRecord) (n, size int) {
 	size = batchHeader
 	for ; n < len(records); n++ {
 		more := varRecord + len(records[n].Value)
-		if n > 0 && size+more > min(int(w.topic.limit.Load()), batchTarget) {
+		if n > 0 && size+more > min(int(w.topic.limit.Load()), w.depth.batchBytes()) {
 			break
 		}
 		size += more
@@ -87,61 +106,66 @@ func (w *RawWriter) span(records []RawRecord) (n, size int) {
 	return n, size
 }
 
-// write sends one record batch until the broker has it. Repeats carry the same sequence number.
-func (w *RawWriter) write(ctx context.Context, records []RawRecord, size int) error {
+// write sends record batches until the broker has them.
+func (w *RawWriter) write(ctx context.Context, batches []rawBatch) error {
 	t := w.topic
-	if limit := int(t.limit.Load()); size > limit {
-		return unusable(ErrRefused, fmt.Sprintf("topic %s takes %d bytes, and a record has %d", t.name, limit, size),
-			"raise the topic's max.message.bytes, and max-message-bytes if the URI has it")
+	for _, b := range batches {
+		if limit := int(t.limit.Load()); b.size > limit {
+			return unusable(ErrRefused,
+				fmt.Sprintf("topic %s takes %d bytes, and a record has %d", t.name, limit, b.size),
+				"raise the topic's max.message.bytes, and max-message-bytes if the URI has it")
+		}
 	}
 	if hold := time.Until(w.holdUntil); hold > 0 && wait.For(ctx, hold) != nil {
 		return t.explain(ctx.Err(), w.partition, "waiting for the broker's quota")
 	}
-	var answer produced
+	began := time.Now()
+	r := round{
+		topic: t.name, partition: w.partition, batches: len(batches),
+		write: func(i int, send func([]byte) error) error { return w.encode(&batches[i], began.UnixMilli(), send) },
+		answered: func(i int, answer produced) error {
+			batches[i].offset, w.holdUntil = answer.offset, time.Now().Add(answer.throttled)
+			return answer.err()
+		},
+	}
 	err := t.onLeader(ctx, w.partition, func(ctx context.Context, leader string) error {
-		err := t.client.cluster.with(ctx, leader, func(c *conn) (err error) {
-			answer, err = w.send(ctx, c, records, size)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		return answer.err()
+		return r.send(ctx, t.client.cluster, leader)
 	})
 	if err != nil {
 		if judge(err).code == changefeed.CodeMessageTooLarge {
-			t.lowerLimit(ctx, size)
+			t.lowerLimit(ctx, batches[r.stored].size)
 		}
 		return t.explain(err, w.partition, "writing")
 	}
-	if answer.offset < w.next { // see stream.advance
-		return t.gone(fmt.Sprintf("lost acknowledged records of partition %d", w.partition))
+	for _, b := range batches {
+		if b.offset < w.next { // see stream.advance
+			return t.gone(fmt.Sprintf("lost acknowledged records of partition %d", w.partition))
+		}
+		w.producer.sequence, w.next = b.producer.after(len(b.records)), b.offset+int64(len(b.records))
 	}
-	w.producer.sequence = w.producer.after(len(records))
-	w.next, w.holdUntil = answer.offset+int64(len(records)), time.Now().Add(answer.throttled)
+	w.depth.succeeded(began)
 	return nil
 }
 
-// send encodes a record batch only once it has a connection, so the bound on connections also
-// bounds the memory.
-func (w *RawWriter) send(ctx context.Context, c *conn, records []RawRecord, size int) (produced, error) {
+// encode passes a record batch to send. It is called only with a connection at hand, so the bound on connections
+// also bounds the memory.
+func (w *RawWriter) encode(b *rawBatch, now int64, send func([]byte) error) error {
 	client := w.topic.client
 	buf, _ := client.buffers.Get().(*buffers)
 	if buf == nil {
 		buf = &buffers{}
 	}
-	buf.encoded = room(buf.encoded, size)
-	for i := range records {
-		buf.encoded = appendRecord(buf.encoded, 0, i, "", nil, records[i].Value, 0, nil, nil)
+	buf.encoded = room(buf.encoded, b.size)
+	for i := range b.records {
+		buf.encoded = appendRecord(buf.encoded, 0, i, "", nil, b.records[i].Value, 0, nil, nil)
 	}
 	client.codecs <- struct{}{}
 	batch, compression := buf.compress(client.config.Compression)
 	<-client.codecs
-	now := time.Now().UnixMilli()
-	putHeader(batch, &w.producer, compression, len(records), now, now)
-	answer, err := c.produce(ctx, w.topic.name, w.partition, batch)
+	putHeader(batch, &b.producer, compression, len(b.records), now, now)
+	err := send(batch)
 	if cap(buf.encoded) <= keptBuffer && cap(buf.compressed) <= keptBuffer {
 		client.buffers.Put(buf)
 	}
-	return answer, err
+	return err
 }

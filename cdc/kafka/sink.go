@@ -11,9 +11,14 @@ import (
 	"github.com/zankv/zankv/cdc/message"
 )
 
-// writerBatch is how much a writer collects for one Append while the broker is slower than the
-// changes. It makes a few record batches.
-const writerBatch = 2 * batchTarget
+// writerBatch returns how much a writer collects for one Append while the broker is slower than the changes. A far
+// broker needs several record batches in flight. With a bandwidth limit, they would come as a burst.
+func writerBatch(spec *changefeed.Spec) int {
+	if spec.BandwidthBytes > 0 {
+		return 2 * batchTarget
+	}
+	return 8 * batchTarget
+}
 
 // Sink is the changefeed.Sink for kafka:// URIs. It writes all partitions of one changefeed's
 // topic. Its methods may be called from any goroutine.
@@ -117,7 +122,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	}
 	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted,
 		Tail:       end.forWriter(a.topicID),
-		Tombstones: s.tombstones(a), BatchBytes: writerBatch, Linger: message.DefaultLinger})
+		Tombstones: s.tombstones(a), BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger})
 	if err != nil {
 		return nil, problem(err, "partition %d of topic %s: continuing after its end", t.Partition, a.topic)
 	}

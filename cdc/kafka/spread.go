@@ -57,7 +57,7 @@ func (s *Sink) openSpread(ctx context.Context, t changefeed.Target) (changefeed.
 		}
 	}
 	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true, Store: store},
-		BatchBytes: writerBatch, Linger: message.DefaultLinger, StateHeartbeats: s.config.HeartbeatTopic != ""})
+		BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger, StateHeartbeats: s.config.HeartbeatTopic != ""})
 	if err != nil {
 		return nil, problem(err, "partition %d: continuing after its checkpoint", t.Partition)
 	}

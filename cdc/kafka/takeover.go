@@ -106,7 +106,7 @@ func (s *stream) initProducer(ctx context.Context, id int64, epoch int16) error 
 	if err != nil {
 		return problem(err, "partition %d of topic %s: asking for a producer epoch for %s", s.partition, s.topic, tid)
 	}
-	s.renewed = time.Now()
+	s.renewed, s.depth = time.Now(), depth{}
 	return nil
 }
 
@@ -121,7 +121,9 @@ func (s *stream) fence(ctx context.Context, p *producer) (int64, error) {
 	b := s.encoder.fence(room(nil, 0))
 	now := time.Now().UnixMilli()
 	putHeader(b, p, CompressNone, 1, now, now)
-	offset, err := s.send(ctx, b)
+	write := func(_ int, send func([]byte) error) error { return send(b) }
+	offsets, err := s.send(ctx, &round{batches: 1, write: write})
+	offset := offsets[0]
 	if err == nil && offset < 0 { // a repeated batch whose offset the broker doesn't know any more
 		err = kafkago.DuplicateSequenceNumber
 	}

@@ -3,6 +3,7 @@ package viakafka
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -19,9 +20,14 @@ const (
 	// frameBytes is the size from which a frame takes no more items.
 	frameBytes = 128 << 10
 	// maxQueued bounds the frames that wait in one appender, whatever its share of the budget.
-	maxQueued = 4 << 20
-	// longestBatch is the size from which a batch is sent although more frames wait.
-	longestBatch = 384 << 10
+	maxQueued = 16 << 20
+	// longestBatch is the size from which a batch is sent although more frames wait. The line to a far broker is
+	// idle for a round trip after each. With a bandwidth limit or a slow broker, pacedBatch keeps the steps short.
+	longestBatch, pacedBatch = 6 << 20, 384 << 10
+	// slowAppend is the duration of a batch from which a broker counts as slow.
+	slowAppend = time.Second
+	// shortBatch is the size up to which a batch's duration counts as a round trip.
+	shortBatch = 64 << 10
 )
 
 // frame is a frame that is being filled or waits.
@@ -34,7 +40,7 @@ type frame struct {
 	paid, large int64
 }
 
-// appender writes frames to a partition of a topic, in order. One request is in flight, and the
+// appender writes frames to a partition of a topic, in order. One batch is in flight, and the
 // next frames grow meanwhile. So load makes frames large, not a timer.
 type appender struct {
 	shelf  *shelf
@@ -44,6 +50,7 @@ type appender struct {
 	meter  *changefeed.Meter
 	limits []*wait.Rate
 	sent   func(bytes int)
+	slow   bool // the last batch took slowAppend or more
 
 	kick, progress, failed chan struct{}
 	stop                   context.CancelFunc
@@ -82,7 +89,7 @@ func (a *appender) close() {
 	a.fail(errClosed)
 	a.stop()
 	a.work.Wait()
-	a.settle(a.take())
+	a.settle(a.take(math.MaxInt))
 	a.share.Leave()
 }
 
@@ -208,11 +215,18 @@ func (a *appender) charge(bytes int64) {
 	a.meter.Buffered.Add(bytes)
 }
 
-// take removes all frames from the queue.
-func (a *appender) take() []*frame {
+// take removes the first frames from the queue: those that fit into so many bytes, and at least one.
+func (a *appender) take(bytes int) []*frame {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	frames := a.mu.queue
+	for n, f := range frames {
+		if bytes -= len(f.body); bytes < 0 && n > 0 {
+			a.mu.queue = slices.Clone(frames[n:])
+			wakeup.Send(a.kick)
+			return frames[:n]
+		}
+	}
 	a.mu.queue, a.mu.open = nil, nil
 	return frames
 }
@@ -233,7 +247,7 @@ func (a *appender) send(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		frames := a.take()
+		frames := a.take(a.batchBytes() - frameBytes/8) // the rest is for their headers
 		if len(frames) == 0 {
 			continue
 		}
@@ -249,6 +263,13 @@ func (a *appender) send(ctx context.Context) error {
 	}
 }
 
+func (a *appender) batchBytes() int {
+	if a.slow || slices.ContainsFunc(a.limits, func(limit *wait.Rate) bool { return limit.PerSecond > 0 }) {
+		return pacedBatch
+	}
+	return longestBatch
+}
+
 // batches keeps the buffers of batches, so that an idle partition has none.
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
@@ -258,7 +279,7 @@ func (a *appender) write(ctx context.Context, frames []*frame) error {
 	defer b.reset()
 	for _, f := range frames {
 		err := f.head.parts(f.body, a.shelf.MaxBytes(), func(part []byte) error {
-			if b.add(&f.head, part); len(b.buf) < longestBatch {
+			if b.add(&f.head, part); len(b.buf) < a.batchBytes() {
 				return nil
 			}
 			return a.flush(ctx, b)
@@ -287,8 +308,13 @@ func (a *appender) flush(ctx context.Context, b *batch) error {
 	}
 	begin := time.Now()
 	_, err := a.writer.Append(ctx, b.records...)
+	took := time.Since(begin)
+	a.slow = took >= slowAppend
 	a.meter.SinkCalls.Add(1)
-	a.meter.SinkNanos.Add(int64(time.Since(begin)))
+	a.meter.SinkNanos.Add(int64(took))
+	if err == nil && len(b.buf) <= shortBatch {
+		a.meter.ToSink.Observe(took)
+	}
 	if err == nil {
 		a.meter.Messages.Add(uint64(len(b.records)))
 		a.meter.Bytes.Add(uint64(len(b.buf)))

@@ -26,8 +26,9 @@ type frames struct {
 }
 
 const (
-	// maxFetch bounds a fetch, whatever the share of the budget.
-	maxFetch = 1 << 20
+	// A fetch takes usualFetch. With a large share of the budget it takes up to maxFetch, which a far broker needs.
+	usualFetch = 1 << 20
+	maxFetch   = 4 << 20
 	// stallsAfter is the pause within a frame after which its writer may be dead.
 	stallsAfter = 2 * time.Second
 )
@@ -38,7 +39,7 @@ func (f *frames) readFrom(offset int64) {
 		f.reader.Close()
 	}
 	f.parts.reset()
-	bytes := min(f.share.Limit(), maxFetch)
+	bytes := min(f.share.Limit(), max(f.share.Limit()/4, usualFetch), maxFetch)
 	f.share.Take(bytes - f.share.Held())
 	f.reader, f.body = f.shelf.Reader(f.shelf.partition, offset, int(bytes)), nil
 }
