@@ -3,18 +3,18 @@
 //
 // A Writer carries one partition of the source. It has a lane to each target partition that can
 // share keys with the source partition. The Writer splits an event by the target's hash and appends
-// each part to the last request of its lane, in wire form. A lane has one request in flight, and
-// the next one grows meanwhile. So an idle lane sends at once and a busy lane sends large ranges,
-// without a timer.
+// each part to the last request of its lane, in wire form. A lane sends its requests in one
+// ordered call, a flight, without waiting for answers. An idle lane sends at once. On a busy lane the
+// next request grows for a moment, so load makes ranges large.
 //
 // Invariants:
 //
 //  1. The ranges of a lane are contiguous. Each begins where the one before ended, and together
 //     they hold every change that belongs to the lane. None begins beyond the checkpoint that the
 //     target last confirmed.
-//  2. A lane sends its next request only after the one before was answered. If the outcome of a
-//     request is unknown, the lane asks the target for its checkpoint (Open) before it sends
-//     anything else. The target skips changes that it already has.
+//  2. A lane has one call at a time, and keeps each request until it is answered. The target stops
+//     at its first refusal. If the outcome of a call is unknown, the lane asks the target for its
+//     checkpoint (Open) before it sends anything else. The target skips changes that it already has.
 //  3. Durable is never beyond the lowest checkpoint of the target partitions that have a lane. The
 //     other target partitions get nothing from this source partition.
 //  4. The source knows the target as its peer before the first row or change is sent, so that it
@@ -32,9 +32,9 @@
 // own (cluster/peer/carry).
 //
 // Goroutines: one for each writer does the periodic work (positions without changes,
-// confirmations), and each request in flight has its own. A sink has at most gateSlots requests in
-// flight to one target partition, so a partition that doesn't answer holds up no other one. A pair
-// of partitions costs 160 bytes, and 200 more during a full sync or after an error.
+// confirmations), and each flight has two. A sink has at most gateSlots flights
+// to one target partition, so a partition that doesn't answer holds up no other one. A pair
+// of partitions costs 168 bytes, and 200 more during a full sync or after an error.
 //
 // Locks, outermost first: Writer.mu, gate.mu. None is held during a call.
 package replay

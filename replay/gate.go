@@ -2,7 +2,7 @@ package replay
 
 import "sync"
 
-// gateSlots is the maximum number of requests that a sink has in flight to one target partition.
+// gateSlots is the maximum number of calls that a sink has in progress at one target partition.
 const gateSlots = 16
 
 // gate limits the lanes that send to one target partition at the same time. The others queue, first

@@ -27,12 +27,13 @@ type lane struct {
 	// doubt: it isn't known whether the last request took effect.
 	doubt bool
 
-	first, last *request // the queue of requests; the first one may be in flight
+	first, last *request // the queue of requests; those in flight come first
 	// checkpoint is the checkpoint that the target has confirmed, and time is the source's clock there.
 	// to is the end of the last request; every change of the lane up to there is in a request.
 	checkpoint, to store.MutationPosition
 	time           int64
 
+	flight  *flight // the call in progress, if it takes further requests
 	state   *laneState
 	figures laneFigures
 
@@ -53,6 +54,8 @@ type laneState struct {
 	// begun is the value of through when the full sync began or was resumed. Rows up to there
 	// aren't sent.
 	begun []byte
+	// doubted is the last key of the chunks that a broken call had sent. The target may have them all.
+	doubted []byte
 
 	tries   client.Tries
 	trying  bool
@@ -172,6 +175,9 @@ func (l *lane) sealLocked() {
 		return
 	}
 	p.sealed, p.ready = true, true
+	if l.flight != nil {
+		l.flight.wake()
+	}
 	p.to, p.time, p.origins = l.to, l.w.mu.time, l.w.mu.origins
 	if p.chunk && !p.end {
 		if s := l.more(); bytes.Compare(s.covered, l.w.mu.complete) < 0 {
@@ -184,6 +190,9 @@ func (l *lane) sealLocked() {
 // kickLocked starts sending if a request is ready and the lane isn't busy.
 func (l *lane) kickLocked() {
 	w := l.w
+	if f := l.flight; f != nil && !f.pacing {
+		f.wake()
+	}
 	if l.busy || l.first == nil || !l.first.ready || w.mu.err != nil || w.mu.closed {
 		return
 	}
@@ -224,13 +233,12 @@ func (l *lane) queueEmptyLocked() {
 	l.kickLocked()
 }
 
-// sealNextLocked seals the next request to send and returns it, or nil if none is ready.
-func (l *lane) sealNextLocked() *request {
+// sealToSendLocked seals a queued request and returns it. It returns nil if p is nil or may not be sent.
+func (l *lane) sealToSendLocked(p *request) *request {
 	w := l.w
-	if p := l.first; p == nil || !p.ready || w.mu.err != nil || w.mu.closed {
+	if p == nil || !p.ready || w.mu.err != nil || w.mu.closed {
 		return nil
 	}
-	p := l.first
 	if p.sealed {
 		return p
 	}

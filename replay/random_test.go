@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -77,6 +78,8 @@ func TestAnythingHappens(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				r, faults := draws(t, seed)
 				target := newTarget(t, 1+r.IntN(3), 1+r.IntN(6), []string{"crc16", "murmur3"}[r.IntN(2)])
+				target.delay = []time.Duration{0, 20 * time.Millisecond, 50 * time.Millisecond}[seed%3]
+				target.old.Store(seed%4 == 3)
 				f := &trouble{r: faults, rate: 6, left: 40, t: target}
 				target.fault = f.draw
 				count, cut := uint32(1+r.IntN(6)), []string{"crc16", "murmur3"}[r.IntN(2)]

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"runtime/debug"
 	"time"
-
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client"
@@ -17,41 +14,20 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-const (
-	// partBytes is the maximum payload of one message of a call.
-	partBytes = 512 << 10
-	// slowest is the transfer rate, in bytes a second, that the deadline of a call allows for.
-	// maxTimeout is the longest deadline.
-	slowest    = 256 << 10
-	maxTimeout = 4 * time.Minute
-	// compressFrom is the smallest size that is compressed.
-	compressFrom = 256
-)
-
-// encoder compresses for all sinks of the process. Its memory depends on how many of them compress
-// at the same time.
-var encoder = func() *zstd.Encoder {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
-	if err != nil {
-		panic(err) // the options contradict each other
-	}
-	return e
-}()
-
 // run sends the lane's requests until none is ready, one fails, or other lanes wait for the slot.
 func (w *Writer) run(l *lane) {
 	defer w.work.Done()
 	defer w.sink.gates.leave(l.n)
 	for {
 		w.mu.Lock()
-		p := l.sealNextLocked()
+		p := l.sealToSendLocked(l.first)
 		if p == nil {
 			l.busy = false
 			w.mu.Unlock()
 			return
 		}
 		w.mu.Unlock()
-		if !w.guarded(l, p) {
+		if !w.try(l, p) {
 			return
 		}
 		if w.sink.gates.crowded(l.n) {
@@ -62,34 +38,33 @@ func (w *Writer) run(l *lane) {
 	}
 }
 
-// guarded makes one attempt and reports whether the lane may continue at once. It turns a panic
-// into a failure of this writer, because an uncaught panic would end the whole process.
-func (w *Writer) guarded(l *lane, p *request) (on bool) {
-	defer func() {
-		if r := recover(); r != nil {
-			w.fail(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Final: true,
-				What:   fmt.Sprintf("sending to %s panicked: %v, at %.2000s", w.sink.where(), r, debug.Stack()),
-				Action: "report it, with this text; resume to try again"})
-			on = false
-		}
-	}()
-	return w.try(l, p)
+// survivePanic turns a panic into a failure of this writer, because an uncaught panic would end the whole
+// process. It must be deferred.
+func (w *Writer) survivePanic() {
+	if r := recover(); r != nil {
+		w.fail(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Final: true,
+			What:   fmt.Sprintf("sending to %s panicked: %v, at %.2000s", w.sink.where(), r, debug.Stack()),
+			Action: "report it, with this text; resume to try again"})
+	}
 }
 
-// try makes one attempt to send a request.
+// try makes one attempt to send a lane's first request p, and those that follow it. It reports whether the lane may
+// continue at once.
 func (w *Writer) try(l *lane, p *request) bool {
-	begin := time.Now()
+	defer w.survivePanic()
 	err := w.resolve(l, p)
-	var resp *replaypb.ApplyResponse
-	if err == nil && !l.has(p) {
-		resp, err = w.apply(l, p)
+	switch {
+	case err == nil && l.has(p):
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.arrivedLocked(l, p, nil)
+	case err == nil:
+		err = fly(l, p)
 	}
-	w.meter.SinkNanos.Add(int64(time.Since(begin)))
-	w.meter.SinkCalls.Add(1)
 	if err != nil {
-		return w.stumbled(l, p, err)
+		w.backOffAfterError(l, err)
 	}
-	return w.arrived(l, p, resp)
+	return err == nil
 }
 
 // has reports whether the target already has all of a range.
@@ -127,87 +102,9 @@ func (w *Writer) resolve(l *lane, p *request) error {
 	return nil
 }
 
-// header returns the header that precedes the request's data.
-func (w *Writer) header(l *lane, p *request) *replaypb.Header {
-	h := &replaypb.Header{Namespace: w.sink.namespace, Partition: l.n, Sender: w.sender, Names: p.names}
-	if !p.chunk {
-		h.Covers = &replaypb.Header_Range{Range: &replaypb.RangeHeader{
-			From: pbCursor(p.from), To: pbCursor(p.to), Time: p.time, Origins: p.origins,
-		}}
-		return h
-	}
-	h.Covers = &replaypb.Header_Chunk{Chunk: &replaypb.ChunkHeader{Base: pbPosition(w.snap.base), After: l.state.through, Through: p.through, End: p.end, Part: l.state.part}}
-	return h
-}
-
-// apply sends a request and waits for the answer.
-func (w *Writer) apply(l *lane, p *request) (*replaypb.ApplyResponse, error) {
-	h := w.header(l, p)
-	body, free := w.compressed(h, p.buf)
-	defer free()
-	if err := w.throttle(w.ctx, len(body)); err != nil {
-		return nil, err
-	}
-	timeout := min(w.sink.pace.apply+time.Duration(len(body))*time.Second/slowest, maxTimeout)
-	var resp *replaypb.ApplyResponse
-	err := w.sink.client.once(w.ctx, w.sink.namespace, l.n, timeout, func(ctx context.Context, rc replaypb.ReplayClient) (err error) {
-		resp, err = send(ctx, rc, h, body)
-		return err
-	})
-	if err == nil {
-		w.sink.sent.Add(uint64(len(body)))
-		w.sink.content.Add(uint64(len(p.buf)))
-		w.meter.Bytes.Add(uint64(len(body)))
-	}
-	return resp, err
-}
-
-func send(ctx context.Context, rc replaypb.ReplayClient, h *replaypb.Header, body []byte) (*replaypb.ApplyResponse, error) {
-	stream, err := rc.Apply(ctx)
-	if err != nil {
-		return nil, err
-	}
-	req := replaypb.ApplyRequest{Header: h}
-	for !req.Last {
-		n := min(len(body), partBytes)
-		req.Data, body = body[:n], body[n:]
-		req.Last = len(body) == 0
-		if err := stream.Send(&req); err == io.EOF {
-			break // the server has already answered
-		} else if err != nil {
-			return nil, err
-		}
-		req.Header = nil
-	}
-	return stream.CloseAndRecv()
-}
-
-// compressed returns the request's data, compressed if that saves at least a sixteenth, and sets
-// the header accordingly. Call free when the data was sent.
-func (w *Writer) compressed(h *replaypb.Header, content []byte) (body []byte, free func()) {
-	h.Size, h.PlainSize = uint64(len(content)), uint64(len(content))
-	if !w.sink.config.Zstd || len(content) < compressFrom {
-		return content, func() {}
-	}
-	buf := encoder.EncodeAll(content, newBuffer(len(content)/2))
-	if len(buf) >= len(content)-len(content)/16 {
-		freeBuffer(buf)
-		return content, func() {}
-	}
-	h.Encoding, h.Size = replaypb.Header_ZSTD, uint64(len(buf))
-	held := int64(cap(buf))
-	w.charge(held)
-	return buf, func() {
-		w.charge(-held)
-		freeBuffer(buf)
-	}
-}
-
-// arrived records that the target has applied a request, or a part of it. resp is nil if the target
-// already had the range.
-func (w *Writer) arrived(l *lane, p *request, resp *replaypb.ApplyResponse) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// arrivedLocked records that the target has applied a lane's first request, or a part of it. resp is nil if the
+// target already had the range. It reports whether the target can take the requests that were sent behind it.
+func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
 	l.easeLocked()
 	if resp != nil {
 		l.figures.applied += resp.Applied
@@ -224,13 +121,13 @@ func (w *Writer) arrived(l *lane, p *request, resp *replaypb.ApplyResponse) bool
 	switch {
 	case l.checkpoint.Compare(before) < 0:
 		w.failLocked(l.gap(l.checkpoint, before))
-		return true
+		return false
 	case l.checkpoint.Compare(p.to) < 0 && l.checkpoint == before:
 		w.failLocked(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTargetRefused,
 			What: fmt.Sprintf("partition %d of %s took nothing of what %s has from %s to %s, and didn't say why", l.n, w.sink.where(), w.id, before, p.to)})
-		return true
+		return false
 	case l.checkpoint.Compare(p.to) < 0:
-		return true // the target applied a part: continue from there
+		return false // the target applied a part: continue from there
 	}
 	l.time = max(l.time, p.time)
 	l.figures.ranges++
@@ -240,9 +137,9 @@ func (w *Writer) arrived(l *lane, p *request, resp *replaypb.ApplyResponse) bool
 }
 
 // chunkArrivedLocked records that the target has applied a chunk.
-func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) bool {
+func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
 	s := l.more()
-	switch {
+	switch inStep = true; {
 	case p.end:
 		l.checkpoint, l.time = cursorOf(resp.Reached), 0
 		if l.checkpoint.Position == w.snap.base { // the time of a resumed full sync isn't known
@@ -250,27 +147,30 @@ func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyRes
 		}
 		if l.checkpoint.Position.Compare(w.snap.next) < 0 {
 			w.failLocked(l.gap(l.checkpoint, store.MutationPosition{Position: w.snap.next, Done: store.AllDone}))
-			return true
+			return false
 		}
 		l.to, l.syncing, l.needs = l.checkpoint, false, false
-		s.through, s.covered, s.part = nil, nil, 0
-	case !bytes.Equal(resp.Through, p.through):
-		w.failLocked(l.overtaken(resp.Through, p.through))
-		return true
-	default:
+		s.through, s.covered, s.doubted, s.part = nil, nil, nil, 0
+	case bytes.Equal(resp.Through, p.through):
 		s.through, s.part = resp.Through, resp.Part
+	case bytes.Compare(resp.Through, p.through) > 0 && bytes.Compare(resp.Through, s.doubted) <= 0:
+		// The answers to later chunks were lost. The target skips those chunks when they come again.
+		s.through, s.part, inStep = p.through, 0, false
+	default:
+		w.failLocked(l.overtaken(resp.Through, p.through))
+		return false
 	}
 	l.figures.chunks++
 	w.meter.Messages.Add(uint64(p.mutations))
 	l.doneLocked(p)
-	return true
+	return inStep
 }
 
-// stumbled handles an error: it schedules a retry or ends the writer. It returns false, because the
-// lane can't continue at once.
-func (w *Writer) stumbled(l *lane, p *request, err error) bool {
+// backOffAfterError handles the error of a lane's first request: it schedules a retry or ends the writer.
+func (w *Writer) backOffAfterError(l *lane, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	p := l.first
 	l.doubt = l.doubt || judge(err).doubt
 	again := w.sink.client.cluster.Repeats(err)
 	if at, ok := problem.Of(err); ok && at.Kind == problem.Gap && p.chunk {
@@ -285,7 +185,7 @@ func (w *Writer) stumbled(l *lane, p *request, err error) bool {
 			w.failLocked(e)
 		}
 		l.busy = false
-		return false
+		return
 	}
 	l.figures.retries++
 	w.meter.Retries.Add(1)
@@ -296,7 +196,6 @@ func (w *Writer) stumbled(l *lane, p *request, err error) bool {
 	}
 	w.work.Add(1)
 	s.timer = time.AfterFunc(wait, func() { w.again(l) })
-	return false
 }
 
 // again queues a lane for a slot, unless the writer is closed. Close removes lanes from the gates

@@ -52,6 +52,9 @@ type Options struct {
 	Dial []grpc.DialOption
 	// Logger gets messages for operators; nil discards them.
 	Logger *slog.Logger
+	// BesideTarget says that the changes have crossed a long line to this process, and that the target is near.
+	// They aren't compressed again then, unless a bandwidth limit applies.
+	BesideTarget bool
 }
 
 // Sink is the changefeed.Sink of zankv:// URIs. Its methods may be called from any goroutine.
@@ -69,6 +72,8 @@ type Sink struct {
 	opening chan struct{}
 	// sent counts the bytes on the wire, content the same data before compression.
 	sent, content atomic.Uint64
+	// singlyUntil is the time (ns since 1970) up to which the target is taken for a release without ApplyMany.
+	singlyUntil atomic.Int64
 	// elsewhere: a syncer runs the changefeed, and this process may have no route to the target.
 	elsewhere bool
 
@@ -104,6 +109,9 @@ func Open(spec *changefeed.Spec, o Options) (*Sink, error) {
 	s := &Sink{config: c, namespace: c.namespaceFor(spec.Namespace), confirm: o.Confirm, log: o.Logger, pace: usualPace, chunks: usualChunks, opening: make(chan struct{}, openAtOnce),
 		client: NewClient(ClientOptions{Nodes: c.Nodes, Dial: o.Dial, Logger: o.Logger})}
 	s.limit.PerSecond = c.Bandwidth
+	if o.BesideTarget && c.Bandwidth == 0 && spec.BandwidthBytes == 0 {
+		c.Zstd = false
+	}
 	return s, nil
 }
 

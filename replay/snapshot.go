@@ -186,7 +186,7 @@ func (w *Writer) beginLane(ctx context.Context, l *lane, base *changefeed.Base) 
 		return l.overtaken(r.Through, w.snap.after)
 	}
 	s := l.more()
-	s.through, s.covered, s.begun, s.part = r.Through, r.Through, r.Through, 0
+	s.through, s.covered, s.begun, s.doubted, s.part = r.Through, r.Through, r.Through, nil, 0
 	l.syncing = true
 	return nil
 }

@@ -2,13 +2,17 @@ package replay
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/grpc"
@@ -36,7 +40,10 @@ type theTarget struct {
 	partitions []*room
 	// fault is called for each call. It may wait, and it returns how the call fails.
 	fault func(call string, partition, sender uint32) fault
-	once  bool // no mutation may be sent twice
+	once  bool        // no mutation may be sent twice
+	old   atomic.Bool // it runs a release without ApplyMany
+	// delay is how long a packet takes from a sink to the nodes, or back.
+	delay time.Duration
 	// network has the nodes; nil means real sockets, for benchmarks.
 	network *memnet.Network
 
@@ -121,7 +128,11 @@ func (t *theTarget) serve(tb testing.TB, nodes, partitions int, make func(*node)
 
 // options returns those of a sink that reaches the target.
 func (t *theTarget) options(s Confirmer) Options {
-	return Options{Confirm: s, Dial: []grpc.DialOption{direct.Dial(t.network.Host().Dial).Option()}}
+	host := t.network.Host()
+	for _, n := range t.nodes {
+		t.network.Delay(host, n.host, t.delay)
+	}
+	return Options{Confirm: s, Dial: []grpc.DialOption{direct.Dial(host.Dial).Option()}}
 }
 
 func (t *theTarget) uri(options string) string {
@@ -245,69 +256,91 @@ func (n *node) Begin(_ context.Context, req *replaypb.BeginRequest) (*replaypb.O
 	return n.answer(p), f.lost
 }
 
+type receiver interface {
+	Recv() (*replaypb.ApplyRequest, error)
+}
+
 func (n *node) Apply(stream grpc.ClientStreamingServer[replaypb.ApplyRequest, replaypb.ApplyResponse]) error {
-	t := n.target
 	first, err := stream.Recv()
 	if err != nil {
 		return err
 	}
-	came := 1
-	h := first.Header
+	resp, err := n.take(stream, first)
+	if err != nil {
+		return err
+	}
+	if more, err := stream.Recv(); err == nil {
+		n.target.t.Errorf("after the last part came one of %d bytes", len(more.Data))
+	}
+	return stream.SendAndClose(resp)
+}
+
+func (n *node) ApplyMany(stream grpc.BidiStreamingServer[replaypb.ApplyRequest, replaypb.ApplyResponse]) error {
+	if n.target.old.Load() {
+		return status.Error(codes.Unimplemented, "unknown method ApplyMany")
+	}
+	var last *replaypb.ApplyResponse
+	for {
+		first, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if c := first.Header.GetChunk(); c != nil && last != nil {
+			if !bytes.Equal(c.After, last.Through) {
+				return nil
+			}
+			c.Part = last.Part
+		}
+		if last, err = n.take(stream, first); err == nil {
+			err = stream.Send(last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// take receives and applies the request that begins with the part first.
+func (n *node) take(stream receiver, first *replaypb.ApplyRequest) (resp *replaypb.ApplyResponse, err error) {
+	t, h := n.target, first.Header
 	f := t.fault("apply", h.Partition, h.Sender.Partition)
 	if f.err != nil {
-		return f.err
+		return nil, f.err
 	}
 	r, p, err := n.enter(h.Partition, h.Sender, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	pair := fmt.Sprint(h.Sender.Partition, "→", h.Partition)
 	t.count(pair, h.Partition, 1)
 	defer t.count(pair, h.Partition, -1)
 	body := bytes.Clone(first.Data)
-	defer func() {
-		if parts := (len(body) + partBytes - 1) / partBytes; came < parts {
-			t.t.Errorf("%d bytes came in %d parts", len(body), came)
-		}
-	}()
-	for req := first; !req.Last; {
+	for req := first; !req.Last; body = append(body, req.Data...) {
 		if f.cut {
 			n.host.Reset()
-			return status.Error(codes.Unavailable, "cut")
+			return nil, status.Error(codes.Unavailable, "cut")
 		}
 		if req, err = stream.Recv(); err != nil {
-			return err
+			return nil, err
 		}
-		came++
-		body = append(body, req.Data...)
-	}
-	switch more, err := stream.Recv(); {
-	case err == nil:
-		t.t.Errorf("after the last part came one of %d bytes", len(more.Data))
-	case err != io.EOF: // the caller is gone, but its request may still take effect
+		if len(first.Data) > partBytes || len(req.Data) > partBytes {
+			t.t.Errorf("parts of %d and %d bytes", len(first.Data), len(req.Data))
+		}
 	}
 	if body, err = t.plain(h, body); err != nil {
-		return err
+		return nil, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var resp *replaypb.ApplyResponse
 	if c := h.GetChunk(); c != nil {
 		resp, err = t.chunk(r, p, h, c, body)
 	} else {
 		resp, err = t.apply(r, p, h, body, f.short)
 	}
-	if err == nil && f.lost != nil {
-		err = f.lost
-	}
-	return respond(stream, resp, err)
-}
-
-func respond(stream grpc.ClientStreamingServer[replaypb.ApplyRequest, replaypb.ApplyResponse], resp *replaypb.ApplyResponse, err error) error {
-	if err != nil {
-		return err
-	}
-	return stream.SendAndClose(resp)
+	return resp, cmp.Or(err, f.lost)
 }
 
 // count changes the number of ranges in flight for a pair of partitions.

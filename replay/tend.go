@@ -14,7 +14,7 @@ type pace struct {
 	quiet, busy time.Duration
 	// confirm is how often the source is told up to which time the target has its changes.
 	confirm time.Duration
-	// apply is the deadline of a request, without the time for its bytes.
+	// apply is the deadline of an answer, without the time for its bytes.
 	apply time.Duration
 }
 

@@ -34,8 +34,8 @@ type Config struct {
 	Bandwidth int64
 	// Zstd turns on compression.
 	Zstd bool
-	// RangeBytes is the size, before compression, up to which a range grows while the previous one
-	// is in flight. A larger event goes alone.
+	// RangeBytes is the size, before compression, up to which a range grows on a busy lane.
+	// A larger event goes alone.
 	RangeBytes int
 	// Idle is how often an idle target partition gets a new checkpoint without changes.
 	Idle time.Duration

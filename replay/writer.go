@@ -22,8 +22,7 @@ import (
 
 // Writer is the changefeed.Writer of one source partition.
 //
-// The caller's goroutine fills the lanes, and one goroutine for each request in flight empties
-// them. They meet under mu.
+// The caller's goroutine fills the lanes, and their flights empty them. They meet under mu.
 type Writer struct {
 	sink    *Sink
 	target  changefeed.Target
@@ -113,10 +112,12 @@ func newWriter(s *Sink, t changefeed.Target, cluster string, split splitter, sou
 // openLanes asks the target partitions for the sender's checkpoints.
 func (w *Writer) openLanes(ctx context.Context, told func(error)) error {
 	err := w.each(ctx, func(ctx context.Context, l *lane) error {
+		began := time.Now()
 		place, err := l.open(ctx, told)
 		if err != nil {
 			return err
 		}
+		w.meter.ToSink.Observe(time.Since(began))
 		return l.setCheckpoint(place)
 	})
 	if err != nil {

@@ -9,9 +9,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// The encoder makes a channel at its first use. If a bubble did that, no other test could use it.
-func init() { encoder.EncodeAll([]byte{0}, nil) }
-
 func openSink(t *testing.T, target *theTarget, s Confirmer, options string) *Sink {
 	t.Helper()
 	sink, err := Open(&changefeed.Spec{ID: "f", Namespace: "ns", SinkURI: target.uri(options)}, target.options(s))

@@ -30,6 +30,8 @@ type Syncer struct {
 	sourceID, targetID string // cluster ids; a producer's target is "kafka:TOPIC"
 	// atStart is the source's first topology.
 	atStart *replaypb.TopologyResponse
+	// besideTarget says that the target answered much sooner than the source at the start.
+	besideTarget bool
 
 	registry *remote.Registry
 	admin    *admin.Client
@@ -118,12 +120,16 @@ func (s *Syncer) openFeed() (_ changefeed.Source, err error) {
 	}
 	s.feed, err = worker.NewFeedSource(worker.FeedSourceOptions{
 		Cluster: s.sourceID, Nodes: s.o.Source, Dial: s.o.Dial, Linger: linger, Logger: s.log,
+		Checksums: true, Uncompressed: s.o.Compression != nil && *s.o.Compression == "none",
 	})
 	return s.feed, err
 }
 
 // sayAfter is how long the target may be silent before a warning is logged.
 const sayAfter = 3 * time.Second
+
+// nearWithin is how soon a cluster at the syncer's own site answers the first call on a new connection.
+const nearWithin = 15 * time.Millisecond
 
 // connect connects to both clusters and gets their ids.
 func (s *Syncer) connect(ctx context.Context) (err error) {
@@ -132,9 +138,11 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	}
 	s.target = replay.NewClient(replay.ClientOptions{Nodes: s.o.Target, Dial: s.o.toTarget(), Logger: s.log})
 	s.from, s.to = s.source, s.target
+	began := time.Now()
 	if s.atStart, err = s.source.Topology(ctx, ""); err != nil {
 		return unreachable("source", s.o.Source, err)
 	}
+	toSource, began := time.Since(began), time.Now()
 	slow := time.AfterFunc(sayAfter, func() {
 		s.log.Warn("the target cluster hasn't answered yet; retrying", "nodes", strings.Join(s.o.Target, ","))
 	})
@@ -143,6 +151,7 @@ func (s *Syncer) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return unreachable("target", s.o.Target, err)
 	}
+	s.besideTarget = time.Since(began) < nearWithin && toSource > 2*nearWithin
 	if s.targetID = target.GetCluster(); s.targetID == s.sourceID {
 		return &Error{Kind: SameCluster, What: fmt.Sprintf("source and target are one cluster, %s", s.targetID),
 			Action: "name nodes of two clusters; if they are two, give each a cluster_id of its own"}
@@ -174,7 +183,9 @@ func (s *Syncer) id(namespace string) string {
 }
 
 func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
-	sink, err := replay.Open(spec, replay.Options{Confirm: s.source, Dial: s.o.toTarget(), Logger: s.log})
+	sink, err := replay.Open(spec, replay.Options{
+		Confirm: s.source, Dial: s.o.toTarget(), Logger: s.log, BesideTarget: s.besideTarget && s.o.Compression == nil,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +198,8 @@ func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 // written, saves the checkpoints and releases the partitions, which takes a few seconds at most.
 // Call it once.
 func (s *Syncer) Run(ctx context.Context) error {
-	s.log.Info("syncer started", "source", s.sourceID, "target", s.targetID, "name", s.o.Name, "namespaces", s.names())
+	s.log.Info("syncer started", "source", s.sourceID, "target", s.targetID, "name", s.o.Name, "namespaces", s.names(),
+		"memory_bytes", s.o.MemoryBytes)
 	err := s.run(ctx)
 	s.log.Info("syncer stopped", "source", s.sourceID, "target", s.targetID, "name", s.o.Name)
 	return err
