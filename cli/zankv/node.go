@@ -147,7 +147,7 @@ func runNode(c *cli.Context) (err error) {
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: program.Version(),
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
 		Etcd: conf.EtcdAddresses, Drivers: store.Drivers(),
-		SyncRole: syncRole(conf, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
+		SyncRole: syncRole(conf, shared.Parts.Changefeeds, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
 		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{

@@ -12,8 +12,8 @@ import (
 )
 
 // syncRole returns the role of a node that only sends the cluster's changes to another cluster, or
-// nil for a node that holds data.
-func syncRole(conf *config.Config, tls direct.NodeTLS, log *slog.Logger) *datanode.SyncRole {
+// nil for a node that holds data. memory is the node's part for changefeeds, in bytes.
+func syncRole(conf *config.Config, memory int64, tls direct.NodeTLS, log *slog.Logger) *datanode.SyncRole {
 	if conf.LearnerRole == "" {
 		return nil
 	}
@@ -26,7 +26,7 @@ func syncRole(conf *config.Config, tls direct.NodeTLS, log *slog.Logger) *datano
 		}
 		s, err := syncer.Open(ctx, syncer.Options{
 			Source: from.Nodes, Target: target, AnyTarget: true, Redefine: true, Feed: from.Feed, NormalInit: from.NormalInit,
-			Name: from.Process, MemoryBytes: max(conf.ChangefeedMemoryBytes, syncer.MinMemory), Version: program.Version(), Logger: log,
+			Name: from.Process, MemoryBytes: max(memory, syncer.MinMemory), Version: program.Version(), Logger: log,
 			SourceDial: tls.Own(), TargetDial: link,
 		})
 		if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/placedriver"
+	"github.com/zankv/zankv/replay/syncer"
 )
 
 // learnerDriver runs a placement driver for learners, and returns the address of its API.
@@ -122,6 +123,9 @@ func TestLearnersReplicate(t *testing.T) {
 	driver := learnerDriver(t, from)
 	active := newLearnerNode(t, "first", from, to.Nodes[0].GRPC(), false)
 	arrived("what was there before")
+	if log, _ := active.Output(); strings.Contains(log, fmt.Sprint("memory_bytes=", syncer.MinMemory, "\n")) {
+		t.Errorf("the syncer has the least memory, not the node's part for changefeeds:\n%s", log)
+	}
 	standby := newLearnerNode(t, "second", from, to.Nodes[0].GRPC(), false)
 	testkit.Await(t, "the second node learns", func() error {
 		var s struct{ Learners int }
