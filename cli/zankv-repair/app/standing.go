@@ -31,7 +31,8 @@ func statusCommand() *cli.Command {
 		Usage:     "show which cluster is the primary, which replicate to which, and what would be lost if one died now",
 		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
-log, so it also grows if no syncer runs. Each database of a namespace has its own row.
+log, so it also grows if no syncer runs. Each database of a namespace has its own row. The last table has the round-trip
+time and the throughput of each running link.
 
 For each namespace it names the primary. If a switch is under way, or clients can write to no cluster or to two, it
 prints the command that continues, and the one that goes back. Both work on any machine. At the end it
@@ -176,7 +177,7 @@ func writeStanding(w io.Writer, s *status.Standing) error {
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
-	err = cmp.Or(err, writePrimaries(w, s.Namespaces))
+	err = cmp.Or(err, writePrimaries(w, s.Namespaces), writeFlows(w, s.Ways))
 	for _, b := range s.Blocked {
 		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeBlocked(&b)), term.Plain(b.Action))
 	}
@@ -218,6 +219,28 @@ func writePrimaries(w io.Writer, all []primaries.Verdict) error {
 		}
 		fmt.Fprintln(w)
 	}
+	return err
+}
+
+func writeFlows(w io.Writer, all []status.Way) error {
+	running := slices.DeleteFunc(slices.Clone(all), func(way status.Way) bool { return way.Flow == nil })
+	if len(running) == 0 {
+		return nil
+	}
+	t := term.NewTable("LINK", "ROUND TRIP", "THROUGHPUT", "EVENTS/S", "HELD BACK BY")
+	for _, way := range running {
+		roundTrip, trouble := term.None, term.None
+		if way.RoundTripSeconds > 0 {
+			roundTrip = fmt.Sprintf("%.0f ms", math.Ceil(1000*way.RoundTripSeconds))
+		}
+		if way.Trouble != nil {
+			trouble = string(way.Trouble.Code)
+		}
+		t.Row(fmt.Sprintf("%s: %s to %s", way.Namespace, way.From, way.To), roundTrip,
+			term.Bytes(int64(way.BytesPerSecond))+"/s", fmt.Sprintf("%.0f", way.EventsPerSecond), trouble)
+	}
+	_, err := t.WriteTo(w)
+	fmt.Fprintln(w)
 	return err
 }
 

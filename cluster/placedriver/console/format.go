@@ -23,6 +23,8 @@ var formats = template.FuncMap{
 	"age":     func(t time.Time) string { return seconds(math.Round(max(time.Since(t).Seconds(), 1))) },
 	"text":    text,
 	"typed":   typed,
+
+	"throughput": func(bytes float64) string { return byteSize(bytes) + "/s" },
 }
 
 func byteSize(n float64) string { return scaled(n, 1024, " B", " KiB", " MiB", " GiB", " TiB", " PiB") }

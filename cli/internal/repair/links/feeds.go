@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
@@ -38,17 +39,23 @@ func NamedFor(spec *changefeed.Spec, cluster string) bool {
 
 // Feeds returns the changefeeds of some namespaces that lead directly from From to To.
 func (l Link) Feeds(ctx context.Context, namespaces []string) ([]admin.Status, error) {
-	known, id := map[string]bool{}, l.To.ID
+	to := &replaypb.TopologyResponse{Cluster: l.To.ID}
 	if top, err := l.To.Topology(ctx, ""); err == nil {
-		for _, n := range top.Nodes {
-			known[n.Grpc] = true
-		}
+		to.Nodes = top.Nodes
 	}
 	all, err := ListFeeds(ctx, l.From.Cluster, "")
 	return slices.DeleteFunc(all, func(s admin.Status) bool {
-		return !slices.Contains(namespaces, s.Spec.Namespace) || forAnother(&s.Spec, id) ||
-			!leads(ctx, s.Spec.SinkURI, known, id)
+		return !slices.Contains(namespaces, s.Spec.Namespace) || !Leads(ctx, &s.Spec, to)
 	}), err
+}
+
+// Leads reports whether a changefeed leads directly to a cluster.
+func Leads(ctx context.Context, spec *changefeed.Spec, to *replaypb.TopologyResponse) bool {
+	known := map[string]bool{}
+	for _, n := range to.Nodes {
+		known[n.Grpc] = true
+	}
+	return !forAnother(spec, to.Cluster) && leads(ctx, spec.SinkURI, known, to.Cluster)
 }
 
 // forAnother reports whether a syncer has defined a changefeed for another cluster than id. That one

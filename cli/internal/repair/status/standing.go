@@ -87,6 +87,8 @@ type Way struct {
 	// there that To lacks.
 	Topic     string   `json:"kafka_topic,omitempty"`
 	Unapplied []string `json:"unapplied,omitempty"`
+	// Flow is nil unless the way runs.
+	*Flow
 }
 
 // Look asks clusters how they stand to each other. nodes are gRPC addresses of one or more nodes of
@@ -193,6 +195,9 @@ func wayOf(ctx context.Context, from, to known, namespace string) (Way, error) {
 	var err error
 	if way.State, way.Topic, err = link.State(ctx, []string{namespace}); err != nil {
 		return way, err
+	}
+	if way.State == WayRuns {
+		way.Flow = flowOf(ctx, from, to, &way)
 	}
 	l, err := link.Lag(ctx, namespace)
 	if err != nil {
