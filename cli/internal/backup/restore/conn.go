@@ -19,7 +19,7 @@ import (
 const (
 	batchBytes = 64 << 10
 	// unanswered is the number of batches that a connection may have sent without an answer.
-	unanswered  = 4
+	unanswered  = 16
 	replyWithin = time.Minute
 )
 

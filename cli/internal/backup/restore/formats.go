@@ -56,7 +56,7 @@ func CheckFormats(o Options, contents []backupdir.Content, top *replaypb.Topolog
 		if !slices.ContainsFunc(contents, func(c backupdir.Content) bool { return kind.until(&c.Lifetimes) > now }) {
 			continue
 		}
-		err := r.connectOne(0)
+		err := r.connectUpTo(1)
 		if err != nil && failure.Of(err).Code == failure.Invalid {
 			return err
 		}

@@ -1,11 +1,14 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
 	"io"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
@@ -18,7 +21,7 @@ import (
 const (
 	connections = 16
 	// A window ends with the key that reaches one of these. Then all answers are waited for.
-	windowBytes = 8 << 20
+	windowBytes = 32 << 20
 	windowTime  = 2 * time.Second
 	// pacesPerSecond is how often a limited speed is checked.
 	pacesPerSecond = 20
@@ -89,37 +92,48 @@ func (r *run) pass(ctx context.Context, f *backupdir.File) (err error) {
 	}
 }
 
-// connect opens the connections that aren't open yet. They spread over the nodes that answer.
+// connect opens the connections that aren't open yet. They spread over the nodes that answer. The first tries the
+// password alone. The others are opened at the same time, because each takes two round trips.
 func (r *run) connect() error {
-	for i := len(r.conns); i < connections; i++ {
-		if err := r.connectOne(i); err != nil {
-			return err
-		}
+	err := r.connectUpTo(1)
+	if err == nil {
+		err = r.connectUpTo(connections)
 	}
-	r.admitted = true
-	return nil
+	r.admitted = r.admitted || err == nil
+	return err
 }
 
-func (r *run) connectOne(i int) error {
+// connectUpTo opens connections until there are n.
+func (r *run) connectUpTo(n int) error {
+	conns, errs := make([]*conn, n), make([]error, n)
+	var dialing sync.WaitGroup
+	for i := len(r.conns); i < n; i++ {
+		dialing.Go(func() { conns[i], errs[i] = r.connectOne(i) })
+	}
+	dialing.Wait()
+	r.conns = append(r.conns, slices.DeleteFunc(conns, func(c *conn) bool { return c == nil })...)
+	return cmp.Or(errs...)
+}
+
+func (r *run) connectOne(i int) (*conn, error) {
 	var failed error
 	refused := 0
 	for j := range r.nodes {
 		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Options)
 		if err == nil {
-			r.conns = append(r.conns, c)
-			return nil
+			return c, nil
 		}
 		if errors.Is(err, errPassword) {
 			refused++
 		} else if _, passes := errors.AsType[*passing](err); !passes {
-			return err
+			return nil, err
 		}
 		failed = err
 	}
 	if refused == len(r.nodes) && !r.admitted {
-		return wrongPassword(r.Namespace)
+		return nil, wrongPassword(r.Namespace)
 	}
-	return &passing{failed}
+	return nil, &passing{failed}
 }
 
 func wrongPassword(namespace string) error {
