@@ -26,6 +26,7 @@ type kafkaBroker struct {
 	o    *Options
 	k    *processes.Kafka
 	runs int
+	far  *farLine // if it isn't nil, the broker runs at its second site
 }
 
 func (b *kafkaBroker) Name() string { return "Apache Kafka, 1 broker" }
@@ -39,7 +40,13 @@ func (b *kafkaBroker) Version(context.Context) (string, error) {
 }
 
 func (b *kafkaBroker) Start(ctx context.Context) (err error) {
-	b.k, err = processes.StartKafka(ctx, processes.KafkaOptions{Dir: b.o.Dir + "/kafka", LongLived: true})
+	o := processes.KafkaOptions{Dir: b.o.Dir + "/kafka", LongLived: true}
+	if b.far != nil {
+		o.Dir, o.Site = o.Dir+"-far", b.far.line.Ends[1]
+		// By default a broker fixes both at 100 KiB, which allows a far connection about 1 MiB/s.
+		o.Properties = map[string]string{"socket.send.buffer.bytes": "-1", "socket.receive.buffer.bytes": "-1"}
+	}
+	b.k, err = processes.StartKafka(ctx, o)
 	return err
 }
 

@@ -73,9 +73,10 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 			sections = slices.DeleteFunc(sections, func(s Section) bool { return slices.Contains(names, s.Name) })
 		}
 	}
-	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName)
+	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName)
 	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName)
-	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil, farSwitchName, farRepairName)
+	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
+		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

@@ -31,7 +31,8 @@ const (
 	turnFcall    = 117
 	turnSync     = 118
 	turnFullSync = 119
-	turnTypes    = 120 // and one more for each further command
+	turnFar      = 120
+	turnTypes    = 121 // and one more for each further command
 )
 
 // diskName is the section that always runs, because figures of writes mean nothing without the
@@ -44,6 +45,8 @@ func allSections(o *Options) []Section {
 	redis := newRedisServer(o)
 	three, one := newZankvLocal(o, "zankv3", 3, 3), newZankvLocal(o, "zankv1", 1, 1)
 	etcd, broker := &etcdCluster{o: o}, &kafkaBroker{o: o}
+	far := &farLine{o: o}
+	farBroker := &kafkaBroker{o: o, far: far}
 	return append([]Section{
 		diskSection(o),
 		{
@@ -96,6 +99,9 @@ func allSections(o *Options) []Section {
 		switchSection(o),
 		farSwitchSection(o),
 		farRepairSection(o),
+		farLinkSection(far),
+		farWaysSection(far, farBroker),
+		farToolsSection(far, farBroker),
 		sentinelSection(o),
 		stopSection(o),
 		prefixSection(o),

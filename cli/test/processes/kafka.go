@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -40,6 +42,8 @@ type KafkaOptions struct {
 	Proxy *Proxy
 	// Host is the address at which it serves clients, such as Home; 127.0.0.1 if empty.
 	Host string
+	// Site is the end of a line at which the broker runs; nil means this process's network.
+	Site *LineEnd
 	// LongLived lets the broker's JVM compile as in production, which makes the start slower. It is
 	// for benchmarks.
 	LongLived bool
@@ -66,6 +70,9 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Site != nil {
+		o.Host = o.Site.Address
+	}
 	k := &Kafka{KafkaOptions: o, port: ports[0], internal: ports[1]}
 	if o.Proxy != nil {
 		o.Proxy.To(k.listener())
@@ -84,6 +91,9 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 		"--port", strconv.Itoa(k.port), "--internal-port", strconv.Itoa(k.internal), "--controller-port", strconv.Itoa(ports[2]))...)
 	if o.Disk != nil {
 		k.Wrapper = o.Disk.wrapper()
+	}
+	if o.Site != nil {
+		k.Wrapper = slices.Concat(o.Site.Wrapper, k.Wrapper)
 	}
 	if err := k.Start(ctx); err != nil {
 		k.Kill()
@@ -156,7 +166,11 @@ func (k *Kafka) Start(ctx context.Context) error {
 
 // Serving waits until the broker lists itself as serving.
 func (k *Kafka) Serving(ctx context.Context) error {
-	return k.await(ctx, func(ctx context.Context) error { return askKafka(ctx, local(k.internal)) })
+	dial := new(net.Dialer).DialContext
+	if k.Site != nil {
+		dial = k.Site.Dial
+	}
+	return k.await(ctx, func(ctx context.Context) error { return askKafka(ctx, dial, local(k.internal)) })
 }
 
 // killedByTerm is the exit code of a Java process that ends normally on SIGTERM.

@@ -23,9 +23,8 @@ const (
 )
 
 // askKafka returns nil if the broker at addr lists at least one broker that serves.
-func askKafka(ctx context.Context, addr string) error {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+func askKafka(ctx context.Context, dial func(context.Context, string, string) (net.Conn, error), addr string) error {
+	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}

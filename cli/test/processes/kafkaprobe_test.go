@@ -24,7 +24,7 @@ func TestAskKafka(t *testing.T) {
 	} {
 		ended := make(chan error)
 		go func() { ended <- answerOnce(l, c.answer) }()
-		err := askKafka(t.Context(), l.Addr().String())
+		err := askKafka(t.Context(), new(net.Dialer).DialContext, l.Addr().String())
 		if (err == nil) != c.serves {
 			t.Errorf("%s: %v, want that it serves: %v", c.name, err, c.serves)
 		}

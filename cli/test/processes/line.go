@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,14 +25,25 @@ import (
 // A Line needs root. It leaves the machine's network alone, and ends with this process at the latest.
 type Line struct {
 	Ends    [2]*LineEnd
+	quality atomic.Pointer[Quality]
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+}
+
+// Quality describes a Line. The zero Quality is a perfect line.
+type Quality struct {
+	RoundTrip time.Duration
+	// BitsPerSecond limits each direction; 0 means no limit. Packets queue for up to lineQueue.
+	BitsPerSecond int64
+	// Loss is the share of the packets that are lost. 1 cuts the line.
+	Loss float64
 }
 
 // LineEnd is one of the two sites of a Line.
 type LineEnd struct {
 	Site
 	namespace, device *os.File
+	sent              atomic.Int64
 }
 
 const (
@@ -38,7 +51,9 @@ const (
 	lineMTU = 9000
 	// linePackets bounds the packets in transit in one direction. The kernel queues or drops further ones.
 	linePackets = 4096
-	tunPath     = "/dev/net/tun"
+	// lineQueue is how long a packet may wait for a line with a limited bandwidth.
+	lineQueue = 100 * time.Millisecond
+	tunPath   = "/dev/net/tun"
 )
 
 // CheckLine returns an error if this process can't create a Line.
@@ -56,6 +71,7 @@ func CheckLine() error {
 func NewLine(roundTrip time.Duration) (*Line, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Line{cancel: cancel}
+	l.Set(Quality{RoundTrip: roundTrip})
 	addresses := [2]string{"10.99.0.10", "10.99.0.11"}
 	for i, address := range addresses {
 		l.Ends[i] = &LineEnd{Site: Site{Address: address}}
@@ -66,11 +82,17 @@ func NewLine(roundTrip time.Duration) (*Line, error) {
 	}
 	for i, end := range l.Ends {
 		transit := make(chan packet, linePackets)
-		l.running.Go(func() { end.collect(transit, roundTrip/2) })
+		l.running.Go(func() { end.collect(transit, &l.quality) })
 		l.running.Go(func() { l.Ends[1-i].deliver(ctx, transit) })
 	}
 	return l, nil
 }
+
+// Set changes the line for the packets that are sent from now on.
+func (l *Line) Set(q Quality) { l.quality.Store(&q) }
+
+// Sent returns the bytes that have left the site and weren't lost.
+func (e *LineEnd) Sent() int64 { return e.sent.Load() }
 
 // Close ends the line. The kernel removes a namespace when its last process and socket are gone.
 func (l *Line) Close() {
@@ -136,15 +158,27 @@ type packet struct {
 }
 
 // collect reads the packets that leave the site, until the device is closed.
-func (e *LineEnd) collect(transit chan<- packet, delay time.Duration) {
+func (e *LineEnd) collect(transit chan<- packet, quality *atomic.Pointer[Quality]) {
 	defer close(transit)
 	buffer := make([]byte, lineMTU)
+	var free time.Time // when the packets so far have left
 	for {
 		n, err := e.device.Read(buffer)
 		if err != nil {
 			return
 		}
-		transit <- packet{slices.Clone(buffer[:n]), time.Now().Add(delay)}
+		q, now := quality.Load(), time.Now()
+		if free.Before(now) {
+			free = now
+		}
+		if rand.Float64() < q.Loss || free.Sub(now) > lineQueue {
+			continue
+		}
+		if q.BitsPerSecond > 0 {
+			free = free.Add(time.Duration(8*n) * time.Second / time.Duration(q.BitsPerSecond))
+		}
+		e.sent.Add(int64(n))
+		transit <- packet{slices.Clone(buffer[:n]), free.Add(q.RoundTrip / 2)}
 	}
 }
 
