@@ -12,6 +12,7 @@ func (w *Writer) throttle(ctx context.Context, n int) error {
 	if d == 0 {
 		return nil
 	}
+	w.meter.WaitQuota.Add(int64(d))
 	w.limited.Add(1)
 	defer w.limited.Add(-1)
 	if wait.For(ctx, d) != nil {

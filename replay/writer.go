@@ -447,8 +447,8 @@ func (w *Writer) Flush(context.Context) error {
 // waitStep is how often the meter is updated during a wait.
 const waitStep = 100 * time.Millisecond
 
-// wait waits until a request is done. The time counts as waiting for the quota while a bandwidth
-// limit holds a request back, and otherwise as waiting for the sink.
+// wait waits until a request is done. The time counts as waiting for the sink, unless a bandwidth
+// limit holds a request back: throttle counts that.
 func (w *Writer) wait(ctx context.Context) error {
 	timer := time.NewTimer(waitStep)
 	defer timer.Stop()
@@ -470,9 +470,7 @@ func (w *Writer) wait(ctx context.Context) error {
 		}
 		spent := int64(time.Since(begin))
 		w.counts.waited += spent
-		if w.limited.Load() > 0 {
-			w.meter.WaitQuota.Add(spent)
-		} else {
+		if w.limited.Load() == 0 {
 			w.meter.WaitSink.Add(spent)
 		}
 		if over || err != nil {

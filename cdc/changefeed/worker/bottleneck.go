@@ -52,6 +52,25 @@ func fallsBehind(s *Signs) *changefeed.Trouble {
 	return t
 }
 
+// waitsInWriter reports whether much of the lag is in the writer's memory. Until that is full, the worker reads the
+// log to its end and waits for the feed, although the sink is the slower side.
+func waitsInWriter(f *changefeed.Figures) bool {
+	return f.Buffered > 0 && uint64(f.Buffered) >= f.LagBytes/4
+}
+
+// heldUpBySink names the bottleneck between the writer and the sink.
+func heldUpBySink(s *Signs) *changefeed.Trouble {
+	switch {
+	case s.Link && s.Figures.WaitQuota >= largeShare:
+		return quota(s)
+	case idles(s.TargetBusy):
+		return slowLine(s, changefeed.StageSink, "the target applies changes", s.TargetBusy)
+	case s.TargetBusy > 0:
+		return slowTarget(s)
+	}
+	return slowSink(s)
+}
+
 func idles(busy float64) bool { return busy > 0 && busy < idleShare }
 
 func slowLine(s *Signs, stage changefeed.Stage, work string, busy float64) *changefeed.Trouble {

@@ -41,6 +41,8 @@ type Signs struct {
 	Retried  uint64
 	// LagGrowth is the growth of the lag in bytes a second.
 	LagGrowth float64
+	// Link says that the changefeed replicates between clusters.
+	Link bool
 	// FallsBehind is how long a link's lag has grown, once that is worth a warning; otherwise 0.
 	FallsBehind time.Duration
 	// SourceBusy is the share of the time in which a link's feed waited for the source. TargetBusy is the share
@@ -191,20 +193,18 @@ func slow(s *Signs) *changefeed.Trouble {
 			Reason: fmt.Sprintf("the broker throttles it, %s of the time", percent(f.Throttled)),
 			Action: "raise the broker's quota of this client (producer_byte_rate, request_percentage)",
 		}
+	case s.Link && share == f.WaitSource && waitsInWriter(f):
+		return heldUpBySink(s)
 	case share < largeShare:
 		return nil
 	case share == f.WaitQuota:
 		return quota(s)
-	case share == f.WaitSink && idles(s.TargetBusy):
-		return slowLine(s, changefeed.StageSink, "the target applies changes", s.TargetBusy)
 	case share == f.WaitSource && idles(s.SourceBusy):
 		return slowLine(s, changefeed.StageLogRead, "the feed waits for the source", s.SourceBusy)
-	case share == f.WaitSink && s.TargetBusy > 0:
-		return slowTarget(s)
 	case share == f.WaitSource && s.SourceBusy > 0:
 		return slowSource(s)
 	case share == f.WaitSink:
-		return slowSink(s)
+		return heldUpBySink(s)
 	case share == f.Encoding:
 		return &changefeed.Trouble{
 			Stage: changefeed.StageDecode, Code: changefeed.CodeDecode,
@@ -225,6 +225,11 @@ func quota(s *Signs) *changefeed.Trouble {
 		t.Code = changefeed.CodeBandwidth
 		t.Reason = fmt.Sprintf("the definition's limit of %s a second holds it back, %s of the time", bytesText(s.Bandwidth), percent(s.Figures.WaitQuota))
 		t.Action = fmt.Sprintf("raise it: zankv-cdc changefeed update %s --bandwidth …", s.Changefeed)
+		return t
+	}
+	if s.Link && s.BudgetUsed < s.BudgetTotal/4*3 { // writers' shares take half of it at most
+		t.Code, t.Action = changefeed.CodeBandwidth, "raise the syncer's --bandwidth, or the one in the sink's URI"
+		t.Reason = fmt.Sprintf("its bandwidth limit holds it back, %s of the time", percent(s.Figures.WaitQuota))
 		return t
 	}
 	t.Code = changefeed.CodeBudget

@@ -248,7 +248,7 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	}
 	growth, bytesGrowth := k.trend.growth()
 	f.ETASeconds, s.LagGrowth = eta(f.LagEntries, growth), bytesGrowth
-	if w.spec.IsLink() {
+	if s.Link = w.spec.IsLink(); s.Link {
 		f.RoundTripSeconds = (w.meter.ToSource.Estimate() + w.meter.ToSink.Estimate()).Seconds()
 		s.SourceBusy, s.TargetBusy = k.window.busy()
 		s.FallsBehind = k.slipping.observe(now, f.LagSeconds)
