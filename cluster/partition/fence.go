@@ -122,4 +122,9 @@ func (r *Replica) noteContact(contact bool) {
 	if r.outage.ends(contact) {
 		r.opts.Fence.QuorumRegained()
 	}
+	r.lacksQuorum.Store(r.outage.long)
 }
+
+// LacksQuorum reports whether the replica has been without a quorum for longer than an election takes. Any
+// goroutine may call it.
+func (r *Replica) LacksQuorum() bool { return r.lacksQuorum.Load() }

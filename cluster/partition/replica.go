@@ -41,15 +41,17 @@ type Replica struct {
 	unchecked  unchecked
 	returning  returning
 	outage     outage
-	flights    flights
-	proposer   proposer
-	evaluator  *evaluator
-	replies    replies
-	lead       leader
-	expirer    expirer
-	retainer   retainer
-	arrived    []*lane   // this round's lanes, until they are evaluated
-	armed      time.Time // deadline to which the timer of blocked commands is set
+	// lacksQuorum is outage.long, for any goroutine.
+	lacksQuorum atomic.Bool
+	flights     flights
+	proposer    proposer
+	evaluator   *evaluator
+	replies     replies
+	lead        leader
+	expirer     expirer
+	retainer    retainer
+	arrived     []*lane   // this round's lanes, until they are evaluated
+	armed       time.Time // deadline to which the timer of blocked commands is set
 }
 
 // newReplica makes and connects the objects of a replica, which has no log, store or group yet.

@@ -188,7 +188,7 @@ func (s *spreadWait) take(partition int, keys ...int) bool {
 	case isNull(reply) || isNullArray(reply):
 		return false
 	case bytes.HasPrefix(reply, []byte("-"+command.ErrSyncerOnly)): // it names EXEC
-		s.k.Reply.Error(closedRefusal(false, s.k))
+		s.k.Reply.Error(closedRefusal(s.c.lanes.replica, s.k))
 	default:
 		s.k.Reply.Buf = append(s.k.Reply.Buf[:0], reply...)
 	}
@@ -244,10 +244,14 @@ func (s *spreadWait) await(runs []keyRun) *waitingPart {
 			if s.unknown = string(reply) == noPeek; s.unknown {
 				return nil
 			}
-			if !part.Reply.IsError() && !isNullArray(reply) {
+			switch {
+			case string(reply) == syncerOnly:
+				s.k.Reply.Error(closedRefusal(s.c.lanes.replica, s.k))
+			case part.Reply.IsError() || isNullArray(reply):
+				s.k.Reply.Buf = append(s.k.Reply.Buf, reply...)
+			default:
 				return part
 			}
-			s.k.Reply.Buf = append(s.k.Reply.Buf, reply...)
 			return nil
 		case s.reachedLeader(s.c.srv.now()) || s.again.srv == nil:
 			s.again = retries{srv: s.c.srv, backoff: leaderBackoff}

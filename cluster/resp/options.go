@@ -131,6 +131,9 @@ type Options struct {
 	// Standby returns the state of a namespace with FollowsPrimary. It must not block, and is required if
 	// there is such a namespace.
 	Standby func(namespace string) Standby
+	// LacksQuorum reports whether this node has lost the leaders of all of a namespace's partitions, for longer
+	// than an election takes. It must not block, and may be nil.
+	LacksQuorum func(namespace string) bool
 	// Unused answers for databases that don't exist yet. If it is nil, their first command creates them.
 	Unused Unused
 	// OlderNodes reports whether a node of the cluster finds libraries of functions only in the selected

@@ -9,13 +9,18 @@ import (
 
 // Partitions replicate, not nodes. But clients ask for a node's role to learn whether they may write to it. So
 // a node is a replica only on a port that doesn't forward, and only while it leads no partition, or in a standby
-// (see standby.go). INFO, ROLE and HELLO all take their answer from masterOf.
+// (see standby.go), or without a quorum. Load balancers check the role too.
+// INFO, ROLE and HELLO all take their answer from masterOf.
 
 // masterOf returns the node that this one is a replica of, in the eyes of a client. It returns false if this
 // node is a master. On a cluster port the answer is that of CLUSTER NODES.
 func masterOf(who *session) (master Node, replica bool) {
 	if master, replica = standbyMaster(who); replica {
 		return master, true
+	}
+	if lacks := who.srv.opt.LacksQuorum; lacks != nil && who.home != nil && who.kind != ClusterPort &&
+		lacks(who.home.Name) {
+		return Node{Host: unknownHost}, true
 	}
 	if who.home == nil || who.home.Forward && who.kind != ClusterPort {
 		return Node{}, false

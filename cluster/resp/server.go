@@ -268,6 +268,9 @@ func (s *Server) sweep(tick int64) {
 		if p := c.reach.Load(); p != nil && tick%restAfter == 0 {
 			p.freeSpare()
 		}
+		if c.subs.any() && c.misled() {
+			c.dismiss()
+		}
 		since := c.out.writing.Load()
 		switch {
 		case hangs && c.waitsForDisk(tick):

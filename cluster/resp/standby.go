@@ -88,8 +88,7 @@ func (s *Server) Dismiss(namespace string) {
 		c.session.mu.Lock()
 		bound := c.session.kind == NamespacePort && c.session.mu.home == namespace
 		c.session.mu.Unlock()
-		if bound && !c.dismissed.Swap(true) {
-			c.nc.SetReadDeadline(longAgo)
+		if bound && c.dismiss() {
 			all = append(all, c)
 		}
 	}
@@ -99,13 +98,36 @@ func (s *Server) Dismiss(namespace string) {
 	}
 }
 
-// dismissMisled ends the connection of a client whose write was refused, if another cluster takes it. A Sentinel
-// that is behind may have sent the client here after Dismiss, and some clients move only on a disconnection.
+// dismiss makes the connection end after its current commands. It returns false if that was done before. Any
+// goroutine may call it.
+func (c *conn) dismiss() bool {
+	if c.dismissed.Swap(true) {
+		return false
+	}
+	c.nc.SetReadDeadline(longAgo)
+	return true
+}
+
+// misled reports whether the client belongs in another cluster, which is open. Any goroutine may call it.
+func (c *conn) misled() bool {
+	if c.session.kind != NamespacePort {
+		return false
+	}
+	c.session.mu.Lock()
+	home := c.session.mu.home
+	c.session.mu.Unlock()
+	ns, ok := c.srv.backend.Namespace(home)
+	return ok && ns.FollowsPrimary && c.srv.opt.Standby(home).Primary != ""
+}
+
+// dismissMisled ends the connection of a misled client that has tried to write, or has published. A Sentinel that
+// is behind, or a load balancer, may have sent it here after Dismiss, and some clients move only on a
+// disconnection. Subscribers send nothing, so Server.sweep looks for them.
 func (c *conn) dismissMisled() {
-	if c.meter.readOnly && c.session.follows() && c.srv.opt.Standby(c.session.home.Name).Primary != "" {
+	if (c.meter.readOnly || c.published) && c.session.follows() && c.misled() {
 		c.dismissed.Store(true)
 	}
-	c.meter.readOnly = false
+	c.meter.readOnly, c.published = false, false
 }
 
 // Admits reports whether a client of another port may log in to a namespace. user is "" for the namespace's
