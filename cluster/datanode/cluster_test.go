@@ -55,6 +55,7 @@ type testNode struct {
 	// addresses of the node's ports
 	redis, grpc, http string
 	bound             string // address of the port that is bound to the namespace
+	sentinel          string // "" unless tune has opened that port
 }
 
 // startCluster starts nodes in a bubble. The first off nodes run no changefeeds.
@@ -131,6 +132,9 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 		Node: node, network: c.network, stop: stop, done: make(chan error, 1),
 		redis: l.Redis.Addr().String(), grpc: l.GRPC.Addr().String(), http: l.HTTP.Addr().String(),
 		bound: l.Namespace["default"].Addr().String(),
+	}
+	if port := opts.Listeners.Sentinel["default"]; port != nil {
+		n.sentinel = port.Addr().String()
 	}
 	go func() { n.done <- node.Run(ctx) }()
 	c.t.Cleanup(func() { n.end(c.t) })

@@ -188,7 +188,8 @@ func (n *Node) openFrontEnd() (err error) {
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(), Standby: n.primary.Standby,
-		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
+		LacksQuorum: n.primary.LacksQuorum,
+		Feed:        n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
 	})
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)

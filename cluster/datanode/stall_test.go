@@ -55,6 +55,7 @@ func startOldPrimary(t *testing.T, nodes, electionTicks int, roundTrips ...time.
 	w.bind = func(address string) (net.Listener, error) { return hosts[len(hosts)-1].Listen(address) }
 	c.testCluster = w.startCluster(nodes, 1, nodes, 0, func(o *Options) {
 		ahead := new(atomic.Int64)
+		o.Listeners.Sentinel = map[string]net.Listener{"default": w.listen()}
 		o.Dial = hosts[len(hosts)-1].Dial
 		o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		hosts, clocks = append(hosts, c.net.Host()), append(clocks, ahead)

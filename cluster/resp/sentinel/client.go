@@ -13,33 +13,32 @@ import (
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-const switchChannel = "+switch-master"
-
 // client is a connection. Its lock guards the subscriptions and the protocol, and orders the writes.
 type client struct {
 	server *Server
 	nc     net.Conn
-	news   chan string // the latest message of switchChannel that isn't written yet
-	quits  bool
+	end    context.CancelFunc // disconnects it
+	id     int64
+	began  time.Time
+	events chan event // those that aren't written yet
+
+	quits            bool
+	user, clientName string
+	tracking         []string // the flags of CLIENT TRACKING; nil while it is off
 
 	mu                 sync.Mutex
 	resp3              bool
 	channels, patterns []string
 }
 
-func newClient(s *Server, nc net.Conn) *client {
-	return &client{server: s, nc: nc, news: make(chan string, 1)}
-}
-
 // run serves the client until it disconnects, breaks the protocol, or ctx ends.
 func (c *client) run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
 	var pushing sync.WaitGroup
 	defer pushing.Wait()
-	defer cancel()
+	defer c.end()
 	context.AfterFunc(ctx, func() { _ = c.nc.Close() })
 	pushing.Go(func() {
-		defer cancel()
+		defer c.end()
 		for c.push(ctx) == nil {
 		}
 	})
@@ -89,21 +88,21 @@ func (c *client) send(fill func(*command.Reply)) error {
 	return err
 }
 
-// push waits for a message, and writes it for each subscription that fits.
+// push waits for an event, and writes it for each subscription that fits.
 func (c *client) push(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case message := <-c.news:
+	case e := <-c.events:
 		return c.send(func(r *command.Reply) {
-			if slices.Contains(c.channels, switchChannel) {
+			if slices.Contains(c.channels, e.channel) {
 				r.Push(3)
-				bulks(r, "message", switchChannel, message)
+				bulks(r, "message", e.channel, e.message)
 			}
 			for _, pattern := range c.patterns {
-				if glob.Match([]byte(pattern), []byte(switchChannel)) {
+				if glob.Match([]byte(pattern), []byte(e.channel)) {
 					r.Push(4)
-					bulks(r, "pmessage", pattern, switchChannel, message)
+					bulks(r, "pmessage", pattern, e.channel, e.message)
 				}
 			}
 		})
@@ -113,10 +112,11 @@ func (c *client) push(ctx context.Context) error {
 func (c *client) subscribed() bool { return len(c.channels)+len(c.patterns) > 0 }
 
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and their opposites.
-func (c *client) subscribe(r *command.Reply, verb string, names []string) {
-	list := &c.channels
+func (q *request) subscribe() {
+	r, verb, names := q.r, q.name, q.args
+	list := &q.channels
 	if strings.HasPrefix(verb, "p") {
-		list = &c.patterns
+		list = &q.patterns
 	}
 	ends := strings.HasSuffix(verb, "unsubscribe")
 	if len(names) == 0 {
@@ -126,7 +126,7 @@ func (c *client) subscribe(r *command.Reply, verb string, names []string) {
 		r.Push(3)
 		r.BulkString(verb)
 		name()
-		r.Int(int64(len(c.channels) + len(c.patterns)))
+		r.Int(int64(len(q.channels) + len(q.patterns)))
 	}
 	if len(names) == 0 {
 		confirm(r.Null)
@@ -141,11 +141,5 @@ func (c *client) subscribe(r *command.Reply, verb string, names []string) {
 			*list = append(*list, name)
 		}
 		confirm(func() { r.BulkString(name) })
-	}
-}
-
-func bulks(r *command.Reply, texts ...string) {
-	for _, text := range texts {
-		r.BulkString(text)
 	}
 }

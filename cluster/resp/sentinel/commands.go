@@ -2,192 +2,186 @@ package sentinel
 
 import (
 	"context"
-	"crypto/sha1"
 	"fmt"
-	"net"
-	"strconv"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
 )
 
-const (
-	noSuchMaster = "ERR No such master with that name"
-	wrongPass    = "WRONGPASS invalid username-password pair or user is disabled."
-	// version is that of the Redis whose Sentinel the replies follow.
-	version = "7.2.0"
-)
+// version is that of the Redis whose Sentinel the replies follow.
+const version = "7.2.0"
+
+// request is a command that is being answered.
+type request struct {
+	*client
+	ctx  context.Context //nolint:containedctx // a request ends with its command
+	r    *command.Reply
+	word string   // the command's name as it was sent
+	name string   // its key in handlers
+	args []string // those after the name and the subcommand
+}
+
+// handler answers a command with least to most arguments. Without answer, the command has subcommands.
+type handler struct {
+	least, most int
+	answer      func(*request)
+}
+
+const many = maxCommand
+
+// handlers holds the commands by name, and the subcommands as "name|subcommand".
+var handlers map[string]handler
+
+//nolint:gochecknoinits // COMMAND and HELP read the table that holds them
+func init() {
+	handlers = map[string]handler{
+		"auth": {1, 2, (*request).auth}, "hello": {0, many, (*request).hello}, "ping": {0, 1, (*request).ping},
+		"role": {0, 0, (*request).role}, "info": {0, many, (*request).info}, "quit": {0, many, (*request).quit},
+		"subscribe": {1, many, (*request).subscribe}, "unsubscribe": {0, many, (*request).subscribe},
+		"psubscribe": {1, many, (*request).subscribe}, "punsubscribe": {0, many, (*request).subscribe},
+		"publish": {2, 2, refuse("ERR Only HELLO messages are accepted by Sentinel instances.")},
+
+		"sentinel":                         {1, many, nil},
+		"sentinel|get-master-addr-by-name": {1, 1, (*request).masterAddress},
+		"sentinel|masters":                 {0, 0, (*request).masters},
+		"sentinel|master":                  {1, 1, named((*request).master)},
+		"sentinel|sentinels":               {1, 1, named((*request).sentinels)},
+		"sentinel|replicas":                {1, 1, named(emptyArray)},
+		"sentinel|slaves":                  {1, 1, named(emptyArray)},
+		"sentinel|ckquorum":                {1, 1, named((*request).checkQuorum)},
+		"sentinel|myid":                    {0, 0, (*request).myID},
+		"sentinel|pending-scripts":         {0, 0, emptyArray},
+		"sentinel|failover": {1, 1,
+			refuse("ERR a person or a script decides on that: run zankv-repair switchover or failover")},
+		"sentinel|help": {0, 0, (*request).help},
+
+		"client":              {1, many, nil},
+		"client|id":           {0, 0, func(q *request) { q.r.Int(q.id) }},
+		"client|setname":      {1, 1, (*request).setName},
+		"client|getname":      {0, 0, (*request).getName},
+		"client|setinfo":      {2, 2, func(q *request) { q.r.OK() }},
+		"client|info":         {0, 0, (*request).describeClient},
+		"client|list":         {0, many, (*request).describeClient},
+		"client|no-evict":     {1, 1, (*request).noEvict},
+		"client|tracking":     {1, many, (*request).setTracking},
+		"client|caching":      {1, 1, (*request).caching},
+		"client|getredir":     {0, 0, func(q *request) { q.r.Int(q.redirection()) }},
+		"client|trackinginfo": {0, 0, (*request).trackingInfo},
+		"client|help":         {0, 0, (*request).help},
+
+		"acl":        {1, many, nil},
+		"acl|whoami": {0, 0, func(q *request) { q.r.BulkString(q.userName()) }},
+		"acl|help":   {0, 0, (*request).help},
+
+		"command":       {0, many, (*request).commandInfo},
+		"command|info":  {0, many, (*request).commandInfo},
+		"command|count": {0, 0, func(q *request) { q.r.Int(int64(len(commandNames()))) }},
+		"command|list":  {0, 0, (*request).commandList},
+		"command|docs":  {0, many, func(q *request) { q.r.Map(0) }},
+		"command|help":  {0, 0, (*request).help},
+	}
+}
 
 // answer appends the reply to a command.
 func (c *client) answer(ctx context.Context, r *command.Reply, raw [][]byte) {
-	args := make([]string, len(raw))
-	for i := range raw {
-		args[i] = string(raw[i])
+	q := &request{client: c, ctx: ctx, r: r, word: string(raw[0])}
+	for _, arg := range raw[1:] {
+		q.args = append(q.args, string(arg))
 	}
-	switch name, rest := strings.ToLower(args[0]), args[1:]; {
-	case name == "sentinel" && len(rest) > 0:
-		c.server.sentinel(ctx, r, strings.ToLower(rest[0]), rest[1:])
-	case (name == "subscribe" || name == "psubscribe") && len(rest) > 0, name == "unsubscribe", name == "punsubscribe":
-		c.subscribe(r, name, rest)
-	case name == "auth" && (len(rest) == 1 || len(rest) == 2):
-		if c.logIn(r, rest) {
-			r.OK()
-		}
-	case name == "hello":
-		c.hello(r, rest)
-	case name == "ping":
-		c.ping(r, rest)
-	case name == "role":
-		r.Array(2)
-		r.BulkString("sentinel")
-		r.Array(1)
-		r.BulkString(c.server.o.Namespace)
-	case name == "info":
-		r.Verbatim(c.server.info(ctx))
-	case name == "quit":
-		c.quits = true
-		r.OK()
-	case name == "client" && len(rest) > 0 &&
-		(strings.EqualFold(rest[0], "setname") || strings.EqualFold(rest[0], "setinfo")):
-		r.OK()
+	switch h, problem := q.lookUp(); {
+	case problem != "":
+		r.Error(problem)
+	case len(q.args) < h.least || len(q.args) > h.most:
+		r.Error("ERR wrong number of arguments for '" + q.name + "' command")
+	case c.subscribed() && !c.resp3 && !strings.HasSuffix(q.name, "subscribe") && q.name != "ping" && q.name != "quit":
+		r.Error("ERR Can't execute '" + q.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET " +
+			"are allowed in this context")
 	default:
-		r.Error(fmt.Sprintf("ERR unknown command %.40q, or wrong number of arguments: this is a Sentinel's port",
-			args[0]))
+		h.answer(q)
 	}
 }
 
-// logIn checks a password, which may follow a user's name. It appends the error if that is wrong.
-func (c *client) logIn(r *command.Reply, login []string) bool {
-	user := ""
-	if len(login) == 2 {
-		user = login[0]
+// lookUp finds the handler, sets the name, and takes a subcommand out of the arguments.
+func (q *request) lookUp() (h handler, problem string) {
+	q.name = strings.ToLower(q.word)
+	h, known := handlers[q.name]
+	if !known || strings.Contains(q.name, "|") {
+		return h, fmt.Sprintf("ERR unknown command '%.40s': this is a Sentinel's port", q.word)
 	}
-	ok := c.server.o.Admits(c.nc, user, []byte(login[len(login)-1]))
-	if !ok {
-		r.Error(wrongPass)
+	if _, container := handlers[q.name+"|help"]; !container || len(q.args) == 0 {
+		return h, ""
 	}
-	return ok
+	sub := q.args[0]
+	if h, known = handlers[q.name+"|"+strings.ToLower(sub)]; !known {
+		return h, fmt.Sprintf("ERR unknown subcommand '%.40s'. Try %s HELP.", sub, strings.ToUpper(q.name))
+	}
+	q.name, q.args = q.name+"|"+strings.ToLower(sub), q.args[1:]
+	return h, ""
 }
 
-func (c *client) hello(r *command.Reply, args []string) {
-	if len(args) > 0 && args[0] != "2" && args[0] != "3" {
-		r.Error("NOPROTO unsupported protocol version")
-		return
+func refuse(text string) func(*request) { return func(q *request) { q.r.Error(text) } }
+
+func emptyArray(q *request) { q.r.Array(0) }
+
+// namesWith returns the names in handlers that begin with a prefix, in order.
+func namesWith(prefix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(handlers)), func(name string) bool {
+		return !strings.HasPrefix(name, prefix)
+	})
+}
+
+// commandNames returns the commands without their subcommands.
+func commandNames() []string {
+	return slices.DeleteFunc(namesWith(""), func(name string) bool { return strings.Contains(name, "|") })
+}
+
+func (q *request) help() {
+	names := namesWith(strings.TrimSuffix(q.name, "help"))
+	q.r.Array(len(names))
+	for _, name := range names {
+		q.r.Status(strings.ToUpper(strings.Replace(name, "|", " ", 1)))
 	}
-	for i := 1; i < len(args); i += 2 {
-		switch option := strings.ToLower(args[i]); {
-		case option == "auth" && i+2 < len(args):
-			if i++; !c.logIn(r, args[i:i+2]) {
-				return
-			}
-		case option != "setname" || i+1 == len(args):
-			r.Error(fmt.Sprintf("ERR Syntax error in HELLO option %.40q", args[i]))
-			return
+}
+
+func (q *request) commandList() {
+	names := namesWith("")
+	q.r.Array(len(names))
+	bulks(q.r, names...)
+}
+
+// commandInfo describes commands by their names and arities. None has flags or keys.
+func (q *request) commandInfo() {
+	if len(q.args) == 0 {
+		q.args = commandNames()
+	}
+	q.r.Array(len(q.args))
+	for _, name := range q.args {
+		h, known := handlers[strings.ToLower(name)]
+		if !known {
+			q.r.Null()
+			continue
+		}
+		arity := int64(1 + strings.Count(name, "|") + h.least)
+		if h.most > h.least {
+			arity = -arity
+		}
+		q.r.Array(10)
+		q.r.BulkString(strings.ToLower(name))
+		q.r.Int(arity)
+		q.r.Set(0)
+		for range 3 { // the first key, the last one, and the step
+			q.r.Int(0)
+		}
+		for range 4 { // categories, tips, key specifications and subcommands
+			q.r.Set(0)
 		}
 	}
-	if len(args) > 0 {
-		c.resp3 = args[0] == "3"
-	}
-	proto := int64(2)
-	if r.RESP3 = c.resp3; c.resp3 {
-		proto = 3
-	}
-	r.Map(6)
-	bulks(r, "server", "redis", "version", version, "proto")
-	r.Int(proto)
-	r.BulkString("id")
-	r.Int(0)
-	bulks(r, "mode", "sentinel", "modules")
-	r.Array(0)
 }
 
-func (c *client) ping(r *command.Reply, args []string) {
-	switch {
-	case c.subscribed() && !c.resp3: // then every reply looks like a message
-		r.Array(2)
-		bulks(r, "pong", strings.Join(args, " "))
-	case len(args) > 0:
-		r.BulkString(args[0])
-	default:
-		r.Status("PONG")
+func bulks(r *command.Reply, texts ...string) {
+	for _, text := range texts {
+		r.BulkString(text)
 	}
 }
-
-func (s *Server) info(ctx context.Context) string {
-	master, status := s.o.Master(ctx), "ok"
-	if master == "" {
-		status = "odown"
-	}
-	return fmt.Sprintf("# Server\r\nredis_version:%s\r\nredis_mode:sentinel\r\n\r\n"+
-		"# Sentinel\r\nsentinel_masters:1\r\n"+
-		"master0:name=%s,status=%s,address=%s,slaves=0,sentinels=%d\r\n",
-		version, s.o.Namespace, status, master, len(s.o.Others())+1)
-}
-
-// sentinel answers a subcommand of SENTINEL.
-func (s *Server) sentinel(ctx context.Context, r *command.Reply, name string, args []string) {
-	known := len(args) == 1 && args[0] == s.o.Namespace
-	switch name {
-	case "masters":
-		if master := s.o.Master(ctx); master == "" {
-			r.Array(0)
-		} else {
-			r.Array(1)
-			s.describeMaster(r, master)
-		}
-	case "get-master-addr-by-name":
-		if host, port, err := net.SplitHostPort(s.o.Master(ctx)); err != nil || !known {
-			r.NullArray()
-		} else {
-			r.Array(2)
-			bulks(r, host, port)
-		}
-	case "master", "replicas", "slaves", "sentinels":
-		if known {
-			s.describe(ctx, r, name)
-		} else {
-			r.Error(noSuchMaster)
-		}
-	case "failover":
-		r.Error("ERR a person or a script decides on that: run zankv-repair switchover or failover")
-	default:
-		r.Error(fmt.Sprintf("ERR unknown subcommand %.40q: want GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, "+
-			"REPLICAS or SENTINELS", name))
-	}
-}
-
-// describe appends the master, its replicas, or the other Sentinels.
-func (s *Server) describe(ctx context.Context, r *command.Reply, what string) {
-	switch what {
-	case "master":
-		if master := s.o.Master(ctx); master == "" {
-			r.Error("MASTERDOWN no cluster that this node reaches takes writes")
-		} else {
-			s.describeMaster(r, master)
-		}
-	case "sentinels":
-		others := s.o.Others()
-		r.Array(len(others))
-		for _, address := range others {
-			describeNode(r, runID(address), address, "sentinel")
-		}
-	default:
-		r.Array(0)
-	}
-}
-
-func (s *Server) describeMaster(r *command.Reply, address string) {
-	describeNode(r, s.o.Namespace, address, "master", "role-reported", "master", "num-slaves", "0",
-		"num-other-sentinels", strconv.Itoa(len(s.o.Others())), "quorum", "1")
-}
-
-// describeNode appends a map. more has further names and values.
-func describeNode(r *command.Reply, name, address, flags string, more ...string) {
-	host, port, _ := net.SplitHostPort(address)
-	fields := append([]string{"name", name, "ip", host, "port", port, "runid", runID(address), "flags", flags}, more...)
-	r.Map(len(fields) / 2)
-	bulks(r, fields...)
-}
-
-// runID returns 40 hexadecimal digits that stand for an address.
-func runID(address string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(address))) }

@@ -4,12 +4,14 @@
 //
 // The namespace is the only master, and has no replicas: every node takes writes, and forwards them. The
 // server knows nothing but addresses, so a client needs no password. One that sends a password must send a
-// right one. The only channel is +switch-master.
+// right one. For the same reason a client sees no other client, and can't change the server.
+//
+// Replies and events are those of Redis's Sentinel. cli/test/sentinel compares them, and lists the differences.
 //
 // # Limits
 //
-// A command has at most maxCommand bytes. A client that doesn't read is disconnected after writeWithin, and
-// one that neither subscribes nor sends after idleFor.
+// A command has at most maxCommand bytes. A client that doesn't read is disconnected after writeWithin or
+// maxUnsent events, and one that neither subscribes nor sends after idleFor.
 package sentinel
 
 import (
@@ -25,35 +27,50 @@ import (
 const (
 	maxCommand  = 4 << 10
 	maxChannels = 64
+	maxUnsent   = 64
 	writeWithin = 5 * time.Second
 	idleFor     = 5 * time.Minute
 	// acceptPause is the pause after the port couldn't accept a connection, as without file descriptors.
 	acceptPause = 100 * time.Millisecond
 )
 
+// View is a node's knowledge of the namespace. Addresses have the form host:port.
+type View struct {
+	// Master is a node that takes writes; "" if none is known.
+	Master string
+	// Silent is the last master, if that is in another cluster and no node of another cluster answers.
+	Silent string
+	// InContact says that the node's own cluster has a quorum, and that the node reaches it.
+	InContact bool
+	// Self is this Sentinel port, and Others are those of the other nodes.
+	Self   string
+	Others []string
+}
+
 // Options configure a Server. All are required.
 type Options struct {
 	Namespace string
-	// Master returns the address of a node that takes writes, as host:port, or "" if none is known.
-	Master func(context.Context) string
-	// Others returns the addresses of the other nodes' Sentinel ports.
-	Others func() []string
+	// View returns the current view.
+	View func(context.Context) View
 	// Admits checks a login. user is "" for the namespace's own user.
 	Admits func(nc net.Conn, user string, password []byte) bool
 }
 
 // Server is the Sentinel of a namespace. Any goroutine may call its methods.
 type Server struct {
-	o  Options
-	mu struct {
+	o     Options
+	began time.Time
+	mu    struct {
 		sync.Mutex
 		clients map[*client]struct{}
+		lastID  int64
+		history history
 	}
 }
 
 // New returns a server.
 func New(o Options) *Server {
-	s := &Server{o: o}
+	s := &Server{o: o, began: time.Now()}
 	s.mu.clients = map[*client]struct{}{}
 	return s
 }
@@ -76,8 +93,11 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) {
 }
 
 func (s *Server) serve(ctx context.Context, nc net.Conn) {
-	c := newClient(s, nc)
+	ctx, end := context.WithCancel(ctx)
+	c := &client{server: s, nc: nc, end: end, began: time.Now(), events: make(chan event, maxUnsent)}
 	s.mu.Lock()
+	s.mu.lastID++
+	c.id = s.mu.lastID
 	s.mu.clients[c] = struct{}{}
 	s.mu.Unlock()
 	c.run(ctx)
@@ -86,23 +106,24 @@ func (s *Server) serve(ctx context.Context, nc net.Conn) {
 	s.mu.Unlock()
 }
 
-// Announce tells the subscribers that the master has moved. It doesn't wait. A subscriber that is behind gets
-// only the latest message.
-func (s *Server) Announce(from, to string) {
-	message := s.o.Namespace + " " + spaced(from) + " " + spaced(to)
+// Observe takes the current master, or "" if none is known, and publishes any change. It doesn't wait.
+func (s *Server) Observe(master string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.mu.clients {
-		select {
-		case <-c.news:
-		default:
+	for _, e := range s.mu.history.advance(s.o.Namespace, master) {
+		for c := range s.mu.clients {
+			select {
+			case c.events <- e:
+			default:
+				c.end()
+			}
 		}
-		c.news <- message
 	}
 }
 
-// spaced returns "host port".
-func spaced(address string) string {
-	host, port, _ := net.SplitHostPort(address)
-	return host + " " + port
+// counts returns the number of clients, and of the master's moves.
+func (s *Server) counts() (clients int, epoch int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.clients), s.mu.history.epoch
 }

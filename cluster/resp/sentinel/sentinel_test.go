@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,9 +24,10 @@ func serve(t *testing.T, master string) (*sentinel.Server, net.Conn) {
 	}
 	s := sentinel.New(sentinel.Options{
 		Namespace: "shop",
-		Master:    func(context.Context) string { return master },
-		Others:    func() []string { return []string{"10.0.0.2:26379"} },
-		Admits:    func(_ net.Conn, user string, password []byte) bool { return string(password) == user+"-secret" },
+		View: func(context.Context) sentinel.View {
+			return sentinel.View{Master: master, Others: []string{"10.0.0.2:26379"}}
+		},
+		Admits: func(_ net.Conn, user string, password []byte) bool { return string(password) == user+"-secret" },
 	})
 	go s.Serve(t.Context(), ln)
 	nc, err := host.Dial(t.Context(), ln.Addr().String())
@@ -49,13 +51,15 @@ func TestReplies(t *testing.T) {
 		{"10.0.0.1:6379", "SENTINEL get-master-addr-by-name shop", "*2 $8 10.0.0.1 $4 6379 "},
 		{"[::1]:6379", "SENTINEL get-master-addr-by-name shop", "*2 $3 ::1 $4 6379 "},
 		{"10.0.0.1:6379", "SENTINEL get-master-addr-by-name other", "*-1 "},
-		{"10.0.0.1:6379", "SENTINEL masters", "*1 *18 $4 name $4 shop $2 ip $8 10.0.0.1 $4 port $4 6379 "},
+		{"10.0.0.1:6379", "SENTINEL masters", "*1 *40 $4 name $4 shop $2 ip $8 10.0.0.1 $4 port $4 6379 "},
 		{"10.0.0.1:6379", "SENTINEL master other", "-ERR No such master with that name "},
 		{"10.0.0.1:6379", "SENTINEL replicas shop", "*0 "},
 		{"10.0.0.1:6379", "SENTINEL failover shop", "-ERR a person or a script decides"},
-		{"", "SENTINEL get-master-addr-by-name shop", "*-1 "},
+		{"", "SENTINEL get-master-addr-by-name shop", "-IDONTKNOW "},
+		{"", "sentinel get-master-addr-by-name shop", "*-1 "},
+		{"", "client|id", "-ERR unknown command"},
 		{"", "SENTINEL masters", "*0 "},
-		{"", "SENTINEL sentinels shop", "*1 *10 $4 name $40 "},
+		{"", "SENTINEL sentinels shop", "*1 *28 $4 name $40 "},
 		{"", "AUTH cart cart-secret", "+OK "},
 		{"", "AUTH wrong", "-WRONGPASS"},
 		{"", "HELLO 3 AUTH cart wrong", "-WRONGPASS"},
@@ -75,13 +79,33 @@ func TestReplies(t *testing.T) {
 func TestSubscriberHearsSwitchAfterHours(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		s, nc := serve(t, "")
+		s.Observe("10.0.0.1:1")
 		exchange(nc, "SUBSCRIBE +switch-master\r\n")
 		time.Sleep(5 * time.Hour)
-		s.Announce("10.0.0.1:1", "10.0.0.2:2")
+		s.Observe("10.0.0.2:2")
 		synctest.Wait()
 		const want = "*3 $7 message $14 +switch-master $26 shop 10.0.0.1 1 10.0.0.2 2 "
 		if got, _ := exchange(nc, ""); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestEvents(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		s, nc := serve(t, "")
+		exchange(nc, "PSUBSCRIBE *\r\n")
+		for _, step := range [][2]string{
+			{"", ""}, {"a:1", "-sdown +switch-master"}, {"a:1", ""},
+			{"", "+sdown +odown"}, {"", ""}, {"a:1", "-sdown -odown"},
+			{"b:1", "+sdown +odown +new-epoch +switch-master +slave +sdown"},
+			{"", "+sdown +odown"}, {"a:1", "+new-epoch +switch-master +slave +sdown"},
+		} {
+			s.Observe(step[0])
+			text, _ := exchange(nc, "")
+			if got := strings.Join(regexp.MustCompile(`[+-][a-z-]+`).FindAllString(text, -1), " "); got != step[1] {
+				t.Errorf("with the master %q: got %q, want %q", step[0], got, step[1])
+			}
 		}
 	})
 }

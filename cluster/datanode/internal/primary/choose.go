@@ -52,44 +52,61 @@ func portOf(node *meta.NodeView, port int) string {
 	return net.JoinHostPort(node.BroadcastAddr, strconv.Itoa(port))
 }
 
-// chooseHere returns the master of an open cluster, or "" if no candidate is alive. It prefers the present
-// master, then the choice of another node, then the first partition's leader. With leaderFirst that comes first.
-func chooseHere(all []candidate, present string, leader meta.NodeID, leaderFirst bool) string {
-	alive := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !c.alive() })
-	var kept, agreed, leading, first string
-	for _, c := range slices.Backward(alive) {
-		if first = c.port; c.port == present {
-			kept = present
-		}
-		if c.id == leader {
-			leading = c.port
-		}
-		if slices.ContainsFunc(alive, func(other candidate) bool { return other.answer.Master == c.port }) {
-			agreed = c.port
-		}
-	}
-	if leaderFirst {
-		return cmp.Or(leading, kept, agreed, first)
-	}
-	return cmp.Or(kept, agreed, leading, first)
-}
-
-// choosePeer returns the master that the open peer with the highest generation names, or "". Among the answers
-// of its nodes it prefers the present master.
-func choosePeer(answers []*nodeapi.Primary, present string) string {
-	var best *nodeapi.Primary
-	for _, a := range answers {
-		if !a.Writable || a.Master == "" {
-			continue
-		}
-		if best == nil || a.Generation > best.Generation || a.Generation == best.Generation && a.Master == present {
-			best = a
+// chooseHere returns the master of an open cluster, or "" if no candidate is alive. It prefers the one that most
+// candidates name, then this node's last master, then the first partition's leader. With leaderFirst that comes
+// first.
+//
+// All nodes count the same answers, and break a tie in the same way. So they agree after a round of probes, and
+// a node that returns or was frozen can't move the others.
+func chooseHere(all []candidate, last string, leader meta.NodeID, leaderFirst bool) string {
+	var alive, named []string
+	var leading string
+	for _, c := range all {
+		if c.alive() {
+			alive, named = append(alive, c.port), append(named, c.answer.Master)
+			if c.id == leader {
+				leading = c.port
+			}
 		}
 	}
-	if best == nil {
+	if len(alive) == 0 {
 		return ""
 	}
-	return best.Master
+	if leaderFirst && leading != "" {
+		return leading
+	}
+	if !slices.Contains(alive, last) {
+		last = ""
+	}
+	named = slices.DeleteFunc(named, func(port string) bool { return !slices.Contains(alive, port) })
+	return cmp.Or(mostNamed(named), last, leading, alive[0])
+}
+
+// mostNamed returns the most frequent address, the lowest one if several are, or "" if there is none.
+func mostNamed(addresses []string) (best string) {
+	votes := map[string]int{}
+	for _, address := range slices.Sorted(slices.Values(addresses)) {
+		if votes[address]++; votes[address] > votes[best] {
+			best = address
+		}
+	}
+	return best
+}
+
+// choosePeer returns the master that most nodes of the open peer with the highest generation name, or "".
+func choosePeer(answers []*nodeapi.Primary) string {
+	var named []string
+	var highest int64
+	for _, a := range answers {
+		switch {
+		case !a.Writable || a.Master == "":
+		case len(named) == 0 || a.Generation > highest:
+			named, highest = []string{a.Master}, a.Generation
+		case a.Generation == highest:
+			named = append(named, a.Master)
+		}
+	}
+	return mostNamed(named)
 }
 
 // latestSole returns the highest rank among heard and the peers that are the sole primary.

@@ -10,13 +10,13 @@
 // # Invariants
 //
 //  1. The master changes only if its node dies or its cluster closes. Without forwarding it follows the leader.
-//  2. Subscribers hear the master's address whenever one of the candidates dies. Another node's Sentinel may
-//     have named that one, and some clients move only on a message.
+//  2. Nodes that reach each other name the same master. Some clients ask a random Sentinel every second, and
+//     drop their connections whenever the answer differs.
 //  3. A node that hears of a sole primary with a higher generation refuses writes at once, and until all
 //     partitions are closed. A partition that was opened later stays open, so old news do no harm.
 //  4. A node that starts takes no write before a peer has answered, or askFor has passed.
 //  5. Clients of a cluster that closes are disconnected when the new master is known, or after dismissAfter.
-//     The front end disconnects those that come later when it refuses their write.
+//     The front end disconnects those that come later if they write, publish or subscribe.
 //  6. After a stall, a start, or the return of a partition's quorum, the leaders hold clients' writes until each
 //     peer has answered or failed a probe that began afterwards, for at most holdFor. If an answer fences the
 //     namespace, they refuse the writes. A namespace without peers never waits.

@@ -56,24 +56,23 @@ func New(o Options) *Finder {
 	for name := range o.Ports {
 		f.sentinels[name] = sentinel.New(sentinel.Options{
 			Namespace: name,
-			Master: func(ctx context.Context) string {
-				if w := f.watch(name); w != nil {
-					return w.refresh(ctx).Master
-				}
-				return ""
-			},
-			Others: func() []string {
-				if w := f.watch(name); w != nil {
-					return w.verdict.Load().others
-				}
-				return nil
-			},
+			View:      func(ctx context.Context) sentinel.View { return f.view(ctx, name) },
 			Admits: func(nc net.Conn, user string, password []byte) bool {
 				return f.Front.Admits(nc, name, user, password)
 			},
 		})
 	}
 	return f
+}
+
+// view asks for a namespace's role, and returns what its Sentinel needs.
+func (f *Finder) view(ctx context.Context, namespace string) sentinel.View {
+	w := f.watch(namespace)
+	if w == nil {
+		return sentinel.View{}
+	}
+	v := w.refresh(ctx)
+	return sentinel.View{Master: v.Master, Silent: v.silent, InContact: v.InContact, Self: v.Sentinel, Others: v.others}
 }
 
 func (f *Finder) watch(namespace string) *watch {
@@ -97,6 +96,23 @@ func (f *Finder) Standby(namespace string) (s resp.Standby) {
 	}
 	s.Fenced = s.Fenced || !isClosed(f.started)
 	return s
+}
+
+// LacksQuorum is resp.Options.LacksQuorum. The node's replicas know best. Without any, a watch may know.
+func (f *Finder) LacksQuorum(namespace string) (lacks bool) {
+	if ns := f.Table.Lookup(namespace); ns != nil {
+		for number := range ns.Replicas {
+			if r := ns.Replica(number); r != nil && !r.Late() {
+				if lacks = r.LacksQuorum(); !lacks {
+					return false
+				}
+			}
+		}
+	}
+	if w := f.watch(namespace); w != nil && !lacks {
+		return !w.verdict.Load().InContact
+	}
+	return lacks
 }
 
 // Run serves the Sentinel ports, and keeps a watch for each namespace that needs one, until ctx ends.

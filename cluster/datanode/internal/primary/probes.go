@@ -16,7 +16,9 @@ import (
 const (
 	// answerWithin is how long a node may be silent before it counts as dead. A refused connection counts at once.
 	answerWithin = 2 * time.Second
-	maxAnswer    = 4 << 10
+	// stallSlack is how much later than that a request ends at most, unless this node was frozen.
+	stallSlack = time.Second
+	maxAnswer  = 4 << 10
 )
 
 // probes asks some nodes for GET /primary again and again. Each has a goroutine, so a dead one delays no other.
@@ -63,7 +65,11 @@ func (p *probes) set(ctx context.Context, addresses []string) {
 
 func (p *probes) run(ctx context.Context, address string) {
 	for {
+		began := time.Now()
 		got := p.ask(ctx, address)
+		if got == nil && time.Since(began) > answerWithin+stallSlack && ctx.Err() == nil {
+			continue // this node has stood still, which says nothing about the other
+		}
 		p.mu.Lock()
 		was, asked := p.answers[address]
 		if ctx.Err() == nil {

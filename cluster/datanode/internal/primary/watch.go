@@ -1,7 +1,6 @@
 package primary
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -51,8 +50,8 @@ type watch struct {
 		// heard is the highest rank of another sole primary, and yielded the one for which all
 		// partitions were closed.
 		heard, yielded primacy.Rank
-		alive          []string  // the candidates that were alive at the last decision
-		announced      string    // the last master that was known
+		last           string    // the last master that was known
+		lastIsPeer     bool      // it is in another cluster
 		served         bool      // the node has taken writes since it last saw the cluster closed
 		closing        time.Time // when the cluster closed; zero once its clients are disconnected
 	}
@@ -63,6 +62,7 @@ type verdict struct {
 	nodeapi.Primary
 	standby resp.Standby
 	others  []string // Sentinel ports
+	silent  string   // see sentinel.View
 	alone   bool     // the namespace has no peers
 }
 
@@ -158,23 +158,28 @@ func (w *watch) decide() {
 	asked := w.noteAsked(len(peers) > 0 || v.alone)
 	v.InContact = v.InContact && asked
 	v.Writable = v.Writable && asked && !v.standby.Fenced
-	here, complete := w.candidates(view, &v.Primary)
+	own := v.Primary
+	own.Master = was.Master
+	here, complete := w.candidates(view, &own)
 	othersOpen := slices.ContainsFunc(here, func(c candidate) bool { return c.answer != nil && c.answer.Writable })
 	switch {
 	case !v.Writable && (v.InContact || v.standby.Fenced || !othersOpen):
-		v.Master = choosePeer(peers, was.Master)
+		v.Master = choosePeer(peers)
 		v.standby.Primary = v.Master
 	case complete: // otherwise another node may have chosen already
 		leader := w.o.Table.LeaderOf(w.namespace, 0, &ns.Partitions[0])
-		v.Master = chooseHere(here, was.Master, leader, !ns.Forward)
+		v.Master = chooseHere(here, w.mu.last, leader, !ns.Forward)
 	case was.standby.Primary == "":
 		v.Master = was.Master
+	}
+	if v.Master == "" && v.InContact && w.mu.lastIsPeer && len(peers) == 0 {
+		v.silent = w.mu.last
 	}
 	w.verdict.Store(v)
 	if v.standby.Fenced && !was.standby.Fenced {
 		w.wakeReplicas()
 	}
-	w.announceLocked(v, here)
+	w.announceLocked(v)
 	if !v.alone {
 		w.maybeDismissLocked(v)
 	}
@@ -236,26 +241,15 @@ func isClosed(signal <-chan struct{}) bool {
 	}
 }
 
-// announceLocked publishes the master if it is another one, or if a candidate of an open cluster has died.
-func (w *watch) announceLocked(v *verdict, here []candidate) {
-	var alive []string
-	for _, c := range here {
-		if c.alive() {
-			alive = append(alive, c.port)
-		}
-	}
-	died := slices.ContainsFunc(w.mu.alive, func(port string) bool { return !slices.Contains(alive, port) })
-	w.mu.alive = alive
-	if v.Master == "" || v.Master == w.mu.announced && !(died && v.standby.Primary == "") {
-		return
-	}
-	if v.Master != w.mu.announced {
+// announceLocked tells the log and Sentinel's subscribers about a change of the master.
+func (w *watch) announceLocked(v *verdict) {
+	if v.Master != "" && v.Master != w.mu.last {
 		w.o.Logger.Info("clients are sent to a master", "namespace", w.namespace, "address", v.Master)
+		w.mu.last, w.mu.lastIsPeer = v.Master, v.standby.Primary != ""
 	}
 	if w.sentinel != nil {
-		w.sentinel.Announce(cmp.Or(w.mu.announced, v.Master), v.Master)
+		w.sentinel.Observe(v.Master)
 	}
-	w.mu.announced = v.Master
 }
 
 // maybeDismissLocked disconnects the clients of a cluster that has closed, when it is time.
