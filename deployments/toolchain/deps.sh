@@ -32,6 +32,7 @@ for purpose in "$@"; do
       if ! command -v chromium chromium-browser google-chrome > /dev/null; then
         if grep -qs '^ID=ubuntu' /etc/os-release; then packages+=(chromium-browser); else packages+=(chromium); fi
       fi
+      command -v haproxy > /dev/null || packages+=(haproxy)
       # Readers of a changefeed's topics.
       command -v kcat > /dev/null || packages+=(kcat)
       compgen -G '/usr/lib/postgresql/*/bin/postgres' > /dev/null || packages+=(postgresql)

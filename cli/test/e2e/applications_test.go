@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -39,7 +38,7 @@ func TestApplications(t *testing.T) {
 	home := installedClients(t)
 	addr := startLocal(t, dataDir(t), 3, 1).Addr(processes.NamespacePort, 0)
 	python, node := "PYTHONPATH="+filepath.Join(home, "python"), "NODE_PATH="+filepath.Join(home, "node", "node_modules")
-	java := javaLine(home)
+	java := processes.JavaLine(home)
 	applications := []application{
 		{"python/celery_tasks.py", python, []string{"python3"}},
 		{"python/rq_jobs.py", python, []string{"python3"}},
@@ -55,7 +54,7 @@ func TestApplications(t *testing.T) {
 		{"java/RedissonQueues.java", "CLASSPATH=", java},
 		{"java/SpringSessions.java", "CLASSPATH=", java},
 	}
-	if hasRubyAndPHP() {
+	if processes.HasRubyAndPHP() {
 		applications = append(applications, application{"ruby/sidekiq_jobs.rb", "", []string{"ruby"}}, application{"php/laravel_cache.php", "", []string{"php"}})
 	}
 	for _, a := range applications {
@@ -75,21 +74,7 @@ func TestApplications(t *testing.T) {
 // installedClients returns the folder with the clients and applications of other languages.
 func installedClients(t *testing.T) string {
 	t.Helper()
-	out, _, code := program(t, filepath.Join("..", "..", "..", "deployments", "toolchain", "clients", "install.sh"), "--where")
-	if code != 0 {
-		t.Fatal("the clients of other languages aren't installed: `make deps-test` does it")
-	}
-	return strings.TrimSpace(out)
-}
-
-// javaLine returns the command line that runs a source file with the installed jars.
-func javaLine(home string) []string {
-	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(home, "java", "*")}
-}
-
-// hasRubyAndPHP reports whether deployments/toolchain/deps.sh installs the libraries for Ruby and PHP. They are
-// the system's packages, so it does that only where the programs are known to fit their versions.
-func hasRubyAndPHP() bool {
-	system, err := os.ReadFile("/etc/os-release")
-	return err == nil && strings.Contains(string(system), "VERSION_CODENAME=bookworm")
+	home, err := processes.InstalledClients(t.Context())
+	must(t, "the clients", err)
+	return home
 }

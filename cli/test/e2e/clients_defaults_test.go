@@ -112,8 +112,8 @@ func pipeliners(t *testing.T) map[string]pipeliner {
 	}
 	add([]string{"python3"}, "python/pipeline.py", "redis-py", "redis-py-asyncio", "GLIDE")
 	add([]string{"node"}, "node/pipeline.js", "ioredis", "node-redis")
-	add(javaLine(home), "java/Pipelines.java", "Jedis", "Lettuce", "Redisson")
-	if hasRubyAndPHP() {
+	add(processes.JavaLine(home), "java/Pipelines.java", "Jedis", "Lettuce", "Redisson")
+	if processes.HasRubyAndPHP() {
 		add([]string{"ruby"}, "ruby/pipeline.rb", "redis-rb")
 		add([]string{"php"}, "php/pipeline.php", "phpredis", "Predis")
 	}

@@ -49,7 +49,7 @@ func libraries(t *testing.T) []client {
 		{"go-redis", []string{"3", "2"}, []string{self, goSuiteArg}, ""},
 		{"redis-py", []string{"3", "2"}, []string{"python3", filepath.Join(suites, "python", "suite.py")}, "PYTHONPATH=" + filepath.Join(home, "python")},
 		{"ioredis", []string{"2"}, []string{"node", filepath.Join(suites, "node", "suite.js")}, "NODE_PATH=" + filepath.Join(home, "node", "node_modules")},
-		{"Jedis", []string{"3", "2"}, append(javaLine(home), filepath.Join(suites, "java", "Suite.java")), "CLASSPATH="},
+		{"Jedis", []string{"3", "2"}, append(processes.JavaLine(home), filepath.Join(suites, "java", "Suite.java")), "CLASSPATH="},
 	}
 }
 

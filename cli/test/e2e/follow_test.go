@@ -134,8 +134,8 @@ func checkCounted(t *testing.T, c *processes.Cluster, keys []string, once bool) 
 	}
 }
 
-// TestApplicationsFollow lets unchanged programs run through a node's death, a switchover, a failover and the
-// failback.
+// TestApplicationsFollow lets an application with a user, a script and topics run through a node's death,
+// a switchover, a failover and the failback.
 func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps the machine busy
 	w := newCentres(t)
 	admin := plain(t, w.a.Nodes[0].Bound("default"))
@@ -143,17 +143,17 @@ func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps th
 	script, err := admin.ScriptLoad(t.Context(), "return 7").Result()
 	must(t, "SCRIPT LOAD", err)
 	topics := newMovingTopics(t, w.a)
-	apps := startFollowers(t, slices.Concat(w.a.Sentinels(), w.b.Sentinels()))
-	apps.across(t, "the start", func() {})
+	app := startCounter(t, slices.Concat(w.a.Sentinels(), w.b.Sentinels()))
+	app.across(t, "the start", func() {})
 
 	dead, err := w.a.Master(bounded(t))
 	must(t, "the master", err)
-	checkCounted(t, w.a, apps.across(t, "a node's death", dead.Kill), false)
+	checkCounted(t, w.a, app.across(t, "a node's death", dead.Kill), false)
 	must(t, "restart", dead.Start())
 	must(t, "restart", w.a.Ready(bounded(t), dead))
 
 	planned := func(what string, from, to *processes.Cluster) {
-		keys := apps.across(t, what, func() { w.switchOver(t, from, to) })
+		keys := app.across(t, what, func() { w.switchOver(t, from, to) })
 		checkCounted(t, to, keys, true)
 		topics.checkDeliveredOnce(t, keys)
 		checkRoles(t, to, from)
@@ -164,9 +164,9 @@ func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps th
 	planned("the switchover", w.a, w.b)
 
 	topics.awaitKnown(t, w.a)
-	unsent := apps.across(t, "the syncer's death", w.syncers[w.b].Kill)
+	unsent := app.across(t, "the syncer's death", w.syncers[w.b].Kill)
 	topics.checkDeliveredOnce(t, unsent)
-	apps.across(t, "the failover", func() {
+	app.across(t, "the failover", func() {
 		w.b.Kill()
 		t.Log(succeeds(t, built.Repair, "failover", "--to", nodesOf(w.a), "--from-nodes", nodesOf(w.b), "--changefeeds",
 			"--state", filepath.Join(w.dir, "failover.json")))
@@ -175,9 +175,7 @@ func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps th
 	checkCounted(t, w.a, unsent, false)
 	planned("the failback", w.a, w.b)
 
-	for _, p := range apps {
-		p.Kill()
-	}
+	app.stop()
 	topics.checkContents(t, w.b)
 }
 

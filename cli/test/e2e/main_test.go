@@ -46,9 +46,6 @@ func run(m *testing.M) (code int, err error) {
 	if len(os.Args) > 1 && os.Args[1] == goSuiteArg {
 		return 0, runGoSuite(os.Args[2:])
 	}
-	if len(os.Args) > 1 && os.Args[1] == goFollowerArg {
-		return 0, runGoFollower(os.Args[2:])
-	}
 	// Most tests wait for other processes. The flag -parallel overrides this.
 	if err := flag.Set("test.parallel", fmt.Sprint(3*runtime.GOMAXPROCS(0))); err != nil {
 		return 1, err
