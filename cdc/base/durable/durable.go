@@ -11,6 +11,7 @@ package durable
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -55,4 +56,33 @@ func SyncDir(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// Remove removes a file or a directory with its content. nil promises that it doesn't come back after a crash.
+// A missing one is no error.
+func Remove(path string) error {
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) { // its directory may be read-only, or missing
+		return nil
+	}
+	if err := os.RemoveAll(path); err != nil {
+		return err
+	}
+	return SyncParent(path)
+}
+
+// SyncParent makes the creation or removal of a file or directory durable.
+func SyncParent(path string) error { return SyncDir(filepath.Dir(filepath.Clean(path))) }
+
+// MkdirAll is os.MkdirAll with the mode 0700. nil promises that the directories it has created survive a crash.
+func MkdirAll(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return os.MkdirAll(path, 0o700) // fails if it is no directory
+	}
+	if err := MkdirAll(filepath.Dir(filepath.Clean(path))); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return err
+	}
+	return SyncParent(path)
 }

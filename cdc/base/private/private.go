@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/zankv/zankv/cdc/base/durable"
 )
 
 // Create is os.Create for a private file.
@@ -32,13 +34,18 @@ func OpenFile(path string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-// Mkdir is os.Mkdir for a private directory.
+// Mkdir is os.Mkdir for a private directory that survives a crash.
 func Mkdir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return err
 	}
 	if group := groupRights(filepath.Dir(filepath.Clean(path))); group != 0 {
-		return os.Chmod(path, fs.ModeSetgid|0o700|group)
+		if err := os.Chmod(path, fs.ModeSetgid|0o700|group); err != nil {
+			return err
+		}
+	}
+	if err := durable.SyncParent(path); !errors.Is(err, fs.ErrPermission) { // a drop box can't be read
+		return err
 	}
 	return nil
 }

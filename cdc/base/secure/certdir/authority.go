@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/secure"
 )
 
@@ -168,7 +169,7 @@ func (d *Dir) Drop() error {
 	case !d.has(oldFile):
 		return errors.New("there is no old authority: a change begins with the step add")
 	}
-	if err := os.Remove(d.file(oldFile)); err != nil {
+	if err := durable.Remove(d.file(oldFile)); err != nil {
 		return err
 	}
 	return d.publish()

@@ -82,7 +82,7 @@ func (d *Dir) create(cluster string) error {
 	case cluster == "":
 		return fmt.Errorf("%s has no authority yet: name the cluster with --cluster-id", d.Path)
 	}
-	if err := os.MkdirAll(d.Path, 0o700); err != nil {
+	if err := durable.MkdirAll(d.Path); err != nil {
 		return err
 	}
 	d.Cluster, d.New = cluster, true
