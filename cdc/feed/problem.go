@@ -91,10 +91,19 @@ func ahead(name string, wanted event.Position, applied uint64) *Error {
 		What: fmt.Sprintf("feed %s: position %s is beyond what is applied here, index %d", name, wanted, applied)}
 }
 
+// beyond returns the error for a position after the applied index. Terms never fall, so an entry of an earlier term
+// can't come any more.
+func beyond(name string, wanted, applied event.Position) *Error {
+	if wanted.Term == 0 || wanted.Term >= applied.Term {
+		return ahead(name, wanted, applied.Index)
+	}
+	return mismatch(name, wanted, "the log has reached "+applied.String()+" without it")
+}
+
 func mismatch(name string, wanted event.Position, found string) *Error {
 	return &Error{Kind: Mismatch,
 		What: fmt.Sprintf("feed %s: position %s doesn't belong to this partition's history: %s; it comes from "+
-			"another cluster, or from before a restore", name, wanted, found)}
+			"another cluster, or from before a restore or a loss of writes", name, wanted, found)}
 }
 
 // sameHistory refuses a position that is known to belong to another history than the partition's.

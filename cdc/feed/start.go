@@ -34,7 +34,7 @@ func (s *subscription) start(ctx context.Context, st State) (c *logScanner, want
 			return nil, want, err
 		}
 		if want.Index > st.Applied.Index {
-			return nil, want, ahead(s.name(), want, st.Applied.Index)
+			return nil, want, beyond(s.name(), want, st.Applied)
 		}
 		c, err = s.seek(ctx, st, max(want.Index, 1), want)
 		return c, want, err
@@ -55,7 +55,7 @@ func (s *subscription) scanFrom(st State, from Mark) *logScanner {
 
 func (s *subscription) startAfter(ctx context.Context, st State, want event.Position, chain []byte) (*logScanner, event.Position, error) {
 	if want.Index > st.Applied.Index {
-		return nil, want, ahead(s.name(), want, st.Applied.Index)
+		return nil, want, beyond(s.name(), want, st.Applied)
 	}
 	c, err := s.seek(ctx, st, want.Index+1, want)
 	if err != nil {

@@ -43,6 +43,9 @@ type GroupConfig struct {
 	// Stateless says that the state machine has lost its content (stateless.go). Applied, AppliedTerm
 	// and ConfState must be zero.
 	Stateless bool
+	// OnDiverged is called if the state machine has applied entries that the leader lacks (diverge.go). The
+	// replica then takes no part until it is removed. It may be nil.
+	OnDiverged func(reason error)
 }
 
 // Group is one replica of one group on this node.
@@ -69,6 +72,8 @@ type Group struct {
 	incoming   string // folder of the snapshot that raft was given last
 	ready      raft.Ready
 	handed     uint64 // the last entry that the state machine has got
+	settled    uint64 // entries up to here are committed, and written to the log
+	diverged   bool
 	inRound    bool
 	removed    bool
 	rejoin     *rejoin // nil unless history was lost
@@ -119,6 +124,19 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 			return nil, err
 		}
 	}
+	if err := g.startRaft(); err != nil {
+		return nil, err
+	}
+	g.noteConf(cfg.Applied)
+	if n.doubtsLog() {
+		g.beginRejoin()
+	}
+	return g, nil
+}
+
+// startRaft starts raft on the log, from the applied position in the configuration.
+func (g *Group) startRaft() error {
+	n, cfg := g.node, &g.cfg
 	r, err := raft.NewRawNode(&raft.Config{
 		ID:                        cfg.Replica,
 		ElectionTick:              n.opts.ElectionTicks,
@@ -135,15 +153,12 @@ func newGroup(n *Node, cfg GroupConfig) (*Group, error) {
 		Logger:                    discard,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("multiraft: group %d: %w", cfg.ID, err)
+		return fmt.Errorf("multiraft: group %d: %w", cfg.ID, err)
 	}
 	g.raft, g.handed, g.durable = r, cfg.Applied, durable{}
 	g.reported.Store(cfg.Applied)
-	g.noteConf(cfg.Applied)
-	if n.doubtsLog() {
-		g.beginRejoin()
-	}
-	return g, nil
+	g.settled = r.BasicStatus().Commit
+	return nil
 }
 
 // alignLog makes the log continue from the position that the state machine has applied. It resets
@@ -199,7 +214,7 @@ func (g *Group) Wake() { g.node.touch(g) }
 // heartbeats, so tick renews its lease. If such a replica has lost history, its clock stands still:
 // raft would make it leader at once.
 func (g *Group) tick() {
-	if g.held != nil || g.rejoin != nil && g.members.alone || g.givenUp {
+	if g.held != nil || g.rejoin != nil && g.members.alone || g.givenUp || g.diverged {
 		return
 	}
 	g.askIfGivenUp()
@@ -229,7 +244,7 @@ func (g *Group) step(m raftpb.Message, dir string) {
 	if m.Type == givenUpMessage {
 		g.giveUp()
 	}
-	if g.givenUp || g.cfg.Stateless && m.Type == raftpb.MsgSnap {
+	if g.givenUp || g.diverged || g.cfg.Stateless && m.Type == raftpb.MsgSnap || g.held == nil && !g.admitsAgreeing(&m) {
 		if dir != "" {
 			g.discardDir(dir)
 		}
@@ -394,6 +409,7 @@ func (g *Group) finish() {
 	g.announcements.needless = g.announcements.needless[:0]
 	g.reads.ready(g.ready.ReadStates, g.node.clock)
 	g.hand(g.ready.CommittedEntries)
+	g.settled = max(g.settled, g.ready.Commit)
 	g.raft.Advance(g.ready)
 	g.ready = raft.Ready{}
 	if g.rejoin != nil {

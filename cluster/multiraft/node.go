@@ -125,6 +125,8 @@ type Node struct {
 	tasks   sync.WaitGroup
 	unfit   atomic.Uint32 // an Unfit
 	disks   disks
+	// otherHasSpace is set at each tick.
+	otherHasSpace atomic.Bool
 	// rejoined is set by Rejoined, until the next loss.
 	rejoined atomic.Bool
 

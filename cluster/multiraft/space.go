@@ -57,6 +57,10 @@ func (n *Node) anyShort() bool {
 	return false
 }
 
+// OtherHasSpace reports whether a node that shares a group with this one has enough space, as far as it has told.
+// Any goroutine may call it.
+func (n *Node) OtherHasSpace() bool { return n.otherHasSpace.Load() }
+
 // takesEntries reports whether the disk has room for a leader's entries. Entries without content
 // always fit: a new leader needs them to serve reads.
 func (n *Node) takesEntries(entries []raftpb.Entry) bool {

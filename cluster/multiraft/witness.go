@@ -95,7 +95,10 @@ func extentGroupOf(node transport.NodeID) uint64 { return extentGroup - uint64(n
 func (n *Node) sendExtents() {
 	due := n.ticks%n.opts.ElectionTicks == 0
 	changed := n.fitnessChanged()
+	otherHasSpace := false
+	defer func() { n.otherHasSpace.Store(otherHasSpace) }()
 	for node, w := range n.others {
+		otherHasSpace = otherHasSpace || w.groups > 0 && w.space == SpaceEnough
 		if w.groups > 0 && (!w.confirmed || due || changed) {
 			n.sendExtent(node)
 		}

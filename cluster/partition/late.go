@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -184,7 +185,7 @@ func (a *applier) checkNoted() error {
 	}
 	if !a.logHas(state.Applied) {
 		err := fmt.Errorf("the log lacks %s, which the store has. Start the node again: it will align the log", state.Applied)
-		return errors.Join(err, os.Remove(a.positionPath()))
+		return errors.Join(err, durable.Remove(a.positionPath()))
 	}
 	if state.Applied.Index > noted {
 		a.notePosition(&state)

@@ -3,7 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -127,7 +127,7 @@ func (r *Replica) join(state *store.State) error {
 		ID: r.opts.Group, Replica: r.opts.Replica, Nodes: r.opts.Members,
 		Applied: state.Applied.Index, AppliedTerm: state.Applied.Term, ConfState: conf, NeverVotes: r.opts.LogOnly,
 		Machine: r, Campaign: fresh && r.opts.Preferred || slices.Equal(conf.Voters, []uint64{r.opts.Replica}), Unsynced: r.opts.Unsynced,
-		Recovery: r.recovery(),
+		Recovery: r.recovery(), OnDiverged: func(reason error) { r.NoteDamage(reason) },
 	})
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func (a *applier) markStart() error {
 // begin finishes an installation that a crash interrupted, and opens the store unless that can wait. It
 // returns the state from which raft goes on.
 func (a *applier) begin() (state store.State, err error) {
-	if err := os.MkdirAll(a.opts.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(a.opts.Dir); err != nil {
 		return state, err
 	}
 	if err := removeLeftovers(a.opts.Dir); err != nil {

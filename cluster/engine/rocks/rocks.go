@@ -41,6 +41,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -101,7 +102,7 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 }
 
 func (e *Engine) open(options Options) error {
-	if err := os.MkdirAll(e.dir, 0o700); err != nil {
+	if err := durable.MkdirAll(e.dir); err != nil {
 		return err
 	}
 	_, err := os.Stat(filepath.Join(e.dir, "CURRENT"))
