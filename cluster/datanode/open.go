@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cluster/auth/audit"
@@ -41,7 +41,7 @@ import (
 
 func (n *Node) openDataDir(ctx context.Context) (err error) {
 	o := &n.opts
-	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
+	if err := durable.MkdirAll(o.DataDir); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	if o.LogSegmentBytes == 0 {

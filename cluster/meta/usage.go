@@ -14,6 +14,8 @@ type Usage struct {
 	Alarms []string
 	// Members are the store's servers, by name.
 	Members []Member
+	// Unasked names what the store shows only to its administrator: "size", "alarms". Those fields are zero.
+	Unasked []string
 }
 
 // Member is one of the servers of the metadata store.

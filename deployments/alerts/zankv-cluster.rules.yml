@@ -391,6 +391,15 @@ groups:
           summary: "A member of etcd is down"
           action: "zankv etcd members names it. Start it. If it has lost its disk, run zankv etcd replace first."
 
+      - alert: ZanKVEtcdUnasked
+        expr: max by (code) (zankv_health_finding{code="etcd-unasked"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "etcd hides its size or its alarms from ZanKV's user"
+          action: "Upgrade etcd to 3.5.32, 3.6.12 or later, or watch its size and alarms yourself."
+
       - alert: ZanKVBackupOverdue
         expr: max by (partition) (zankv_health_finding{code="backup-overdue"}) > 0
         labels:

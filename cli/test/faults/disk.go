@@ -74,9 +74,10 @@ func (d *Disk) wake() { d.change(func() {}) }
 
 // mount is a disk as one process uses it.
 type mount struct {
-	disk    *Disk
-	process *process
-	rocks   *rocks.Shared // nil for the engine in memory
+	disk     *Disk
+	process  *process
+	unsynced unsynced
+	rocks    *rocks.Shared // nil for the engine in memory
 }
 
 func (d *Disk) mount(p *process) *mount {
@@ -161,10 +162,15 @@ type logFile struct {
 	*mount
 }
 
-func (f logFile) Sync() error { f.sync(Log); return nil }
+func (f logFile) Sync() error {
+	f.sync(Log)
+	f.unsynced.synced(f.File)
+	return nil
+}
 
 func (f logFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.write(Log)
+	f.unsynced.note(f.File, offset, len(b))
 	return f.File.WriteAt(b, offset)
 }
 

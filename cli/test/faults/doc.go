@@ -20,8 +20,8 @@
 //
 // Limits of the simulation:
 //
-//   - A kill ends a process, not a machine: the log keeps what was written and not synced. The tests
-//     of wal and multiraft cover the loss of power.
+//   - A kill ends a process, not a machine: the log keeps what was written and not synced. A loss
+//     of power takes all of that. Torn writes and directories are left to the tests of wal.
 //   - The clock advances only while all goroutines are blocked, and a wait for a sync.Mutex doesn't
 //     count. If a goroutine waits for a mutex whose holder waits for a hung or slow disk, the test
 //     hangs. go test's -timeout then shows both. For that reason a disk never holds up the opening or

@@ -46,6 +46,7 @@ type Node struct {
 	isolated  bool
 	process   *process   // the latest one; nil before the first start
 	processes []*process // all
+	mount     *mount     // of process
 	exitSeen  bool       // the test knows why process has ended
 }
 
@@ -106,6 +107,7 @@ func (n *Node) TryStart() error {
 	n.process, n.processes, n.exitSeen = p, append(n.processes, p), false
 	n.Isolate(n.isolated)
 	disk := n.Disk.mount(p)
+	n.mount = disk
 	opts := n.options(p, disk)
 	p.run(func(ctx context.Context) error {
 		defer disk.close()

@@ -9,6 +9,9 @@ import (
 // EtcdMemberDown means that etcd works, and one of its members doesn't.
 const EtcdMemberDown Code = "etcd-member-down"
 
+// EtcdUnasked means that etcd works, and refuses to show its size or its alarms.
+const EtcdUnasked Code = "etcd-unasked"
+
 // Percentages of its quota at which etcd's database counts as low on space and as full.
 const (
 	etcdLowPercent  = 75
@@ -25,6 +28,8 @@ type Etcd struct {
 	// Alarms lists the alarms that etcd has raised: NOSPACE, CORRUPT.
 	Alarms  []string
 	Members []EtcdMember
+	// Unasked names what etcd refuses to show.
+	Unasked []string
 }
 
 // EtcdMember is a member of etcd. Down says why it doesn't work, or is empty.
@@ -37,7 +42,16 @@ func (e *Etcd) conditions() []Finding {
 			Action: "start etcd, or repair the connection to it. Data is served meanwhile, but changefeeds stop, " +
 				"and nothing can be created"}}
 	}
-	return append(e.space(), e.membersDown()...)
+	return slices.Concat(e.space(), e.membersDown(), e.unasked())
+}
+
+func (e *Etcd) unasked() []Finding {
+	if len(e.Unasked) == 0 {
+		return nil
+	}
+	return []Finding{{Code: EtcdUnasked, Severity: Warning,
+		Reason: "etcd works, but shows only to root its " + strings.Join(e.Unasked, " and "),
+		Action: "upgrade etcd to 3.5.32, 3.6.12 or later, or watch its size and alarms yourself"}}
 }
 
 func (e *Etcd) membersDown() []Finding {

@@ -87,9 +87,10 @@ func TestJudge(t *testing.T) {
 		"etcd is away":             {func(p *Picture) { p.Etcd = Etcd{Away: "refused"} }, 5, "etcd-away w", true},
 		"a member of etcd is down": {
 			func(p *Picture) { p.Etcd.Members = []EtcdMember{{}, {}, {Down: "gone"}} }, 5, "etcd-member-down w", true},
-		"a late backup":   {func(p *Picture) { p.LateBackups = []LateBackup{{Namespace: "a"}} }, 0, "backup-overdue w a", true},
-		"an import":       {func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour)}} }, 0, "importing w a", true},
-		"a silent import": {func(p *Picture) { p.Imports = []Import{{Namespace: "a"}} }, 0, "import-stuck w a", true},
+		"etcd hides its size": {func(p *Picture) { p.Etcd.Unasked = []string{"size"} }, 0, "etcd-unasked w", true},
+		"a late backup":       {func(p *Picture) { p.LateBackups = []LateBackup{{Namespace: "a"}} }, 0, "backup-overdue w a", true},
+		"an import":           {func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour)}} }, 0, "importing w a", true},
+		"a silent import":     {func(p *Picture) { p.Imports = []Import{{Namespace: "a"}} }, 0, "import-stuck w a", true},
 		"a stopped import": {
 			func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour), Problem: "x"}} },
 			0, "import-stuck w a", true},

@@ -41,3 +41,13 @@ func (d Doubts) About(node uint64, partition string) string {
 	}
 	return d[doubted{node, partition}]
 }
+
+// Concern reports whether any replica of a node doesn't count.
+func (d Doubts) Concern(node uint64) bool {
+	for about := range d {
+		if about.node == node {
+			return true
+		}
+	}
+	return false
+}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -50,9 +48,9 @@ func openScrubber(o *Options) *scrub.Scrubber {
 			}
 			return nodeapi.Address(&node.Node)
 		},
-		Save: func(data []byte) error { return datadir.Write(o.DataDir, scrubFile, string(data)) },
+		Save: func(data []byte) error { return datadir.WriteSealed(o.DataDir, scrubFile, string(data)) },
 		Load: func() ([]byte, error) {
-			data, err := os.ReadFile(filepath.Join(o.DataDir, scrubFile))
+			data, err := datadir.Read(o.DataDir, scrubFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil, nil
 			}

@@ -2,10 +2,12 @@ package datadir
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
 const (
@@ -35,6 +37,26 @@ const roleFile = "role"
 func Write(dir, name, text string) error {
 	return durable.ReplacePrivate(filepath.Join(dir, name), ".new", durable.Content([]byte(text)))
 }
+
+// WriteSealed is Write for a file that the node reads back. Read finds any damage to it.
+func WriteSealed(dir, name, text string) error {
+	return Write(dir, name, string(durable.Seal([]byte(text))))
+}
+
+// Read reads a small file. It returns ErrGarbled, with the text, if the file doesn't match its checksum.
+func Read(dir, name string) ([]byte, error) {
+	text, err := durable.ReadSealed(filepath.Join(dir, name))
+	if err != nil {
+		return text, err
+	}
+	if text, err = textfile.Clean(text); err != nil { // a person may have written it
+		return nil, fmt.Errorf("%s %w: %w", filepath.Join(dir, name), ErrGarbled, err)
+	}
+	return text, nil
+}
+
+// ErrGarbled is wrapped if a small file is damaged.
+var ErrGarbled = durable.ErrDamaged
 
 // Exists reports whether a path exists. It doesn't follow a link.
 func Exists(path string) (bool, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -32,10 +33,17 @@ func Lock(dir string) (*os.File, error) {
 // The file myid holds "<id> <cluster id>\n".
 func Identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.NodeID, error) {
 	path := filepath.Join(dir, "myid")
-	data, err := textfile.Read(path)
+	data, err := Read(dir, "myid")
 	switch {
 	case err == nil:
-		return parseIdentity(path, string(data), cluster)
+		id, err := parseIdentity(path, string(data), cluster)
+		if raw, _ := os.ReadFile(path); err == nil && !durable.Sealed(raw) {
+			_ = WriteSealed(dir, "myid", string(data)) // a full disk mustn't stop the start
+		}
+		return id, err
+	case errors.Is(err, ErrGarbled):
+		return 0, fmt.Errorf("node id: %w: find the id with `placedriver ctl node list`, and replace the file by "+
+			"the line \"ID %s\"", err, cluster)
 	case !errors.Is(err, os.ErrNotExist):
 		return 0, fmt.Errorf("node id: %w", err)
 	}
@@ -46,7 +54,7 @@ func Identify(dir, cluster string, allocate func() (meta.NodeID, error)) (meta.N
 	if err := Write(dir, GuardedFile, ""); err != nil {
 		return 0, fmt.Errorf("node id: %w", err)
 	}
-	if err := Write(dir, "myid", fmt.Sprintf("%d %s\n", id, cluster)); err != nil {
+	if err := WriteSealed(dir, "myid", fmt.Sprintf("%d %s\n", id, cluster)); err != nil {
 		return 0, fmt.Errorf("node id: %w", err)
 	}
 	return id, nil

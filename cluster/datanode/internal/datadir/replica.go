@@ -35,7 +35,7 @@ var ErrOtherReplica = errors.New("the directory belongs to another replica of th
 // ReadReplica returns the zero value if the folder doesn't say which replica it belongs to.
 func ReadReplica(dir string) (id ReplicaID, err error) {
 	path := filepath.Join(dir, ReplicaFile)
-	data, err := os.ReadFile(path)
+	data, err := Read(dir, ReplicaFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return id, nil
 	}
@@ -55,7 +55,7 @@ func CheckReplica(dir string, id ReplicaID) error {
 	case err != nil:
 		return err
 	case have == ReplicaID{}:
-		return Write(dir, ReplicaFile, id.String())
+		return WriteSealed(dir, ReplicaFile, id.String())
 	case have != id:
 		return fmt.Errorf("%w: %s has replica %d of group %d, and metadata places replica %d of group %d here. If "+
 			"etcd was restored from an older backup, restore a newer one. Otherwise move the directory away "+
@@ -96,13 +96,10 @@ func PartitionFolders(dir string) (all []PartitionFolder, err error) {
 	return all, nil
 }
 
-// ErrGarbled is wrapped if a small file can't be parsed.
-var ErrGarbled = errors.New("is damaged")
-
 // ReadMagic reads the magic code of the namespace that a partition's folder was made for.
 func ReadMagic(dir string) (int64, error) {
 	path := filepath.Join(dir, "magic")
-	data, err := os.ReadFile(path)
+	data, err := Read(dir, "magic")
 	if err != nil {
 		return 0, err
 	}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
@@ -31,7 +30,7 @@ type file struct {
 func (f file) load() *changefeed.View {
 	v := &changefeed.View{Feeds: map[string]*changefeed.Feed{}, Changed: map[string]int64{}}
 	var all map[string]savedFeed
-	text, err := os.ReadFile(filepath.Join(f.dir, fileName))
+	text, err := datadir.Read(f.dir, fileName)
 	if err == nil {
 		err = json.Unmarshal(text, &all)
 	}
@@ -60,7 +59,7 @@ func (f file) save(v *changefeed.View) bool {
 	}
 	text, err := json.Marshal(all)
 	if err == nil {
-		err = datadir.Write(f.dir, fileName, string(text))
+		err = datadir.WriteSealed(f.dir, fileName, string(text))
 	}
 	if err != nil {
 		f.logger.Error("the changefeeds can't be saved: this node can't bring them back if etcd loses them", "err", err)

@@ -61,7 +61,7 @@ func MarkEmptied(dir string) error {
 func (k *Keeper) openPastGroups() {
 	g := &k.past
 	g.dir, g.logger = k.o.DataDir, k.o.Logger
-	data, err := os.ReadFile(filepath.Join(g.dir, groupsFile))
+	data, err := datadir.Read(g.dir, groupsFile)
 	if err == nil {
 		err = json.Unmarshal(data, &g.mu.givenUp)
 	}
@@ -107,7 +107,7 @@ func (g *pastGroups) saveLocked() {
 	}
 	data, err := json.Marshal(g.mu.givenUp)
 	if err == nil {
-		err = datadir.Write(g.dir, groupsFile, string(data))
+		err = datadir.WriteSealed(g.dir, groupsFile, string(data))
 	}
 	if g.mu.dirty = err != nil; g.mu.dirty {
 		g.logger.Error("the record of this node's raft groups can't be saved", "err", err)

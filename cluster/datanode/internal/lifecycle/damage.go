@@ -124,10 +124,10 @@ func (rs *Rebuilds) prepareDir(dir string, magic int64, id datadir.ReplicaID, re
 		err = mark()
 	}
 	if _, bad := datadir.ReadMagic(dir); err == nil && bad != nil {
-		err = datadir.Write(dir, "magic", strconv.FormatInt(magic, 10)+"\n")
+		err = datadir.WriteSealed(dir, "magic", strconv.FormatInt(magic, 10)+"\n")
 	}
 	if _, bad := datadir.ReadReplica(dir); err == nil && bad != nil {
-		err = datadir.Write(dir, datadir.ReplicaFile, id.String())
+		err = datadir.WriteSealed(dir, datadir.ReplicaFile, id.String())
 	}
 	if err != nil {
 		return err

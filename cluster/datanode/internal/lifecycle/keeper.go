@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -231,10 +232,10 @@ func checkMagic(dir string, code int64, known bool) error {
 		return fmt.Errorf("%w: the log knows the partition's raft group, and the directory %s is missing",
 			multiraft.ErrStateLost, dir)
 	case errors.Is(err, os.ErrNotExist):
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := durable.MkdirAll(dir); err != nil {
 			return err
 		}
-		return datadir.Write(dir, "magic", strconv.FormatInt(code, 10)+"\n")
+		return datadir.WriteSealed(dir, "magic", strconv.FormatInt(code, 10)+"\n")
 	case err != nil:
 		return err
 	case have != code:

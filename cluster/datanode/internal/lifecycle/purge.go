@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,19 +69,22 @@ const purgedFile = "purged"
 // forgotten how it voted in the namespace's raft groups, so it must not take part in them again.
 var errPurged = errors.New("this node deleted the namespace's data, because it was deleted for good: etcd was restored from an older backup. Delete the namespace again")
 
-// readPurged reads the list of purged namespaces.
+// readPurged reads the list of purged namespaces. Of a damaged list it keeps what it can: a wrong magic code
+// matches no namespace.
 func (rm *removals) readPurged() error {
 	rm.purged = map[int64]bool{}
-	b, err := os.ReadFile(filepath.Join(rm.o.DataDir, purgedFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	text, err := datadir.Read(rm.o.DataDir, purgedFile)
+	for word := range strings.FieldsSeq(string(text)) {
+		if magic, err := strconv.ParseInt(word, 10, 64); err == nil {
+			rm.purged[magic] = true
+		}
 	}
-	for line := range strings.Lines(string(b)) {
-		magic, perr := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
-		err = errors.Join(err, perr)
-		rm.purged[magic] = true
+	if errors.Is(err, datadir.ErrGarbled) {
+		rm.o.Logger.Warn("the list of purged namespaces is damaged, and may be incomplete", "err", err)
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // notePurged adds a namespace to the list. That comes before the purge is confirmed.
@@ -95,7 +97,7 @@ func (rm *removals) notePurged(magic int64) error {
 	for _, magic := range slices.Sorted(maps.Keys(rm.purged)) {
 		fmt.Fprintln(&text, magic)
 	}
-	return datadir.Write(rm.o.DataDir, purgedFile, text.String())
+	return datadir.WriteSealed(rm.o.DataDir, purgedFile, text.String())
 }
 
 func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) error {

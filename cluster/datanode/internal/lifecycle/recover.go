@@ -60,7 +60,7 @@ func (k *Keeper) noteRecovered(dir string, p *meta.Placement, group uint64) erro
 	k.o.Logger.Warn("a partition that had lost its quorum continues with only this node's replica; writes that "+
 		"only the others had are lost",
 		"partition", p.Partition.String(), "replica", p.Recovery.Replica)
-	return datadir.Write(dir, datadir.ReplicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
+	return datadir.WriteSealed(dir, datadir.ReplicaFile, fmt.Sprintf("%d %d\n", p.Recovery.Replica, group))
 }
 
 // Routes adds the route that a recovery is planned with.

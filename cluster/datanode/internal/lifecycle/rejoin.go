@@ -39,7 +39,7 @@ func (j *Rejoin) openLogOnce() error {
 		j.o.Logger.Warn("this node lost a part of its data: its replicas neither vote nor lead until they have "+
 			"caught up",
 			"file", filepath.Join(dir, datadir.RejoinFile))
-		if err := os.Remove(bound); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := durable.Remove(bound); err != nil {
 			return fmt.Errorf("log: %w", err)
 		}
 	}

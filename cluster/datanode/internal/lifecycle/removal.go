@@ -83,7 +83,7 @@ func (k *Keeper) closeReplica(ns *replicas.Namespace, number int) {
 // removeFolder does the steps from 2 on for a closed replica.
 func (rm *removals) removeFolder(dir string, id datadir.ReplicaID) error {
 	if have, err := datadir.ReadReplica(dir); err != nil || have != id {
-		if err := datadir.Write(dir, datadir.ReplicaFile, id.String()); err != nil {
+		if err := datadir.WriteSealed(dir, datadir.ReplicaFile, id.String()); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
@@ -95,15 +94,20 @@ func Open(store meta.Store, self meta.NodeID, dir, cluster string, logger *slog.
 		return v.Revision + 1 // later than any saved view
 	})
 	path := filepath.Join(dir, datadir.PlacementFile)
-	b, err := textfile.Read(path)
-	if errors.Is(err, os.ErrNotExist) {
+	b, err := datadir.Read(dir, datadir.PlacementFile)
+	if err == nil {
+		if err = json.Unmarshal(b, &k.saved); err != nil {
+			k.saved, err = savedView{Cluster: cluster}, fmt.Errorf("%s %w: %w", path, datadir.ErrGarbled, err)
+		}
+	}
+	switch {
+	case errors.Is(err, datadir.ErrGarbled): // the node would correct etcd with it
+		logger.Error("the saved placement is ignored: the node waits for etcd, and saves it again", "err", err)
 		return k, nil
-	}
-	if err != nil {
+	case errors.Is(err, os.ErrNotExist):
+		return k, nil
+	case err != nil:
 		return nil, fmt.Errorf("saved placement: %w", err)
-	}
-	if err := json.Unmarshal(b, &k.saved); err != nil {
-		return nil, fmt.Errorf("saved placement: %s is damaged: %w: remove it, and start the node while etcd runs", path, err)
 	}
 	k.tls.Store(new(k.saved.TLS))
 	if k.saved.Cluster = strings.TrimSuffix(k.saved.Cluster, tlsMark); k.saved.Cluster != cluster {
@@ -204,7 +208,7 @@ func (k *Cache) save() {
 	}
 	b, err := json.Marshal(written)
 	if err == nil {
-		err = datadir.Write(k.dir, datadir.PlacementFile, string(b))
+		err = datadir.WriteSealed(k.dir, datadir.PlacementFile, string(b))
 	}
 	if err != nil {
 		k.logger.Error("the placement can't be saved: this node can't start without etcd", "err", err)

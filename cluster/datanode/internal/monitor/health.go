@@ -142,6 +142,7 @@ func (m *Health) WatchEtcd(ctx context.Context) error {
 	for {
 		u, err := m.o.Meta.Usage(ctx)
 		now := health.Etcd{Size: uint64(u.Bytes), Used: uint64(u.UsedBytes), Quota: uint64(u.QuotaBytes), Alarms: u.Alarms}
+		now.Unasked = u.Unasked
 		for _, member := range u.Members {
 			now.Members = append(now.Members, health.EtcdMember(member))
 		}
@@ -182,9 +183,12 @@ func (m *Health) Report() *health.Report {
 }
 
 // healthy answers GET /health: 200 if the node can serve clients, else 503. Placement drivers ask
-// with brief=true.
+// with brief=true. With voter=true it is also 503 if the other nodes can't rely on this one.
 func (m *Health) healthy(w http.ResponseWriter, r *http.Request) {
 	report, status := m.Report(), http.StatusOK
+	if r.URL.Query().Get("voter") == "true" && m.unreliable(report) {
+		status = http.StatusServiceUnavailable
+	}
 	if r.URL.Query().Get("brief") == "true" {
 		report = report.Brief()
 	}
@@ -192,6 +196,14 @@ func (m *Health) healthy(w http.ResponseWriter, r *http.Request) {
 		status = http.StatusServiceUnavailable
 	}
 	nodeapi.ReplyStatus(w, status, report)
+}
+
+// unreliable reports whether a finding makes the other nodes unsafe to stop. That counts only while one of them has
+// disk space: when all disks are full, clients must still reach a node to read and delete.
+func (m *Health) unreliable(report *health.Report) bool {
+	doubts := health.Doubts{}
+	doubts.Add(report, health.DiskFull)
+	return doubts.Concern(uint64(m.o.Self.ID)) && m.o.Raft.OtherHasSpace()
 }
 
 // ping answers GET /ping. The status is 200 as long as the process lives; the text says whether the
