@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
@@ -23,23 +24,31 @@ import (
 func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
 	ctx, cancel := s.request(ctx)
 	defer cancel()
-	u := meta.Usage{QuotaBytes: s.opts.QuotaBytes}
 	client, err := s.etcd(ctx)
 	if err != nil {
-		return u, err
+		return meta.Usage{QuotaBytes: s.opts.QuotaBytes}, err
 	}
-	alarms, err := client.AlarmList(ctx)
-	if err != nil {
+	return s.usage(ctx, client)
+}
+
+// usage asks the members. etcd 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 show their status only to root.
+func (s *Store) usage(ctx context.Context, client *clientv3.Client) (meta.Usage, error) {
+	u := meta.Usage{QuotaBytes: s.opts.QuotaBytes}
+	switch alarms, err := client.AlarmList(ctx); {
+	case denied(err):
+		u.Unasked = []string{"alarms"}
+	case err != nil:
 		return u, s.unavailable("list alarms", err)
-	}
-	for _, a := range alarms.Alarms {
-		u.Alarms = append(u.Alarms, a.Alarm.String())
+	default:
+		for _, a := range alarms.Alarms {
+			u.Alarms = append(u.Alarms, a.Alarm.String())
+		}
 	}
 	list, err := client.MemberList(ctx)
 	if err != nil {
 		return u, s.unavailable("list members", err)
 	}
-	answers := s.askMembers(ctx, list.Members)
+	answers := s.askMembers(ctx, client, list.Members)
 	for _, m := range list.Members {
 		one, a := describe(m), answers[m.ID]
 		switch {
@@ -47,18 +56,54 @@ func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
 			one.Down = "it was added, and hasn't started"
 		case a == nil:
 			one.Down = "it doesn't answer at " + strings.Join(m.ClientURLs, ", ")
-		case a.Leader == 0:
+		case !a.led:
 			one.Down = "it knows no leader"
 		}
-		if u.Members = append(u.Members, one); a != nil && a.DbSize > u.Bytes {
-			u.Bytes, u.UsedBytes = a.DbSize, a.DbSizeInUse
+		if u.Members = append(u.Members, one); a != nil && a.bytes > u.Bytes {
+			u.Bytes, u.UsedBytes = a.bytes, a.used
 		}
 	}
 	slices.SortFunc(u.Members, func(a, b meta.Member) int { return strings.Compare(a.Name, b.Name) })
-	if u.Bytes == 0 {
+	if len(answers) == 0 {
 		return u, s.unavailable("status", errors.New("no member answers"))
 	}
+	if u.Bytes == 0 {
+		u.Unasked = append(u.Unasked, "size")
+	}
 	return u, nil
+}
+
+func denied(err error) bool { return errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) }
+
+// memberStatus is a member's answer. The sizes are 0 if it hides them.
+type memberStatus struct {
+	id          uint64
+	led         bool
+	bytes, used int64
+}
+
+// askMember asks the member at an address. The client's own Status would log in again for each call.
+func askMember(ctx context.Context, client *clientv3.Client, address string) (*memberStatus, error) {
+	conn, err := client.Dial(address)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	waits := grpc.WaitForReady(true)
+	a, err := etcdserverpb.NewMaintenanceClient(conn).Status(ctx, &etcdserverpb.StatusRequest{}, waits)
+	if err == nil {
+		return &memberStatus{a.Header.MemberId, a.Leader != 0, a.DbSize, a.DbSizeInUse}, nil
+	}
+	if !denied(err) {
+		return nil, err
+	}
+	members := etcdserverpb.NewClusterClient(conn)
+	list, err := members.MemberList(ctx, &etcdserverpb.MemberListRequest{}, waits)
+	if err != nil {
+		return nil, err
+	}
+	_, err = members.MemberList(clientv3.WithRequireLeader(ctx), &etcdserverpb.MemberListRequest{})
+	return &memberStatus{id: list.Header.MemberId, led: err == nil}, nil
 }
 
 func describe(m *etcdserverpb.Member) meta.Member {
@@ -68,7 +113,9 @@ func describe(m *etcdserverpb.Member) meta.Member {
 // askMembers returns the status of the members that answer, by id. It asks at the configured addresses and at
 // those that the members advertise, because either may miss some. It asks at all of them at once, because a
 // member that is down uses up the whole timeout.
-func (s *Store) askMembers(ctx context.Context, members []*etcdserverpb.Member) map[uint64]*clientv3.StatusResponse {
+func (s *Store) askMembers(
+	ctx context.Context, client *clientv3.Client, members []*etcdserverpb.Member,
+) map[uint64]*memberStatus {
 	addresses, wanted := slices.Clone(s.opts.Endpoints), map[uint64]bool{}
 	for _, m := range members {
 		if addresses = append(addresses, m.ClientURLs...); m.Name != "" {
@@ -78,16 +125,16 @@ func (s *Store) askMembers(ctx context.Context, members []*etcdserverpb.Member) 
 	slices.Sort(addresses)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := map[uint64]*clientv3.StatusResponse{}
+	answers := map[uint64]*memberStatus{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, address := range slices.Compact(addresses) {
 		asking.Go(func() {
-			a, err := s.client.Status(ctx, address)
+			a, err := askMember(ctx, client, address)
 			mu.Lock()
 			defer mu.Unlock()
-			if err == nil && wanted[a.Header.MemberId] {
-				if answers[a.Header.MemberId] = a; len(answers) == len(wanted) {
+			if err == nil && wanted[a.id] {
+				if answers[a.id] = a; len(answers) == len(wanted) {
 					cancel()
 				}
 			}

@@ -1,17 +1,23 @@
 package etcdmeta
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cluster/meta/etcdserver"
 )
 
 // startMember starts a member on an empty directory.
@@ -88,4 +94,47 @@ func TestMemberLosesItsDisk(t *testing.T) {
 	}
 	startMember(t, "e2", at(2), at(5), initial, "existing")
 	awaitDown("")
+}
+
+// The interceptor refuses what the releases of etcd that are named at Store.usage refuse.
+func TestStatusOnlyForRoot(t *testing.T) {
+	t.Parallel()
+	etcd := startEtcd(t, etcdserver.Options{DataDir: t.TempDir()})
+	s := open(t, etcd.Endpoint(), cluster)
+	root, err := s.etcd(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	enableAuth(t, root)
+	var logins atomic.Int32
+	var strict atomic.Bool
+	intercept := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
+	) error {
+		if strings.HasSuffix(method, "/Authenticate") {
+			logins.Add(1)
+		}
+		if strict.Load() && strings.Contains(method, "Maintenance/") {
+			return rpctypes.ErrGRPCPermissionDenied
+		}
+		return next(ctx, method, req, reply, cc, opts...)
+	}
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{etcd.Endpoint()}, Username: "zankv", Password: secret, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for _, want := range []string{"", "alarms size"} {
+		strict.Store(want != "")
+		u, err := s.usage(t.Context(), client)
+		if err != nil || strings.Join(u.Unasked, " ") != want || len(u.Members) != 1 || u.Members[0].Down != "" {
+			t.Errorf("got %+v, %v; want a healthy member, and %q unasked", u, err, want)
+		}
+	}
+	if n := logins.Load(); n != 1 {
+		t.Errorf("%d logins, want 1", n)
+	}
 }

@@ -6,7 +6,9 @@
 // entries in memory, and a history compacted to the last thousand revisions. etcd's own warnings
 // and errors go to etcd.log in the directory.
 //
-// Crash safety is etcd's: every acknowledged write is synced.
+// Crash safety is etcd's: every acknowledged write is synced. But etcd can't continue a first start that was cut
+// short, and waits for ever. So a marker file exists from before that start until the first client is served,
+// and a start that finds the marker begins again.
 package etcdserver
 
 import (
@@ -14,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/url"
 	"os"
@@ -21,11 +24,13 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 )
 
@@ -35,6 +40,11 @@ const (
 	keptRevisions   = "1000"
 	tickMS          = 100
 	electionMS      = 500 // short: a single member waits for it at each start
+
+	memberDir    = "member.etcd"
+	foundingFile = "founding"
+	// foundedWithin is how long a member may take to apply the first entry of its log, which names it.
+	foundedWithin = 15 * time.Second
 )
 
 // Options configure the member.
@@ -66,6 +76,8 @@ type Server struct {
 	log   *zap.Logger
 	lock  *os.File
 	close sync.Once
+	// endFounding removes foundingFile, once.
+	endFounding func() error
 }
 
 // lockDir locks the directory for this process, until the file is closed or the process ends. etcd
@@ -88,7 +100,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if o.Host == "" {
 		o.Host = "127.0.0.1"
 	}
-	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
+	if err := durable.MkdirAll(o.DataDir); err != nil {
 		return nil, fmt.Errorf("etcdserver: %w", err)
 	}
 	lock, err := lockDir(o.DataDir)
@@ -102,22 +114,50 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("etcdserver: log: %w", err)
 	}
 	s := &Server{log: log, lock: lock}
-	s.etcd, err = embed.StartEtcd(s.config(o))
+	s.endFounding = sync.OnceValue(func() error { return durable.Remove(filepath.Join(o.DataDir, foundingFile)) })
+	if err = beginFounding(o.DataDir); err == nil {
+		s.etcd, err = embed.StartEtcd(s.config(o))
+	}
 	if err != nil {
 		_ = lock.Close() // the file is only used as a lock
 		return nil, fmt.Errorf("etcdserver: start on %s, port %d: %w", o.DataDir, o.ClientPort, err)
 	}
-	select {
-	case <-s.etcd.Server.ReadyNotify():
-		return s, nil
-	case err = <-s.etcd.Err():
-	case <-s.etcd.Server.StopNotify():
-		err = errors.New("etcd stopped")
-	case <-ctx.Done():
-		err = ctx.Err()
+	if err := s.awaitReady(ctx, filepath.Join(o.DataDir, memberDir)); err != nil {
+		s.Close()
+		return nil, fmt.Errorf("etcdserver: start on %s, port %d: %w", o.DataDir, o.ClientPort, err)
 	}
-	s.Close()
-	return nil, fmt.Errorf("etcdserver: start on %s, port %d: %w", o.DataDir, o.ClientPort, err)
+	return s, nil
+}
+
+// beginFounding sets the marker if there is no member yet, and removes a member that has never served.
+func beginFounding(dir string) error {
+	marker, member := filepath.Join(dir, foundingFile), filepath.Join(dir, memberDir)
+	if _, err := os.Stat(marker); err == nil {
+		return durable.Remove(member)
+	}
+	if _, err := os.Stat(member); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return durable.ReplacePrivate(marker, ".new", durable.Content(nil))
+}
+
+func (s *Server) awaitReady(ctx context.Context, member string) error {
+	for late := time.After(foundedWithin); ; {
+		select {
+		case <-s.etcd.Server.ReadyNotify():
+			return s.endFounding()
+		case <-late: // an earlier release sets no marker
+			if len(s.etcd.Server.Cluster().Members()) == 0 {
+				return fmt.Errorf("its first start was cut short before it stored anything: remove %s", member)
+			}
+		case err := <-s.etcd.Err():
+			return err
+		case <-s.etcd.Server.StopNotify():
+			return errors.New("etcd stopped")
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func (s *Server) config(o Options) *embed.Config {
@@ -128,7 +168,7 @@ func (s *Server) config(o Options) *embed.Config {
 		c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile = o.CertFile, o.KeyFile
 		c.ClientTLSInfo.TrustedCAFile, c.ClientTLSInfo.ClientCertAuth = o.ClientCAFile, o.ClientCAFile != ""
 	}
-	c.Dir = filepath.Join(o.DataDir, "member.etcd")
+	c.Dir = filepath.Join(o.DataDir, memberDir)
 	c.Name = "local"
 	c.InitialCluster = c.InitialClusterFromName(c.Name)
 	c.ListenPeerUrls = nil
@@ -141,7 +181,8 @@ func (s *Server) config(o Options) *embed.Config {
 	c.SnapshotCount, c.SnapshotCatchUpEntries = snapshotEntries, snapshotEntries
 	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModeRevision, keptRevisions
 	c.EnableGRPCGateway = false
-	c.ServiceRegister = func(g *grpc.Server) {
+	c.ServiceRegister = func(g *grpc.Server) { // etcd calls it when it is ready, before it serves
+		_ = s.endFounding() // Start returns the error
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.mu.grpc = append(s.mu.grpc, g)

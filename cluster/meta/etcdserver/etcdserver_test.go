@@ -2,16 +2,22 @@ package etcdserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/wal"
 	"go.uber.org/zap"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
@@ -89,5 +95,28 @@ func TestDirectoryUnusable(t *testing.T) {
 	}
 	if _, err := Start(t.Context(), Options{DataDir: filepath.Join(file, "dir")}); err == nil {
 		t.Fatal("started in a directory below a file")
+	}
+}
+
+// A loss of power has left etcd's log without its first entries, and the marker.
+func TestFirstStartCutShort(t *testing.T) {
+	dir := t.TempDir()
+	metadata, _ := (&etcdserverpb.Metadata{NodeID: 1, ClusterID: 1}).Marshal()
+	log, err := wal.Create(zap.NewNop(), filepath.Join(dir, memberDir, "member", "wal"), metadata)
+	if err == nil {
+		err = errors.Join(log.Close(), os.WriteFile(filepath.Join(dir, foundingFile), nil, 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	s, err := Start(ctx, Options{DataDir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if _, err := os.Stat(filepath.Join(dir, foundingFile)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the marker of a member that serves: %v", err)
 	}
 }
