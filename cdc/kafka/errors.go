@@ -57,7 +57,7 @@ var verdicts = map[kafkago.Error]verdict{
 	kafkago.ReplicaNotAvailable:                {changefeed.CodeBrokerDown, true, false, actionDown},
 	kafkago.NetworkException:                   {changefeed.CodeBrokerDown, true, false, actionDown},
 	kafkago.GroupLoadInProgress:                {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.GroupCoordinatorNotAvailable:       {changefeed.CodeBrokerDown, true, false, actionDown},
+	kafkago.GroupCoordinatorNotAvailable:       {changefeed.CodeBrokerDown, true, false, actionCoordinator},
 	kafkago.NotCoordinatorForGroup:             {changefeed.CodeBrokerDown, true, false, actionDown},
 	kafkago.NotController:                      {changefeed.CodeBrokerDown, true, false, actionDown},
 	kafkago.ConcurrentTransactions:             {changefeed.CodeBrokerSlow, true, false, actionSlow},

@@ -71,8 +71,15 @@ func misconfigured(err error) error {
 // Check does the first steps of Open without writing into a partition. It connects to the brokers
 // and checks that the topic has a partition for each of the namespace's. A missing topic is created if
 // the URI allows it. A topic that another cluster writes is refused, unless the definition takes it over.
-// Errors are *changefeed.Error.
+// So are brokers that can't issue producer epochs. Errors are *changefeed.Error.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions uint32) error {
+	if err := s.checkTopic(ctx, cluster, namespace, partitions); err != nil {
+		return err
+	}
+	return s.cluster.checkCoordinator(ctx)
+}
+
+func (s *Sink) checkTopic(ctx context.Context, cluster, namespace string, partitions uint32) error {
 	if s.config.byTable() { // the tables aren't known yet
 		err := persist(ctx, nil, func(ctx context.Context) error {
 			_, err := s.cluster.metadata(ctx, s.config.tableTopic(cluster, namespace, nil))
