@@ -23,7 +23,7 @@ func nodeCommand() *cli.Command {
 			command("replace", "ID", "move all replicas of a data node to another one; the node may be dead", replaceNode,
 				&cli.StringFlag{Name: "by", Usage: "`ID` of the node that takes its place"}, waits),
 			command("keep", "ID", "undo remove or replace: the node keeps the replicas that it still has", keepNode),
-			safeToStopCommand(),
+			safeToStopCommand(), rolloutCommand(),
 			command("stable", "NUMBER", "set the cluster's number of data nodes, after some are permanently gone", setStableNodes),
 		},
 	}

@@ -5,7 +5,9 @@ package install
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,11 +96,11 @@ func (k *kubelet) runRollout(p *livePod) *processes.Process {
 	} {
 		must(k.t, os.WriteFile(account+"/"+name, []byte(content), 0o600))
 	}
-	line := []string{"KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=" + apiPort}
-	expand := strings.NewReplacer("$$", "$", "/var/run/secrets/kubernetes.io/serviceaccount", account)
-	for _, word := range p.Spec.Containers[0].Command {
-		line = append(line, expand.Replace(word))
-	}
+	built, err := processes.Build(false)
+	must(k.t, err)
+	line := slices.Concat([]string{"KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=" + apiPort,
+		"ZANKV_DRIVERS=" + k.driver(), built.Driver}, p.Spec.Containers[0].Command[1:])
+	line = slices.Insert(line, len(line)-1, "--account", account)
 	job := processes.New("rollout", account+"/log", "env", line...)
 	must(k.t, job.Start())
 	k.t.Cleanup(func() {
@@ -107,6 +109,16 @@ func (k *kubelet) runRollout(p *livePod) *processes.Process {
 		}
 	})
 	return job
+}
+
+// driver stands in for a placement driver, because no data node runs. It calls every node safe to stop.
+func (k *kubelet) driver() string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"safe": true, "nodes": [{"live": true, "address": "zankv-node-0.db"},
+			{"live": true, "address": "zankv-node-1.db"}, {"live": true, "address": "zankv-node-2.db"}]}`)
+	}))
+	k.t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
 }
 
 // said reports whether a rollout job that still runs has printed a text.

@@ -49,7 +49,7 @@ selector:
   matchLabels: {{- include "zankv.labels" . | nindent 4 }}
 {{- end }}
 
-{{/* For pods that form a quorum. Kubernetes's own rolling update ignores the budget: see files/rollout.sh. */}}
+{{/* For pods that form a quorum. Kubernetes's own rolling update ignores the budget: see rollout.yaml. */}}
 {{- define "zankv.quorumUpdates" -}}
 updateStrategy: {type: OnDelete, rollingUpdate: null}
 {{- end }}

@@ -64,8 +64,9 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 10512000
+          # With voter=true a node fails if the others can't rely on it, so that the budget lets none of them stop.
           readinessProbe:
-            httpGet: {path: /health, port: 12380, scheme: {{ $scheme }}}
+            httpGet: {path: "/health?voter=true", port: 12380, scheme: {{ $scheme }}}
             periodSeconds: 3
             timeoutSeconds: 3
           # Not /health: a node without a majority waits for the others, and a restart doesn't bring them back.

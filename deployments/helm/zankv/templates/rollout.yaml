@@ -45,5 +45,19 @@ spec:
       containers:
         - name: rollout
           {{- include "zankv.container" . | nindent 10 }}
-          # Kubernetes would turn $$ into $, and look for a variable in $(…).
-          command: {{ concat (list "sh" "-c" (.Files.Get "files/rollout.sh" | replace "$" "$$") "rollout") $sets | toJson }}
+          command:
+            - placedriver
+            - ctl
+            - node
+            - rollout
+            {{- if not .Values.etcd.endpoints }}
+            - --etcd={{ last $sets }}
+            {{- end }}
+            - {{ first $sets }}
+          env: {{- include "zankv.toolEnv" . | nindent 12 }}
+          {{- with .Values.tls.secret }}
+          volumeMounts:
+            - {name: tls, mountPath: /etc/zankv/tls}
+      volumes:
+        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+      {{- end }}
