@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/convert"
@@ -236,7 +237,7 @@ func tidy(folders []string, succeeded bool) error {
 		}
 	}
 	for _, dir := range folders {
-		errs = append(errs, os.RemoveAll(dir))
+		errs = append(errs, durable.Remove(dir))
 	}
 	return errors.Join(errs...)
 }

@@ -4,7 +4,9 @@ package app
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,10 +16,12 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
@@ -288,5 +292,50 @@ func TestContinueOriginalFile(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("%v, %v", left, err)
+	}
+}
+
+// A journal says that keys are restored. That counts only while the target has them as they were written.
+func TestJournalNeedsTheTargetsConsent(t *testing.T) {
+	s, dir := pairtest.NewSide(t, "dc-a", 2), t.TempDir()
+	var keys []string
+	for i := range 400 {
+		keys = append(keys, fmt.Sprint("t:", i))
+	}
+	fill := func(value string) {
+		for some := range slices.Chunk(keys, 100) {
+			pipeline := s.Client.Pipeline()
+			for _, key := range some {
+				pipeline.Set(t.Context(), key, value, 0)
+			}
+			if _, err := pipeline.Exec(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	fill("right")
+	save(t, s, dir, 0, nil)
+	args := []string{"restore", "-lookup", s.GRPC, "-data", dir}
+	for _, want := range []string{"resuming the run", "starting over"} {
+		fill("wrong")
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer cancel()
+			_ = wait.Until(ctx, func(context.Context) error {
+				if there, err := restore.Interrupted(dir); !there {
+					return errors.Join(err, errors.New("no journal"))
+				}
+				return nil
+			})
+		}()
+		program.Run(ctx, New(strings.NewReader(""), io.Discard, io.Discard), append(args, "-qps", "20"))
+		if cancel(); want == "starting over" {
+			fill("wrong")
+		}
+		code, stdout, stderr := command(t, args[1:]...)
+		values := s.Client.MGet(t.Context(), keys...).Val()
+		if code != 0 || !strings.Contains(stderr, want) || slices.Contains(values, any("wrong")) {
+			t.Errorf("want %q and all keys; exit %d: %s%s", want, code, stdout, stderr)
+		}
 	}
 }

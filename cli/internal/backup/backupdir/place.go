@@ -6,11 +6,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -120,10 +120,7 @@ func removeFile(dir, name string) error {
 		}
 		return b.Remove(context.Background(), name)
 	}
-	if err := os.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.Remove(filepath.Join(dir, name))
 }
 
 // Make lets write make a file. If the path is in a bucket, write gets that of a local file, which is
@@ -173,5 +170,5 @@ func Work(dir string) (string, error) {
 	}
 	sum := sha256.Sum256([]byte(at.String()))
 	work := filepath.Join(cache, "zankv", "s3-"+hex.EncodeToString(sum[:8]))
-	return work, os.MkdirAll(work, 0o700)
+	return work, durable.MkdirAll(work)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
@@ -33,7 +34,7 @@ func OpenUpload(ctx context.Context, uri string) (*Upload, error) {
 		return nil, err
 	}
 	u := &Upload{Dir: filepath.Join(l.work, "backups"), to: uri, lock: l}
-	if err := os.MkdirAll(u.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(u.Dir); err != nil {
 		u.Close()
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
@@ -91,7 +92,7 @@ func open(o *Options, top *replaypb.TopologyResponse) (*work, error) {
 	case errors.Is(err, errStale):
 		o.Say(fmt.Sprintf("the interrupted backup can't be resumed, so it starts over: %v", err))
 		today := o.today(now)
-		if err := errors.Join(os.RemoveAll(w.dir), vacant(o, today)); err != nil {
+		if err := errors.Join(durable.Remove(w.dir), vacant(o, today)); err != nil {
 			return nil, err
 		}
 		w = newWork(o, today)
@@ -148,12 +149,12 @@ func find(o *Options, now time.Time) (found *state, err error) {
 // interrupted returns the state of an interrupted run if it can be continued. Otherwise it removes
 // the work folder. If only the last step was missing, it does that step.
 func interrupted(o *Options, dir string, now time.Time) (*state, error) {
-	data, err := os.ReadFile(filepath.Join(dir, stateName))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	data, err := durable.ReadSealed(filepath.Join(dir, stateName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, durable.ErrDamaged) {
 		return nil, err
 	}
 	var s state
-	switch damaged := json.Unmarshal(data, &s) != nil; {
+	switch damaged := err != nil || json.Unmarshal(data, &s) != nil; {
 	case damaged:
 	case s.Moving && s.Date != o.today(now):
 		w := newWork(o, s.Date)
@@ -164,7 +165,7 @@ func interrupted(o *Options, dir string, now time.Time) (*state, error) {
 	case s.Moving || now.Sub(s.Saved) < resumable:
 		return &s, nil
 	}
-	return nil, os.RemoveAll(dir)
+	return nil, durable.Remove(dir)
 }
 
 // vacant returns an error if the folder has a file that the backup might write.
@@ -197,7 +198,7 @@ func escapeGlob(s string) string {
 }
 
 func (w *work) begin(o *Options, top *replaypb.TopologyResponse, now time.Time) error {
-	if err := os.RemoveAll(w.dir); err != nil {
+	if err := durable.Remove(w.dir); err != nil {
 		return err
 	}
 	if err := private.Mkdir(w.dir); err != nil {
@@ -225,7 +226,7 @@ func (w *work) save(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return backupdir.Write(filepath.Join(w.dir, stateName), data)
+	return backupdir.Write(filepath.Join(w.dir, stateName), durable.Seal(data))
 }
 
 // errStale means that an interrupted run can't be continued.
@@ -370,7 +371,7 @@ func (w *work) commit(now time.Time) (manifest string, err error) {
 	if err := backupdir.Write(manifest, data); err != nil {
 		return "", err
 	}
-	return manifest, os.RemoveAll(w.dir)
+	return manifest, durable.Remove(w.dir)
 }
 
 // move moves files to another folder, durably. It may be repeated after a crash.

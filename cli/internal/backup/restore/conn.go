@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -31,7 +33,8 @@ func (p *passing) Unwrap() error { return p.err }
 
 // op is a command that was sent.
 type op struct {
-	from, to int // its key in the batch
+	sum      *uint32 // if not nil, it gets the checksum of the answer
+	from, to int     // its key in the batch
 	// counts is set if the command completes a key.
 	counts bool
 	// unless is set if the command leaves an existing key alone.
@@ -213,7 +216,9 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 			return &passing{fmt.Errorf("%s: %w", c.net.RemoteAddr(), err)}
 		}
 		o, line := &b.ops[i], bytes.TrimRight(line, "\r\n")
-		if err = judge(line, o, &counts); err == nil && o.texts != nil {
+		if o.sum != nil {
+			*o.sum, err = readSum(in, line)
+		} else if err = judge(line, o, &counts); err == nil && o.texts != nil {
 			*o.texts, err = readTexts(in, line)
 		}
 		if err != nil && o.to > 0 {
@@ -227,6 +232,19 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 	defer c.mu.Unlock()
 	c.mu.counts.Add(counts)
 	return nil
+}
+
+// readSum reads a bulk string, given its first line, and returns its checksum. It is 0 for any other answer.
+func readSum(in *bufio.Reader, first []byte) (uint32, error) {
+	n, err := strconv.ParseInt(string(bytes.TrimPrefix(first, []byte("$"))), 10, 64)
+	if err != nil || n < 0 {
+		return 0, nil
+	}
+	sum := crc32.NewIEEE()
+	if _, err := io.CopyN(sum, in, n+2); err != nil {
+		return 0, &passing{err}
+	}
+	return sum.Sum32(), nil
 }
 
 // readTexts reads an array of bulk strings without line feeds, given its first line.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -42,9 +43,18 @@ type noted struct {
 	Limits Limits `json:"limits,omitzero"`
 	// Claimed is a large collection that --if-absent found missing, and began.
 	Claimed []byte `json:"claimed,omitzero"`
-	// Witnesses are some of the restored keys that don't expire. If none of them is there later,
-	// the target was emptied meanwhile.
+	// Witnesses are some of the restored keys that don't expire. They tell later whether the target still
+	// has what was restored.
 	Witnesses [][]byte `json:"witnesses,omitempty"`
+	// Sums are the checksums of the witnesses' content, or 0 if the login may not read it. Earlier releases
+	// note none.
+	Sums []uint32 `json:"sums,omitempty"`
+}
+
+// witness is a restored key, with the checksum of its content once the target has answered.
+type witness struct {
+	key []byte
+	sum uint32
 }
 
 const maxWitnesses = 8
@@ -80,10 +90,7 @@ func Forget(o *Options, cluster string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) { // the folder may be read-only
-		return nil
-	}
-	return os.Remove(path)
+	return durable.Remove(path)
 }
 
 // openJournal continues with the journal of an interrupted run, or begins a new one.
@@ -93,8 +100,8 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		return nil, err
 	}
 	j := &journal{say: r.Say, path: path, noted: noted{Limits: r.Limits}}
-	data, err := os.ReadFile(j.path)
-	if errors.Is(err, fs.ErrNotExist) || r.Anew {
+	data, err := durable.ReadSealed(j.path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, durable.ErrDamaged) || r.Anew {
 		return j, nil
 	}
 	if err != nil {
@@ -108,12 +115,15 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		r.Say("an earlier run skipped keys under other limits: starting over")
 		return j, nil
 	}
-	there, err := r.anyExists(ctx, old.Witnesses)
+	if len(old.Sums) != len(old.Witnesses) {
+		old.Sums = make([]uint32, len(old.Witnesses))
+	}
+	there, err := r.agrees(ctx, &old)
 	if err != nil {
 		return nil, err
 	}
 	if !there {
-		r.Say("an earlier run was interrupted, but its keys are gone: starting over")
+		r.Say("an earlier run was interrupted, but its keys are gone or have changed: starting over")
 		return j, nil
 	}
 	r.Say(fmt.Sprintf("resuming the run that was interrupted after %s; --anew starts over",
@@ -122,32 +132,38 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	return j, nil
 }
 
-// anyExists reports whether one of the keys exists, or there are none.
-func (r *run) anyExists(ctx context.Context, keys [][]byte) (bool, error) {
-	if len(keys) == 0 {
+// agrees reports whether the target has the witnesses as they were restored. Without checksums, and if existing
+// keys are left alone anyway, one existing witness is enough.
+func (r *run) agrees(ctx context.Context, old *noted) (agrees bool, err error) {
+	if len(old.Witnesses) == 0 {
 		return true, ctx.Err()
 	}
 	if err := r.connect(); err != nil {
 		return false, err
 	}
-	for _, key := range keys {
-		if there, err := r.conns[0].exists(key); there || err != nil {
-			return there, err
+	c, sums, exist := r.conns[0], make([]uint32, len(old.Sums)), make([]string, len(old.Sums))
+	for i, key := range old.Witnesses {
+		c.command("EXISTS", key).answer = &exist[i]
+		if old.Sums[i] != 0 {
+			c.command("DUMP", key).sum = &sums[i]
 		}
 	}
-	return false, ctx.Err()
+	if err := c.wait(); err != nil {
+		return false, err
+	}
+	return slices.Contains(exist, ":1") && (r.IfAbsent || slices.Equal(sums, old.Sums)), ctx.Err()
 }
 
 // reach notes that all keys before a place are restored. The file may lag behind for windowTime,
 // because a backup of many tables has many small files. A later run then restores some keys again.
-func (j *journal) reach(at place, counts Counts, witness []byte) error {
+func (j *journal) reach(at place, counts Counts, witness *witness) error {
 	j.place, j.Claimed = at, nil
 	j.Counts.Add(counts)
 	if witness != nil {
 		if len(j.Witnesses) == maxWitnesses {
-			j.Witnesses = j.Witnesses[1:]
+			j.Witnesses, j.Sums = j.Witnesses[1:], j.Sums[1:]
 		}
-		j.Witnesses = append(j.Witnesses, witness)
+		j.Witnesses, j.Sums = append(j.Witnesses, witness.key), append(j.Sums, witness.sum)
 	}
 	if time.Since(j.saved) < windowTime {
 		return nil
@@ -181,7 +197,7 @@ func (j *journal) save() error {
 	if err != nil {
 		return err
 	}
-	if err = backupdir.Write(j.path, data); err != nil {
+	if err = backupdir.Write(j.path, durable.Seal(data)); err != nil {
 		j.say(fmt.Sprintf("if this run is interrupted, the next one starts over: %v", err))
 		j.path = ""
 	}
@@ -193,8 +209,5 @@ func (j *journal) remove() error {
 	if j.path == "" {
 		return nil
 	}
-	if err := os.Remove(j.path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.Remove(j.path)
 }

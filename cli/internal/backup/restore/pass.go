@@ -37,7 +37,7 @@ type pass struct {
 	window  int // bytes of records since the last wait
 	waited  time.Time
 	allowed int64 // keys that the pace allows now
-	witness []byte
+	witness *witness
 
 	// Of the current key:
 	key   []byte
@@ -241,7 +241,8 @@ func (p *pass) record(rec *backupfmt.Record) error {
 		p.more(c, rec)
 	}
 	if rec.Facts.ExpireAt == 0 && rec.Begins && rec.Ends && p.witness == nil {
-		p.witness = append([]byte{}, p.key...)
+		p.witness = &witness{key: slices.Clone(p.key)}
+		c.command("DUMP", p.key).sum = &p.witness.sum
 	}
 	p.window += len(c.next.data) - before
 	if len(c.next.data) >= batchBytes {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -137,24 +138,30 @@ func TestAnotherCluster(t *testing.T) {
 	restoretest.Same(t, "restored twice", restoretest.Content(t, b.Client), want)
 }
 
-// A database that is complete isn't restored again when the command is repeated for a later one.
+// A database that is complete isn't restored again when the command is repeated for a later one, unless it has
+// changed.
 func TestKeep(t *testing.T) {
 	s, dir := pairtest.NewSide(t, "dc-a", 1), t.TempDir()
 	pairtest.MustSet(t, s, "", "saved")
 	save(t, s, dir)
 	var kept *Options
-	run := func(want string) {
+	run := func(value string, skips bool) {
 		t.Helper()
-		pairtest.MustSet(t, s, "", "changed")
-		counts, err := bring(t.Context(), t, s, dir, func(o *Options) { o.Keep, kept = true, o })
-		if got := s.Client.Get(t.Context(), "").Val(); err != nil || counts.Restored != 1 || got != want {
-			t.Fatalf("%+v, %v: the key is %q, want %q", counts, err, got, want)
+		pairtest.MustSet(t, s, "", value)
+		said := ""
+		counts, err := bring(t.Context(), t, s, dir, func(o *Options) {
+			o.Keep, o.Say, kept = true, func(text string) { said += text }, o
+		})
+		got := s.Client.Get(t.Context(), "").Val()
+		if err != nil || counts.Restored != 1 || got != "saved" || strings.Contains(said, "resuming") != skips {
+			t.Fatalf("%+v, %v, %q: the key is %q", counts, err, said, got)
 		}
 	}
-	run("saved")
-	run("changed")
+	run("changed", false)
+	run("saved", true)
+	run("changed", false)
 	if err := Forget(kept, s.ID); err != nil {
 		t.Fatal(err)
 	}
-	run("saved")
+	run("saved", false)
 }

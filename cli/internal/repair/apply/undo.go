@@ -310,7 +310,7 @@ func (u *Undo) Empty() bool { return u == nil || u.lines == 0 && u.plan == "" }
 // Close closes the file, and removes it if it is Empty.
 func (u *Undo) Close() error {
 	if u.Empty() {
-		return errors.Join(os.Remove(u.file.Name()), u.file.Close())
+		return errors.Join(durable.Remove(u.file.Name()), u.file.Close())
 	}
 	return u.file.Close()
 }

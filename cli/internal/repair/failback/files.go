@@ -38,10 +38,7 @@ func (f *files) path(namespace string, at int64, suffix string) (string, error) 
 	if at != 0 {
 		namespace += time.Unix(0, at).UTC().Format("-20060102T150405.000000000Z")
 	}
-	err := os.MkdirAll(f.dir, 0o700)
-	if err == nil {
-		err = durable.SyncDir(filepath.Dir(filepath.Clean(f.dir)))
-	}
+	err := durable.MkdirAll(f.dir)
 	return filepath.Join(f.dir, namespace+suffix), err
 }
 

@@ -212,7 +212,7 @@ func (s *saving) export(ctx context.Context, name string, last int64) error {
 			return all, err
 		})
 		if err != nil {
-			_ = os.Remove(path) // the next run would take it for whole
+			_ = durable.Remove(path) // the next run would take it for whole
 		}
 	}
 	if err == nil {

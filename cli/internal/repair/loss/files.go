@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -86,7 +87,7 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 			return nil, err
 		}
 	}
-	return files, unconfirmed
+	return files, cmp.Or(durable.SyncParent(path), unconfirmed)
 }
 
 func write(ctx context.Context, from *contents.Live, partitions []tail.Partition, path string) (size int64, err error) {

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/meta"
@@ -94,7 +95,7 @@ func suggest(dir string) string {
 
 func (f *Folder) readPlacement() error {
 	path := filepath.Join(f.Dir, "placement.json")
-	data, err := os.ReadFile(path)
+	data, err := durable.ReadSealed(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -144,7 +145,7 @@ func (f *Folder) Partitions() (all []Partition, err error) {
 		if ns, ok := f.Namespaces[id.Namespace]; ok {
 			p.Group = ns.Settings.GroupID(id.Number)
 		}
-		text, err := os.ReadFile(filepath.Join(f.Dir, e.Name(), "replica"))
+		text, err := durable.ReadSealed(filepath.Join(f.Dir, e.Name(), "replica"))
 		if err == nil {
 			_, err = fmt.Sscanf(string(text), "%d %d", &p.Replica, &p.Group)
 		}

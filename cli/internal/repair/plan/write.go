@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -155,7 +156,7 @@ func (w *Writer) Through(key []byte) error {
 		return w.out.Flush()
 	}
 	if w.entries == 0 {
-		return os.Remove(w.file.Name())
+		return durable.Remove(w.file.Name())
 	}
 	if err := w.out.Flush(); err != nil {
 		return err
@@ -196,7 +197,7 @@ func (w *Writer) finish() error {
 	if err := os.Link(whole.Name(), w.path); err != nil { // unlike a rename, it replaces nothing
 		return err
 	}
-	return os.Remove(w.file.Name())
+	return errors.Join(os.Remove(whole.Name()), durable.Remove(w.file.Name())) // the sync covers the link
 }
 
 // Close closes the file.

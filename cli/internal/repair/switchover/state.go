@@ -177,12 +177,16 @@ func (f *file) close() {
 }
 
 func (f *file) read() (*State, error) {
-	b, err := textfile.Read(f.path)
+	b, err := durable.ReadSealed(f.path)
+	if err == nil {
+		b, err = textfile.Clean(b)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the state of the switch: %w", err)
+		return nil, failure.New(failure.Invalid, "name another file with --state, or move this one away",
+			"the state of the switch, %s: %w", f.path, err)
 	}
 	var s State
 	switch err := json.Unmarshal(b, &s); {
@@ -200,7 +204,7 @@ func (f *file) read() (*State, error) {
 func (f *file) write(s *State) error {
 	b, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {
-		err = durable.ReplacePrivate(f.path, ".next", durable.Content(append(b, '\n')))
+		err = durable.ReplacePrivate(f.path, ".next", durable.Content(durable.Seal(b)))
 	}
 	if err != nil {
 		return fmt.Errorf("the state of the switch: %w", err)

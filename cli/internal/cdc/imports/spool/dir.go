@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/private"
 )
 
@@ -73,7 +74,7 @@ func (d *Dir) spools() string { return filepath.Join(d.Path, "spools") }
 func (d *Dir) Open(n int) (*Spool, error) { return Open(filepath.Join(d.spools(), strconv.Itoa(n))) }
 
 // Remove removes the directory.
-func (d *Dir) Remove() error { return os.RemoveAll(d.Path) }
+func (d *Dir) Remove() error { return durable.Remove(d.Path) }
 
 // Close releases the lock.
 func (d *Dir) Close() { _ = d.lock.Close() }

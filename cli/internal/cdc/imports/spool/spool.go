@@ -70,8 +70,8 @@ type Spool struct {
 // Open opens or creates a spool, and drops a chunk that was written in part. The caller must close it.
 func Open(dir string) (*Spool, error) {
 	s := &Spool{dir: dir}
-	text, err := os.ReadFile(filepath.Join(dir, headName))
-	if errors.Is(err, fs.ErrNotExist) {
+	text, err := durable.ReadSealed(filepath.Join(dir, headName))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, durable.ErrDamaged) {
 		return s, s.Clear()
 	}
 	if err == nil {
@@ -161,7 +161,7 @@ func (s *Spool) Rename(id string) error {
 func (s *Spool) setHead(h Head, end int64) error {
 	text, err := json.Marshal(h)
 	if err == nil {
-		err = durable.ReplacePrivate(filepath.Join(s.dir, headName), ".new", durable.Content(text))
+		err = durable.ReplacePrivate(filepath.Join(s.dir, headName), ".new", durable.Content(durable.Seal(text)))
 	}
 	if err != nil {
 		return err
