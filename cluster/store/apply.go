@@ -48,6 +48,7 @@ type projector struct {
 	key, row []byte
 	sub      []byte   // common prefix of the keys of one mutation's element rows
 	ranking  *ranking // notes the mutation's changes of score rows; nil if nobody needs them
+	listing  *ranking // likewise for its element rows
 	// element rows and key tombstones in the batch that the cache may hold or should hold
 	touched []span
 	due     dueFields

@@ -110,6 +110,11 @@ func (n *Snapshot) Elements(key []byte, m *event.Meta, in Range, visit func(sub 
 	if in.To != nil {
 		upper = append(prefix[:len(prefix):len(prefix)], in.To...)
 	}
+	if rows := n.churned(prefix, m.Count); rows != nil {
+		return visitRanks(rows, prefix, lower, upper, in.Reverse, in.Skip, func(sub []byte) (bool, error) {
+			return n.visitElement(key, m, sub, visit)
+		})
+	}
 	var e Element
 	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, value []byte) (bool, error) {
 		if err := viewElement(&e, m.Type, value); err != nil {
@@ -125,15 +130,17 @@ func (n *Snapshot) Scores(key []byte, m *event.Meta, in ScoreRange, visit func(s
 		return nil
 	}
 	prefix, lower, upper := scoreBounds(key, m, &in)
+	each := func(row []byte) (bool, error) {
+		if len(row) < 8 {
+			return false, corruptf("score row of %q: % x", clip(key), row)
+		}
+		return visit(readScore(row), row[8:]), nil
+	}
 	if rows := n.ranked(prefix); rows != nil {
-		from, to := rankRange(rows, prefix, lower, upper, &in)
-		return visitRanked(rows, from, to, in.Reverse, visit)
+		return visitRanks(rows, prefix, lower, upper, in.Reverse, in.Skip, each)
 	}
 	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, _ []byte) (bool, error) {
-		if len(row) < len(prefix)+8 {
-			return false, corruptf("score row of %q: key % x", clip(key), row)
-		}
-		return visit(readScore(row[len(prefix):]), row[len(prefix)+8:]), nil
+		return each(row[len(prefix):])
 	})
 }
 
@@ -157,7 +164,7 @@ func (n *Snapshot) CountScores(key []byte, m *event.Meta, in ScoreRange) (count 
 	}
 	prefix, lower, upper := scoreBounds(key, m, &in)
 	if rows := n.ranked(prefix); rows != nil {
-		from, to := rankRange(rows, prefix, lower, upper, &in)
+		from, to := rankRange(rows, prefix, lower, upper, in.Reverse, in.Skip)
 		return int64(max(to-from, 0)), nil
 	}
 	it, err := n.reader.NewIterator(lower, upper)

@@ -16,7 +16,8 @@ import (
 type Overlay struct {
 	rows rowList
 	made projector
-	// rankings are those of sorted sets with these rows, by the prefix of their score rows.
+	// rankings are those of collections with these rows, by the rows' prefix. For a collection with blocks they
+	// have only these rows.
 	rankings map[string]*btree.Set[string]
 }
 
@@ -36,15 +37,16 @@ func (o *Overlay) Add(m *event.Mutation) {
 	if err := o.made.batch.Each(put, del, nil); err != nil {
 		panic("store: a batch just made can't be read: " + err.Error())
 	}
-	o.updateRanking(m)
+	o.updateRanking(famElement, m)
+	o.updateRanking(famScore, m)
 }
 
-// updateRanking updates the ranking of a mutation's key, if it was read, from the rows just made.
-func (o *Overlay) updateRanking(m *event.Mutation) {
-	if len(o.rankings) == 0 || m.Type != event.TypeZSet {
+// updateRanking updates the ranking of a mutation's rows in a family, if it was read, from the rows just made.
+func (o *Overlay) updateRanking(family byte, m *event.Mutation) {
+	if len(o.rankings) == 0 {
 		return
 	}
-	prefix := appendElementsKey(nil, famScore, m.Key, m.Generation)
+	prefix := appendElementsKey(nil, family, m.Key, m.Generation)
 	rows := o.rankings[string(prefix)]
 	if rows == nil {
 		return
@@ -64,7 +66,12 @@ func (o *Overlay) updateRanking(m *event.Mutation) {
 	}
 }
 
-// ranked returns a sorted set's score rows with those of the overlay. applied are those of the store.
+// written returns the subkeys of the element rows that the overlay writes under a prefix.
+func (o *Overlay) written(prefix []byte) *btree.Set[string] {
+	return o.ranked(prefix, new(btree.Set[string]))
+}
+
+// ranked returns a collection's rows with those of the overlay. applied are those of the store.
 func (o *Overlay) ranked(prefix []byte, applied *btree.Set[string]) *btree.Set[string] {
 	row, _ := o.rows.find(prefix, nil)
 	if row == nil || !bytes.HasPrefix(row.key, prefix) {

@@ -14,7 +14,7 @@ func (a *Apply) collection(pos event.Position, i int, m *event.Mutation) error {
 		return eventf("at %s.%d: %s of %q, type %s, generation %d: want type %s and a generation",
 			pos, i, m.Op, clip(m.Key), m.Type, m.Generation, m.Op.ElementType())
 	}
-	a.noteScores(m)
+	a.findRankings(m)
 	a.beginHash(m)
 	if problem := a.elements(m); problem != "" {
 		return eventf("at %s.%d: %s of %q: %s", pos, i, m.Op, clip(m.Key), problem)
@@ -71,6 +71,7 @@ func (p *projector) elements(m *event.Mutation) (problem string) {
 			p.fieldExpiry(m, e, continues && e.Exists)
 		}
 		p.element(m, e)
+		p.noteElement(e.Sub, continues && e.Exists, !m.Op.Clears(e))
 	}
 	return ""
 }
@@ -131,6 +132,20 @@ func (p *projector) score(m *event.Mutation, e *event.Element, there bool) {
 		p.batch.Put(p.key, nil)
 		p.noteScore(false)
 	}
+}
+
+// noteElement notes for the collection's ranking whether an element's row was and is there.
+func (p *projector) noteElement(sub []byte, was, is bool) {
+	if p.listing == nil || was && is {
+		return
+	}
+	c := rankChange{row: string(sub), removed: !is}
+	if is {
+		c.delta = 1
+	} else if was {
+		c.delta = -1
+	}
+	p.listing.changes = append(p.listing.changes, c)
 }
 
 // noteScore notes the change of the row p.key for the set's ranking.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"sort"
@@ -13,11 +14,13 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// A ranking is a sorted set's score rows in memory, in a tree that counts. It answers ranks, counts and
-// offsets in O(log n), and no deleted rows lie in its way. The engine can only walk.
+// A ranking is a sorted set's score rows, or the subkeys of a collection's element rows, in memory, in a tree that
+// counts. It answers ranks, counts, offsets and random draws in O(log n), and no deleted rows lie in its way. The
+// engine can only walk. For many element rows it holds only their counts (blocks.go).
 //
-// A set gets a ranking after somebody called WantRanking. The goroutine that applies keeps the ranking up to date: each Commit publishes a new version, which shares all unchanged nodes
-// with the last one, before it writes the engine. So a reader with a snapshot of the engine finds the
+// A collection gets a ranking after somebody called WantRanking. The goroutine that applies keeps the ranking up to
+// date: each Commit publishes a new version, which shares all unchanged nodes with the last one,
+// before it writes the engine. So a reader with a snapshot of the engine finds the
 // version for the snapshot's position: it is the latest one that isn't newer than the snapshot. Only a
 // reader that is overtaken by several commits finds none, and walks.
 //
@@ -25,13 +28,16 @@ import (
 type ranking struct {
 	latest atomic.Pointer[rankVersion]
 	used   atomic.Bool // since the last look of TendRankings
+	blocks *blocks     // instead of latest; it never changes once readers have the ranking
+	// removed counts the rows that were deleted, and may still lie between the others.
+	removed atomic.Int64
 
 	// The goroutine that applies owns the rest.
-	name    string       // key and generation, as in the rows
+	name    string       // the rows' prefix: family, key and generation
 	changes []rankChange // since the last version, or since the building began
 	bytes   int64
-	built   chan *btree.Set[string] // delivers the rows, or nil, when they are read
-	overrun bool                    // too much changed meanwhile
+	built   chan rankRows // delivers the rows when they are read
+	overrun bool          // too much changed meanwhile
 }
 
 // rankVersion is a ranking after an entry. It never changes.
@@ -43,8 +49,10 @@ type rankVersion struct {
 
 // rankChange is one row that a commit writes or deletes.
 type rankChange struct {
-	row     string // score and member
+	row     string // score and member, or subkey
 	removed bool
+	delta   int8   // how an element row changes the number of rows
+	commit  uint64 // the commit's applied index, while the ranking is built
 }
 
 const (
@@ -55,6 +63,10 @@ const (
 	// maxRanked is the default of Cache.mostRanked. maxRankings bounds a store's number of rankings.
 	maxRanked   = 64 << 20
 	maxRankings = 256
+	// A ranking of elements has a tree for at most mostListed rows, and is dropped at four times as many.
+	mostListed = 1 << 16
+	// churnFactor is the number of deleted rows per row from which gets are faster than a walk.
+	churnFactor = 8
 	// maxRankChanges bounds the changes that are kept while a ranking is built.
 	maxRankChanges = 1 << 20
 )
@@ -65,7 +77,9 @@ type rankings struct {
 	byName atomic.Pointer[map[string]*ranking]
 	wanted struct {
 		sync.Mutex
-		name string // the last set that was read slowly, or ""
+		name    string // the last collection that was read slowly, or ""
+		purpose RankPurpose
+		count   uint64
 	}
 	// The goroutine that applies owns the rest.
 	building *ranking
@@ -74,7 +88,7 @@ type rankings struct {
 	looked   time.Time       // when unused ones were dropped
 }
 
-// of returns the set's ranking, or nil. name is key and generation, as in the rows.
+// of returns the set's ranking, or nil. name is the prefix of its rows.
 func (r *rankings) of(name []byte) *ranking {
 	all := r.byName.Load()
 	if all == nil {
@@ -93,8 +107,16 @@ func (r *rankings) noting(name []byte) *ranking {
 
 // publish makes the noted changes part of the ranking from an applied index on.
 func (r *ranking) publish(from uint64) {
+	if r.blocks != nil {
+		r.blocks.apply(r.changes)
+		r.forgetChanges()
+		return
+	}
 	last := r.latest.Load()
 	if last == nil { // still being built
+		for i := len(r.changes) - 1; i >= 0 && r.changes[i].commit == 0; i-- {
+			r.changes[i].commit = from
+		}
 		if len(r.changes) > maxRankChanges {
 			r.changes, r.overrun = nil, true
 		}
@@ -110,11 +132,16 @@ func (r *ranking) apply(rows *btree.Set[string]) {
 		before := rows.Len()
 		if c.removed {
 			rows.Delete(c.row)
+			r.removed.Add(1)
 		} else {
 			rows.Insert(c.row)
 		}
 		r.bytes += int64(rows.Len()-before) * int64(len(c.row)+rankRow)
 	}
+	r.forgetChanges()
+}
+
+func (r *ranking) forgetChanges() {
 	clear(r.changes)
 	r.changes = r.changes[:0]
 }
@@ -137,17 +164,37 @@ func (v *rankVersion) at(index uint64) *btree.Set[string] {
 	return nil
 }
 
-// ranked returns the members of a sorted set as of the snapshot, or nil if there is no ranking. prefix
-// is that of the set's score rows.
-func (n *Snapshot) ranked(prefix []byte) *btree.Set[string] {
+// ranking returns the ranking of the rows with a prefix, or nil.
+func (n *Snapshot) ranking(prefix []byte) *ranking {
 	if n.of == nil {
 		return nil
 	}
-	r := n.of.rankings.of(prefix[1:])
-	if r == nil {
-		return nil
+	r := n.of.rankings.of(prefix)
+	if r != nil {
+		r.used.Store(true)
 	}
-	r.used.Store(true)
+	return r
+}
+
+// ranked returns the members of a sorted set as of the snapshot, or nil if there is no ranking. prefix
+// is that of the set's score rows.
+func (n *Snapshot) ranked(prefix []byte) *btree.Set[string] {
+	if r := n.ranking(prefix); r != nil {
+		return n.rowsOf(r, prefix)
+	}
+	return nil
+}
+
+// churned returns the subkeys of a collection whose rows lie among many deleted ones, or nil.
+func (n *Snapshot) churned(prefix []byte, count uint64) *btree.Set[string] {
+	if r := n.ranking(prefix); r != nil && r.blocks == nil && r.removed.Load() > churnFactor*int64(count) {
+		return n.rowsOf(r, prefix)
+	}
+	return nil
+}
+
+// rowsOf returns a ranking's rows as of the snapshot, or nil if they aren't known.
+func (n *Snapshot) rowsOf(r *ranking, prefix []byte) *btree.Set[string] {
 	version := r.latest.Load()
 	if n.live == nil {
 		return version.at(n.appliedIndex())
@@ -177,39 +224,21 @@ func rankOf(rows *btree.Set[string], row []byte) int {
 	})
 }
 
-// rankRange returns the ranks [from, to) of the rows in a range, without those to skip. lower and upper
-// are full keys; upper is nil for the end of the set.
-func rankRange(rows *btree.Set[string], prefix, lower, upper []byte, in *ScoreRange) (from, to int) {
-	to = rows.Len()
-	if in.From != nil {
-		from = rankOf(rows, lower[len(prefix):])
-	}
-	if in.To != nil {
-		to = rankOf(rows, upper[len(prefix):])
-	}
-	skip := int(min(max(in.Skip, 0), math.MaxInt32))
-	if in.Reverse {
-		return from, to - skip
-	}
-	return from + skip, to
-}
-
-// visitRanked visits rows by rank in [from, to).
-func visitRanked(rows *btree.Set[string], from, to int, reverse bool, visit func(score float64, member []byte) bool) error {
+// visitRanks visits the rows in [lower, upper) from either end, after skipping some. The bounds are full keys.
+func visitRanks(
+	rows *btree.Set[string], prefix, lower, upper []byte, reverse bool, skip int64, visit func(row []byte) (bool, error),
+) (err error) {
+	from, to := rankRange(rows, prefix, lower, upper, reverse, skip)
 	if from >= to {
 		return nil
 	}
-	var member []byte
-	var problem error
+	var buf []byte
 	left := to - from
-	each := func(row string) bool {
-		if len(row) < 8 {
-			problem = corruptf("score row: % x", row)
-			return false
-		}
+	each := func(row string) (more bool) {
 		left--
-		member = append(member[:0], row...)
-		return visit(readScore(member), member[8:]) && left > 0
+		buf = append(buf[:0], row...)
+		more, err = visit(buf)
+		return more && err == nil && left > 0
 	}
 	if reverse {
 		last, _ := rows.GetAt(to - 1)
@@ -218,19 +247,41 @@ func visitRanked(rows *btree.Set[string], from, to int, reverse bool, visit func
 		first, _ := rows.GetAt(from)
 		rows.Ascend(first, each)
 	}
-	return problem
+	return err
 }
 
-// noteScores lets the mutation's changes of score rows be noted if the set has a ranking.
-func (a *Apply) noteScores(m *event.Mutation) {
-	a.ranking = nil
+// rankRange returns the ranks [from, to) of the rows in a range, without those to skip.
+func rankRange(rows *btree.Set[string], prefix, lower, upper []byte, reverse bool, skip int64) (from, to int) {
+	if to = rows.Len(); len(lower) > len(prefix) {
+		from = rankOf(rows, lower[len(prefix):])
+	}
+	if bound, within := bytes.CutPrefix(upper, prefix); within {
+		to = rankOf(rows, bound)
+	}
+	n := int(min(max(skip, 0), math.MaxInt32))
+	if reverse {
+		return from, to - n
+	}
+	return from + n, to
+}
+
+// findRankings lets the mutation's changes of rows be noted if its collection has rankings.
+func (a *Apply) findRankings(m *event.Mutation) {
+	a.ranking, a.listing = nil, nil
 	r := &a.s.rankings
-	if m.Type != event.TypeZSet || r.building == nil && r.byName.Load() == nil {
+	if r.building == nil && r.byName.Load() == nil {
 		return
 	}
-	a.key = appendElementsKey(a.key[:0], famScore, m.Key, m.Generation)
-	if a.ranking = r.noting(a.key[1:]); a.ranking != nil && !slices.Contains(a.ranked, a.ranking) {
-		a.ranked = append(a.ranked, a.ranking)
+	find := func(family byte) *ranking {
+		a.key = appendElementsKey(a.key[:0], family, m.Key, m.Generation)
+		found := r.noting(a.key)
+		if found != nil && !slices.Contains(a.ranked, found) {
+			a.ranked = append(a.ranked, found)
+		}
+		return found
+	}
+	if a.listing = find(famElement); m.Type == event.TypeZSet {
+		a.ranking = find(famScore)
 	}
 }
 

@@ -1,8 +1,8 @@
 package store
 
 import (
-	"bytes"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -14,17 +14,37 @@ import (
 // rankIdle is how long a ranking stays without being read.
 const rankIdle = 5 * time.Minute
 
-// WantRanking asks for a ranking of a sorted set, because reading it took long. Any goroutine may call
-// it.
-func (s *Store) WantRanking(key []byte, m *event.Meta) {
-	if m.Type != event.TypeZSet || m.Generation == 0 {
-		return
+// RankPurpose says what a ranking is wanted for.
+type RankPurpose uint8
+
+// The purposes of rankings.
+const (
+	ForScores  RankPurpose = iota // reads of a sorted set by score or rank
+	ForSamples                    // random draws from a set, hash or sorted set
+	ForChurn                      // walks over the elements of one, if deleted rows turn out to be in their way
+)
+
+// WantRanking asks for a ranking of a collection. It returns false if that can't help, or was asked for just
+// before. Any goroutine may call it.
+func (s *Store) WantRanking(key []byte, m *event.Meta, purpose RankPurpose) bool {
+	family := byte(famElement)
+	if purpose == ForScores {
+		family = famScore
 	}
-	name := string(appendElementsKey(nil, famScore, key, m.Generation)[1:])
+	unordered := m.Type == event.TypeSet || m.Type == event.TypeHash
+	if m.Generation == 0 || m.Type != event.TypeZSet && !unordered || purpose == ForChurn && m.Count > mostListed {
+		return false
+	}
+	name := appendElementsKey(nil, family, key, m.Generation)
 	w := &s.rankings.wanted
 	w.Lock()
 	defer w.Unlock()
-	w.name = name
+	if w.name == string(name) && purpose == ForChurn || s.rankings.of(name) != nil {
+		return false
+	}
+	news := w.name != string(name)
+	w.name, w.purpose, w.count = string(name), purpose, m.Count
+	return news
 }
 
 // TendRankings finishes a ranking that was built, drops those that nobody reads, and begins the next
@@ -38,26 +58,45 @@ func (s *Store) TendRankings(now time.Time) (build func()) {
 		r.dropUnused()
 		clear(r.refused)
 	}
+	s.tendElements()
 	ranked := s.measureRankings()
 	if r.building != nil {
 		return nil
 	}
 	r.wanted.Lock()
-	name := r.wanted.name
+	name, purpose, count := r.wanted.name, r.wanted.purpose, r.wanted.count
 	r.wanted.name = ""
 	r.wanted.Unlock()
 	left := s.mostRanked() - ranked
 	if name == "" || r.refused[name] || r.of([]byte(name)) != nil || left <= 0 || r.count() >= maxRankings {
 		return nil
 	}
-	// Changes are noted from here on, so none is missing in both the snapshot and the notes. Some are in
-	// both, which does no harm.
-	r.building = &ranking{name: name, built: make(chan *btree.Set[string], 1)}
+	// Changes are noted from here on, so none is missing in both the snapshot and the notes. finish
+	// leaves out those that are in both.
+	r.building = &ranking{name: name, built: make(chan rankRows, 1)}
 	built := r.building.built
 	return func() {
 		snap := s.engine.NewSnapshot()
 		defer snap.Close()
-		built <- readRanking(snap, name, left)
+		built <- readRanking(snap, name, purpose, count, left)
+	}
+}
+
+// tendElements keeps blocks short, and drops the trees of elements that have grown too large. Blocks replace
+// them when they are wanted again.
+func (s *Store) tendElements() {
+	all := s.rankings.byName.Load()
+	if all == nil {
+		return
+	}
+	for name, one := range *all {
+		if one.blocks != nil {
+			one.bytes += one.blocks.tend(s.engine, name)
+		} else if name[0] == famElement && one.latest.Load().rows.Len() > 4*mostListed {
+			kept := maps.Clone(*s.rankings.byName.Load())
+			delete(kept, name)
+			s.rankings.set(kept)
+		}
 	}
 }
 
@@ -100,21 +139,48 @@ func (s *Store) DropRankings() int64 {
 	return s.noteRanked(0)
 }
 
-// readRanking reads a sorted set's score rows into a tree. It returns nil if they take more than limit
-// bytes or can't be read.
-func readRanking(from engine.Reader, name string, limit int64) *btree.Set[string] {
-	rows := new(btree.Set[string])
-	prefix := append([]byte{famScore}, name...)
-	err := scan(from, prefix, prefixEnd(nil, prefix), func(key, _ []byte) (bool, error) {
-		row := bytes.TrimPrefix(key, prefix)
-		limit -= int64(len(row)) + rankRow
-		rows.Load(string(row))
-		return limit > 0, nil
-	})
-	if err != nil || limit <= 0 {
-		return nil
+// rankRows is the result of reading a collection's rows. Without rows and blocks it gets no ranking.
+type rankRows struct {
+	rows           *btree.Set[string]
+	blocks         *blocks
+	applied        uint64 // the index as of which they were read
+	bytes, removed int64
+	refused        bool // they take too much memory, or can't be read
+}
+
+// readRanking reads a collection's rows, of which there are about count, within limit bytes.
+func readRanking(from engine.Snapshot, name string, purpose RankPurpose, count uint64, limit int64) (r rankRows) {
+	prefix := []byte(name)
+	it, err := from.NewIterator(prefix, prefixEnd(nil, prefix))
+	if err != nil {
+		return rankRows{refused: true}
 	}
-	return rows
+	defer it.Close()
+	deletions, _ := it.(engine.DeletionCounter)
+	if purpose == ForSamples && count > mostListed {
+		r.blocks = new(blocks)
+	} else if r.rows = new(btree.Set[string]); purpose != ForScores && deletions != nil {
+		deletions.CountDeleted()
+	}
+	for ok := it.First(); ok && r.bytes < limit; ok = it.Next() {
+		if row := it.Key()[len(prefix):]; r.blocks != nil {
+			r.bytes += r.blocks.load(row)
+		} else {
+			r.bytes += int64(len(row)) + rankRow
+			r.rows.Load(string(row))
+		}
+	}
+	if deletions != nil {
+		r.removed = deletions.Deleted()
+	}
+	r.applied = (&Snapshot{reader: from}).appliedIndex()
+	switch {
+	case it.Err() != nil || r.bytes >= limit || r.applied == 0:
+		return rankRows{refused: true}
+	case r.bytes == 0 && purpose != ForScores, purpose == ForChurn && r.removed <= churnFactor*int64(count):
+		return rankRows{}
+	}
+	return r
 }
 
 // finish hands a built ranking to readers. It has all changes up to an applied index.
@@ -122,27 +188,35 @@ func (r *rankings) finish(applied uint64) {
 	if r.building == nil {
 		return
 	}
-	var rows *btree.Set[string]
+	var read rankRows
 	select {
-	case rows = <-r.building.built:
+	case read = <-r.building.built:
 	default:
 		return
 	}
 	built := r.building
 	r.building = nil
-	if rows == nil || built.overrun {
+	if read.refused || built.overrun {
 		if r.refused == nil {
 			r.refused = map[string]bool{}
 		}
 		r.refused[built.name] = true
 		return
 	}
-	for row := range rows.Scan {
-		built.bytes += int64(len(row)) + rankRow
+	built.bytes, built.blocks = read.bytes, read.blocks
+	built.removed.Store(read.removed)
+	built.changes = slices.DeleteFunc(built.changes, func(c rankChange) bool { return c.commit <= read.applied })
+	switch {
+	case read.blocks != nil:
+		read.blocks.sum()
+		built.publish(applied)
+	case read.rows != nil:
+		built.apply(read.rows)
+		built.latest.Store(&rankVersion{from: applied, rows: read.rows})
+	default:
+		return
 	}
-	built.apply(rows)
 	built.used.Store(true)
-	built.latest.Store(&rankVersion{from: applied, rows: rows})
 	all := map[string]*ranking{built.name: built}
 	if old := r.byName.Load(); old != nil {
 		maps.Copy(all, *old)

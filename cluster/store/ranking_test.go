@@ -89,7 +89,7 @@ func TestRankings(t *testing.T) {
 			for _, key := range sortedKeys(sets) {
 				m := sets[key]
 				if c.r.IntN(6) == 0 {
-					s.WantRanking([]byte(key), &m)
+					s.WantRanking([]byte(key), &m, ForScores)
 				}
 			}
 			if c.r.IntN(200) == 0 {
@@ -152,7 +152,7 @@ func TestRankingsAreBounded(t *testing.T) {
 	gather(t, a, w.end())
 	must(t, a.Commit())
 	meta := w.keys["a"]
-	want := func() func() { s.WantRanking([]byte("a"), &meta); return s.TendRankings(now) }
+	want := func() func() { s.WantRanking([]byte("a"), &meta, ForScores); return s.TendRankings(now) }
 	const most = 1 << 20
 	cache.LimitRankings(2 * most)
 	cache.ranked.Store(most - 1)
