@@ -21,7 +21,7 @@ var commands = func() map[string]string {
 		"zrangestore", "zinterstore", "zunionstore", "zdiffstore",
 		"geoadd", "georadius", "georadiusbymember", "geosearchstore", "plset", "delprefix",
 		"xadd", "xdel", "xtrim", "xsetid", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer",
-		"xgroup|delconsumer", "xreadgroup", "xack", "xclaim", "xautoclaim", "xackdel", "xdelex",
+		"xgroup|delconsumer", "xreadgroup", "xack", "xclaim", "xautoclaim", "xackdel", "xdelex", "xnack", "increx",
 		"json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.numincrby", "json.nummultby", "json.strappend", "json.arrappend",
 		"json.arrinsert", "json.arrpop", "json.arrtrim", "json.toggle", "json.clear", "json.numpowby",
 	}

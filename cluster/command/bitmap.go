@@ -25,7 +25,7 @@ var bitmaps = []*Spec{
 	{Name: "bitpos", Syntax: "key bit [index=(start [end_index=(end [index_unit=(BYTE|BIT)@7.0.0])])]",
 		Arity: -3, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runBitPos,
 		KeyAccess: "RO access", Summary: "Finds the first bit of a string that is set, or that is clear.", Since: "2.8.7", Group: "bitmap", Complexity: "O(N), N being the number of bytes looked at"},
-	{Name: "bitop", Syntax: "operation destkey key...",
+	{Name: "bitop", Syntax: "operation=(AND|OR|XOR|NOT|DIFF@8.2.0|DIFF1@8.2.0|ANDOR@8.2.0|ONE@8.2.0) destkey key...",
 		Arity: -4, Flags: Write | DenyOOM, FirstKey: 2, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: runBitOp,
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 2}, {Access: readAccess, Index: 3, Last: -1}},
 		Summary:  "Combines strings bit by bit and stores the result.", Since: "2.6.0", Group: "bitmap", Complexity: "O(N), N being the bytes of all strings"},

@@ -2,6 +2,8 @@ package command
 
 import (
 	"encoding/binary"
+	"slices"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -14,20 +16,17 @@ const (
 	bitOr
 	bitXor
 	bitNot
+	bitOne   // set in exactly one string
+	bitDiff  // set in the first string, and in none of the others
+	bitDiff1 // set in one of the others, and not in the first
+	bitAndOr // set in the first string, and in one of the others
 )
 
+var bitOpNames = []string{"and", "or", "xor", "not", "one", "diff", "diff1", "andor"}
+
 func parseBitOp(arg []byte) (bitOp, bool) {
-	switch {
-	case equalFold(arg, "and"):
-		return bitAnd, true
-	case equalFold(arg, "or"):
-		return bitOr, true
-	case equalFold(arg, "xor"):
-		return bitXor, true
-	case equalFold(arg, "not"):
-		return bitNot, true
-	}
-	return 0, false
+	i := slices.IndexFunc(bitOpNames, func(name string) bool { return equalFold(arg, name) })
+	return bitOp(i + 1), i >= 0
 }
 
 // plainResult is the longest result of BITOP in bytes that is stored as a plain string. A longer
@@ -43,20 +42,18 @@ func runBitOp(c *Context) error {
 	case op == bitNot && len(c.Args) != 4:
 		c.Reply.Error(ErrBitOpNot)
 		return nil
+	case op >= bitDiff && len(c.Args) < 5:
+		c.Reply.Error("ERR BITOP " + strings.ToUpper(bitOpNames[op-1]) + " must be called with at least two source keys.")
+		return nil
 	}
 	dest, sources := c.Args[2], c.Args[3:]
 	size, ok, err := c.longest(sources)
 	if !ok {
 		return err
 	}
-	if !c.Reply.Hold(int(size)) {
-		return c.Reply.Err()
-	}
-	result := make([]byte, size)
-	for i, key := range sources {
-		if err := c.combine(op, result, key, i == 0); err != nil {
-			return err
-		}
+	result, err := c.combineAll(op, sources, size)
+	if err != nil {
+		return err
 	}
 	r, err := c.look(dest)
 	if err != nil {
@@ -64,6 +61,51 @@ func runBitOp(c *Context) error {
 	}
 	c.Reply.Int(size)
 	c.storeBits(dest, r, result)
+	return nil
+}
+
+// combineAll returns the result of an operation on strings, the longest of which has size bytes.
+func (c *Context) combineAll(op bitOp, sources [][]byte, size int64) (result []byte, err error) {
+	if op >= bitDiff { // the first string is combined with the union of the others
+		first, err := c.combineAll(bitOr, sources[:1], size)
+		if err == nil {
+			result, err = c.combineAll(bitOr, sources[1:], size)
+		}
+		if err == nil {
+			op.into(result, first, false)
+		}
+		return result, err
+	}
+	if !c.Reply.Hold(int(size)) || op == bitOne && !c.Reply.Hold(int(size)) {
+		return nil, c.Reply.Err()
+	}
+	if result = make([]byte, size); op == bitOne {
+		return result, c.setOnce(result, sources)
+	}
+	for i := 0; i < len(sources) && err == nil; i++ {
+		err = c.combine(op, result, sources[i], i == 0)
+	}
+	return result, err
+}
+
+// setOnce sets the bits in once that exactly one of the strings has.
+func (c *Context) setOnce(once []byte, sources [][]byte) error {
+	seen := make([]byte, len(once))
+	for _, key := range sources {
+		r, err := c.look(key)
+		if err == nil && r.live {
+			err = c.visitContent(key, r, 0, r.size(), func(at int64, part []byte) bool {
+				once, seen := once[at:], seen[at:]
+				for i, b := range part {
+					once[i], seen[i] = once[i]&^b|b&^seen[i], seen[i]|b
+				}
+				return true
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -127,10 +169,14 @@ func (op bitOp) into(dst, part []byte, first bool) {
 
 func (op bitOp) words(a, b uint64) uint64 {
 	switch op {
-	case bitAnd:
+	case bitAnd, bitAndOr:
 		return a & b
 	case bitOr:
 		return a | b
+	case bitDiff:
+		return b &^ a
+	case bitDiff1:
+		return a &^ b
 	}
 	return a ^ b
 }

@@ -13,6 +13,12 @@ type (
 	ScoreRange = store.ScoreRange
 )
 
+// Sampler is a View that may draw random elements without a walk.
+type Sampler interface {
+	// Sampler returns nil if it can't do that for this collection at the moment.
+	Sampler(key []byte, m *event.Meta) store.Sample
+}
+
 // NewGeneration is a placeholder in an emitted mutation's Generation. It stands for a generation
 // that the key never had. Stamp replaces it.
 const NewGeneration = 1<<64 - 1

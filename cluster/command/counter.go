@@ -22,6 +22,12 @@ var counters = []*Spec{
 	{Name: "incrbyfloat", Syntax: "key increment:double",
 		Arity: 3, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncrByFloat,
 		KeyAccess: "RW access update", Summary: "Adds to a string's number, fractions included.", Since: "2.6.0", Group: "string", Complexity: "O(1)"},
+	{Name: "increx", Syntax: "key [increment=(BYFLOAT float:double|BYINT integer:integer)] [SATURATE] " +
+		"[LBOUND lowerbound] [UBOUND upperbound] " +
+		"[expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] [ENX]",
+		Arity: -2, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncrEx,
+		KeyAccess: "RW access update", Summary: "Adds to a string's number within bounds, and may set its expiry.",
+		Since: "8.8.0", Group: "string", Complexity: "O(1)"},
 }
 
 func runIncr(c *Context) error { return c.add(1) }

@@ -42,7 +42,7 @@ var hashExpiries = []*Spec{
 	{Name: "hgetex", Syntax: "key [expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] fields=FIELDS (numfields:integer field...)",
 		Arity: -5, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHGetEx,
 		KeyAccess: "RW access update", Summary: "Returns the values of fields, and may set or remove their expiry.", Since: "8.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
-	{Name: "hsetex", Syntax: "key [condition=(FNX|FXX)] [expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] fields=FIELDS (numfields:integer data=(field value)...)",
+	{Name: "hsetex", Syntax: "key [key-condition=(NX|XX)] [condition=(FNX|FXX)] [expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] fields=FIELDS (numfields:integer data=(field value)...)",
 		Arity: -6, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHSetEx,
 		KeyAccess: "RW update", Summary: "Writes fields, and may set their expiry.", Since: "8.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 }

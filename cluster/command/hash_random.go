@@ -5,7 +5,7 @@ var randomHashes = []*Spec{
 	{Name: "hrandfield", Syntax: "key [options=(count [WITHVALUES])]",
 		Arity: -2, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHRandField,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access",
-		Summary: "Returns fields of a hash that are chosen at random.", Since: "6.2.0", Group: "hash", Complexity: "O(N), N being the size of the hash"},
+		Summary: "Returns fields of a hash that are chosen at random.", Since: "6.2.0", Group: "hash", Complexity: randomComplexity},
 }
 
 func runHRandField(c *Context) error {

@@ -12,6 +12,7 @@ type fieldOptions struct {
 	when           int64 // the time, ms since 1970
 	persist        bool
 	keep, fnx, fxx bool
+	nx, xx         bool     // Valkey's conditions on the key
 	fields         [][]byte // with their values for HSETEX
 }
 
@@ -39,6 +40,12 @@ func (c *Context) fieldOptions(per int) (o fieldOptions, ok bool) {
 				return o, false
 			}
 			o.fxx, o.fnx = equalFold(arg, "fxx"), equalFold(arg, "fnx")
+			continue
+		case (equalFold(arg, "xx") || equalFold(arg, "nx")) && per == 2:
+			if o.xx, o.nx = o.xx || equalFold(arg, "xx"), o.nx || equalFold(arg, "nx"); o.xx && o.nx {
+				c.Reply.Error(ErrSyntax)
+				return o, false
+			}
 			continue
 		case equalFold(arg, "ex"):
 			unit, base = 1000, c.Now
@@ -112,6 +119,10 @@ func runHSetEx(c *Context) error {
 	r, ok, err := c.lookType(key, event.TypeHash)
 	if !ok {
 		return err
+	}
+	if o.nx && r.live || o.xx && !r.live {
+		c.Reply.Int(0)
+		return nil
 	}
 	if o.fxx || o.fnx {
 		for i := 0; i < len(o.fields); i += 2 {

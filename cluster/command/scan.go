@@ -67,6 +67,13 @@ func parseScan(args [][]byte, of event.Type) (q Scan, problem string) {
 			q.noValues, args = true, args[1:]
 			continue
 		}
+		if equalFold(args[0], "noscores") {
+			if of != event.TypeZSet {
+				return q, "ERR NOSCORES option can only be used in ZSCAN"
+			}
+			q.noValues, args = true, args[1:]
+			continue
+		}
 		if len(args) == 1 {
 			return q, ErrSyntax
 		}

@@ -24,9 +24,7 @@ func elementScans() (specs []*Spec) {
 			Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys,
 			Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access", Group: f.group, Since: f.since, Complexity: "O(N), N being COUNT",
 		}
-		if f.t == event.TypeHash {
-			spec.Syntax += " [NOVALUES]"
-		}
+		spec.Syntax += map[event.Type]string{event.TypeHash: " [NOVALUES]", event.TypeZSet: " [NOSCORES]"}[f.t]
 		forward, backward := spec, spec
 		forward.Flags |= NumericScan
 		forward.Name, forward.Run = f.letter+"scan", func(c *Context) error { return c.scanElements(f.t, false) }

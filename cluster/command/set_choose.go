@@ -5,10 +5,13 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+
+	"github.com/zankv/zankv/cluster/store"
 )
 
-// HRANDFIELD, SRANDMEMBER and SPOP choose elements by their index in byte order, from 0 to
-// Meta.Count-1. So all elements are equally likely, and the store keeps no extra data for it. A
+// HRANDFIELD, ZRANDMEMBER, SRANDMEMBER and SPOP draw a few elements of a large collection through the
+// view's Sampler. Otherwise they choose elements by their index in byte order, from 0 to Meta.Count-1,
+// in one walk. Either way all elements are equally likely. In the walk, a
 // large gap between two chosen elements is skipped within the store. A small one is passed by
 // visiting its elements.
 
@@ -16,6 +19,8 @@ const (
 	// farGap is the gap between two chosen elements from which skipping, which begins a new
 	// iteration, is cheaper than visiting.
 	farGap = 32
+	// sampleCost is the number of elements that a walk skips in the time of one draw.
+	sampleCost = 64
 	// handfulElements and handfulBytes limit the part of a collection that is held in memory while
 	// elements are drawn with repeats.
 	handfulElements = 1 << 16
@@ -126,8 +131,33 @@ func (c *Context) visitPicks(r *row, wanted picks, show func(sub []byte, e *Elem
 	return nil
 }
 
+// sampler returns a way to draw k elements of the collection at Args[1] one by one, or nil if a walk is better or
+// the only way.
+func (c *Context) sampler(r *row, k uint64) store.Sample {
+	if view, ok := c.View.(Sampler); ok && k <= r.Count/sampleCost && !r.FieldsExpire() {
+		return view.Sampler(c.Args[1], &r.Meta)
+	}
+	return nil
+}
+
+// visitSampled shows k distinct elements, which must be few of the collection's.
+func (c *Context) visitSampled(sample store.Sample, k uint64, show func(sub []byte, e *Element) bool) (err error) {
+	d, seen := c.drawing(), map[string]bool{}
+	for more := true; more && err == nil && uint64(len(seen)) < k; {
+		err = sample(d.below, func(sub []byte, e *Element) {
+			if !seen[string(sub)] {
+				seen[string(sub)], more = true, c.Reply.Hold(len(sub)) && show(sub, e)
+			}
+		})
+	}
+	return cmp.Or(err, c.Reply.Err())
+}
+
 // visitOne shows one random element. It counts from the nearer end.
 func (c *Context) visitOne(r *row, show func(sub []byte, e *Element)) error {
+	if sample := c.sampler(r, 1); sample != nil {
+		return sample(c.drawing().below, show)
+	}
 	at, last := c.drawing().below(r.Count), r.Count-1
 	in := Range{Skip: int64(at)}
 	if at > last/2 {
@@ -149,6 +179,9 @@ func (c *Context) visitSome(r *row, k uint64, show func(sub []byte, e *Element) 
 		return c.living(&r.Meta).Elements(c.Args[1], &r.Meta, Range{}, show)
 	case k == 1:
 		return c.visitOne(r, func(sub []byte, e *Element) { show(sub, e) })
+	}
+	if sample := c.sampler(r, k); sample != nil {
+		return c.visitSampled(sample, k, show)
 	}
 	return c.visitPicks(r, c.drawing().distinct(k, r.Count), show)
 }
@@ -194,6 +227,9 @@ func (h *handful) at(i int) (sub, value []byte) {
 // memory that it uses is bounded for any n.
 func (c *Context) visitRepeatedly(r *row, n uint64, values bool, show func(sub, value []byte)) error {
 	d := c.drawing()
+	if sample := c.sampler(r, n); sample != nil {
+		return c.repeatSampled(sample, n, func(sub []byte, e *Element) { show(sub, e.Value) })
+	}
 	if r.Count <= handfulElements && n >= r.Count/4 {
 		h := &handful{indexes: make([]uint64, r.Count)}
 		for i := range h.indexes {
@@ -224,6 +260,14 @@ func (c *Context) visitRepeatedly(r *row, n uint64, values bool, show func(sub, 
 		}
 	}
 	return nil
+}
+
+// repeatSampled shows n elements, each drawn from the whole collection.
+func (c *Context) repeatSampled(sample store.Sample, n uint64, show func(sub []byte, e *Element)) (err error) {
+	for d := c.drawing(); n > 0 && err == nil; n-- {
+		err = cmp.Or(sample(d.below, show), c.Reply.Part())
+	}
+	return err
 }
 
 // drawFrom draws n elements from a handful that holds the whole collection.

@@ -12,14 +12,15 @@ var randomSets = []*Spec{
 	{Name: "spop", Syntax: "key [count@3.2.0]",
 		Arity: -2, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSPop,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RW access delete",
-		Summary: "Removes members of a set that are chosen at random, and returns them.", Since: "1.0.0", Group: "set", Complexity: "O(N), N being the size of the set"},
+		Summary: "Removes members of a set that are chosen at random, and returns them.", Since: "1.0.0", Group: "set", Complexity: randomComplexity},
 	{Name: "srandmember", Syntax: "key [count@2.6.0]",
 		Arity: -2, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSRandMember,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access",
-		Summary: "Returns members of a set that are chosen at random.", Since: "1.0.0", Group: "set", Complexity: "O(N), N being the size of the set"},
+		Summary: "Returns members of a set that are chosen at random.", Since: "1.0.0", Group: "set", Complexity: randomComplexity},
 }
 
 const (
+	randomComplexity = "O(M*log(N)), N being the size of the collection and M the count"
 	// ErrCountDoubled is the error for a count that would overflow when doubled.
 	ErrCountDoubled = "ERR value is out of range"
 )

@@ -25,6 +25,7 @@ type trimOptions struct {
 	id            event.StreamID
 	about         bool
 	limit         int64 // 0: none
+	rule          references
 }
 
 const (
@@ -65,6 +66,8 @@ func (c *Context) addOptions(add bool) (o addOptions, ok bool) {
 				c.Reply.Error(errTrimLimit)
 				return o, false
 			}
+		case o.rule == 0 && parseReferences(arg) != 0:
+			o.rule = parseReferences(arg)
 		case add && equalFold(arg, "nomkstream"):
 			o.noStream = true
 		case add:

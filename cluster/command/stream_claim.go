@@ -140,7 +140,7 @@ func (m *claim) take(c *Context, id event.StreamID) (there, taken bool, err erro
 	case m.count >= 0:
 		d.count = m.count
 	case !m.justIDs:
-		d.count++
+		d.countDelivery()
 	}
 	if m.justIDs {
 		c.replyID(id)

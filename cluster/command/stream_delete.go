@@ -25,7 +25,7 @@ const (
 	entryNeeded  = 2
 )
 
-// references says what XDELEX and XACKDEL do with an entry that a group still needs.
+// references says what a deletion does with an entry that a group still needs.
 type references uint8
 
 const (
@@ -34,7 +34,13 @@ const (
 	onlyAcknowledged                       // keep it
 )
 
-// deletion is a running XDELEX or XACKDEL.
+// parseReferences returns 0 for any other word.
+func parseReferences(word []byte) references {
+	names := []string{"keepref", "delref", "acked"}
+	return references(1 + slices.IndexFunc(names, func(name string) bool { return equalFold(word, name) }))
+}
+
+// deletion is a running XDELEX, XACKDEL or trim.
 type deletion struct {
 	rule         references
 	first, count int // of the ids among the arguments
@@ -86,12 +92,8 @@ func (c *Context) deleteEntries(acks bool) error {
 func (d *deletion) parse(args [][]byte, i int) (problem string) {
 	for ; i < len(args); i++ {
 		switch {
-		case d.rule == 0 && equalFold(args[i], "keepref"):
-			d.rule = keepReferences
-		case d.rule == 0 && equalFold(args[i], "delref"):
-			d.rule = deleteReferences
-		case d.rule == 0 && equalFold(args[i], "acked"):
-			d.rule = onlyAcknowledged
+		case d.rule == 0 && parseReferences(args[i]) != 0:
+			d.rule = parseReferences(args[i])
 		case equalFold(args[i], "ids") && i+1 < len(args):
 			n, ok := ParseInt(args[i+1])
 			if !ok || n < 1 {
@@ -128,16 +130,21 @@ func (c *Context) deleteAll(d *deletion, results []int64) (ok bool, err error) {
 			return false, nil
 		}
 	}
-	for _, g := range d.groups {
-		if err := c.writeGroup(g); err != nil {
-			return false, err
-		}
-	}
-	if err := c.settleFirst(d.s); err != nil {
+	if err := c.endDeletion(d); err != nil {
 		return false, err
 	}
 	c.emitStream(d.s)
 	return true, nil
+}
+
+// endDeletion writes the groups' rows, and finds the first entry again.
+func (c *Context) endDeletion(d *deletion) error {
+	for _, g := range d.groups {
+		if err := c.writeGroup(g); err != nil {
+			return err
+		}
+	}
+	return c.settleFirst(d.s)
 }
 
 // findGroups reads the groups that the deletion has to look at.
@@ -166,8 +173,19 @@ func (c *Context) deleteOne(d *deletion, id event.StreamID) (result int64, err e
 			return entryMissing, err
 		}
 	}
+	if needed, err := c.resolveReferences(d, id); err != nil || needed {
+		return entryNeeded, err
+	}
+	existed, err := c.deleteEntry(d.s, id)
+	if existed || d.acking != nil {
+		return entryDeleted, err
+	}
+	return entryMissing, err
+}
+
+// resolveReferences applies the rule to the groups, and reports whether the entry has to stay.
+func (c *Context) resolveReferences(d *deletion, id event.StreamID) (needed bool, err error) {
 	for _, g := range d.groups {
-		needed := false
 		switch d.rule {
 		case deleteReferences:
 			_, err = c.acknowledge(d, g, id)
@@ -177,14 +195,10 @@ func (c *Context) deleteOne(d *deletion, id event.StreamID) (result int64, err e
 			}
 		}
 		if err != nil || needed {
-			return entryNeeded, err
+			return needed, err
 		}
 	}
-	existed, err := c.deleteEntry(d.s, id)
-	if existed || d.acking != nil {
-		return entryDeleted, err
-	}
-	return entryMissing, err
+	return false, nil
 }
 
 // acknowledge releases an entry in a group, and reports whether it was pending there.

@@ -65,7 +65,11 @@ func runXReadGroup(c *Context) error {
 		if err == nil {
 			next, err = c.unread(g, taken+most)
 		}
-		return int64(len(next.ids)) > taken, err
+		if err != nil || int64(len(next.ids)) > taken {
+			return err == nil, err
+		}
+		idle, err := c.idleEntries(&q, g, taken+1)
+		return int64(len(idle)) > taken, err
 	}
 	served := make([]bool, len(q.keys))
 	err := c.read(&q, found, func(i int, s *stream) error {
@@ -84,10 +88,13 @@ func runXReadGroup(c *Context) error {
 				return err
 			}
 		}
-		if fresh[i] {
-			err = c.deliverFresh(&q, g, to, &next)
-		} else {
+		switch {
+		case !fresh[i]:
 			err = c.deliverAgain(&q, g, to, from[i])
+		case q.claims:
+			err = c.deliverClaiming(&q, g, to, &next, most)
+		default:
+			err = cmp.Or(c.replyUnread(g, &next), c.takeFresh(&q, g, to, &next))
 		}
 		if err != nil {
 			return err
@@ -111,6 +118,9 @@ func (c *Context) deliverNothing(q *reading, i int) error {
 	s, _, err := c.streamOf(q, i)
 	if err != nil {
 		return err
+	}
+	if c.Block.Wanted && q.nextIdle != 0 {
+		c.Block.Recheck = min(q.nextIdle, cmp.Or(c.Block.Recheck, longestRecheck))
 	}
 	if c.Block.Wanted && s.ExpireAt != 0 {
 		c.Block.Recheck = min(s.ExpireAt-c.Now+1, cmp.Or(c.Block.Recheck, longestRecheck))
@@ -183,11 +193,8 @@ func (c *Context) replyUnread(g *group, u *unread) error {
 	return nil
 }
 
-// deliverFresh delivers entries that the group hasn't read yet.
-func (c *Context) deliverFresh(q *reading, g *group, to *consumer, u *unread) error {
-	if err := c.replyUnread(g, u); err != nil {
-		return err
-	}
+// takeFresh notes the delivery of entries that the group hasn't read yet.
+func (c *Context) takeFresh(q *reading, g *group, to *consumer, u *unread) error {
 	for _, id := range u.ids {
 		g.advance(id)
 		if q.noAck {
@@ -274,7 +281,8 @@ func (c *Context) deliverAgain(q *reading, g *group, to *consumer, from event.St
 		if err != nil {
 			return err
 		}
-		d.time, d.count = c.Now, d.count+1
+		d.time = c.Now
+		d.countDelivery()
 		if err := c.deliver(g, to, id, &d); err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func runXPending(c *Context) error {
 	}
 	var of *consumer
 	if at+3 < n {
-		if of, err = c.consumer(g, c.Args[at+3], false); err != nil || of == nil {
+		if of, err = c.consumer(g, c.Args[at+3], false); err != nil || of == nil || of.hidden() {
 			c.Reply.Array(0)
 			return err
 		}
@@ -109,7 +109,7 @@ func (c *Context) replyPending(g *group, of *consumer, from, to event.StreamID, 
 			c.Reply.Array(4)
 			c.replyID(d.id)
 			c.Reply.Bulk(d.consumer)
-			c.Reply.Int(max(c.Now-d.time, 0))
+			c.Reply.Int(d.idle(c.Now))
 			c.Reply.Int(d.count)
 		}
 	}
@@ -172,7 +172,9 @@ func (c *Context) ownDeliveries(g *group, of *consumer, from, to event.StreamID,
 func (c *Context) consumers(g *group) (all []*consumer, err error) {
 	prefix := g.consumersSub()
 	err = c.View.Elements(g.s.key, &g.s.Meta, prefixed(prefix), func(sub []byte, e *Element) bool {
-		all = append(all, parseConsumer(c.hold(sub[len(prefix):]), &streamRow{value: e.Value}))
+		if one := parseConsumer(c.hold(sub[len(prefix):]), &streamRow{value: e.Value}); !one.hidden() {
+			all = append(all, one)
+		}
 		return true
 	})
 	return all, err

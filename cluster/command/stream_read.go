@@ -58,6 +58,10 @@ func (c *Context) xrange(first, last int, reverse bool) error {
 // replyEntry replies an entry: its id, and its fields and values.
 func (c *Context) replyEntry(id event.StreamID, value []byte) {
 	c.Reply.Array(2)
+	c.replyIDAndFields(id, value)
+}
+
+func (c *Context) replyIDAndFields(id event.StreamID, value []byte) {
 	c.replyID(id)
 	n := 0
 	for rest := value; len(rest) > 0; n++ {
@@ -229,8 +233,10 @@ type reading struct {
 	count           int64 // 0: no limit
 	block           int64 // in ms; 0 waits without a limit, a negative value doesn't wait
 	group, consumer []byte
-	noAck           bool
-	anyType         bool // a key of another type counts as absent
+	noAck, claims   bool
+	// minIdle is the argument of CLAIM. nextIdle is the time until a further entry is that idle, or 0. Both are ms.
+	minIdle, nextIdle int64
+	anyType           bool // a key of another type counts as absent
 
 	latest      *stream // that streamOf returned, for keys[at]
 	at          int
@@ -296,6 +302,16 @@ func parseReading(args [][]byte) (q reading, problem string) {
 			}
 			q.group, q.consumer = args[i+1], args[i+2]
 			i += 2
+		case equalFold(args[i], "claim") && more > 0:
+			i++
+			switch q.minIdle, q.claims = ParseInt(args[i]); {
+			case !grouped:
+				return q, "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."
+			case !q.claims:
+				return q, "ERR min-idle-time is not an integer or out of range"
+			case q.minIdle < 0:
+				return q, "ERR min-idle-time must be a positive integer"
+			}
 		case equalFold(args[i], "noack") && more > 0:
 			if !grouped {
 				return q, errStreamNoAck

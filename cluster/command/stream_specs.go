@@ -4,7 +4,7 @@ package command
 // XRANGE itself if a key names a partition's change events (see stream_cdc.go), and
 // stream_feed.go has their consumer groups.
 var streams = []*Spec{
-	{Name: "xadd", Syntax: "key [NOMKSTREAM@6.2.0] [trim=(strategy=(MAXLEN|MINID@6.2.0) [operator=(equal==|approximately=~)] threshold [LIMIT count@6.2.0])] id-selector=(auto-id=*|id) data=(field value)...",
+	{Name: "xadd", Syntax: "key [NOMKSTREAM@6.2.0] [condition=(KEEPREF|DELREF|ACKED)@8.2.0] [trim=(strategy=(MAXLEN|MINID@6.2.0) [operator=(equal==|approximately=~)] threshold [LIMIT count@6.2.0])] id-selector=(auto-id=*|id) data=(field value)...",
 		Arity: -5, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXAdd,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RW update", KeyNotes: "UPDATE instead of INSERT because of the optional trimming feature",
 		Summary: "Appends an entry to a stream, and makes the stream if it doesn't exist.", Since: "5.0.0", Group: "stream",
@@ -37,7 +37,11 @@ var streams = []*Spec{
 		Arity: -6, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXAckDel,
 		KeyAccess: "RW update delete", Summary: "Marks entries as processed by a group and removes them.",
 		Since: "8.2.0", Group: "stream", Complexity: deletionComplexity},
-	{Name: "xtrim", Syntax: "key trim=(strategy=(MAXLEN|MINID@6.2.0) [operator=(equal==|approximately=~)] threshold [LIMIT count@6.2.0])",
+	{Name: "xnack", Syntax: "key group mode=(SILENT|FAIL|FATAL) ids=IDS (numids:integer id...) [RETRYCOUNT count] [FORCE]",
+		Arity: -7, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXNack,
+		KeyAccess: "RW update", Summary: "Gives pending entries back, so that any consumer can claim them at once.",
+		Since: "8.8.0", Group: "stream", Complexity: "O(1) for each entry"},
+	{Name: "xtrim", Syntax: "key trim=(strategy=(MAXLEN|MINID@6.2.0) [operator=(equal==|approximately=~)] threshold [LIMIT count@6.2.0]) [condition=(KEEPREF|DELREF|ACKED)@8.2.0]",
 		Arity: -4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXTrim,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RW delete",
 		Summary: "Removes the oldest entries of a stream.", Since: "5.0.0", Group: "stream", Complexity: "O(N), N being the entries removed"},
@@ -63,7 +67,7 @@ var streams = []*Spec{
 			Arity: -5, Flags: Write, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupSetID,
 			KeyAccess: "RW update", Summary: "Sets the id up to which a group has read.", Since: "5.0.0", Group: "stream", Complexity: "O(1)"},
 	}},
-	mayWait(&Spec{Name: "xreadgroup", Syntax: "group-block=GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [NOACK] streams=STREAMS (key... id...)",
+	mayWait(&Spec{Name: "xreadgroup", Syntax: "group-block=GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer@8.4.0] [NOACK] streams=STREAMS (key... id...)",
 		Arity: -7, Flags: Write | Blocking | MovableKeys | ManyRows, Scope: ScopeKeys, Run: runXReadGroup, MoreKeys: xreadKeys,
 		KeySpecs: []KeySpec{{Access: readAccess, Keyword: "STREAMS", From: 4, Last: -1, Limit: 2}},
 		Summary:  "Delivers entries to a consumer of a group, and may wait for some.", Since: "5.0.0", Group: "stream",

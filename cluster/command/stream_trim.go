@@ -26,6 +26,9 @@ type trimming struct {
 // trim removes the entries that t names, up to a page, and returns how many. more says that others
 // are left: see trimAgain.
 func (c *Context) trim(s *stream, t *trimOptions) (removed int64, more bool, err error) {
+	if t.rule > keepReferences && (t.maxLen || t.minID) {
+		return c.trimReferenced(s, t)
+	}
 	w := trimming{trimOptions: t, s: s, size: 1}
 	if t.about {
 		w.size = nodeEntries

@@ -35,7 +35,7 @@ func BlockAt(args [][]byte) (at int) {
 		case equalFold(args[i], "block"):
 			at = i + 1
 			i++
-		case equalFold(args[i], "count"):
+		case equalFold(args[i], "count"), equalFold(args[i], "claim"):
 			i++
 		case equalFold(args[i], "group"):
 			i += 2

@@ -18,10 +18,10 @@ const (
 // zsetCombines are the commands that combine sorted sets. They also accept plain sets, whose
 // members have the score 1.
 var zsetCombines = []*Spec{
-	{Name: "zunion", Syntax: "numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX)] [WITHSCORES]",
+	{Name: "zunion", Syntax: "numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
 		Arity: -3, Flags: ReadOnly | ManyRows | MovableKeys, NumKeys: 1, Scope: ScopeKeys, Run: runZUnion,
 		KeyAccess: "RO access", Summary: "Returns the union of sorted sets.", Since: "6.2.0", Group: "sorted-set", Complexity: zunionComplexity},
-	{Name: "zinter", Syntax: "numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX)] [WITHSCORES]",
+	{Name: "zinter", Syntax: "numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
 		Arity: -3, Flags: ReadOnly | ManyRows | MovableKeys, NumKeys: 1, Scope: ScopeKeys, Run: runZInter,
 		KeyAccess: "RO access", Summary: "Returns the intersection of sorted sets.", Since: "6.2.0", Group: "sorted-set", Complexity: zinterComplexity},
 	{Name: "zdiff", Syntax: "numkeys key... [WITHSCORES]",
@@ -30,11 +30,11 @@ var zsetCombines = []*Spec{
 	{Name: "zintercard", Syntax: "numkeys key... [LIMIT limit]",
 		Arity: -3, Flags: ReadOnly | ManyRows | MovableKeys, NumKeys: 1, Scope: ScopeKeys, Run: runZInterCard,
 		KeyAccess: "RO access", Summary: "Counts the intersection of sorted sets, up to a limit.", Since: "7.0.0", Group: "sorted-set", Complexity: zinterComplexity},
-	{Name: "zunionstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX)]",
+	{Name: "zunionstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)]",
 		Arity: -4, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, NumKeys: 2, Scope: ScopeKeys, Run: runZUnionStore,
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, NumKeys: true}},
 		Summary:  "Stores the union of sorted sets.", Since: "2.0.0", Group: "sorted-set", Complexity: zunionComplexity},
-	{Name: "zinterstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX)]",
+	{Name: "zinterstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)]",
 		Arity: -4, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, NumKeys: 2, Scope: ScopeKeys, Run: runZInterStore,
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, NumKeys: true}},
 		Summary:  "Stores the intersection of sorted sets.", Since: "2.0.0", Group: "sorted-set", Complexity: zinterComplexity},
@@ -97,6 +97,7 @@ type zsource struct {
 	key    []byte
 	row    row
 	weight float64
+	counts bool // AGGREGATE COUNT: each member has the score 1
 }
 
 func (s *zsource) size() uint64 {
@@ -108,7 +109,7 @@ func (s *zsource) size() uint64 {
 
 // score returns a member's score before it is weighted.
 func (s *zsource) score(e *Element) float64 {
-	if s.row.Type == event.TypeSet {
+	if s.row.Type == event.TypeSet || s.counts {
 		return 1
 	}
 	return e.Score

@@ -92,8 +92,11 @@ func (q *zcombine) weights(args [][]byte) (problem string) {
 }
 
 func (q *zcombine) aggregateBy(word []byte) (problem string) {
+	for i := range q.sources {
+		q.sources[i].counts = equalFold(word, "count")
+	}
 	switch {
-	case equalFold(word, "sum"):
+	case equalFold(word, "sum"), equalFold(word, "count"):
 		q.aggregate = aggregateSum
 	case equalFold(word, "min"):
 		q.aggregate = aggregateMin

@@ -28,7 +28,7 @@ var zsetCounts = []*Spec{
 	{Name: "zrandmember", Syntax: "key [options=(count [WITHSCORES])]",
 		Arity: -2, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZRandMember,
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access",
-		Summary: "Returns random members of a sorted set.", Since: "6.2.0", Group: "sorted-set", Complexity: "O(N), N being the ranks up to the last member drawn"},
+		Summary: "Returns random members of a sorted set.", Since: "6.2.0", Group: "sorted-set", Complexity: randomComplexity},
 }
 
 func runZCount(c *Context) error { return c.zcount(&zquery{by: byScore, limit: -1}) }

@@ -64,6 +64,11 @@ func (c *Context) randomOptions(word string) (n int64, with, ok bool) {
 // replyRepeated replies n random members, each drawn from the whole set.
 func (c *Context) replyRepeated(r *row, n int64, withScores bool) error {
 	c.scoredHead(n, withScores)
+	if sample := c.sampler(r, uint64(n)); sample != nil {
+		return c.repeatSampled(sample, uint64(n), func(member []byte, e *Element) {
+			c.replyScored(e.Score, member, withScores)
+		})
+	}
 	d := c.drawing()
 	drawn := make([]uint64, min(n, randomPage))
 	for ; n > 0; n -= int64(len(drawn)) {

@@ -54,8 +54,10 @@ func (c *Context) zsetRemove(key []byte, r *row, run *zrun, show func(score floa
 		}
 		return err
 	}
+	// Each page begins at the last member of the page before. From the run's start it would walk over all that
+	// were removed.
+	some := *run
 	for left := run.limit; left > 0; left -= page {
-		some := *run
 		some.limit = min(left, page)
 		if err := c.removePage(key, r, &some, show); err != nil {
 			return err
@@ -70,6 +72,7 @@ func (c *Context) zsetRemove(key []byte, r *row, run *zrun, show func(score floa
 	return nil
 }
 
+// removePage removes the members of a run, and makes the run begin where it has ended.
 func (c *Context) removePage(key []byte, r *row, run *zrun, show func(score float64, member []byte)) error {
 	m := c.change(event.OpZRem, key, r)
 	err := c.visitRun(key, r, run, func(score float64, member []byte) bool {
@@ -79,6 +82,10 @@ func (c *Context) removePage(key []byte, r *row, run *zrun, show func(score floa
 	})
 	if err = cmp.Or(err, c.Reply.Err()); err != nil {
 		return err
+	}
+	if n := len(m.Elements); n > 0 {
+		run.in.Skip = 0
+		run.begin(&ScoreKey{Score: m.Elements[n-1].Was, Member: m.Elements[n-1].Sub})
 	}
 	for i := range m.Elements {
 		e, _, err := c.element(key, r, m.Elements[i].Sub)

@@ -46,6 +46,7 @@ type applier struct {
 	compaction compaction
 
 	// Any goroutine may use the following fields without a lock.
+	rankingsDue    atomic.Bool // see tendRankingsSoon
 	applied        atomic.Uint64
 	history        atomic.Uint64 // the id of the state's history; 0 while the store is late
 	readable       atomic.Uint64 // index up to which reads may find entries; ahead of applied while they are written

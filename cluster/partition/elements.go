@@ -82,8 +82,3 @@ func (v *flightView) Element(key []byte, m *event.Meta, sub []byte) (e command.E
 	}
 	return e, ok, err
 }
-
-// Elements implements command.View.
-func (v *flightView) Elements(key []byte, m *event.Meta, in command.Range, visit func([]byte, *command.Element) bool) error {
-	return v.elements(key).Elements(key, m, in, visit)
-}

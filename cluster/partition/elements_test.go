@@ -438,7 +438,7 @@ func TestTornReadIsNoticed(t *testing.T) {
 			f.end(true)
 		}
 	}
-	v := &stateView{store: f.r.store}
+	v := &stateView{applier: &f.r.applier, store: f.r.store}
 	meta, _, err := v.Meta(key)
 	check(t, err)
 	if _, ok, err := v.Element(key, &meta, []byte("b")); ok || err != nil {

@@ -206,7 +206,9 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		return
 	}
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
+	ld.evaluator.walks.evaluating = true
 	ctx, err := ld.evaluator.evaluate(l, req, b)
+	ld.evaluator.walks.end()
 	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own
 	if emitted == 0 {
 		b.whole, b.flushed = false, false

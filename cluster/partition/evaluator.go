@@ -27,6 +27,7 @@ type evaluator struct {
 	scripts scripts
 	older   older
 	memo    memo
+	walks   walks
 }
 
 // memo is what evaluations remember during one term. It is replaced as a whole when the term ends.

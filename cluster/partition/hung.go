@@ -29,6 +29,7 @@ const (
 // storeCalls shows other goroutines whether the store is being waited for.
 type storeCalls struct {
 	writes   atomic.Uint64 // odd during a write
+	written  atomic.Int64  // bytes of the last write
 	flushing atomic.Int32
 	flushes  atomic.Uint64 // that have ended
 
@@ -49,6 +50,7 @@ type hang struct {
 // write writes the pending rows. The replica's goroutine calls it.
 func (a *applier) write() error {
 	c := &a.calls
+	c.written.Store(int64(a.apply.Len()))
 	c.writes.Add(1)
 	err := a.apply.Commit()
 	c.standIn.Lock()
@@ -58,15 +60,16 @@ func (a *applier) write() error {
 }
 
 // StoreCalls returns a number for the write to the store that is under way, and one for its flushes. A
-// number is 0 if there is no such call, and changes when the call ends. StoreCalls never waits.
-func (a *applier) StoreCalls() (write, flush uint64) {
+// number is 0 if there is no such call, and changes when the call ends. bytes is the size of the write. StoreCalls
+// never waits.
+func (a *applier) StoreCalls() (write, flush uint64, bytes int64) {
 	if n := a.calls.writes.Load(); n%2 == 1 {
-		write = n
+		write, bytes = n, a.calls.written.Load()
 	}
 	if a.calls.flushing.Load() > 0 {
 		flush = a.calls.flushes.Load() + 1
 	}
-	return write, flush
+	return write, flush, bytes
 }
 
 // DiskHangs is called several times a second while the node's disk hangs, and DiskWorks after that, by

@@ -117,6 +117,9 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 			return err
 		}
 	}
+	if r.rankingsDue.Load() {
+		r.tendRankings(time.Now())
+	}
 	if err := r.expirer.expireMore(); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (r *Replica) readApplied(req *command.Request) bool {
 	}
 	rd := readers.Get().(*reader)
 	defer readers.Put(rd)
-	rd.view.store = r.store
+	rd.view.applier, rd.view.store = &r.applier, r.store
 	c := &rd.ctx
 	c.Spec, c.Args, c.Reply, c.View, c.Tx = req.Spec, req.Args, &req.Reply, &rd.view, nil
 	if req.Spec.Flags&command.OnIndex != 0 {

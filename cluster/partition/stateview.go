@@ -11,9 +11,10 @@ import (
 // stateView reads applied state for one read command. Without a snapshot, each row is as it is at
 // the moment of its read.
 type stateView struct {
-	store *store.Store
-	snap  *store.Snapshot
-	buf   []byte
+	applier *applier
+	store   *store.Store
+	snap    *store.Snapshot
+	buf     []byte
 }
 
 // errTorn is returned by a stateView without a snapshot if it may have read rows of different
@@ -65,14 +66,6 @@ func (v *stateView) Element(key []byte, m *event.Meta, sub []byte) (e command.El
 		err = errTorn
 	}
 	return e, false, err
-}
-
-// Elements implements command.View.
-func (v *stateView) Elements(key []byte, m *event.Meta, in command.Range, visit func([]byte, *command.Element) bool) error {
-	if v.snap == nil {
-		return errTorn
-	}
-	return v.snap.Elements(key, m, in, visit)
 }
 
 // needsSnapshot reports whether a command reads more of a key than one row and one element, or

@@ -178,3 +178,17 @@ func TestEmptyReadCreatesTheConsumer(t *testing.T) {
 		m.equalsItsLog()
 	})
 }
+
+// No write wakes a reader that waits for a pending entry to become idle.
+func TestWaitingReaderClaimsAnIdleEntry(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newCluster(t, 1, nil).leader()
+		m.runLines("xadd s 1-1 f v;xgroup create s g 0;xreadgroup group g dead streams s >")
+		start := time.Now()
+		reply := m.streamWaiter("xreadgroup group g c block 9000 claim 2000 streams s >", false, 1)()
+		if took := time.Since(start); !strings.Contains(reply, "1-1") || took.Round(time.Second) != 2*time.Second {
+			t.Errorf("got %q after %v, want the entry after 2s", reply, took)
+		}
+		m.nothingLeft()
+	})
+}

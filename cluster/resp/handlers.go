@@ -22,6 +22,7 @@ var (
 		"acl|cat": aclCat, "acl|genpass": aclGenPass,
 		"readonly": inCluster(setReadonly), "readwrite": inCluster(setReadonly),
 		"client|id": clientID, "client|getname": clientGetName, "client|setname": clientSetName, "client|setinfo": clientSetInfo,
+		"client|capa":     func(_ *session, r *command.Reply, _ [][]byte) { r.OK() },
 		"client|no-evict": clientNoEvict, "client|no-touch": clientNoTouch,
 		"client|unblock": clientUnblock, "client|pause": clientPause, "client|unpause": clientUnpause,
 		"config|get": configGet, "config|set": configSet, "config|resetstat": configResetStat, "lastsave": lastSave,

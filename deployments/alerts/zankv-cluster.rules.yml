@@ -391,6 +391,15 @@ groups:
           summary: "A member of etcd is down"
           action: "zankv etcd members names it. Start it. If it has lost its disk, run zankv etcd replace first."
 
+      - alert: ZanKVSlowCommand
+        expr: max by (partition) (zankv_health_finding{code="slow-command"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Long commands hold up the writes to {{ $labels.partition }}"
+          action: "SLOWLOG GET shows the command and its client. Let it handle fewer elements at a time."
+
       - alert: ZanKVEtcdUnasked
         expr: max by (code) (zankv_health_finding{code="etcd-unasked"}) > 0
         for: 1h

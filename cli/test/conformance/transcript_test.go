@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ import (
 var recording = flag.Bool("record", false, "first record the transcripts in testdata from the server of -current")
 
 // TestTranscripts covers the commands that are newer than Debian's redis-server, with the recorded
-// replies of a current Redis.
+// replies of a current Redis. valkey.txt has those of Valkey.
 //
 // A transcript is a file in testdata whose first line is "flushdb". After each command line comes its
 // reply, quoted. "flushdb" begins a new case. To add a command line, leave its reply out and run
@@ -36,7 +37,8 @@ func TestTranscripts(t *testing.T) {
 		found = true
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-			if *recording {
+			ofValkey := filepath.Base(name) == "valkey.txt"
+			if *recording && ofValkey == strings.HasPrefix(filepath.Base(*currentServer), "valkey") {
 				lines = record(t, name, lines)
 			}
 			replay(t, newLayer(t, false), lines)
@@ -57,10 +59,22 @@ func replay(t *testing.T, ours Target, lines []string) {
 			history = ""
 		}
 		history += lines[i] + "\n"
-		if got := strconv.Quote(string(ours.Do(commandtest.Words(lines[i])...))); got != lines[i+1] {
+		if got := transcribe(ours, lines[i]); got != lines[i+1] {
 			t.Errorf("got %s, want %s, after\n%s", got, lines[i+1], history)
 		}
 	}
+}
+
+// sinceEpoch matches the idle time of a released stream entry.
+var sinceEpoch = regexp.MustCompile(`:\d{13}\r\n:`)
+
+// transcribe returns the quoted reply to a command line.
+func transcribe(to Target, line string) string {
+	reply := string(to.Do(commandtest.Words(line)...))
+	if strings.Contains(line, " claim ") {
+		reply = sinceEpoch.ReplaceAllString(reply, ":NOW\r\n:")
+	}
+	return strconv.Quote(reply)
 }
 
 func isReply(line string) bool { return strings.HasPrefix(line, `"`) }
@@ -74,7 +88,7 @@ func record(t *testing.T, name string, lines []string) (recorded []string) {
 	redis := Dial(t, startRedis(t, *currentServer))
 	for _, line := range lines {
 		if line != "" && !isReply(line) {
-			recorded = append(recorded, line, strconv.Quote(string(redis.Do(commandtest.Words(line)...))))
+			recorded = append(recorded, line, transcribe(redis, line))
 		}
 	}
 	if err := os.WriteFile(name, []byte(strings.Join(recorded, "\n")+"\n"), 0o644); err != nil {

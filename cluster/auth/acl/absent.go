@@ -12,8 +12,8 @@ import (
 // absent has the categories, commands and subcommands of Redis 8.8 and its bundled modules that ZanKV lacks.
 var absent = withPrefixes(map[string]string{
 	"@": `array bloom cms cuckoo tdigest timeseries topk`,
-	"": `asking failover hotkeys increx lolwut migrate pfdebug pfselftest restore-asking trimslots
-		xcfgset xidmprecord xnack
+	"": `asking failover hotkeys lolwut migrate pfdebug pfselftest restore-asking trimslots
+		xcfgset xidmprecord
 		arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext
 		arop arring arscan arseek arset
 		vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim`,

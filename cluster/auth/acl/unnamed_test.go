@@ -75,7 +75,7 @@ var keyless = map[string]string{
 		"subscribe unsubscribe psubscribe punsubscribe publish " +
 		"acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|list acl|setuser acl|users acl|whoami " +
 		"acl|save acl|load slowlog|len slowlog|reset " +
-		"client|caching client|getname client|getredir client|id client|info client|kill client|list " +
+		"client|caching client|capa client|getname client|getredir client|id client|info client|kill client|list " +
 		"client|no-evict client|no-touch client|pause client|reply client|setinfo client|setname " +
 		"client|trackinginfo client|unblock client|unpause " +
 		"cluster|info cluster|keyslot cluster|myid cluster|nodes cluster|replicas cluster|shards cluster|slaves " +

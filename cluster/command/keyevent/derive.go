@@ -167,7 +167,7 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 			removed++
 		case entry && id != event.StreamID{}:
 			added++
-		case e.Sub[0] == consumerRow && !e.Exists && len(e.Value) > 0:
+		case e.Sub[0] == consumerRow && !e.Exists && len(e.Value) > 0 && m.Command != "xnack":
 			d.visit(Stream, "xgroup-createconsumer", m.Key)
 		case e.Sub[0] == by.removes && len(e.Value) == 0:
 			gone = true

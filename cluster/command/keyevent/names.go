@@ -38,7 +38,8 @@ type naming struct {
 // commands has the commands whose notifications aren't named by the operation.
 var commands = map[string]naming{
 	"append": {change: "append"}, "setrange": {change: "setrange"}, "bitop": {change: "set"},
-	"incr": {change: "incrby"}, "decr": {change: "incrby"}, "incrby": {change: "incrby"}, "decrby": {change: "incrby"},
+	"increx": {change: "incrby"},
+	"incr":   {change: "incrby"}, "decr": {change: "incrby"}, "incrby": {change: "incrby"}, "decrby": {change: "incrby"},
 	"incrbyfloat": {change: "incrbyfloat"}, "pfadd": {change: "pfadd"}, "pfmerge": {change: "pfadd"},
 	"setbit": {change: "setbit"}, "bitfield": {change: "setbit"}, "msetex": {expiryFirst: true},
 

@@ -114,7 +114,8 @@ func (r *Replica) conditions(p *Picture) (all []Finding) {
 		add(CommitStuck, Critical, patienceProgress, r.Commit, fmt.Sprintf("%d writes to %s wait, and no majority confirms them", r.Last-r.Commit, r.Partition),
 			"its other replicas answer, but store nothing: check their disks, their findings and their logs")
 	}
-	if r.Commit > r.Applied {
+	all = append(all, r.Long.conditions(r.Partition, p.Node)...)
+	if r.Commit > r.Applied && !r.Long.Running {
 		add(ApplyStuck, Critical, patienceProgress, r.Applied, fmt.Sprintf("the replica of %s on %s applies nothing, and %d entries wait", r.Partition, p.node(p.Node), r.Commit-r.Applied),
 			"its store takes no writes: check the node's disk, zankv_engine_compaction_pending_bytes and its log")
 	}

@@ -70,6 +70,8 @@ type Replica struct {
 	// background errors.
 	WriteStopped bool
 	EngineErrors uint64
+	// Long is a write that holds up the partition, or has just done so. Its Name is empty if there is none.
+	Long LongCommand
 	// Followers are the other replicas, if this one leads.
 	Followers []Follower
 }

@@ -26,8 +26,8 @@ const (
 	// An operation hangs after two election timeouts, but not before leastHang. After half of that time
 	// the disk is strained.
 	leastHang = 2 * time.Second
-	// slowestLog is the rate, in bytes a second, at which a large write to the log may proceed. Other
-	// operations may have to wait for it, so all get that much more time.
+	// slowestLog is the rate, in bytes a second, at which a large write to the log or a store may proceed.
+	// Other operations may have to wait for it, so all get that much more time.
 	slowestLog = 10 << 20
 	// A flush writes much, and waits for the flushes of other stores. It gets flushFactor times as long.
 	flushFactor = 30
@@ -86,7 +86,7 @@ type paceJudge struct {
 	unfitUntil    time.Duration
 }
 
-// judge takes the next look. logBytes is the size of the write to the log that is under way.
+// judge takes the next look. logBytes is the size of the largest write that is under way.
 func (j *paceJudge) judge(running []operation, logBytes int64) (v verdict) {
 	j.now += paceEvery
 	oldest, age := j.oldest(running)
@@ -217,7 +217,7 @@ func (lt *Latency) Run(ctx context.Context) error {
 	}
 }
 
-// operations returns the operations that wait for the disk, and the size of the write to the log.
+// operations returns the operations that wait for the disk, and the size of the largest write.
 func (lt *Latency) operations() (all []operation, logBytes int64) {
 	add := func(op operation) {
 		if op.number != 0 {
@@ -232,7 +232,8 @@ func (lt *Latency) operations() (all []operation, logBytes int64) {
 	add(operation{what: "a write to the file " + probeFile, number: lt.probe.running()})
 	add(operation{what: "the query for free space", number: lt.o.Space.statfs.running()})
 	for _, r := range lt.o.Table.All {
-		write, flush := r.StoreCalls()
+		write, flush, bytes := r.StoreCalls()
+		logBytes = max(logBytes, bytes)
 		add(operation{what: "a write", partition: r.Name(), number: write})
 		add(operation{what: "a flush", partition: r.Name(), number: flush, flush: true})
 	}

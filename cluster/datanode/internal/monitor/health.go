@@ -269,6 +269,12 @@ func (m *Health) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState
 		}
 		one := health.Replica{Namespace: ns.Config.Name, Partition: r.Name(), Applied: r.Applied()}
 		one.WriteStopped, one.EngineErrors = m.stores[r.Name()].stopped, m.stores[r.Name()].errors
+		if c, ok := r.LongCommand(); ok {
+			one.Long = health.LongCommand(c)
+			if ns.Config.Password != "" { // anybody may read findings
+				one.Long.Key = ""
+			}
+		}
 		lead := r.Leadership()
 		if g := byID[ns.Meta.GroupID(int(r.Partition()))]; g != nil {
 			lead, one.Last, one.Commit, one.LostHistory = g.Leadership, g.Last, g.Commit, g.Rejoining

@@ -1,0 +1,30 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// SlowCommand means that the evaluation of one write has held up a partition for seconds.
+const SlowCommand Code = "slow-command"
+
+// LongCommand is such a write. Key is empty if it must not be shown.
+type LongCommand struct {
+	Name, Key string
+	Took      time.Duration
+	Running   bool
+}
+
+func (c *LongCommand) conditions(partition string, node uint64) []Finding {
+	if c.Name == "" {
+		return nil
+	}
+	what := strings.ToUpper(c.Name)
+	if c.Key != "" {
+		what += fmt.Sprintf(" on the key %q", c.Key)
+	}
+	return []Finding{{Code: SlowCommand, Severity: Warning, Partition: partition, Node: node,
+		Reason: fmt.Sprintf("%s has held up the writes to %s for %s", what, partition, c.Took.Round(time.Second)),
+		Action: "SLOWLOG GET shows the command and its client. Let it handle fewer elements at a time"}}
+}
