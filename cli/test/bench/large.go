@@ -10,7 +10,7 @@ import (
 )
 
 // The sections that need Kvrocks.
-const largeName, largeMemoryName = "kvrocks", "kvrocks-memory"
+const largeName, largeMemoryName, sustainedName = "kvrocks", "kvrocks-memory", "kvrocks-sustained"
 
 // largeData is a set of keys, with the aim for SET against a Kvrocks that doesn't sync.
 type largeData struct {
@@ -53,7 +53,20 @@ func largeSections(o *Options) []Section {
 	}
 	usual.addLarge(usualStores)
 	equal.addLarge(equalStores)
-	return []Section{usual, equal}
+	return []Section{usual, equal, sustainedSection(o)}
+}
+
+// sustainedSection writes for long enough that compactions must keep up: a minute with the default --each.
+func sustainedSection(o *Options) Section {
+	s := Section{Name: sustainedName, About: "the same with writes that last a minute"}
+	data := keyload.Data{Keys: 4 * o.Keys / 10, ValueBytes: 4 << 10}
+	ours := &largeStore{o: o, name: "sustained", server: &raftGroup{o: o, nodes: 1}, data: data}
+	theirs := &largeStore{o: o, name: "kvrocks-sustained", server: &kvrocksServer{o: o}, data: data}
+	const pipeline = 16
+	of, over := ours.measurement(largeLongSet, pipeline), theirs.measurement(largeLongSet, pipeline)
+	s.compareLoads("4 KiB: SET, pipeline 16, /s", of, over, 0)
+	s.addLarge([]*largeStore{ours, theirs})
+	return s
 }
 
 // addLarge adds the servers of some stores, and fills them before the first round.
@@ -74,12 +87,16 @@ func (s *Section) addLarge(stores []*largeStore) {
 func (s *Section) compareLarge(what string, op largeOp, ours, theirs *largeStore, rate aims) {
 	for i, pipeline := range durablePipelines {
 		of, over := ours.measurement(op, pipeline), theirs.measurement(op, pipeline)
-		s.addOnce(over, of)
-		row := func(what, sample string) Row { return Row{What: what, Of: of.Name + sample, Over: over.Name + sample} }
-		throughput := row(fmt.Sprintf("%s, pipeline %d, /s", what, pipeline), ".rps")
-		throughput.AtLeast = rate[i]
-		s.Rows = append(s.Rows, throughput, row("  CPU time, µs", ".us"), row("  99th percentile, ms", ".p99ms"))
+		s.compareLoads(fmt.Sprintf("%s, pipeline %d, /s", what, pipeline), of, over, rate[i])
 	}
+}
+
+func (s *Section) compareLoads(what string, of, over Measurement, atLeast float64) {
+	s.addOnce(over, of)
+	row := func(what, sample string) Row { return Row{What: what, Of: of.Name + sample, Over: over.Name + sample} }
+	throughput := row(what, ".rps")
+	throughput.AtLeast = atLeast
+	s.Rows = append(s.Rows, throughput, row("  CPU time, µs", ".us"), row("  99th percentile, ms", ".p99ms"))
 }
 
 func (s *Section) compareSizes(what string, ours, theirs *largeStore, tables float64) {

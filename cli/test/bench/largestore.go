@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -32,12 +33,14 @@ type largeOp struct {
 	name        string
 	write, cold bool
 	turn        int
+	lasts       int // as a multiple of Options.Each
 }
 
 var (
-	largeGet     = largeOp{"get", false, false, turnLarge}
-	largeSet     = largeOp{"set", true, false, turnLarge + 1}
-	largeColdSet = largeOp{"cold-set", true, true, turnLarge + 1}
+	largeGet     = largeOp{"get", false, false, turnLarge, 1}
+	largeSet     = largeOp{"set", true, false, turnLarge + 1, 1}
+	largeLongSet = largeOp{"long-set", true, false, turnLarge + 1, 30}
+	largeColdSet = largeOp{"cold-set", true, true, turnLarge + 1, 1}
 )
 
 // largeStore is a server with its data.
@@ -61,8 +64,9 @@ func (s *largeStore) fill(ctx context.Context) error {
 // measurement runs one load. Its CPU time includes the compactions that follow.
 func (s *largeStore) measurement(op largeOp, pipeline int) Measurement {
 	name := fmt.Sprintf("%s.%s.p%d", s.name, op.name, pipeline)
-	load := keyload.Load{Data: s.data, Write: op.write, Clients: durableClients, Pipeline: pipeline, Duration: s.o.Each}
-	return Measurement{Name: name, Turn: op.turn, Run: func(ctx context.Context) (Samples, error) {
+	load := keyload.Load{Data: s.data, Write: op.write, Clients: durableClients, Pipeline: pipeline}
+	load.Duration = time.Duration(op.lasts) * s.o.Each
+	return Measurement{Name: name, Turn: op.turn, Longer: load.Duration, Run: func(ctx context.Context) (Samples, error) {
 		if err := s.prepare(ctx, op); err != nil {
 			return nil, err
 		}

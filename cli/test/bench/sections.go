@@ -5,6 +5,7 @@ import "strconv"
 // The turns of a round before and after those of the loads; see turnOf.
 const (
 	turnDisk     = -1
+	turnCosts    = 90 // and the next
 	turnLarge    = 92 // and the next two
 	turnDurable  = 95
 	turnIndex    = 96
@@ -115,6 +116,7 @@ func allSections(o *Options) []Section {
 		scriptsSection(o, redis, one),
 		publishSection(o, redis, one),
 		typesSection(o, redis, one),
+		costsSection(o, redis, one),
 		streamsSection(o, redis, one),
 		multiSection(o, redis, one),
 		statsSection(o, one),
