@@ -1,7 +1,10 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 )
@@ -37,7 +40,7 @@ func (c *Context) zremRange(q *zquery) error {
 }
 
 // zsetRemove removes the members of an exact run, and calls show for each before its removal. Each
-// mutation has at most manyElements members, which bounds the memory needed.
+// mutation has at most manyElements members.
 //
 // If a run of more members than that covers the whole set, the key is deleted instead, which has no
 // cost per member. A smaller set's members are always removed one by one, even all of them. That
@@ -54,47 +57,60 @@ func (c *Context) zsetRemove(key []byte, r *row, run *zrun, show func(score floa
 		}
 		return err
 	}
-	// Each page begins at the last member of the page before. From the run's start it would walk over all that
-	// were removed.
-	some := *run
-	for left := run.limit; left > 0; left -= page {
-		some.limit = min(left, page)
-		if err := c.removePage(key, r, &some, show); err != nil {
-			return err
-		}
-		if left > page {
-			var err error
-			if r, err = c.look(key); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// removePage removes the members of a run, and makes the run begin where it has ended.
-func (c *Context) removePage(key []byte, r *row, run *zrun, show func(score float64, member []byte)) error {
-	m := c.change(event.OpZRem, key, r)
+	// All reads come before the first change, which later reads would have to merge.
+	all := make([]removed, 0, min(run.limit, page))
 	err := c.visitRun(key, r, run, func(score float64, member []byte) bool {
 		show(score, member)
-		m.Elements = append(m.Elements, event.Element{Sub: c.hold(member), Exists: true, Was: score})
+		all = append(all, removed{scored: scored{member: c.hold(member), score: score}})
 		return c.Reply.Hold(len(member))
 	})
-	if err = cmp.Or(err, c.Reply.Err()); err != nil {
-		return err
+	if err = cmp.Or(err, c.Reply.Err()); err == nil {
+		err = c.readVersions(key, r, all)
 	}
-	if n := len(m.Elements); n > 0 {
-		run.in.Skip = 0
-		run.begin(&ScoreKey{Score: m.Elements[n-1].Was, Member: m.Elements[n-1].Sub})
-	}
-	for i := range m.Elements {
-		e, _, err := c.element(key, r, m.Elements[i].Sub)
-		if err != nil {
-			return err
+	for len(all) > 0 && err == nil {
+		m, n := c.change(event.OpZRem, key, r), min(len(all), int(page))
+		for _, one := range all[:n] {
+			m.Elements = append(m.Elements, event.Element{Sub: one.member, Exists: true, Was: one.score, Prev: one.version})
 		}
-		m.Elements[i].Prev = e.Version
+		m.Count -= uint64(n)
+		if c.emitChange(m); len(all) > n {
+			r, err = c.look(key)
+		}
+		all = all[n:]
 	}
-	m.Count -= uint64(len(m.Elements))
-	c.emitChange(m)
-	return nil
+	return err
+}
+
+// removed is a member that a command removes.
+type removed struct {
+	scored
+	version event.Version
+}
+
+// readVersions reads the versions of members. If they are a large share of the set, one walk is faster than a
+// lookup for each.
+func (c *Context) readVersions(key []byte, r *row, all []removed) error {
+	const lookupCost = 8 // in steps of a walk
+	if len(all) <= c.manyElements() || uint64(len(all))*lookupCost < r.Count {
+		for i := range all {
+			e, _, err := c.element(key, r, all[i].member)
+			if err != nil {
+				return err
+			}
+			all[i].version = e.Version
+		}
+		return nil
+	}
+	// In this order the store also applies the removal faster.
+	slices.SortFunc(all, func(a, b removed) int { return bytes.Compare(a.member, b.member) })
+	err := c.View.Elements(key, &r.Meta, Range{From: all[0].member}, func(member []byte, e *Element) bool {
+		if bytes.Equal(member, all[0].member) {
+			all[0].version, all = e.Version, all[1:]
+		}
+		return len(all) > 0
+	})
+	if err == nil && len(all) > 0 {
+		err = fmt.Errorf("sorted set %.60q: member %.60q has only a score row", key, all[0].member)
+	}
+	return err
 }

@@ -36,17 +36,15 @@ const (
 	splitRows = 1 << 16
 )
 
-// load appends a row, which must follow all earlier ones. It returns the memory that this takes.
-func (b *blocks) load(sub []byte) (bytes int64) {
-	if n := len(b.counts); n == 0 || b.counts[n-1] == blockRows {
-		start := ""
-		if n > 0 {
-			start = string(sub)
-		}
-		b.starts, b.counts, bytes = append(b.starts, start), append(b.counts, 0), int64(len(start))+blockBytes
+// load appends the block that begins at an iterator's row, and moves the iterator behind it. It returns the memory
+// that this takes.
+func (b *blocks) load(it engine.Iterator, prefix []byte) (bytes int64) {
+	start := ""
+	if len(b.starts) > 0 {
+		start = string(it.Key()[len(prefix):])
 	}
-	b.counts[len(b.counts)-1]++
-	return bytes
+	b.starts, b.counts = append(b.starts, start), append(b.counts, it.Skip(blockRows, nil))
+	return int64(len(start)) + blockBytes
 }
 
 // sum builds the tree of sums. The caller holds the lock, unless nobody else knows the blocks yet.

@@ -162,13 +162,15 @@ func readRanking(from engine.Snapshot, name string, purpose RankPurpose, count u
 	} else if r.rows = new(btree.Set[string]); purpose != ForScores && deletions != nil {
 		deletions.CountDeleted()
 	}
-	for ok := it.First(); ok && r.bytes < limit; ok = it.Next() {
-		if row := it.Key()[len(prefix):]; r.blocks != nil {
-			r.bytes += r.blocks.load(row)
-		} else {
-			r.bytes += int64(len(row)) + rankRow
-			r.rows.Load(string(row))
+	for it.First(); it.Valid() && r.bytes < limit; {
+		if r.blocks != nil {
+			r.bytes += r.blocks.load(it, prefix)
+			continue
 		}
+		row := it.Key()[len(prefix):]
+		r.bytes += int64(len(row)) + rankRow
+		r.rows.Load(string(row))
+		it.Next()
 	}
 	if deletions != nil {
 		r.removed = deletions.Deleted()
