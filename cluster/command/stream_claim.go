@@ -102,6 +102,9 @@ func runXClaim(c *Context) error {
 	}
 	m.to.seen = c.Now
 	if compareIDs(m.lastID, g.last) > 0 {
+		if c.NoExpiry { // Redis 7.0 replicates each read as such a claim, without the count of read entries
+			g.advance(m.lastID)
+		}
 		g.last = m.lastID
 	}
 	start, n := len(c.Reply.Buf), 0

@@ -1,8 +1,14 @@
 package importtest
 
 import (
+	"context"
+	"net"
 	"strings"
+	"sync"
 	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 func TestRefusesToBegin(t *testing.T) {
@@ -31,47 +37,105 @@ func TestRefusesToBegin(t *testing.T) {
 	w.checkClosed(false)
 }
 
-// Each of these stops the import. --abort leaves an empty namespace that takes writes, and another import.
-func TestStopsAtCommand(t *testing.T) {
+// The keys of a command that can't be replayed are copied again, also with later commands that read them.
+func TestCopiesKeysAgain(t *testing.T) {
 	t.Parallel()
 	master := startSource(t, "--databases", "20")
 	w := newWorld(t, master.address(), 1, 2)
-	for _, c := range []struct{ commands, text string }{
-		{"RENAME a b", `"RENAME" of key "a" can't be replayed: key "b" is in another partition`},
-		{"RPOPLPUSH c d", `of key "c" can't be replayed`},
-		{"MOVE a 1", `"MOVE" of key "a" can't be replayed`},
-		{"COPY a {a}2 DB 1", `"COPY" of key "a" can't be replayed`},
-		{"SWAPDB 0 1", `"SWAPDB"`},
-		{"SET __cdc__:default:0 v", "reserved for the change stream"},
-		{"SETRANGE a 40000000 x", `"SETRANGE" of key "a" can't be replayed: ERR`},
-		{"17", `"SET" of key "k" can't be replayed: it is for database 17`},
+	fill(t, master, 1500)
+	w.start()
+	for n, commands := range []string{
+		"RENAME a b|INCR b|COPY b {b}2|INCR {b}2",
+		"RPOPLPUSH c d|RPUSH d 2|EXPIRE d 9000",
+		"MOVE a 1|COPY c c DB 2|SUNIONSTORE a large:set|RENAME large:stream b",
+		"MULTI|SET __cdc__:default:0 v|DEL __cdc__:default:0|INCR a|EXEC",
+		"MULTI|INCR a|SETRANGE big 40000000 x|DEL big|EXEC|RPUSH big 1",
 	} {
-		do(t, master.Client, "FLUSHALL|SET a 1|RPUSH c 1")
+		w.reached(master.Client, "reached")
+		if n%2 == 1 {
+			w.importer.Kill()
+		}
+		do(t, master.Client, "DEL a b c d|SET a 1|RPUSH c 1|"+commands)
+		if n%2 == 1 {
+			w.start()
+		}
+	}
+	do(t, connect(t, master.address(), 17), "MULTI|INCR k|DEL k|EXEC")
+	w.says("it is for database 17")
+	w.cutOver()
+	w.checkSaid(startsOver, false)
+	checkEqual(t, w.address(), master)
+}
+
+// An import that must stop continues once the cause is gone.
+func TestStopsAndContinues(t *testing.T) {
+	t.Parallel()
+	master := startSource(t, "--databases", "20")
+	w, far := newWorld(t, master.address(), 1, 2), connect(t, master.address(), 17)
+	// A dump is refused before any of it is loaded, and the next run takes another.
+	do(t, master.Client, "SET a 1")
+	do(t, far, "SET k v")
+	w.run("--cutover", 3, `a database above 15 (key "k" in database 17)`)
+	if n := w.target.DBSize(t.Context()).Val(); n != 0 {
+		t.Errorf("%d keys were loaded", n)
+	}
+	do(t, far, "DEL k")
+	w.start()
+	w.reached(master.Client, "reached")
+	do(t, master.Client, "SETRANGE a 40000000 x")
+	w.stops(`key "a" in database 0: a value above max_value_bytes`)
+	w.run("", 3, "it continues")
+	do(t, master.Client, "SET a 2")
+	w.start()
+	w.reached(master.Client, "reached")
+	w.checkSaid(startsOver, false)
+
+	do(t, master.Client, "SWAPDB 0 1")
+	w.stops(`"SWAPDB"`)
+	w.run("", 3, "--start-over")
+	w.checkClosed(true)
+	w.cutOver("--start-over")
+	checkEqual(t, w.address(), master)
+	w.run("--abort --no-confirm", 4, "CONFIG SET min-replicas-to-write 0")
+}
+
+func TestAbort(t *testing.T) {
+	t.Parallel()
+	master := startSource(t)
+	w := newWorld(t, master.address(), 1, 2)
+	for range 2 {
 		w.start()
 		w.reached(master.Client, "reached")
-		if c.commands == "17" {
-			do(t, connect(t, master.address(), 17), "SET k v")
-		} else {
-			do(t, master.Client, c.commands)
-		}
-		w.stops(c.text)
-		w.run("", 3, c.text, "--abort")
-		w.checkClosed(true)
+		w.importer.Kill()
 		w.run("--abort --no-confirm", 0)
 		w.checkClosed(false)
 		if n, err := w.target.DBSize(t.Context()).Result(); n != 0 || err != nil {
 			t.Fatalf("%d keys are left, %v", n, err)
 		}
 	}
+}
 
-	// A dump is refused before any of it is loaded, and the next run takes another.
-	w.run("--cutover", 3, `a database above 15 (key "k" in database 17)`)
-	if n := w.target.DBSize(t.Context()).Val(); n != 0 {
-		t.Errorf("%d keys were loaded", n)
-	}
-	do(t, connect(t, master.address(), 17), "DEL k")
-	w.cutOver()
-	checkEqual(t, w.address(), master)
+func TestDryRunWatches(t *testing.T) {
+	t.Parallel()
+	master := startSource(t)
+	replica := master.startReplica(t)
+	master.startSentinel(t)
+	w := newWorld(t, replica.address(), 1, 1)
+	fill(t, master, 21_000)
+	host, port, _ := net.SplitHostPort(startSource(t).address())
+	do(t, master.Client, "SET moved 1|MIGRATE "+host+" "+port+" moved 0 60000")
+	w.run("--dry-run", 0, "is a replica: the dump", "Sentinel watches the source", "ZanKV lacks MIGRATE")
+	ctx, stop := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for wait.For(ctx, 10*time.Millisecond) == nil {
+			master.Eval(ctx, "redis.call('rpush', 'large:list', 1) redis.call('copy', 'a', 'a', 'db', 1, 'replace')", nil)
+			master.Incr(ctx, "a")
+		}
+	})
+	w.run("--dry-run --watch 2s", 3, `"COPY" of key "a" can't be replayed`, `the large key "large:list" is busy`)
+	stop()
+	writing.Wait()
 }
 
 func TestDryRun(t *testing.T) {

@@ -255,3 +255,8 @@ func (w *world) doctor(code int, texts ...string) {
 		return err
 	})
 }
+
+func (s *source) awaitLinked(t *testing.T) {
+	t.Helper()
+	testkit.Eventually(t, "the replica has a link", func() bool { return s.info(t, "master_link_status") == "up" })
+}

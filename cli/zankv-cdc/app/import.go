@@ -33,9 +33,9 @@ const importDescription = `Follows Redis 6.2 to 8 or Valkey as a replica, and fi
 databases and function libraries. Of a Redis Cluster it follows each master. Meanwhile the namespace serves reads, and
 refuses clients' writes. The command runs until a cutover; after a break, repeat it.
 
---cutover compares both sides, stops writes at the source, and opens the namespace. If a step fails, the source takes
-writes again. Run it beside the importer, on the same machine and with the same --dir. Without a running importer it
-does the import itself. Nothing else changes the source.
+--cutover compares both sides, stops writes at the source and its replicas, and opens the namespace. If a step fails,
+the source takes writes again. Run it beside the importer, on the same machine and with the same --dir. Without a
+running importer it does the import itself. Nothing else changes the source.
 
 Examples:
    zankv-cdc import --source redis://10.0.0.9:6379 --nodes 10.0.0.1:12382 --namespace shop --dry-run
@@ -49,12 +49,14 @@ Exit codes:
    3  data or a command stops the import, PSYNC is forbidden, or the namespace has keys
    4  no such namespace; with --abort: no import
    5  the source or the cluster didn't answer, or the cutover took too long
-   6  another importer is running`
+   6  another importer is running, it has another source, or a replica was promoted`
 
 const (
 	sourcePasswordEnv = "ZANKV_SOURCE_PASSWORD"
 	// importGCPercent collects garbage less often than Go's default. The live heap is small, and all of it is new.
 	importGCPercent = 300
+	// importMemory makes up for that while the heap holds a large key.
+	importMemory = 192 << 20
 )
 
 func importCommand() *cli.Command {
@@ -74,10 +76,14 @@ func importCommand() *cli.Command {
 			&cli.StringFlag{Name: "dir", DefaultText: "~/.cache/zankv-import",
 				Usage: "`DIRECTORY` for the source's dump, and for commands that aren't applied yet"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "list what would stop the import or the application, and change nothing"},
+			&cli.DurationFlag{Name: "watch", Usage: "let --dry-run also check each master's writes for this `TIME`"},
+			&cli.BoolFlag{Name: "start-over", Usage: "replace what was imported by a new copy"},
 			&cli.BoolFlag{Name: "users", Usage: "first give the namespace the source's ACL users"},
 			&cli.BoolFlag{Name: "cutover", Usage: "end the import, and move the writers"},
 			&cli.DurationFlag{Name: "max-pause", Value: 5 * time.Second,
 				Usage: "give a cutover up when the source's writers have waited for this `TIME`"},
+			&cli.BoolFlag{Name: "writers-stopped", Usage: "let --cutover change nothing at the source: its writers are stopped"},
+			&cli.BoolFlag{Name: "without-source", Usage: "let --cutover open the copy of a source that is lost"},
 			&cli.BoolFlag{Name: "abort", Usage: "give the import up: empty the namespace, and open it"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask before --abort"},
 			jsonFlag(),
@@ -94,6 +100,9 @@ func runImport(c *cli.Context) error {
 	defer o.Cluster.Close()
 	logging.Disable() // go-redis would repeat the errors that the import reports
 	debug.SetGCPercent(importGCPercent)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(importMemory)
+	}
 	var line atomic.Pointer[func() string]
 	display := term.ShowProgress(c.App.ErrWriter, func() string {
 		if current := line.Load(); current != nil {
@@ -112,7 +121,8 @@ func runImport(c *cli.Context) error {
 		return printFindings(c, findings)
 	case c.Bool("abort"):
 		display.End()
-		if err := program.Confirm(c, "remove all that was imported into namespace "+o.Namespace+"?"); err != nil {
+		question := "remove all that was imported into namespace " + o.Namespace + ", even if the source is lost?"
+		if err := program.Confirm(c, question); err != nil {
 			return err
 		}
 		return failure.Interrupted(imports.Abort(c.Context, o))
@@ -130,7 +140,18 @@ func importOptions(c *cli.Context) (o imports.Options, err error) {
 	}
 	o = imports.Options{
 		Namespace: c.String("namespace"), Password: os.Getenv(direct.PasswordEnv), Dir: c.String("dir"),
-		Users: c.Bool("users"), Cutover: c.Bool("cutover"), MaxPause: c.Duration("max-pause"),
+		Users: c.Bool("users"), Cutover: c.Bool("cutover"), StartOver: c.Bool("start-over"), Watch: c.Duration("watch"),
+	}
+	o.MaxPause, o.WritersStopped = c.Duration("max-pause"), c.Bool("writers-stopped")
+	switch o.WithoutSource = c.Bool("without-source"); {
+	case o.Watch < 0 || o.Watch > 0 && !c.Bool("dry-run"):
+		return o, misused(c, "watch", errors.New("want a positive time, and --dry-run"))
+	case o.WithoutSource && (!o.Cutover || o.StartOver || o.WritersStopped):
+		return o, misused(c, "without-source", errors.New("it needs --cutover, and no option for a living source"))
+	case o.WritersStopped && !o.Cutover && !c.Bool("dry-run"):
+		return o, misused(c, "writers-stopped", errors.New("it needs --cutover or --dry-run"))
+	case o.StartOver && (c.Bool("dry-run") || c.Bool("abort")):
+		return o, misused(c, "start-over", fmt.Errorf("it contradicts --%s", modes[0]))
 	}
 	if o.MaxPause <= 0 {
 		return o, misused(c, "max-pause", errors.New("want a positive time"))

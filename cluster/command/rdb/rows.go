@@ -80,6 +80,7 @@ func (s *Stream) appendState(dst []byte) []byte {
 // Rows returns a stream as the store keeps it: its state, and its rows in the order of their names. ok
 // is false if two rows have the same name.
 func (s *Stream) Rows() (state []byte, rows []event.Element, ok bool) {
+	rows = make([]event.Element, 0, 1+len(s.Entries))
 	rows = append(rows, event.Element{Sub: event.StreamID{}.AppendSub(nil), Value: []byte{0}})
 	for _, e := range s.Entries {
 		var value []byte

@@ -31,15 +31,15 @@ func Abort(ctx context.Context, o Options) error {
 	case err != nil:
 		return err
 	case finished:
-		return im.finish(ctx)
+		return im.finish(ctx, rec)
 	case len(rec.Shards) == 0:
 		_ = dir.Remove() // Lock has created it
-		return failure.New(failure.NotFound, "", "no import of namespace %s is under way", o.Namespace)
+		return failure.New(failure.NotFound, "if a cutover has ended it, the source and its replicas refuse writes "+
+			"until they get CONFIG SET "+settingReplicas+" 0, and with Redis 6.2 CLIENT UNPAUSE",
+			"no import of namespace %s is under way", o.Namespace)
 	}
 	for i, s := range rec.Shards {
-		if s.Fence != nil {
-			o.Say(s.Fence.warning())
-		}
+		s.Fence.warn(o.Say)
 		rec.Shards[i].progress = progress{Copy: s.Copy} // an importer that comes in between must start over
 	}
 	rec.Spools, rec.Stopped, rec.Problem = "", true, "it is being aborted"

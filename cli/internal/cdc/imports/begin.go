@@ -46,8 +46,8 @@ func (im *importer) begin(ctx context.Context, rec record) error {
 				s.furthest = c
 			}
 		}
-		if f := s.state.get().fence; f != nil && !im.Cutover {
-			im.Say(f.warning())
+		if !im.Cutover {
+			s.state.get().fence.warn(im.Say)
 		}
 	}
 	im.Say(fmt.Sprintf("importing %s into namespace %s, which refuses clients' writes; the spool is in %s",
@@ -58,21 +58,17 @@ func (im *importer) begin(ctx context.Context, rec record) error {
 // findShards puts the source's shards into a new record. An existing one gets the source's current addresses.
 func (im *importer) findShards(ctx context.Context, rec *record) error {
 	found, info, err := source.Discover(ctx, &im.Source)
+	if note := replicaNote(im.Source.Address, info); note != "" {
+		im.Say(note)
+	}
 	if len(rec.Shards) == 0 {
 		for _, s := range found {
 			rec.Shards = append(rec.Shards, shardRecord{Shard: s})
 		}
 		return err
 	}
-	same := rec.Source == im.Source.Address || slices.ContainsFunc(rec.Shards, func(s shardRecord) bool {
-		return slices.Contains(s.Addresses, im.Source.Address) || info.Knows(s.ID)
-	})
-	if source.Final(err) || err != nil && !same {
+	if err := im.checkSource(rec, info, err); err != nil {
 		return err
-	}
-	if !same {
-		return failure.New(failure.Conflict, "name that source, or give its import up with --abort",
-			"namespace %s is being imported from %s", im.Namespace, rec.Source)
 	}
 	for i := range rec.Shards {
 		s := &rec.Shards[i]
@@ -81,6 +77,29 @@ func (im *importer) findShards(ctx context.Context, rec *record) error {
 		}
 	}
 	return nil
+}
+
+// checkSource returns an error unless --source names a server of an import's source. info and err are that
+// server's answer.
+func (o *Options) checkSource(rec *record, info source.Info, err error) error {
+	same := rec.Source == o.Source.Address || slices.ContainsFunc(rec.Shards, func(s shardRecord) bool {
+		return slices.Contains(s.Addresses, o.Source.Address) || info.Knows(s.ID)
+	})
+	if source.Final(err) || err != nil && !same {
+		return err
+	}
+	if !same {
+		return failure.New(failure.Conflict, "name that source, or give its import up with --abort",
+			"namespace %s is being imported from %s", o.Namespace, rec.Source)
+	}
+	return nil
+}
+
+func replicaNote(address string, info source.Info) string {
+	if info["role"] != "slave" || info["cluster_enabled"] == "1" {
+		return ""
+	}
+	return fmt.Sprintf("%s is a replica: the dump and the stream come from its master %s", address, info.Master())
 }
 
 func (im *importer) openShards(ctx context.Context, rec record) error {
@@ -95,11 +114,17 @@ func (im *importer) openShards(ctx context.Context, rec record) error {
 	all := &shared{im.target, limits, semaphore.NewWeighted(windowBytes), im.Say, im.reporter.report}
 	for i, stored := range rec.Shards {
 		s := &shard{shared: all, master: source.NewMaster(&im.Source, stored.Shard), libraries: i == 0}
-		s.state.now = shardStatus{progress: stored.progress, fence: stored.Fence}
+		s.state.now = shardStatus{progress: stored.progress, fence: stored.Fence, heard: stored.Heard}
+		s.told = map[string]bool{}
 		if s.spool, err = im.dir.Open(i); err != nil {
 			return err
 		}
-		im.shards = append(im.shards, s)
+		if im.shards = append(im.shards, s); im.StartOver {
+			s.state.now.progress = progress{Copy: stored.Copy}
+			if err := s.spool.Clear(); err != nil {
+				return err
+			}
+		}
 	}
 	im.reporter.shards = im.shards
 	return nil

@@ -15,36 +15,31 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/command"
 )
 
-// mostKeys bounds the changed keys that are collected before they are compared, and the suspects.
+// mostKeys bounds the suspects.
 const mostKeys = 100_000
 
 // check is one shard's part in a cutover. It stays with the server that is the master at its beginning.
 //
 // A round compares keys after the target has applied the stream up to at. So a key that differs must change
-// behind at. It is a suspect until the next round, which compares all those keys again.
+// behind at, or be stale. It is a suspect until a later round finds it equal.
 type check struct {
 	*shard
 	config  *source.Config
 	targets *targetClients
 	counts  *compare.Counts
+	fenced  bool // the cutover stops the writers
 
 	address string
 	clients map[int]*redis.Client // of the master, by database
 	pairs   map[int]*compare.Pair
-	fence   *fence
 	info    source.Info // as of the last catchUp
 	at      progress
+	written string // a client's command in the last round's part of the stream, or ""
 
 	mu       sync.Mutex
 	suspects map[keyID]string // with the difference
-}
-
-type keyID struct {
-	database int
-	key      string
 }
 
 // client returns a client for a database of the master.
@@ -70,7 +65,7 @@ func (k *check) begin(ctx context.Context) (err error) {
 		}
 		k.address = k.master.Address()
 		k.info, err = k.master.Look(ctx)
-		if head, _ := k.spool.State(); err == nil && k.info.IsMaster() && k.info.ID() == head.ID {
+		if head, _ := k.spool.State(); err == nil && k.info.IsMaster() && k.info.ID() == head.ID && head.Copy == k.at.Copy {
 			break
 		}
 		if err := wait.For(ctx, retryPause); err != nil { // the link is being restored
@@ -78,35 +73,25 @@ func (k *check) begin(ctx context.Context) (err error) {
 		}
 	}
 	k.clients, k.pairs, k.suspects = map[int]*redis.Client{}, map[int]*compare.Pair{}, map[keyID]string{}
-	current, err := readFence(ctx, k.client(0))
-	if err == nil {
-		err = current.set(ctx, k.client(0))
-	}
-	if err == nil {
-		err = k.pause(ctx, 0)
-	}
-	if err != nil {
-		return failure.New(failure.Invalid, "the source's user needs +config|get +config|set +client|pause +client|unpause",
-			"%w", err)
-	}
-	current.Paused = !k.info.AtLeast(7, 0)
-	if k.fence = k.state.get().fence; k.fence == nil || k.fence.Address != k.address {
-		k.fence = current
+	if k.fenced {
+		if _, _, err := planFence(ctx, k.config, k.master); err != nil {
+			return err
+		}
 	}
 	k.state.update(func(now *shardStatus) { now.pinned = max(now.Offset, 1) })
-	k.at, err = k.catchUp(ctx)
+	k.at, err = k.catchUp(ctx, false)
 	return err
 }
 
-// catchUp returns when the target has all that the master has now.
-func (k *check) catchUp(ctx context.Context) (at progress, err error) {
+// catchUp returns when the target has all that the master has now. Unless whole is set, keys may be stale.
+func (k *check) catchUp(ctx context.Context, whole bool) (at progress, err error) {
 	if k.info, err = source.AskInfo(ctx, k.client(0), "default"); err != nil {
 		return at, err
 	}
 	head, _ := k.spool.State()
 	if k.info.IsMaster() && k.info.ID() == head.ID {
 		at, err = k.state.await(ctx, func(at progress) bool {
-			return at.Copy != k.at.Copy || !at.Loaded || at.Offset >= k.info.Offset()
+			return at.Copy != k.at.Copy || !at.Loaded || at.Offset >= k.info.Offset() && (!whole || len(at.Stale) == 0)
 		})
 	}
 	if err == nil && (!at.Loaded || at.Copy != k.at.Copy) {
@@ -155,26 +140,24 @@ func (k *check) all(ctx context.Context) error {
 	return nil
 }
 
-// changed compares the keys that the stream has changed since the last round began.
-func (k *check) changed(ctx context.Context) error {
-	until, err := k.catchUp(ctx)
+// explain catches up, and returns an error if a suspect hasn't changed since the last round began.
+func (k *check) explain(ctx context.Context, whole bool) error {
+	until, err := k.catchUp(ctx, whole)
 	if err != nil {
 		return err
 	}
-	unexplained := k.suspects
-	k.suspects = map[keyID]string{}
+	unexplained := maps.Clone(k.suspects)
+	for _, stale := range k.at.Stale {
+		delete(unexplained, keyID{stale.Database, string(stale.Name)})
+	}
 	in := k.spool.Read(ctx, k.at.Offset)
 	defer in.Close()
-	stream, keys := readTransactions(in, k.at), map[keyID]bool{}
-	for err == nil && stream.offset < until.Offset {
+	k.written = ""
+	for stream := readTransactions(in, k.at); err == nil && stream.offset < until.Offset; {
 		var writes []write
 		writes, err = stream.next()
-		for i := range writes {
-			noteChanged(&writes[i], keys, unexplained)
-		}
-		if err == nil && (len(keys) >= mostKeys || stream.offset >= until.Offset) {
-			err = k.compare(ctx, keys)
-			clear(keys)
+		for i := 0; err == nil && i < len(writes); i++ {
+			err = k.noteChanged(ctx, &writes[i], unexplained)
 		}
 	}
 	k.at = until
@@ -182,45 +165,58 @@ func (k *check) changed(ctx context.Context) error {
 	return cmp.Or(err, verdict(unexplained))
 }
 
-// noteChanged adds the keys of a write to changed, and removes them from the suspects.
-func noteChanged(w *write, changed map[keyID]bool, suspects map[keyID]string) {
-	if all := is(w.args[0], "flushall"); all || is(w.args[0], "flushdb") {
-		maps.DeleteFunc(suspects, func(id keyID, _ string) bool { return all || id.database == w.database })
-		return
+// noteChanged removes the keys of a write from some suspects.
+func (k *check) noteChanged(ctx context.Context, w *write, suspects map[keyID]string) error {
+	name := w.args[0]
+	if !is(name, "del") && !is(name, "unlink") && !is(name, "hdel") { // expiries cause these
+		k.written = string(name)
 	}
-	args := inOurDialect(w.args)
-	spec, _ := command.ResolveReplayed(args, &widest) // it was applied, so there is no problem
-	for _, i := range spec.KeyPositions(nil, args) {
-		id := keyID{w.database, string(args[i])}
-		changed[id] = true
+	if all := is(name, "flushall"); all || is(name, "flushdb") || len(suspects) == 0 {
+		maps.DeleteFunc(suspects, func(id keyID, _ string) bool { return all || id.database == w.database })
+		return nil
+	}
+	ids, err := k.keysOf(ctx, w)
+	for _, id := range ids {
 		delete(suspects, id)
 	}
+	return err
 }
 
-func (k *check) compare(ctx context.Context, keys map[keyID]bool) error {
+// again compares the suspects once more.
+func (k *check) again(ctx context.Context) error {
+	if err := k.explain(ctx, false); err != nil {
+		return err
+	}
 	byDatabase := map[int][]string{}
-	for id := range keys {
+	for id := range k.suspects {
 		byDatabase[id.database] = append(byDatabase[id.database], id.key)
 	}
+	clear(k.suspects)
 	for number, names := range byDatabase {
-		p, err := k.pair(ctx, number)
-		if err == nil {
-			err = p.Keys(ctx, names)
-		}
-		if err != nil {
+		if err := k.pairs[number].Keys(ctx, names); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// last is the round after the writers have stopped. It also checks the libraries and the slots.
-func (k *check) last(ctx context.Context) error {
-	if err := k.changed(ctx); err != nil {
+// trust ends the comparison of keys. The remaining suspects change too often for it.
+func (k *check) trust(ctx context.Context) error {
+	if err := k.explain(ctx, false); err != nil {
 		return err
 	}
-	if err := verdict(k.suspects); err != nil {
+	k.counts.Busy.Add(int64(len(k.suspects)))
+	clear(k.suspects)
+	return nil
+}
+
+// last is the round after the writers have stopped. It also checks the libraries and the slots.
+func (k *check) last(ctx context.Context) error {
+	if err := k.explain(ctx, true); err != nil {
 		return err
+	}
+	if !k.fenced && k.written != "" {
+		return failure.New(failure.Refused, "stop all writers", "%s still gets writes, such as %q", k.address, k.written)
 	}
 	if _, err := k.master.Look(ctx); err != nil || !k.info.AtLeast(7, 0) {
 		return err

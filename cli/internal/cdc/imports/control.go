@@ -32,7 +32,7 @@ type request struct {
 	// Owner is that of the mark. Another cluster with the same id may share the directory.
 	Owner uint64
 	source.Login
-	MaxPause time.Duration
+	Ending
 }
 
 type reply struct {
@@ -133,11 +133,15 @@ func delegate(ctx context.Context, o *Options, t *target) error {
 		return err
 	}
 	if rec, err := decodeRecord(state.GetStatus()); err == nil && len(rec.Shards) > 0 {
+		_, info, err := source.Discover(ctx, &o.Source)
+		if err := o.checkSource(&rec, info, err); err != nil {
+			return err
+		}
 		if err := o.takeUsers(ctx, rec.Shards[0].Addresses[0]); err != nil {
 			return err
 		}
 	}
-	err = json.NewEncoder(conn).Encode(request{state.GetOwner(), o.Source.Login, o.MaxPause})
+	err = json.NewEncoder(conn).Encode(request{state.GetOwner(), o.Source.Login, o.Ending})
 	for in := json.NewDecoder(conn); err == nil; {
 		var r reply
 		switch err = in.Decode(&r); {

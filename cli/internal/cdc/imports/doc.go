@@ -9,9 +9,10 @@
 //     runs only a batch that begins there.
 //  2. A stream continues only if the master has everything that any partition has applied. Otherwise a new
 //     copy begins, which first removes that master's keys.
-//  3. No command is left out. One that can't be replayed stops the import.
-//  4. The namespace opens only after the source refuses writes, and both sides were found equal. The commit
-//     point is the finished mark in the first partition. Before it, a failure lets the source take writes again.
+//  3. No change is left out. The keys of a command that can't be replayed are copied again, or the import stops.
+//  4. The namespace opens only after the source and its replicas refuse writes, and all their changes are applied,
+//     unless the operator asks otherwise. The commit point is the finished mark in the first partition. Before it, a
+//     failure lets the source take writes again.
 //  5. Memory is bounded by windowBytes for the commands under way, and by the largest key or transaction.
 //
 // All progress is in the cluster, so the process may die at any time. The spool only saves a full sync.

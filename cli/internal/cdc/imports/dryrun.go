@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
+	"github.com/zankv/zankv/cli/internal/cdc/imports/spool"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/command"
@@ -60,7 +61,10 @@ func DryRun(ctx context.Context, o Options) ([]Finding, error) {
 	if err := d.unlessRefused(t.checkEmpty(ctx)); err != nil {
 		return nil, err
 	}
-	shards, _, err := source.Discover(ctx, &o.Source)
+	shards, info, err := source.Discover(ctx, &o.Source)
+	if note := replicaNote(o.Source.Address, info); note != "" {
+		d.add(Note, "%s", note)
+	}
 	err = d.unlessRefused(err)
 	for i := 0; err == nil && i < len(shards); i++ {
 		err = d.shard(ctx, shards[i])
@@ -106,7 +110,34 @@ func (d *dryRun) shard(ctx context.Context, s source.Shard) error {
 		d.add(Check, "the modules weren't checked: %v", err)
 	}
 	d.users(ctx, master.Address())
+	d.cutover(ctx, c, master, info)
 	return d.unlessRefused(d.dump(ctx, master, info))
+}
+
+// cutover tries the commands of a cutover, with the settings that the servers have already.
+func (d *dryRun) cutover(ctx context.Context, c *redis.Client, master *source.Master, info source.Info) {
+	lines := [][]any{{"scan", 0, "count", 1}, {"memory", "usage", "none"}, {"dump", "zankv:none"}, {"pttl", "none"}}
+	if info.AtLeast(7, 0) {
+		lines = append(lines, []any{"function", "list", "libraryname", "none"})
+	}
+	for _, line := range lines {
+		if err := c.Do(ctx, line...).Err(); err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "MOVED") {
+			d.add(Check, "a cutover can't compare the keys with this login: %s: %v", line[0], err)
+		}
+	}
+	if d.WritersStopped {
+		return
+	}
+	if _, _, err := planFence(ctx, &d.Source, master); err != nil {
+		d.add(Check, "a cutover can't stop the writers: %s; %s", failure.Of(err).Message, failure.Of(err).Action)
+	}
+	const hello = "__sentinel__:hello"
+	if listeners, err := c.PubSubNumSub(ctx, hello).Result(); err != nil {
+		d.add(Note, "whether Sentinel watches the source wasn't checked: %v", err)
+	} else if listeners[hello] > 0 {
+		d.add(Note, "Sentinel watches the source. A cutover fences the replicas too, and fails if one was promoted. "+
+			"Keep --max-pause below down-after-milliseconds, and run SENTINEL REMOVE on each Sentinel afterwards")
+	}
 }
 
 func (d *dryRun) settings(info source.Info) {
@@ -164,6 +195,8 @@ func (d *dryRun) lacking(ctx context.Context, c *redis.Client, name, calls strin
 	}
 	name = fmt.Sprintf("%s (calls: %s)", strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls)
 	switch {
+	case strings.HasPrefix(name, "MIGRATE "), strings.Contains(name, "ASKING "):
+		d.add(Note, "ZanKV lacks %s: move no slots during the import", name)
 	case slices.Contains(flags, "write"):
 		d.add(Stops, "ZanKV lacks the write command %s", name)
 	case slices.Contains(flags, "admin"), strings.HasPrefix(name, "CLUSTER "):
@@ -187,7 +220,7 @@ func (d *dryRun) modules(ctx context.Context, c *redis.Client) error {
 		name := source.Info{"": strings.TrimPrefix(line, "module:")}.Part("", "name")
 		// Valkey lists its Lua engine.
 		if name != "" && !slices.Contains([]string{"ReJSON", "json", "lua"}, name) {
-			d.add(Note, "the module %s is loaded: its keys and commands stop the import if the application uses them", name)
+			d.add(Note, "the module %s is loaded: its keys stop the import if the application uses them", name)
 		}
 	}
 	return err
@@ -220,12 +253,24 @@ func (d *dryRun) dump(ctx context.Context, master *source.Master, info source.In
 	if err := private.MkdirAll(d.Dir); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(d.Dir, "dry-run-*.rdb")
+	dir, err := os.MkdirTemp(d.Dir, "dry-run-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer os.RemoveAll(dir)
+	sp, err := spool.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer sp.Close()
+	f, err := private.Create(sp.DumpPath())
+	if err != nil {
+		return err
+	}
 	if err := errors.Join(link.ReceiveDump(f), f.Close()); err != nil {
+		return err
+	}
+	if err := receiveFor(link, sp, d.Watch); err != nil {
 		return err
 	}
 	link.Close()
@@ -242,5 +287,8 @@ func (d *dryRun) dump(ctx context.Context, master *source.Master, info source.In
 	}
 	d.add(Note, "%s (%s) has %s; function libraries: %d", link.Address, info.Product(), term.Count(s.keys, "key"),
 		len(s.libraries))
-	return err
+	if err != nil || d.Watch == 0 {
+		return err
+	}
+	return d.watch(ctx, link, sp, s.large)
 }

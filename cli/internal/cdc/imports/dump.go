@@ -51,18 +51,24 @@ func readDump(ctx context.Context, path string, visit func(*rdb.Key) error, libr
 type survey struct {
 	keys      int64
 	libraries []string
+	large     map[keyID]bool // some keys with many elements
 	// refused is the data that ZanKV can't store. dropped is data beside the keys' contents that stays behind.
 	refused, dropped convert.LeftOut
 }
 
 // surveyDump reads a whole dump, and checks it against the target's limits.
 func surveyDump(ctx context.Context, path string, of restore.Limits) (s survey, err error) {
+	s.large = map[keyID]bool{}
 	err = readDump(ctx, path, func(k *rdb.Key) error {
 		if k.Keyless {
 			s.dropped.Add("no key", k.Foreign)
 			return nil
 		}
 		s.keys++
+		const largeItems, mostLarge = 20_000, 1000
+		if (len(k.Items) > largeItems || k.Stream != nil && len(k.Stream.Entries) > largeItems) && len(s.large) < mostLarge {
+			s.large[keyID{int(k.Database), string(k.Name)}] = true
+		}
 		if why := unfit(k, of); why != "" {
 			s.refused.Add(convert.KeyName(k.Database, k.Name), why)
 		} else if k.Stream != nil && k.Stream.Producers > 0 {

@@ -28,12 +28,26 @@ type Options struct {
 	Dir string
 	// Users takes the source's ACL users first.
 	Users bool
-	// Cutover ends the import. MaxPause bounds the time for which it holds the source's writers up.
-	Cutover  bool
-	MaxPause time.Duration
+	// StartOver replaces what was imported by a new copy.
+	StartOver bool
+	// Cutover ends the import, as Ending says.
+	Cutover bool
+	Ending
+	// Watch is how long a dry run reads the stream.
+	Watch time.Duration
 	// Say gets lines for the operator. Progress gets a function that returns the current line of progress.
 	Say      func(line string)
 	Progress func(line func() string)
+}
+
+// Ending says how a cutover treats the source.
+type Ending struct {
+	// MaxPause bounds the time for which the writers wait.
+	MaxPause time.Duration
+	// WritersStopped says that the operator has stopped them, so that the source needs no change.
+	WritersStopped bool
+	// WithoutSource opens the copy of a source that is lost.
+	WithoutSource bool
 }
 
 // cleanUpWithin bounds the steps that follow a failure or an interruption.
@@ -55,7 +69,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	dir, err := spool.Lock(o.dirOf(t))
-	if errors.Is(err, spool.ErrLocked) && o.Cutover {
+	if errors.Is(err, spool.ErrLocked) && o.Cutover && !o.StartOver {
 		return delegate(ctx, &o, t)
 	}
 	if err != nil {
@@ -69,7 +83,7 @@ func Run(ctx context.Context, o Options) error {
 	case err != nil:
 		return err
 	case finished:
-		return im.finish(ctx)
+		return im.finish(ctx, rec)
 	}
 	if err := im.begin(ctx, rec); err != nil {
 		return err
@@ -143,7 +157,7 @@ func (im *importer) serve(ctx context.Context) error {
 	}
 	var err error
 	if im.Cutover {
-		err = cutOver(work, request{Login: im.Source.Login, MaxPause: im.MaxPause}, im.Say)
+		err = cutOver(work, request{Login: im.Source.Login, Ending: im.Ending}, im.Say)
 	} else {
 		err = listen(work, im.dir.Path, im.target.owner, func(ctx context.Context, r request, tell func(string)) error {
 			err := cutOver(ctx, r, func(line string) {
@@ -171,7 +185,7 @@ func (im *importer) leave(ctx context.Context, err error) error {
 		f = failure.Of(failure.Interrupted(ctx.Err()))
 	}
 	if f.Action == "" && (f.Code == failure.Refused || f.Code == failure.Invalid) {
-		f.Action = "remove the cause. If the command fails again, run it with --abort, and start over"
+		f.Action = "remove the cause. If the command fails again, add --start-over"
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpWithin)
 	defer cancel()
@@ -180,12 +194,15 @@ func (im *importer) leave(ctx context.Context, err error) error {
 }
 
 // finish opens the namespace after the commit point of an earlier run.
-func (im *importer) finish(ctx context.Context) error {
+func (im *importer) finish(ctx context.Context, rec record) error {
 	if err := im.target.adopt(ctx); err != nil {
 		return err
 	}
 	if err := im.target.release(ctx); err != nil {
 		return err
+	}
+	for _, s := range rec.Shards {
+		s.Fence.report(im.Say)
 	}
 	im.Say(fmt.Sprintf("the import had ended: namespace %s is open for clients", im.Namespace))
 	return im.dir.Remove()

@@ -3,6 +3,7 @@ package imports
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/base/database"
@@ -120,7 +121,9 @@ func (l *lane) send(units []*replaypb.ImportUnit) error {
 		result, err = c.Apply(ctx, batch)
 		return err
 	})
-	if err != nil {
+	if err != nil && units[0].Step == 0 && strings.Contains(err.Error(), "can't be replayed") {
+		return &refusedUnit{err, l.to.database, units[0]}
+	} else if err != nil {
 		return err
 	}
 	if compareCheckpoints(result.GetCheckpoint(), l.checkpoint) < 0 {

@@ -3,6 +3,7 @@ package imports
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -24,6 +25,8 @@ type shardRecord struct {
 	progress
 	// Fence is set while a cutover may have changed the master's settings.
 	Fence *fence `json:"fence,omitempty"`
+	// Heard is when the master last answered.
+	Heard time.Time `json:"heard,omitzero"`
 }
 
 // progress says what all partitions have applied of a shard. Single partitions may be further.
@@ -36,6 +39,8 @@ type progress struct {
 	ID       string `json:"id"`
 	Offset   int64  `json:"offset"`
 	Database int    `json:"database"`
+	// Stale are the keys that lack changes from before Offset.
+	Stale []staleKey `json:"stale,omitempty"`
 }
 
 func decodeRecord(status []byte) (r record, err error) {

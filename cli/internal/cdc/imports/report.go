@@ -80,7 +80,7 @@ func (r *reporter) statusLocked() []byte {
 	for _, s := range r.shards {
 		now := s.state.get()
 		_, end := s.spool.State()
-		rec.Shards = append(rec.Shards, shardRecord{s.master.Shard(), now.progress, now.fence})
+		rec.Shards = append(rec.Shards, shardRecord{s.master.Shard(), now.progress, now.fence, now.heard})
 		if now.Offset > 0 || now.Loaded {
 			rec.LagBytes += max(end, now.sourceOffset, now.Offset) - now.Offset
 		}
@@ -111,8 +111,8 @@ type copyState struct {
 }
 
 func (c *copyState) add(s *shardStatus, received int64) {
-	c.receiving = c.receiving || !s.Loaded && s.dumpKeys == 0
-	c.loading = c.loading || !s.Loaded
+	c.receiving = c.receiving || s.replacing || !s.Loaded && s.dumpKeys == 0
+	c.loading = c.loading || s.replacing || !s.Loaded
 	c.received, c.keys, c.loaded = c.received+received, c.keys+max(s.dumpKeys, s.Keys), c.loaded+s.Keys
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cluster/command"
@@ -26,28 +27,35 @@ type router struct {
 	slots    source.Slots
 	// libraries says that the function libraries come from this shard. All shards of a cluster have the same.
 	libraries bool
-	keys      []int
+	recopier
+	keys []int
 }
 
 // follow passes a stream on until an error. from is the progress at its beginning.
 func (r *router) follow(in *transactions, from progress) error {
 	p := r.pipeline
-	flush := func() error {
-		if from.Offset == in.offset {
-			return nil
-		}
-		from.ID, from.Offset, from.Database = p.id(), in.offset, in.database
-		return p.flush(from)
+	r.stale = newStaleKeys(from.Stale)
+	flush := func() (progress, error) {
+		from.ID, from.Offset, from.Database, from.Stale = p.id(), in.offset, in.database, r.stale.list
+		return from, p.flush(from)
 	}
-	in.in.BeforeWait = flush
+	in.in.BeforeWait = func() (err error) {
+		if from.Offset != in.offset {
+			_, err = flush()
+		}
+		return err
+	}
 	for {
+		if err := r.tend(r, in.offset, flush); err != nil {
+			return err
+		}
 		writes, err := in.next()
 		p.begin()
 		for i := 0; err == nil && i < len(writes); i++ {
 			err = r.route(&writes[i])
 		}
 		if err == nil && p.full() {
-			err = flush()
+			_, err = flush()
 		}
 		if err != nil {
 			return err
@@ -68,11 +76,10 @@ func (r *router) route(w *write) error {
 	case is(w.args[0], "restore-asking"), is(w.args[0], "cluster"), is(w.args[0], "trimslots"):
 		return source.SlotsMoved(p.name)
 	}
-	args := inOurDialect(w.args)
-	spec, problem := command.ResolveReplayed(args, &widest)
+	spec, args, problem := resolve(p.target.cut, w)
 	switch {
 	case problem != "":
-		return cantReplay(args, problem)
+		return r.shard.leaveOut(p.ctx, &r.stale, w, command.CantReplay(args, problem))
 	case spec.Scope != command.ScopeKeys && !r.libraries:
 		return nil // the cutover compares the libraries of all shards
 	case spec.Scope != command.ScopeKeys:
@@ -81,23 +88,63 @@ func (r *router) route(w *write) error {
 	return r.byKeys(w, spec, args)
 }
 
-// byKeys adds a command to the partition of its keys.
+// resolve returns a write's command as ZanKV takes it, or the reason why no partition can run it.
+func resolve(cut store.Partitioning, w *write) (spec *command.Spec, args [][]byte, problem string) {
+	args = inOurDialect(w.args)
+	if spec, problem = command.ResolveReplayed(args, &widest); problem != "" || spec.Scope != command.ScopeKeys {
+		return spec, args, problem
+	}
+	var few [4]int
+	keys := spec.KeyPositions(few[:0], args)
+	switch {
+	case w.database >= database.Count:
+		return nil, args, fmt.Sprintf("it is for database %d, and ZanKV has 0 to 15", w.database)
+	case otherDatabase(w) >= 0:
+		return nil, args, "it involves another database"
+	case len(keys) == 0:
+		return nil, args, "it has no key"
+	}
+	for _, i := range keys[1:] {
+		if cut.PartitionOf(args[i]) != cut.PartitionOf(args[keys[0]]) && !divisible(spec) {
+			return nil, args, fmt.Sprintf("key %.200q is in another partition", args[i])
+		}
+	}
+	return spec, args, ""
+}
+
+// otherDatabase returns the database into which MOVE or COPY … DB writes, or -1.
+func otherDatabase(w *write) int {
+	var number []byte
+	if is(w.args[0], "move") && len(w.args) == 3 {
+		number = w.args[2]
+	}
+	for i := 3; i+1 < len(w.args) && is(w.args[0], "copy"); i++ {
+		if is(w.args[i], "db") {
+			number = w.args[i+1]
+		}
+	}
+	if number == nil {
+		return -1
+	}
+	n, _ := strconv.Atoi(string(number)) // the master has accepted it
+	return n
+}
+
+// byKeys adds a command to the partitions of its keys.
 func (r *router) byKeys(w *write, spec *command.Spec, args [][]byte) error {
 	p := r.pipeline
-	if r.keys = spec.KeyPositions(r.keys[:0], args); len(r.keys) == 0 {
-		return cantReplay(args, "it has no key")
-	}
-	first := p.target.cut.PartitionOf(args[r.keys[0]])
+	r.keys = spec.KeyPositions(r.keys[:0], args)
+	first, spread := p.target.cut.PartitionOf(args[r.keys[0]]), false
 	for n, i := range r.keys {
 		if r.slots != nil && !r.slots.Has(store.Slot(args[i])) {
 			return source.SlotsMoved(p.name)
 		}
-		if n == 0 || p.target.cut.PartitionOf(args[i]) == first {
-			continue
+		if len(r.stale.list) > 0 && r.stale.has[keyID{w.database, string(args[i])}] {
+			return r.shard.leaveOut(p.ctx, &r.stale, w, "")
 		}
-		if !divisible(spec) {
-			return cantReplay(args, fmt.Sprintf("key %.200q is in another partition", args[i]))
-		}
+		spread = spread || n > 0 && p.target.cut.PartitionOf(args[i]) != first
+	}
+	if spread {
 		return r.divide(w, spec, args)
 	}
 	_, err := p.add(partitionID{w.database, first}, w.at, args)
@@ -140,12 +187,12 @@ func inOurDialect(args [][]byte) [][]byte {
 	for i := 2; i+1 < len(args); i++ {
 		switch arg := args[i]; {
 		case is(arg, "limit"):
-			return slices.Delete(args, i, i+2)
+			return slices.Concat(args[:i], args[i+2:])
 		case is(arg, "maxlen"), is(arg, "minid"):
 			if i++; is(args[i], "=") || is(args[i], "~") {
 				i++
 			}
-		case !is(arg, "nomkstream"):
+		case !is(arg, "nomkstream") && !is(arg, "keepref") && !is(arg, "delref") && !is(arg, "acked"):
 			return args
 		}
 	}

@@ -1,10 +1,12 @@
 package imports
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -35,6 +37,8 @@ type shard struct {
 	spool     *spool.Spool
 	libraries bool // see router
 	state     shardState
+	current   atomic.Pointer[source.Link]
+	told      map[string]bool // the commands of which the applying goroutine has said that they can't be replayed
 
 	// The goroutine of run owns these.
 	link *source.Link // a link that isn't read yet, or nil
@@ -88,6 +92,7 @@ func (s *shard) receive(ctx context.Context, fail func(error)) (err error) {
 	defer link.Close()
 	defer context.AfterFunc(ctx, link.Close)()
 	s.state.setProblem("")
+	s.current.Store(link)
 	head, _ := s.spool.State()
 	at := s.state.get().progress
 	switch {
@@ -113,8 +118,31 @@ func (s *shard) receive(ctx context.Context, fail func(error)) (err error) {
 	return link.ReceiveStream(s.spool.Append)
 }
 
-// connect asks for the stream behind the spool. Without a spool it asks for what some partition may lack.
+// connect links to the master. It protects a complete copy from a master that has lost its data.
 func (s *shard) connect(ctx context.Context) (*source.Link, error) {
+	head, _ := s.spool.State()
+	at := s.state.get().progress
+	if head.Copy == 0 && !at.Loaded {
+		return s.sync(ctx)
+	}
+	id := cmp.Or(head.ID, at.ID)
+	info, err := s.master.Locate(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if info.Knows(id) { // otherwise a PSYNC would make it fork in vain
+		link, err := s.sync(ctx)
+		if err != nil || !link.Full || link.Master.Knows(id) && !link.Master.Empty() {
+			return link, err
+		}
+		link.Close()
+	}
+	return nil, failure.New(failure.Unavailable, "", "%s is empty or has restarted, so the copy stays. To replace it, "+
+		"start the importer with --start-over; %s", s.master.Address(), withoutSource)
+}
+
+// sync asks for the stream behind the spool. Without a spool it asks for what some partition may lack.
+func (s *shard) sync(ctx context.Context) (*source.Link, error) {
 	if head, end := s.spool.State(); head.Copy != 0 {
 		return s.master.Sync(ctx, head.ID, end)
 	}
@@ -135,10 +163,13 @@ func (s *shard) connect(ctx context.Context) (*source.Link, error) {
 	return s.master.Sync(ctx, at.ID, at.Offset)
 }
 
-// receiveDump replaces the spool's content by the dump of a full sync.
+// receiveDump replaces the spool's content by the dump of a full sync. Until that has arrived, the
+// namespace's copy stays valid.
 func (s *shard) receiveDump(link *source.Link, copyNumber int64) error {
 	s.stop()
-	s.state.abandon(link.ID)
+	s.state.received.Store(0)
+	s.state.update(func(now *shardStatus) { now.replacing, now.oldest = true, time.Time{} })
+	defer s.state.update(func(now *shardStatus) { now.replacing = false })
 	if err := s.spool.Clear(); err != nil {
 		return err
 	}
@@ -153,6 +184,7 @@ func (s *shard) receiveDump(link *source.Link, copyNumber int64) error {
 	if err := f.Close(); err != nil {
 		return err
 	}
+	s.state.abandon(link.ID)
 	return s.spool.Begin(spool.Head{Copy: copyNumber, ID: link.ID, Base: link.Offset})
 }
 
@@ -166,8 +198,14 @@ func (s *shard) startApplying(ctx context.Context, fail func(error)) {
 	}
 	go func() {
 		defer close(over)
-		if err := s.apply(ctx); ctx.Err() == nil {
-			fail(err)
+		for ctx.Err() == nil {
+			err := s.apply(ctx)
+			if refused, ok := errors.AsType[*refusedUnit](err); ok {
+				err = s.noteRefused(ctx, refused)
+			}
+			if err != nil && ctx.Err() == nil {
+				fail(err)
+			}
 		}
 	}()
 }
@@ -178,7 +216,10 @@ func (s *shard) apply(ctx context.Context) error {
 	at := s.state.get().progress
 	var dump survey
 	if at.Copy != head.Copy || !at.Loaded {
-		at = progress{Copy: head.Copy, ID: head.ID, Offset: head.Base}
+		if at.Copy != head.Copy {
+			at.Stale = nil
+		}
+		at = progress{Copy: head.Copy, ID: head.ID, Offset: head.Base, Stale: at.Stale}
 		var err error
 		if dump, err = s.beginCopy(ctx, at); err != nil {
 			return err
@@ -189,7 +230,7 @@ func (s *shard) apply(ctx context.Context) error {
 		head, _ := s.spool.State()
 		return head.ID
 	}}
-	r := &router{pipeline: p, slots: slots, libraries: s.libraries}
+	r := &router{pipeline: p, slots: slots, libraries: s.libraries, recopier: recopier{shard: s}}
 	return p.run(ctx, &s.state, func() error {
 		if !at.Loaded {
 			l := loader{router: r, done: at}
@@ -228,17 +269,20 @@ func (s *shard) beginCopy(ctx context.Context, at progress) (survey, error) {
 	return dump, s.report(ctx)
 }
 
-// watch asks the master for its state every second. It returns when ctx ends, or slots move.
+// watch asks the master for its state regularly. It returns when ctx ends, or slots move.
 func (s *shard) watch(ctx context.Context) error {
 	for {
 		info, err := s.master.Look(ctx)
-		if head, _ := s.spool.State(); info.ID() == head.ID && head.ID != "" {
+		if head, end := s.spool.State(); info.ID() == head.ID && head.ID != "" {
 			if errors.Is(err, source.ErrSlots) {
 				return err
 			}
-			s.state.update(func(now *shardStatus) { now.sourceOffset = info.Offset() })
+			s.state.update(func(now *shardStatus) { now.sourceOffset, now.heard = info.Offset(), time.Now() })
+			if link := s.current.Load(); link != nil && info.ShuttingDown() && end >= info.Offset() {
+				link.Close() // the master would wait in vain for an acknowledgement
+			}
 		}
-		if err := wait.For(ctx, time.Second); err != nil {
+		if err := wait.For(ctx, retryPause); err != nil {
 			return err
 		}
 	}

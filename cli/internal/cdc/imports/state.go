@@ -24,8 +24,11 @@ type shardStatus struct {
 	dumpKeys     int64     // 0 until the dump is checked
 	oldest       time.Time // when the oldest command that isn't applied has arrived; zero if there is none
 	sourceOffset int64
-	problem      string // of the link
-	failures     int    // of the link, in a row
+	heard        time.Time // when the master last answered
+	replacing    bool      // a dump is arriving
+	problem      string    // of the link
+	broken       time.Time // since when the link has a problem
+	failures     int       // of the link, in a row
 	// pinned is an offset from which a cutover needs the spool; 0 if there is none.
 	pinned int64
 	fence  *fence
@@ -65,9 +68,8 @@ func (s *shardState) applied(p progress) {
 	})
 }
 
-// abandon notes that the current copy has no future, because the master with an id sends another one.
+// abandon notes that the current copy has no future, because the master with an id has sent another one.
 func (s *shardState) abandon(id string) {
-	s.received.Store(0)
 	s.update(func(now *shardStatus) { now.dumpKeys, now.sourceOffset = 0, 0 })
 	s.applied(progress{Copy: s.get().Copy, ID: id})
 }
@@ -75,6 +77,9 @@ func (s *shardState) abandon(id string) {
 // setProblem notes a failure of the link, or with "" that it works. It reports whether the text is new.
 func (s *shardState) setProblem(text string) (changed bool) {
 	s.update(func(now *shardStatus) {
+		if now.problem == "" {
+			now.broken = time.Now()
+		}
 		changed, now.problem, now.failures = now.problem != text, text, now.failures+1
 		if text == "" {
 			now.failures = 0

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/spool"
@@ -53,8 +52,6 @@ func (t *transactions) next() ([]write, error) {
 				return nil, cantReplay(args, "it names no database")
 			}
 		case changesNoData(args):
-		case selected >= database.Count:
-			return nil, cantReplay(args, "it is for database "+strconv.Itoa(selected)+", and ZanKV has 0 to 15")
 		default:
 			if size += source.Size(args); size > limits.MaxEvent {
 				return nil, cantReplay(args, "its transaction is larger than any event")
@@ -77,5 +74,5 @@ func changesNoData(args [][]byte) bool {
 }
 
 func cantReplay(args [][]byte, problem string) error {
-	return failure.New(failure.Refused, "", "%s", command.CantReplay(args, problem))
+	return failure.New(failure.Refused, startOver, "%s", command.CantReplay(args, problem))
 }

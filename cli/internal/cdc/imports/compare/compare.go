@@ -47,8 +47,9 @@ type Pair struct {
 	*Counts
 }
 
-// Counts count the keys that were Compared, and those that expire noticeably Late in the target.
-type Counts struct{ Compared, Late atomic.Int64 }
+// Counts count the keys that were Compared, those that expire noticeably Late in the target, and those that were
+// too Busy for a result.
+type Counts struct{ Compared, Late, Busy atomic.Int64 }
 
 // All compares each key of the source.
 func (p *Pair) All(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -35,21 +36,25 @@ func (p *Pair) large(ctx context.Context, key string) error {
 	replaced := slices.ContainsFunc([]string{"WRONGTYPE", "NOGROUP", "no such key"}, func(prefix string) bool {
 		return redis.HasErrorPrefix(err, prefix)
 	})
-	if replaced || errors.Is(err, errContents) {
-		return p.Differs(key, contentsDiffer)
-	}
-	if err != nil {
+	differ := replaced || errors.Is(err, errContents)
+	if err != nil && !differ {
 		return err
 	}
 	both, err := p.fetch(ctx, []string{key}, false)
-	if err != nil {
+	source, target := both[0][0].expireAt(), both[1][0].expireAt()
+	switch {
+	case err != nil || expiresSoon(source) && target < 0 || source < 0 && (target < 0 || expiresSoon(target)):
 		return err
+	case differ:
+		return p.Differs(key, contentsDiffer)
 	}
-	if why := p.judgeExpiries(both[0][0].expireAt(), both[1][0].expireAt()); why != "" {
+	if why := p.judgeExpiries(source, target); why != "" {
 		return p.Differs(key, why)
 	}
 	return nil
 }
+
+func expiresSoon(at int64) bool { return at > 0 && at <= time.Now().Add(slack).UnixMilli() }
 
 // largeKey compares one collection. Its methods return errContents for a difference.
 type largeKey struct {
@@ -102,10 +107,14 @@ func (k largeKey) sortedSet(ctx context.Context) error {
 	})
 }
 
-// byScan compares the sizes of an unordered collection, and then passes the source's items to part.
-func (k largeKey) byScan(ctx context.Context, size string,
-	scan func(context.Context, string, uint64, string, int64) *redis.ScanCmd, part func([]string) error) error {
-	_, err := same(k, func(c *redis.Client) (int64, error) { return c.Do(ctx, size, k.key).Int64() })
+func (k largeKey) sameSize(ctx context.Context, command string) error {
+	_, err := same(k, func(c *redis.Client) (int64, error) { return c.Do(ctx, command, k.key).Int64() })
+	return err
+}
+
+// byScan passes the items of an unordered collection to part.
+func (k largeKey) byScan(ctx context.Context,
+	scan func(context.Context, string, uint64, string, int64) *redis.ScanCmd, part func([]string) error) (err error) {
 	for cursor := uint64(0); err == nil; {
 		var items []string
 		if items, cursor, err = scan(ctx, k.key, cursor, "", partItems).Result(); len(items) > 0 {
@@ -119,7 +128,10 @@ func (k largeKey) byScan(ctx context.Context, size string,
 }
 
 func (k largeKey) set(ctx context.Context) error {
-	return k.byScan(ctx, "scard", k.Source.SScan, func(members []string) error {
+	if err := k.sameSize(ctx, "scard"); err != nil {
+		return err
+	}
+	return k.byScan(ctx, k.Source.SScan, func(members []string) error {
 		there, err := k.Target.SMIsMember(ctx, k.key, members).Result()
 		if slices.Contains(there, false) {
 			return errContents
@@ -128,22 +140,45 @@ func (k largeKey) set(ctx context.Context) error {
 	})
 }
 
+// hash compares the fields of the source. The sizes may differ by expired fields, so then it also compares those of
+// the target.
 func (k largeKey) hash(ctx context.Context) error {
 	expiring := true // until the source turns out to lack such fields
-	return k.byScan(ctx, "hlen", k.Source.HScan, func(pairs []string) error {
+	part := func(pairs []string) (err error) {
 		var fields []string
 		for pair := range slices.Chunk(pairs, 2) {
 			fields = append(fields, pair[0])
 		}
-		_, err := same(k, func(c *redis.Client) ([]any, error) { return c.HMGet(ctx, k.key, fields...).Result() })
-		if err == nil && expiring {
-			_, err = same(k, func(c *redis.Client) ([]int64, error) { return c.HPExpireTime(ctx, k.key, fields...).Result() })
+		var values [2][]any
+		expiries := [2][]int64{make([]int64, len(fields)), make([]int64, len(fields))}
+		for n, c := range []*redis.Client{k.Source, k.Target} {
+			// The expiries come first, so a field that expires in between is known to.
+			if expiring {
+				at, err := c.HPExpireTime(ctx, k.key, fields...).Result()
+				if expiring = !redis.HasErrorPrefix(err, "unknown command"); expiring && err != nil {
+					return err
+				}
+				copy(expiries[n], at)
+			}
+			if values[n], err = c.HMGet(ctx, k.key, fields...).Result(); err != nil {
+				return err
+			}
 		}
-		if redis.HasErrorPrefix(err, "unknown command") {
-			expiring, err = false, nil
+		for i := range fields {
+			gone := func(n int) bool { return values[n][i] == nil || expiresSoon(expiries[n][i]) }
+			if (values[0][i] != values[1][i] || expiries[0][i] != expiries[1][i]) && (!gone(0) || !gone(1)) {
+				return errContents
+			}
 		}
+		return nil
+	}
+	if err := k.byScan(ctx, k.Source.HScan, part); err != nil {
 		return err
-	})
+	}
+	if err := k.sameSize(ctx, "hlen"); !errors.Is(err, errContents) {
+		return err
+	}
+	return k.byScan(ctx, k.Target.HScan, part)
 }
 
 func (k largeKey) stream(ctx context.Context) error {

@@ -18,13 +18,17 @@ func AskInfo(ctx context.Context, c *redis.Client, section string) (Info, error)
 	if err != nil {
 		return nil, explain(c.Options().Addr, err)
 	}
+	return parseInfo(text), nil
+}
+
+func parseInfo(text string) Info {
 	info := Info{}
 	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			info[name] = value
 		}
 	}
-	return info, nil
+	return info
 }
 
 // Number returns a field as a number, or 0.
@@ -48,6 +52,19 @@ func (i Info) Keys(database int) int64 {
 	n, _ := strconv.ParseInt(i.Part("db"+strconv.Itoa(database), "keys"), 10, 64)
 	return n
 }
+
+// Empty reports whether the server has no keys.
+func (i Info) Empty() bool {
+	for name := range i {
+		if strings.HasPrefix(name, "db") && i.Part(name, "keys") != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// ShuttingDown reports whether the server waits for its replicas, to exit then.
+func (i Info) ShuttingDown() bool { return i["shutdown_in_milliseconds"] != "" }
 
 // AtLeast reports whether the server is of a version of Redis or a later one. Valkey counts as 7.2.
 func (i Info) AtLeast(major, minor int) bool {
@@ -80,8 +97,8 @@ func (i Info) Offset() int64 { return i.Number("master_repl_offset") }
 // Knows reports whether the server's stream is the one with an id, or continues it after a failover.
 func (i Info) Knows(id string) bool { return id != "" && (i.ID() == id || i["master_replid2"] == id) }
 
-// master returns the address of the server that a replica follows.
-func (i Info) master() string { return net.JoinHostPort(i["master_host"], i["master_port"]) }
+// Master returns the address of the server that a replica follows.
+func (i Info) Master() string { return net.JoinHostPort(i["master_host"], i["master_port"]) }
 
 // replicas returns the addresses of the server's replicas. An importer has none.
 func (i Info) replicas() (all []string) {

@@ -31,6 +31,8 @@ type Link struct {
 	Offset      int64
 	// Full says that a dump comes first.
 	Full bool
+	// Master is the state in which the master was found.
+	Master Info
 
 	conn net.Conn
 	in   *bufio.Reader
@@ -46,7 +48,10 @@ func (m *Master) Sync(ctx context.Context, id string, offset int64) (*Link, erro
 	if err != nil {
 		return nil, err
 	}
-	l := &Link{Address: m.Address(), ID: id, Offset: offset}
+	l := &Link{Address: m.Address(), ID: id, Offset: offset, Master: info}
+	if info.ShuttingDown() {
+		return nil, explain(l.Address, errors.New("it is shutting down"))
+	}
 	if l.conn, err = m.config.dial(ctx, l.Address); err != nil {
 		return nil, explain(l.Address, err)
 	}

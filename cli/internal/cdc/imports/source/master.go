@@ -152,8 +152,8 @@ func (m *Master) Locate(ctx context.Context, id string) (Info, error) {
 		case err != nil:
 			first = cmp.Or(first, err)
 			continue
-		case !info.IsMaster() && !slices.Contains(queue, info.master()):
-			queue = append(queue, info.master())
+		case !info.IsMaster() && !slices.Contains(queue, info.Master()):
+			queue = append(queue, info.Master())
 		}
 		seen[queue[i]] = info
 	}
@@ -178,7 +178,7 @@ func (m *Master) named(shard Shard, addresses []string, seen map[string]Info) st
 		if seen[address].IsMaster() {
 			return address
 		}
-		address = seen[address].master()
+		address = seen[address].Master()
 	}
 	return ""
 }
