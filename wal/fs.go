@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 )
 
 // FS is the file system that the log writes to. OS is the real one. Tests pass one that fails or
@@ -79,12 +80,11 @@ func (osFS) List(dir string) ([]string, error) {
 func (osFS) SyncDir(dir string) error { return durable.SyncDir(dir) }
 
 func (osFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	f, err := filelock.Open(name)
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("lock %s: another process has this log open: %w", name, syscall.EWOULDBLOCK)
+	} else if err != nil {
 		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock %s: another process has this log open: %w", name, err), f.Close())
 	}
 	return f, nil
 }

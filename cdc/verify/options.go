@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -103,29 +103,28 @@ func (o *Options) each(name, list string, set func(e *Expect, value string) erro
 	if list == "" {
 		return nil
 	}
-	for item := range strings.SplitSeq(list, ",") {
-		number, value, ok := strings.Cut(item, "=")
-		if !ok {
-			if err := set(&o.Default, item); err != nil {
+	for _, item := range perpartition.Split(list) {
+		if !item.Named {
+			if err := set(&o.Default, item.Place); err != nil {
 				return fmt.Errorf("verify: %s %q: %w", name, item, err)
 			}
 			continue
 		}
-		n, err := strconv.ParseUint(number, 10, 32)
+		n, err := item.Number()
 		if err != nil {
-			return fmt.Errorf("verify: %s %q: partition %q: want a number, as in 0=2-1041", name, item, number)
+			return fmt.Errorf("verify: %s %w", name, err)
 		}
 		if o.Expect == nil {
 			o.Expect = make(map[uint32]Expect)
 		}
-		e, there := o.Expect[uint32(n)]
+		e, there := o.Expect[n]
 		if !there {
 			e = o.Default
 		}
-		if err := set(&e, value); err != nil {
+		if err := set(&e, item.Place); err != nil {
 			return fmt.Errorf("verify: %s %q: %w", name, item, err)
 		}
-		o.Expect[uint32(n)] = e
+		o.Expect[n] = e
 	}
 	return nil
 }

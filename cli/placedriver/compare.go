@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -113,7 +114,7 @@ func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.
 	last.Store(asked)
 	shown := term.ShowProgress(c.App.ErrWriter, func() string {
 		s := last.Load()
-		return fmt.Sprintf("%s: %s, %s read", s.Partition, s.State, term.Bytes(s.Bytes))
+		return fmt.Sprintf("%s: %s, %s read", s.Partition, s.State, bytesize.Text(s.Bytes))
 	})
 	defer shown.End()
 	answered := time.Now()
@@ -157,7 +158,7 @@ func printComparison(w io.Writer, s *scrub.Status, since uint64) error {
 	for i := range s.Differences {
 		fmt.Fprintln(&b, describeDifference(&s.Differences[i]))
 	}
-	fmt.Fprintf(&b, "%s: %s, %s read\n", s.Partition, s.State, term.Bytes(s.Bytes))
+	fmt.Fprintf(&b, "%s: %s, %s read\n", s.Partition, s.State, bytesize.Text(s.Bytes))
 	_, err := io.WriteString(w, b.String())
 	return err
 }

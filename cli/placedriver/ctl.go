@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -178,7 +179,7 @@ func copies(ctx context.Context, d *drivers) string {
 	}
 	text := ", " + term.Count(len(running), "step") + " running"
 	if left > 0 {
-		text += ", " + term.Bytes(left) + " left to copy"
+		text += ", " + bytesize.Text(left) + " left to copy"
 	}
 	if longest > 0 {
 		text += " in " + term.Seconds(float64(longest))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	findings "github.com/zankv/zankv/cluster/monitoring/health"
@@ -160,7 +161,7 @@ func listPartitions(c *cli.Context, d *drivers) error {
 		case !p.Well:
 			state = "no leader answers"
 		}
-		return []string{p.Name, leader, strings.Join(replicas, ", "), term.Bytes(p.Bytes), state}
+		return []string{p.Name, leader, strings.Join(replicas, ", "), bytesize.Text(p.Bytes), state}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -53,7 +54,7 @@ func listIndexes(c *cli.Context, d *drivers) error {
 }
 
 func indexRow(x placedriver.ListedIndex) []string {
-	progress, size := fmt.Sprintf("%d%%", int(100*x.Progress)), term.Bytes(x.Bytes)
+	progress, size := fmt.Sprintf("%d%%", int(100*x.Progress)), bytesize.Text(x.Bytes)
 	if x.State == placedriver.UnknownState {
 		progress, size = term.None, term.None
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -36,7 +37,7 @@ func listSteps(c *cli.Context, d *drivers) error {
 		}
 		left, remaining, doing := term.None, term.None, s.Doing
 		if s.Left != nil {
-			left = term.Bytes(*s.Left)
+			left = bytesize.Text(*s.Left)
 			remaining = term.Seconds(float64(*s.Remaining))
 		}
 		if s.Error != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/nsflags"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -45,7 +46,7 @@ func listNamespaces(c *cli.Context, d *drivers) error {
 		return err
 	}
 	return list(c, h.Namespaces, []string{"NAMESPACE", ">PARTITIONS", ">REPLICAS", ">SIZE", ">WELL", "STATE"}, func(n placedriver.NamespaceHealth) []string {
-		return []string{n.Name, strconv.Itoa(n.Partitions), strconv.Itoa(n.Replicas), term.Bytes(n.Bytes), strconv.Itoa(n.Well), stateOf(&n)}
+		return []string{n.Name, strconv.Itoa(n.Partitions), strconv.Itoa(n.Replicas), bytesize.Text(n.Bytes), strconv.Itoa(n.Well), stateOf(&n)}
 	})
 }
 

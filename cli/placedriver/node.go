@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -41,7 +42,7 @@ func listNodes(c *cli.Context, d *drivers) error {
 		}
 		free, disk, dc := term.None, term.None, n.DC
 		if n.Disk > 0 {
-			free, disk = term.Bytes(n.Free), term.Bytes(n.Disk)
+			free, disk = bytesize.Text(n.Free), bytesize.Text(n.Disk)
 		}
 		dc = cmp.Or(dc, term.None)
 		return []string{fmt.Sprint(n.ID), n.Address, dc, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leaders), free, disk, state}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
@@ -160,7 +161,7 @@ func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (
 			return label + ": no answer"
 		}
 		return fmt.Sprintf("%s: %d of %s, %s of %s", label, s.Job.PartitionsDone,
-			term.Count(s.Job.Partitions, "partition"), term.Bytes(s.Job.BytesDone), term.Bytes(s.Job.Bytes))
+			term.Count(s.Job.Partitions, "partition"), bytesize.Text(s.Job.BytesDone), bytesize.Text(s.Job.Bytes))
 	})
 	job := new(optimize.Progress)
 	err := d.sendToNode(c.Context, http.MethodPost, n, path, job)
@@ -183,7 +184,7 @@ func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (
 
 func summary(job *optimize.Progress) string {
 	text := fmt.Sprintf("%s in %s, %s before, %s after", term.Count(job.PartitionsDone, "partition"),
-		term.Seconds(job.Seconds), term.Bytes(job.DiskBefore), term.Bytes(job.DiskAfter))
+		term.Seconds(job.Seconds), bytesize.Text(job.DiskBefore), bytesize.Text(job.DiskAfter))
 	if len(job.Skipped) > 0 {
 		text += "; left the node meanwhile: " + strings.Join(job.Skipped, ", ")
 	}

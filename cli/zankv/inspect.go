@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -185,7 +186,7 @@ func inspectLog(c *cli.Context, i *inspection) error {
 	}
 	return show(c, all, []string{"PARTITION", ">GROUP", ">FIRST INDEX", ">LAST ENTRY", ">TERM", ">SIZE"}, func(g *groupSummary) []string {
 		name := cmp.Or(g.Partition, "(no folder)")
-		return []string{name, fmt.Sprint(g.Group), fmt.Sprint(g.First), g.Last.String(), fmt.Sprint(g.Term), term.Bytes(g.Bytes)}
+		return []string{name, fmt.Sprint(g.Group), fmt.Sprint(g.First), g.Last.String(), fmt.Sprint(g.Term), bytesize.Text(g.Bytes)}
 	})
 }
 

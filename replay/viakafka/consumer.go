@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
+	"github.com/zankv/zankv/cluster/peer/carry"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -260,8 +261,9 @@ func (c *Consumer) Attach(ctx context.Context, t changefeed.Target,
 		}
 	})
 	if t.Partition == 0 {
-		watch := &libraryWatch{c: c, namespace: t.Spec.Namespace}
-		group.Go(func() { own.repeat(ctx, c.log, "loading the libraries of "+watch.namespace, watch.look) })
+		watch, namespace := new(carry.Watch), t.Spec.Namespace
+		look := func(ctx context.Context, _ func()) error { return c.carryLibraries(ctx, watch, namespace) }
+		group.Go(func() { own.repeat(ctx, c.log, "loading the libraries of "+namespace, look) })
 	}
 	return func() { stop(); group.Wait() }, nil
 }

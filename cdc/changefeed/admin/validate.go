@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -130,23 +130,14 @@ const everywhere = ^uint32(0)
 // parsePlaces reads one place, or a list such as "0=2-1041,1=2-99" that names each partition at
 // most once.
 func parsePlaces(text string, partitions uint32) (map[uint32]string, error) {
-	if !strings.Contains(text, "=") {
+	if !perpartition.IsList(text) {
 		return map[uint32]string{everywhere: text}, nil
 	}
-	places := map[uint32]string{}
-	for part := range strings.SplitSeq(text, ",") {
-		number, place, _ := strings.Cut(part, "=")
-		n, err := strconv.ParseUint(number, 10, 32)
-		if err != nil || place == "" {
-			return nil, fmt.Errorf("%.40q: want a list as 0=2-1041,1=2-99", part)
-		}
-		if n >= uint64(partitions) {
+	places, err := perpartition.Parse(text)
+	for n := range places {
+		if n >= partitions {
 			return nil, fmt.Errorf("partition %d: the namespace has %d, from 0", n, partitions)
 		}
-		if _, twice := places[uint32(n)]; twice {
-			return nil, fmt.Errorf("partition %d is named twice", n)
-		}
-		places[uint32(n)] = place
 	}
-	return places, nil
+	return places, err
 }

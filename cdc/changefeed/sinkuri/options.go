@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // Options are the options of one URI. A sink asks for every option that it knows, and then for Err,
@@ -97,26 +99,17 @@ func (o *Options) Int(name string, byDefault, least, most int64) int64 {
 	return n
 }
 
-// units are the suffixes of sizes, each 1024 times the one before.
-var units = []string{"KiB", "MiB", "GiB", "TiB"}
-
 // Bytes returns a size such as 1048576 or 1MiB. least is 0 or more.
 func (o *Options) Bytes(name string, byDefault, least, most int64) int64 {
 	value, given := o.value(name)
 	if !given {
 		return byDefault
 	}
-	digits, shift := value, 0
-	for i, unit := range units {
-		if rest, ok := strings.CutSuffix(value, unit); ok {
-			digits, shift = rest, 10*(i+1)
-		}
-	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || n < 0 || n > most>>shift || n<<shift < least {
+	n, err := bytesize.Parse(value)
+	if err != nil || n > most || n < least {
 		o.Fail("option %s=%.40q: want a number of bytes from %d to %d, as 4096, 4KiB or 64MiB", name, value, least, most)
 	}
-	return n << shift
+	return n
 }
 
 // Forever is the bound of a Duration that has none.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -133,7 +134,7 @@ func atRisk(s *Signs) *changefeed.Trouble {
 	}
 	t := &changefeed.Trouble{Stage: changefeed.StageCompaction, Code: changefeed.CodePlaceAtRisk}
 	t.Reason = fmt.Sprintf("it is %s behind, and will lose its position in the log when %s more are written",
-		bytesText(int64(lag)), bytesText(f.HeadroomBytes))
+		bytesize.Text(int64(lag)), bytesize.Text(f.HeadroomBytes))
 	if left >= 0 {
 		t.Reason += fmt.Sprintf(": in %s at the present rate", time.Duration(left*float64(time.Second)).Round(time.Second))
 	}
@@ -223,7 +224,7 @@ func quota(s *Signs) *changefeed.Trouble {
 	t := &changefeed.Trouble{Stage: changefeed.StageQuota}
 	if s.Bandwidth > 0 && s.Figures.BytesPerSecond >= 0.7*float64(s.Bandwidth) {
 		t.Code = changefeed.CodeBandwidth
-		t.Reason = fmt.Sprintf("the definition's limit of %s a second holds it back, %s of the time", bytesText(s.Bandwidth), percent(s.Figures.WaitQuota))
+		t.Reason = fmt.Sprintf("the definition's limit of %s a second holds it back, %s of the time", bytesize.Text(s.Bandwidth), percent(s.Figures.WaitQuota))
 		t.Action = fmt.Sprintf("raise it: zankv-cdc changefeed update %s --bandwidth …", s.Changefeed)
 		return t
 	}
@@ -233,7 +234,7 @@ func quota(s *Signs) *changefeed.Trouble {
 		return t
 	}
 	t.Code = changefeed.CodeBudget
-	t.Reason = fmt.Sprintf("it waits %s of the time for memory: %s of the process's budget of %s are taken", percent(s.Figures.WaitQuota), bytesText(s.BudgetUsed), bytesText(s.BudgetTotal))
+	t.Reason = fmt.Sprintf("it waits %s of the time for memory: %s of the process's budget of %s are taken", percent(s.Figures.WaitQuota), bytesize.Text(s.BudgetUsed), bytesize.Text(s.BudgetTotal))
 	t.Action = "raise the process's byte budget, or find the changefeed whose sink is slow: it holds the memory"
 	return t
 }
@@ -259,15 +260,3 @@ func sinkStage(s *Signs) changefeed.Stage {
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
-
-func bytesText(n int64) string {
-	const units = "KMGT"
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v, unit := float64(n)/(1<<10), 0
-	for v >= 1<<10 && unit+1 < len(units) {
-		v, unit = v/(1<<10), unit+1
-	}
-	return fmt.Sprintf("%.1f %ciB", v, units[unit])
-}

@@ -3,10 +3,9 @@ package worker
 import (
 	"cmp"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -172,20 +171,11 @@ func leftOut(spec *changefeed.Spec, saved *changefeed.Reached, r *changefeed.Res
 // forPartition reads a definition's From or To. The list is either one value for all partitions, or
 // has the form "0=2-1041,1=2-99". A partition that isn't in such a list gets absent.
 func forPartition(list string, partition uint32, absent string) (string, error) {
-	if !strings.Contains(list, "=") {
+	if !perpartition.IsList(list) {
 		return list, nil
 	}
-	for part := range strings.SplitSeq(list, ",") {
-		number, where, _ := strings.Cut(part, "=")
-		n, err := strconv.ParseUint(number, 10, 32)
-		if err != nil || where == "" {
-			return "", fmt.Errorf("%q: want a list as 0=2-1041,1=2-99", part)
-		}
-		if uint32(n) == partition {
-			return where, nil
-		}
-	}
-	return absent, nil
+	all, err := perpartition.Parse(list)
+	return cmp.Or(all[partition], absent), err
 }
 
 // until is where a partition's stream ends: after a position, or before a time. The zero until

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
@@ -228,6 +229,6 @@ type summary struct {
 }
 
 func (s *summary) String() string {
-	return fmt.Sprintf("%s, %s in %s, from %s", term.Count(uint64(s.Keys), "key"), term.Bytes(s.Bytes),
+	return fmt.Sprintf("%s, %s in %s, from %s", term.Count(uint64(s.Keys), "key"), bytesize.Text(s.Bytes),
 		term.Count(s.Files, "file"), term.Count(s.Partitions, "partition"))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
@@ -102,7 +103,7 @@ func laterDatabases(dir string, m *backupfmt.Manifest) (later pitr.Set, err erro
 func row(t *term.Table, name string, m *backupfmt.Manifest, state string) {
 	keys, size, from, to := term.None, term.None, term.None, term.None
 	if m != nil {
-		keys, size = fmt.Sprint(m.Keys()), term.Bytes(m.Bytes())
+		keys, size = fmt.Sprint(m.Keys()), bytesize.Text(m.Bytes())
 		for _, cut := range m.Cuts {
 			at := cut.Time.UTC().Format("2006-01-02T15:04:05Z")
 			if from == term.None || at < from {

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/perpartition"
 )
 
 // Moment reads a time as people write it: in RFC 3339, as a date with or without a time of day, in
@@ -37,18 +39,11 @@ func Place(s string, now time.Time) string {
 		return s
 	}
 	var all []string
-	for part := range strings.SplitSeq(s, ",") {
-		partition, place, listed := strings.Cut(part, "=")
-		if !listed {
-			partition, place = "", part
+	for _, e := range perpartition.Split(s) {
+		if t, err := Moment(e.Place, now); err == nil {
+			e.Place = t.UTC().Format(time.RFC3339Nano)
 		}
-		if t, err := Moment(strings.TrimSpace(place), now); err == nil {
-			place = t.UTC().Format(time.RFC3339Nano)
-		}
-		if listed {
-			place = partition + "=" + place
-		}
-		all = append(all, place)
+		all = append(all, e.String())
 	}
 	return strings.Join(all, ",")
 }

@@ -76,18 +76,6 @@ func Plain(s string) string {
 // None is the text for an unknown value.
 const None = "-"
 
-// Bytes formats a number of bytes with its unit: "1.2 MiB".
-func Bytes[T int64 | uint64 | float64](n T) string {
-	v := float64(n)
-	for _, unit := range []string{"B", "KiB", "MiB", "GiB", "TiB"} {
-		if v < 1024 || unit == "TiB" {
-			return number(v, unit == "B") + " " + unit
-		}
-		v /= 1024
-	}
-	return None
-}
-
 // Rate formats a number per second: "120", "1.5".
 func Rate(v float64) string { return number(v, false) }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/backup/settings"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -22,7 +23,7 @@ func (j *job) reportPlan() error {
 				file["database"] = p.Number
 			}
 			files = append(files, file)
-			t.Row(p.Files[i].Name, fmt.Sprint(content.Keys), term.Bytes(content.Bytes))
+			t.Row(p.Files[i].Name, fmt.Sprint(content.Keys), bytesize.Text(content.Bytes))
 		}
 	}
 	w := j.c.App.Writer

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cli/test/processes"
@@ -159,13 +158,13 @@ func (f *feedOf) goesBack(t *testing.T) {
 		t.Errorf("set back partition 1 of %+v: %+v", shown.Partitions, set.Partitions)
 	}
 	f.ask(t, nil, "changefeed", "resume", "-c", f.id)
-	must(t, "the replay", wait.Until(bounded(t), processes.Sparingly(func(ctx context.Context) error {
+	processes.Await(t, "the replay", func(ctx context.Context) error {
 		done, err := f.Run(ctx, "verify", "--json", f.source)
 		if err == nil && done.Code != 1 {
 			err = fmt.Errorf("a replay passes strictly: %s", done.Stdout)
 		}
 		return err
-	})))
+	})
 	f.until(t, "it comes on", func(q *robustness.Feed) bool {
 		return q.Partitions[1].Position.Compare(shown.Partitions[1].Position) >= 0 && q.State == changefeed.Normal
 	})

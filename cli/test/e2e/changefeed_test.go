@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -116,19 +114,16 @@ func (f *feedOf) equal(t *testing.T) map[string]robustness.Entry {
 func (f *feedOf) until(t *testing.T, what string, ok func(*robustness.Feed) bool) *robustness.Feed {
 	t.Helper()
 	var last robustness.Feed
-	err := wait.Until(bounded(t), processes.Sparingly(func(ctx context.Context) error {
+	processes.Await(t, what, func(ctx context.Context) error {
 		q, err := f.Query(ctx, f.id)
 		if err != nil {
 			return err
 		}
 		if last = q; !ok(&last) {
-			return errors.New("it isn't")
+			return fmt.Errorf("%s is %+v with trouble %+v", f.id, last, last.Trouble)
 		}
 		return nil
-	}))
-	if err != nil {
-		t.Fatalf("%s: %v; %s was %+v with trouble %+v", what, err, f.id, last, last.Trouble)
-	}
+	})
 	return &last
 }
 

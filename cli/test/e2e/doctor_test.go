@@ -73,17 +73,16 @@ const examineEvery = 500 * time.Millisecond
 // examined runs doctor until check accepts its findings.
 func (f *feedOf) examined(t *testing.T, want string, check func([]finding) error) {
 	t.Helper()
-	err := wait.Until(bounded(t), func(ctx context.Context) error {
+	testkit.Await(t, fmt.Sprintf("doctor on %s, want %s", f.id, want), func() error {
 		found, err := f.findings(t)
 		if err == nil {
 			err = check(found)
 		}
 		if err != nil {
-			_ = wait.For(ctx, examineEvery) // wait.Until reports ctx's end
+			_ = wait.For(t.Context(), examineEvery) // only a pause
 		}
 		return err
 	})
-	must(t, fmt.Sprintf("doctor on %s, want %s", f.id, want), err)
 }
 
 // well waits until doctor has no findings.

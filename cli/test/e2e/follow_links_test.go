@@ -81,7 +81,7 @@ func TestTopicsOfDatabasesAndTablesMove(t *testing.T) {
 	for topic, want := range map[string]string{
 		"all.default": "123", "all.default_db1": "123", "all.default_db2": "12",
 	} {
-		sparingly(t, topic, func(ctx context.Context) error {
+		processes.Await(t, topic, func(ctx context.Context) error {
 			got := ""
 			err := eachMessage(ctx, broker+"dc-a."+topic, func(m *message.Message) error {
 				if _, value, _ := strings.Cut(string(m.Value), `"value":"`); string(m.Key) == "users:count" {
@@ -96,7 +96,7 @@ func TestTopicsOfDatabasesAndTablesMove(t *testing.T) {
 		})
 		succeeds(t, built.CDC, "verify", broker+"dc-a."+topic)
 	}
-	sparingly(t, "the table's topic", func(ctx context.Context) error {
+	processes.Await(t, "the table's topic", func(ctx context.Context) error {
 		got, err := tableOf(ctx, broker+"dc-a.each.users", jsonRow)
 		if err == nil && got["users:count"].Value != "3" {
 			return fmt.Errorf("it has %v", got)

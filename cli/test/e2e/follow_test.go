@@ -17,7 +17,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -49,16 +48,10 @@ func newCentres(t *testing.T) *centres {
 
 func nodesOf(c *processes.Cluster) string { return strings.Join(c.GRPCAddrs(), ",") }
 
-// sparingly is testkit.Await for an expensive check.
-func sparingly(t *testing.T, what string, check func(context.Context) error) {
-	t.Helper()
-	must(t, what, wait.Until(bounded(t), processes.Sparingly(check)))
-}
-
 // eventually repeats a command of zankv-repair until it exits with 0.
 func eventually(t *testing.T, args ...string) {
 	t.Helper()
-	sparingly(t, args[0], func(ctx context.Context) error {
+	processes.Await(t, args[0], func(ctx context.Context) error {
 		_, err := processes.Output(ctx, built.Repair, args...)
 		return err
 	})

@@ -58,7 +58,7 @@ func newMovingTopics(t *testing.T, c *processes.Cluster) *movingTopics {
 // checkDeliveredOnce checks that the running consumer gets one change for each key.
 func (m *movingTopics) checkDeliveredOnce(t *testing.T, keys []string) {
 	t.Helper()
-	sparingly(t, "the consumer", func(context.Context) error {
+	processes.Await(t, "the consumer", func(context.Context) error {
 		must(t, "the consumer", m.consumer.Alive())
 		out, err := m.consumer.Output()
 		changes := map[string]int{}
@@ -109,7 +109,7 @@ func (m *movingTopics) awaitFenced(t *testing.T, c *processes.Cluster) {
 func (m *movingTopics) checkContents(t *testing.T, c *processes.Cluster) {
 	addr := c.Nodes[0].Bound("default")
 	ends := func(what string, tables string, read func() (contents, error)) {
-		sparingly(t, what, func(ctx context.Context) error {
+		processes.Await(t, what, func(ctx context.Context) error {
 			want, err := robustness.ReadStore(ctx, addr)
 			if err != nil {
 				return err

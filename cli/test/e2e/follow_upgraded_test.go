@@ -25,7 +25,7 @@ func (s *site) awaitReader(t *testing.T) {
 // advice waits until status prints a number of commands for a link. It returns each with its cluster's id.
 func advice(t *testing.T, from, to *site, n int) (commands [][]string) {
 	t.Helper()
-	sparingly(t, "the advice", func(ctx context.Context) error {
+	processes.Await(t, "the advice", func(ctx context.Context) error {
 		done, err := processes.Run(ctx, built.Repair, "status", "--clusters", from.grpc+","+to.grpc)
 		if err != nil {
 			return err
@@ -91,7 +91,7 @@ func TestAdviceSendsUndatedSettings(t *testing.T) {
 		}
 		succeeds(t, built.Driver, append(args, "--nodes", sites[command[2]].grpc)...)
 	}
-	sparingly(t, "the settings", func(ctx context.Context) error {
+	processes.Await(t, "the settings", func(ctx context.Context) error {
 		done, err := processes.Run(ctx, built.Repair, "status", "--clusters", a.grpc+","+b.grpc)
 		if err == nil && strings.Contains(done.Stdout, "differs from") {
 			err = fmt.Errorf("status has a difference:\n%s", done.Stdout)

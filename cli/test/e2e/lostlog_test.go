@@ -14,7 +14,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/wal"
 )
@@ -133,7 +132,7 @@ func awaitWitness(t *testing.T, witness, n *processes.Node, older string) {
 	}
 	end, err := read(older, func(l *wal.Log) uint64 { return l.Extent().Opened })
 	must(t, "the older log", err)
-	must(t, "the witness", wait.Until(bounded(t), processes.Sparingly(func(context.Context) error {
+	processes.Await(t, "the witness", func(context.Context) error {
 		known, err := read(witness.Config.DataDir, func(l *wal.Log) uint64 {
 			return l.Group(math.MaxUint64 - info.ID).HardState().Commit
 		})
@@ -141,5 +140,5 @@ func awaitWitness(t *testing.T, witness, n *processes.Node, older string) {
 			err = fmt.Errorf("%s knows of frame %d, and the copy ends with %d", witness.Name, known, end)
 		}
 		return err
-	})))
+	})
 }

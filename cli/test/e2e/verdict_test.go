@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
@@ -21,7 +20,7 @@ func oneVerdict(t *testing.T, c *processes.Cluster) {
 	}
 	agree := func(exit int, code health.Code) {
 		t.Helper()
-		must(t, "one verdict", wait.Until(bounded(t), processes.Sparingly(func(ctx context.Context) error {
+		processes.Await(t, "one verdict", func(ctx context.Context) error {
 			var r health.Report
 			err := processes.GetJSON(ctx, node.HTTP(), "/health", &r)
 			if err != nil || r.Healthy() != (exit == 0) || !strings.Contains(fmt.Sprint(r.Findings), string(code)) {
@@ -34,7 +33,7 @@ func oneVerdict(t *testing.T, c *processes.Cluster) {
 				}
 			}
 			return nil
-		})))
+		})
 	}
 	agree(0, "")
 	must(t, "upgrade begin", post(t, driver.Address, "/cluster/upgrade/begin"))

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // This comparison shares nothing with the importer's. It reads each type with its usual commands.
@@ -122,7 +123,7 @@ func checkEqual(t *testing.T, target string, masters ...*source) content {
 	t.Helper()
 	relative, fields := !masters[0].has(t, "pexpiretime"), masters[0].has(t, "hpexpiretime")
 	var want content
-	sparingly(t, func(context.Context) (err error) {
+	processes.Await(t, "the check", func(context.Context) (err error) {
 		got, ours := content{}, reader{t: t, fields: fields}
 		theirs := reader{t: t, fields: fields, relative: relative}
 		want = content{}

@@ -15,7 +15,6 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -38,11 +37,6 @@ func bounded(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func sparingly(t *testing.T, check func(context.Context) error) {
-	t.Helper()
-	must(t, wait.Until(bounded(t), processes.Sparingly(check)))
 }
 
 func connect(t *testing.T, address string, db int) *redis.Client {
@@ -245,7 +239,7 @@ func (w *world) checkClosed(closed bool) {
 // doctor waits until that command has an exit code and some texts.
 func (w *world) doctor(code int, texts ...string) {
 	w.Helper()
-	sparingly(w.T, func(ctx context.Context) error {
+	processes.Await(w.T, "the check", func(ctx context.Context) error {
 		done, err := processes.Run(ctx, w.CDC, "doctor", "--nodes", w.nodes())
 		for _, text := range texts {
 			if err == nil && (done.Code != code || !strings.Contains(done.Stdout, text)) {

@@ -132,14 +132,13 @@ func (e *engine) finish(c *container) {
 // await runs a command until it succeeds, and its output matches a pattern.
 func await(t *testing.T, pattern string, line ...string) {
 	t.Helper()
-	ask := processes.Sparingly(func(ctx context.Context) error {
+	processes.Await(t, strings.Join(line, " "), func(ctx context.Context) error {
 		out, err := processes.Output(ctx, line[0], line[1:]...)
 		if err == nil && !regexp.MustCompile(pattern).MatchString(out) {
 			err = fmt.Errorf("its output is %q", out)
 		}
 		return err
 	})
-	testkit.Await(t, strings.Join(line, " "), func() error { return ask(t.Context()) })
 }
 
 func environment(variables map[string]string) (env []string) {

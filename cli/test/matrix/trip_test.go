@@ -215,12 +215,11 @@ func (tr *trip) reaches(far end, want content) {
 // would leave no CPU time to the work that they wait for.
 func (tr *trip) await(what string, check func() error) {
 	tr.Helper()
-	ask := processes.Sparingly(func(context.Context) error {
+	processes.Await(tr, what, func(context.Context) error {
 		tr.checking.Lock()
 		defer tr.checking.Unlock()
 		return check()
 	})
-	testkit.Await(tr, what, func() error { return ask(tr.Context()) })
 }
 
 var errRefused = errors.New("the path has refused the kind")

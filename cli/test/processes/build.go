@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
@@ -100,7 +100,7 @@ func goBuild(root, dir string, args []string) error {
 		return err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	if err := filelock.Await(lock); err != nil {
 		return err
 	}
 	cmd := exec.Command("go", append([]string{"build", "-ldflags=-w", "-o", dir + "/"}, args...)...)

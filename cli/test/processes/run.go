@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
@@ -88,4 +90,12 @@ func Sparingly(ask func(context.Context) error) func(context.Context) error {
 		}
 		return err
 	}
+}
+
+// Await is testkit.Await for a check that is as expensive as those of Sparingly.
+func Await(t testing.TB, what string, check func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+	defer cancel()
+	testkit.Await(t, what, func() error { return Sparingly(check)(ctx) })
 }

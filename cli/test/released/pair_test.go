@@ -154,7 +154,7 @@ func (p *pair) awaitLinks(t *testing.T, programs processes.Binaries) {
 	p.wantOpen(t, p.primary)
 	p.awaitStandby(t)
 	o := newOperator(t, programs)
-	must(t, wait.Until(patient(t), processes.Sparingly(func(context.Context) error {
+	processes.Await(t, "the links", func(context.Context) error {
 		out := o.run(t, p.status()...)
 		var status struct {
 			Ways []struct {
@@ -173,7 +173,7 @@ func (p *pair) awaitLinks(t *testing.T, programs processes.Binaries) {
 			err = fmt.Errorf("%d links run without lag, want %d: %s", running, want, out.Stdout)
 		}
 		return err
-	})))
+	})
 }
 
 // awaitStandby returns when the standby has all acknowledged writes.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -56,7 +57,7 @@ Example:
 					}
 					for _, one := range found {
 						list = append(list, one.JSON("partition", n))
-						t.Row(fmt.Sprint(n), one.ID, one.Position.String(), fmt.Sprint(one.LagEntries), term.Bytes(one.LagBytes), term.Seconds(one.Lag.Seconds()), headroom(&one))
+						t.Row(fmt.Sprint(n), one.ID, one.Position.String(), fmt.Sprint(one.LagEntries), bytesize.Text(one.LagBytes), term.Seconds(one.Lag.Seconds()), headroom(&one))
 					}
 				}
 				if c.Bool("json") {
@@ -73,9 +74,9 @@ func headroom(c *event.Consumer) string {
 	if c.Lost {
 		return "lost"
 	}
-	parts := []string{term.Bytes(max(c.HeadroomBytes, 0)), term.Seconds(max(c.Headroom, 0).Seconds())}
+	parts := []string{bytesize.Text(max(c.HeadroomBytes, 0)), term.Seconds(max(c.Headroom, 0).Seconds())}
 	if c.HeadroomDisk >= 0 {
-		parts = append(parts, term.Bytes(c.HeadroomDisk)+" of the node's log")
+		parts = append(parts, bytesize.Text(c.HeadroomDisk)+" of the node's log")
 	}
 	return strings.Join(parts, ", ")
 }

@@ -6,12 +6,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -163,7 +163,7 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 	if err != nil {
 		return changefeed.Spec{}, err
 	}
-	bandwidth, err := parseBytes(c.String("bandwidth"))
+	bandwidth, err := bytesize.Parse(cmp.Or(c.String("bandwidth"), "0"))
 	if err != nil {
 		return changefeed.Spec{}, misused(c, "bandwidth", err)
 	}
@@ -211,31 +211,6 @@ func masks(c *cli.Context) (all []changefeed.Mask) {
 		all = append(all, changefeed.Mask{Path: path, Drop: true})
 	}
 	return all
-}
-
-// units are the units of --bandwidth. B comes last, because the other names end in it.
-var units = []struct {
-	name  string
-	bytes int64
-}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"B", 1}}
-
-// parseBytes parses a number of bytes, such as "10MiB". The empty string means 0.
-func parseBytes(s string) (int64, error) {
-	unit, number := int64(1), strings.TrimSpace(s)
-	for _, u := range units {
-		if rest, ok := strings.CutSuffix(number, u.name); ok {
-			unit, number = u.bytes, strings.TrimSpace(rest)
-			break
-		}
-	}
-	if s == "" {
-		return 0, nil
-	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 0 || n > 1<<62/unit {
-		return 0, fmt.Errorf("%q: want a number of bytes, as 500KiB or 10MiB", s)
-	}
-	return n * unit, nil
 }
 
 const updateDescription = `Only the given options change; any of --table, --key, --op and --origin replaces the whole filter. The workers then restart from their
@@ -369,7 +344,7 @@ func changes(c *cli.Context) (admin.Change, error) {
 		change.Heartbeat = new(cmp.Or(c.Duration("heartbeat"), changefeed.NoHeartbeat))
 	}
 	if c.IsSet("bandwidth") {
-		bandwidth, err := parseBytes(c.String("bandwidth"))
+		bandwidth, err := bytesize.Parse(cmp.Or(c.String("bandwidth"), "0"))
 		if err != nil {
 			return change, misused(c, "bandwidth", err)
 		}

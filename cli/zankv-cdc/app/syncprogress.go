@@ -3,6 +3,7 @@ package app
 import (
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
 )
@@ -15,13 +16,13 @@ func syncLine(p syncer.Progress) string {
 	text := term.Count(p.Partitions, "partition") + ": "
 	switch {
 	case p.Syncing > 0:
-		text += fmt.Sprintf("full sync of %d, %s so far, %s/s%s", p.Syncing, term.Bytes(int64(p.FullBytes)), term.Bytes(p.FullPerSecond), remaining(p.FullETASeconds, "done"))
+		text += fmt.Sprintf("full sync of %d, %s so far, %s/s%s", p.Syncing, bytesize.Text(int64(p.FullBytes)), bytesize.Text(p.FullPerSecond), remaining(p.FullETASeconds, "done"))
 	case p.LagSeconds >= 1:
-		text += fmt.Sprintf("%s behind, %s, %s%s", term.Seconds(p.LagSeconds), term.Count(p.LagEntries, "entry"), term.Bytes(int64(p.LagBytes)), remaining(p.ETASeconds, "caught up"))
+		text += fmt.Sprintf("%s behind, %s, %s%s", term.Seconds(p.LagSeconds), term.Count(p.LagEntries, "entry"), bytesize.Text(int64(p.LagBytes)), remaining(p.ETASeconds, "caught up"))
 	default:
 		text += "in step"
 	}
-	text += fmt.Sprintf("; %s events/s, %s/s", term.Rate(p.EventsPerSecond), term.Bytes(p.BytesPerSecond))
+	text += fmt.Sprintf("; %s events/s, %s/s", term.Rate(p.EventsPerSecond), bytesize.Text(p.BytesPerSecond))
 	if t := p.Trouble; t != nil {
 		text += fmt.Sprintf("; %s: %s", t.Stage, t.Code)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/verify"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
@@ -164,7 +165,7 @@ func progress(c *cli.Context, total int64) func(verify.Progress) {
 }
 
 func progressText(p verify.Progress, total int64) string {
-	text := fmt.Sprintf("%s, %d lines, %s/s, %s", term.Bytes(p.Bytes), p.Lines, term.Bytes(p.BytesPerSecond), term.Seconds(p.Elapsed.Round(time.Second).Seconds()))
+	text := fmt.Sprintf("%s, %d lines, %s/s, %s", bytesize.Text(p.Bytes), p.Lines, bytesize.Text(p.BytesPerSecond), term.Seconds(p.Elapsed.Round(time.Second).Seconds()))
 	if total > 0 && p.BytesPerSecond > 0 {
 		left := max(total-p.Bytes, 0)
 		text += fmt.Sprintf("; %d %%, done in %s", 100*min(p.Bytes, total)/total, term.Seconds(float64(left)/p.BytesPerSecond))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
@@ -282,7 +283,7 @@ func runExport(c *cli.Context) error {
 		if c.Bool("json") {
 			err = feeds.JSONLine(c.App.Writer, map[string]any{"file": f.Path, "bytes": f.Size})
 		} else {
-			_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", f.Path, term.Bytes(f.Size))
+			_, err = fmt.Fprintf(c.App.Writer, "%s: %s\n", f.Path, bytesize.Text(f.Size))
 		}
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -237,7 +238,7 @@ func writeFlows(w io.Writer, all []status.Way) error {
 			trouble = string(way.Trouble.Code)
 		}
 		t.Row(fmt.Sprintf("%s: %s to %s", way.Namespace, way.From, way.To), roundTrip,
-			term.Bytes(int64(way.BytesPerSecond))+"/s", fmt.Sprintf("%.0f", way.EventsPerSecond), trouble)
+			bytesize.Text(int64(way.BytesPerSecond))+"/s", fmt.Sprintf("%.0f", way.EventsPerSecond), trouble)
 	}
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)

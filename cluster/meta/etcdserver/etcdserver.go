@@ -23,7 +23,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
@@ -31,6 +30,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/private"
 )
 
@@ -83,15 +83,11 @@ type Server struct {
 // lockDir locks the directory for this process, until the file is closed or the process ends. etcd
 // has its own lock, but waits for it silently and without a limit.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("etcdserver: lock of the data directory: %w", err)
+	f, err := filelock.Open(filepath.Join(dir, "lock"))
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("etcdserver: data directory %s is in use by another process", dir)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("etcdserver: data directory %s is in use by another process: %w",
-			dir, err), f.Close())
-	}
-	return f, nil
+	return f, err
 }
 
 // Start runs a member and returns when it answers requests or ctx is done. It returns an error if

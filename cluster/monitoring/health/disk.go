@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // Findings about a disk that hangs, and about a log that the disk has no room for.
@@ -43,7 +45,7 @@ func retentionCut(p *Picture) []Finding {
 	}
 	return []Finding{{Code: RetentionCut, Severity: Warning, Node: p.Node,
 		Reason: fmt.Sprintf("the disk of %s has room for only %s of log: older entries are dropped, even if consumers or followers need them",
-			p.node(p.Node), size(p.LogCutTo)),
+			p.node(p.Node), bytesize.Text(p.LogCutTo)),
 		Action: "free disk space or enlarge the disk, or lower wal_max_disk_bytes. A consumer that lost its " +
 			"position gets an error, and reads a snapshot"}}
 }

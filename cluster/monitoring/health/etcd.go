@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // EtcdMemberDown means that etcd works, and one of its members doesn't.
@@ -73,7 +75,7 @@ func (e *Etcd) membersDown() []Finding {
 func (e *Etcd) space() []Finding {
 	f := Finding{
 		Reason: fmt.Sprintf("etcd's database takes %s of its quota of %s, and %s of that hold content",
-			size(e.Size), size(e.Quota), size(e.Used)),
+			bytesize.Text(e.Size), bytesize.Text(e.Quota), bytesize.Text(e.Used)),
 		Action: "if little of it holds content, etcdctl defrag frees the rest; otherwise compact it first, or raise " +
 			"etcd's --quota-backend-bytes. After an alarm: etcdctl alarm disarm",
 	}

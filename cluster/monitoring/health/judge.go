@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // How long conditions have to last, in election timeouts.
@@ -137,7 +139,7 @@ func (r *Replica) conditions(p *Picture) (all []Finding) {
 }
 
 func (f *Follower) condition(r *Replica, p *Picture) (Finding, bool) {
-	lacks := fmt.Sprintf("%d entries, %s", f.Entries, size(f.Bytes))
+	lacks := fmt.Sprintf("%d entries, %s", f.Entries, bytesize.Text(f.Bytes))
 	switch {
 	case f.Heard.IsZero() || p.Now.Sub(f.Heard) > silentAfter*p.Election:
 		return Finding{Code: ReplicaSilent, Severity: Warning, Partition: r.Partition, Node: f.Node, Since: f.Heard, patience: patienceProgress,
@@ -166,7 +168,7 @@ func (d *Disk) conditions(p *Picture) []Finding {
 		return nil
 	}
 	f := Finding{Node: p.Node, Reason: fmt.Sprintf("%s of %s are free on the disk of %s, directory %s",
-		size(d.Free), size(d.Size), p.node(p.Node), d.Folder),
+		bytesize.Text(d.Free), bytesize.Text(d.Size), p.node(p.Node), d.Folder),
 		Action: "free space, enlarge the disk or delete keys. The log gives up its space by itself before writes " +
 			"are refused"}
 	switch {
@@ -179,17 +181,4 @@ func (d *Disk) conditions(p *Picture) []Finding {
 		return nil
 	}
 	return []Finding{f}
-}
-
-// size formats a number of bytes for people.
-func size(n uint64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, i := float64(n)/unit, 0
-	for ; value >= unit && i < 4; i++ {
-		value /= unit
-	}
-	return fmt.Sprintf("%.*f %ciB", map[bool]int{true: 1}[value < 10], value, "KMGTP"[i])
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/conflict"
@@ -50,11 +51,11 @@ func keyContent(s *comparepb.State) (lines []string) {
 		return []string{"(absent)"}
 	case kind.OneValue() && len(s.Preview) == 1:
 		if lines = []string{valueText(s.Preview[0])}; s.Count > uint64(len(s.Preview[0])) {
-			lines = append(lines, "("+byteSize(float64(s.Count))+" in all)")
+			lines = append(lines, "("+bytesize.Text(float64(s.Count))+" in all)")
 		}
 		return lines
 	case kind == event.TypeBitmap:
-		return []string{"(a bitmap of " + byteSize(float64(s.Count)) + ")"}
+		return []string{"(a bitmap of " + bytesize.Text(float64(s.Count)) + ")"}
 	}
 	for rest := s.Preview; len(rest) > 0 && len(lines) < shownParts; rest = rest[1:] {
 		line := valueText(rest[0])
@@ -102,7 +103,7 @@ func content(s *conflict.Side, record *conflict.Record) (lines []string) {
 	case !s.Exists:
 		return []string{"(absent)"}
 	case len(s.Digest) > 0:
-		return []string{fmt.Sprintf("(%s, more than the conflict log keeps)", byteSize(float64(s.Size)))}
+		return []string{fmt.Sprintf("(%s, more than the conflict log keeps)", bytesize.Text(float64(s.Size)))}
 	case s.Count == 0 && len(s.Parts) == 0:
 		return []string{value(s.Type, s.Value, s.Score)}
 	}

@@ -10,11 +10,13 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // formats are the functions of the templates.
 var formats = template.FuncMap{
-	"bytes":   func(n int64) string { return byteSize(float64(n)) },
+	"bytes":   func(n int64) string { return bytesize.Text(float64(n)) },
 	"count":   func(n any) string { return grouped(fmt.Sprint(n)) },
 	"rate":    rate,
 	"seconds": seconds,
@@ -24,10 +26,8 @@ var formats = template.FuncMap{
 	"text":    text,
 	"typed":   typed,
 
-	"throughput": func(bytes float64) string { return byteSize(bytes) + "/s" },
+	"throughput": func(bytes float64) string { return bytesize.Text(bytes) + "/s" },
 }
-
-func byteSize(n float64) string { return scaled(n, 1024, " B", " KiB", " MiB", " GiB", " TiB", " PiB") }
 
 func rate(n float64) string { return scaled(n, 1000, "", "k", "M", "G") }
 

@@ -3,6 +3,8 @@ package console
 import (
 	"strings"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 func TestText(t *testing.T) {
@@ -29,7 +31,7 @@ func TestTypedKeysComeBack(t *testing.T) {
 
 func TestNumbers(t *testing.T) {
 	got := strings.Join([]string{
-		byteSize(0), byteSize(1536), byteSize(300 << 30), rate(12340), seconds(-1), seconds(0.00025), seconds(0.0123),
+		bytesize.Text(0), bytesize.Text(1536), bytesize.Text(300 << 30), rate(12340), seconds(-1), seconds(0.00025), seconds(0.0123),
 		seconds(7.5), seconds(90), seconds(7260), seconds(3 * 86400), grouped("1234567"), grouped("123"),
 	}, "|")
 	const want = "0 B|1.5 KiB|300 GiB|12.3k|unknown|250 µs|12.3 ms|7.5 s|1 min|2 h 1 min|3 days|1,234,567|123"

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 // The size of a plot in the units of its SVG, which is stretched to fit.
@@ -54,7 +56,7 @@ var plotKinds = []plotKind{
 		{"fullest node", func(s *sample) float64 { return s.mostDisk }},
 		{"mean", func(s *sample) float64 { return s.meanDisk }},
 	}},
-	{"Memory", byteSize, func(v float64) float64 { return math.Exp2(math.Ceil(math.Log2(max(v, 1<<20)))) }, []figure{
+	{"Memory", bytesize.Text[float64], func(v float64) float64 { return math.Exp2(math.Ceil(math.Log2(max(v, 1<<20)))) }, []figure{
 		{"largest node", func(s *sample) float64 { return s.mostMemory }},
 		{"mean", func(s *sample) float64 { return s.meanMemory }},
 	}},

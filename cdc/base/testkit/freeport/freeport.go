@@ -16,7 +16,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
-	"syscall"
+
+	"github.com/zankv/zankv/cdc/base/filelock"
 )
 
 const (
@@ -83,7 +84,7 @@ func takeBlock() error {
 		if err != nil {
 			return fmt.Errorf("freeport: ports: %w", err)
 		}
-		if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		if filelock.Take(f) != nil {
 			_ = f.Close() // another process's
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -84,7 +85,7 @@ func (p *Progress) String() string {
 		return "looking for the partitions"
 	}
 	rate := float64(p.read-p.earlier) / seconds
-	line := fmt.Sprintf("%d of %s, %s, %s keys/s, %s/s", p.complete, term.Count(p.partitions, "partition"), term.Count(p.read, "key"), term.Rate(rate), term.Bytes(float64(p.bytes)/seconds))
+	line := fmt.Sprintf("%d of %s, %s, %s keys/s, %s/s", p.complete, term.Count(p.partitions, "partition"), term.Count(p.read, "key"), term.Rate(rate), bytesize.Text(float64(p.bytes)/seconds))
 	if p.seen > 0 && rate > 0 {
 		if left := float64(p.size)/float64(p.seen)*float64(p.partitions) - float64(p.read); left > 0 {
 			line += ", at most " + term.Seconds(left/rate) + " left"

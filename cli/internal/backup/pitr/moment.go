@@ -2,11 +2,10 @@ package pitr
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -29,20 +28,16 @@ func ParseMoment(s string) (m Moment, err error) {
 	}
 	wrong := fmt.Errorf("want a time as 2026-12-18T10:00:00Z, a position for each partition as 0=2-1041,1=2-99, or latest, not %.80q", s)
 	m = Moment{Positions: map[uint32]event.Position{}}
-	for pair := range strings.SplitSeq(s, ",") {
-		number, position, _ := strings.Cut(strings.TrimSpace(pair), "=")
-		n, err := strconv.ParseUint(number, 10, 32)
-		if err != nil {
-			return Moment{}, wrong
-		}
-		if _, twice := m.Positions[uint32(n)]; twice {
-			return Moment{}, fmt.Errorf("partition %d is named twice", n)
-		}
-		if m.Positions[uint32(n)], err = event.ParsePosition(position); err != nil {
+	if !perpartition.IsList(s) {
+		return Moment{}, wrong
+	}
+	all, err := perpartition.Parse(s)
+	for n, position := range all {
+		if m.Positions[n], err = event.ParsePosition(position); err != nil {
 			return Moment{}, wrong
 		}
 	}
-	return m, nil
+	return m, err
 }
 
 // Latest reports whether the moment is the end of the archive.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -86,5 +87,5 @@ func (s source) trim(bases []*backupfmt.Manifest, dry bool) (string, error) {
 	if segments == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("%s (%s) from before %s in %s", term.Count(segments, "segment"), term.Bytes(size), oldest.Started.UTC().Format(time.RFC3339), shown(s.URI)), nil
+	return fmt.Sprintf("%s (%s) from before %s in %s", term.Count(segments, "segment"), bytesize.Text(size), oldest.Started.UTC().Format(time.RFC3339), shown(s.URI)), nil
 }

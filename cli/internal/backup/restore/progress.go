@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -49,12 +50,12 @@ func (p *Progress) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.before == nil {
-		return "checking the backup: " + term.Bytes(p.read)
+		return "checking the backup: " + bytesize.Text(p.read)
 	}
 	all, seconds := p.before[len(p.before)-1], time.Since(p.began).Seconds()
-	line := fmt.Sprintf("%s of %s", term.Bytes(p.done), term.Bytes(all))
+	line := fmt.Sprintf("%s of %s", bytesize.Text(p.done), bytesize.Text(all))
 	if rate := float64(p.done-p.first) / seconds; rate > 0 && seconds > 0 {
-		line += fmt.Sprintf(", %s/s, %s left", term.Bytes(rate), term.Seconds(float64(all-p.done)/rate))
+		line += fmt.Sprintf(", %s/s, %s left", bytesize.Text(rate), term.Seconds(float64(all-p.done)/rate))
 	}
 	return line
 }

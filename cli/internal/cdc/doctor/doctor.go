@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -137,7 +138,7 @@ func resting(s *feeds.Status, st standing.Partition, name string, logs []client.
 		left := ""
 		switch {
 		case c.HeadroomBytes < int64(c.LagBytes/4):
-			left = fmt.Sprintf("when %s more are written", term.Bytes(max(c.HeadroomBytes, 0)))
+			left = fmt.Sprintf("when %s more are written", bytesize.Text(max(c.HeadroomBytes, 0)))
 		case c.Headroom < riskTime:
 			left = "in " + term.Seconds(max(c.Headroom, 0).Seconds())
 		default:
@@ -145,7 +146,7 @@ func resting(s *feeds.Status, st standing.Partition, name string, logs []client.
 		}
 		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodePlaceAtRisk,
 			fmt.Sprintf("it is paused, %s behind in %s, and loses its position in the log %s",
-				term.Bytes(int64(c.LagBytes)), name, left),
+				bytesize.Text(int64(c.LagBytes)), name, left),
 			"resume it, or let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds); after "+
 				"that it continues from "+from(&s.Spec))}
 	}

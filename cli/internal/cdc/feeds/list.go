@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -23,7 +24,7 @@ func List(w io.Writer, all []Status, now time.Time) error {
 			cause = fmt.Sprintf("%s: %s", trouble.Stage, trouble.Code)
 		}
 		t.Row(s.Spec.ID, s.Spec.Namespace, string(standing.State(s, standings)), cause, fmt.Sprint(total.LagEntries), term.Seconds(total.LagSeconds), term.Time(total.Time),
-			fmt.Sprintf("%d of %d", total.Owned, standing.Count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), term.Bytes(total.BytesPerSecond))
+			fmt.Sprintf("%d of %d", total.Owned, standing.Count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), bytesize.Text(total.BytesPerSecond))
 	}
 	_, err := t.WriteTo(w)
 	return err

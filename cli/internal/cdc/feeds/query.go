@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -84,7 +85,7 @@ func Definition(w io.Writer, s *changefeed.Spec) {
 		line(b, "run by", "%s", runner(s))
 	}
 	if s.BandwidthBytes > 0 {
-		line(b, "bandwidth", "at most %s a second for each partition", term.Bytes(s.BandwidthBytes))
+		line(b, "bandwidth", "at most %s a second for each partition", bytesize.Text(s.BandwidthBytes))
 	}
 	if s.Archive != "" {
 		line(b, "archive", "%s", s.Archive)
@@ -168,8 +169,8 @@ func summary(b *strings.Builder, t standing.Totals, now time.Time) {
 	} else {
 		line(b, "checkpoint", "%s: everything before is in the sink", term.Time(t.Time))
 	}
-	line(b, "lag", "%s, %s, %s%s", term.Count(t.LagEntries, "entry"), term.Bytes(t.LagBytes), term.Seconds(t.LagSeconds), eta(t))
-	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", term.Rate(t.EventsPerSecond), term.Bytes(t.BytesPerSecond), term.Count(t.Retries, "retry"), term.Bytes(t.Buffered))
+	line(b, "lag", "%s, %s, %s%s", term.Count(t.LagEntries, "entry"), bytesize.Text(t.LagBytes), term.Seconds(t.LagSeconds), eta(t))
+	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", term.Rate(t.EventsPerSecond), bytesize.Text(t.BytesPerSecond), term.Count(t.Retries, "retry"), bytesize.Text(t.Buffered))
 }
 
 // eta says when the lag will be gone. It is "" for a lag under 1 s, because each batch causes one.
@@ -195,8 +196,8 @@ func partitions(w io.Writer, all []standing.Partition) {
 			t.Row(fmt.Sprint(s.Partition), string(s.State), term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, term.None, owner)
 			continue
 		}
-		t.Row(fmt.Sprint(s.Partition), string(s.State), position(s.Progress.Position), fmt.Sprint(f.LagEntries), term.Bytes(f.LagBytes), term.Seconds(f.LagSeconds),
-			term.Seconds(f.ETASeconds), term.Rate(f.EventsPerSecond), term.Bytes(f.BytesPerSecond), fmt.Sprint(f.Retries), term.Bytes(f.Buffered), owner)
+		t.Row(fmt.Sprint(s.Partition), string(s.State), position(s.Progress.Position), fmt.Sprint(f.LagEntries), bytesize.Text(f.LagBytes), term.Seconds(f.LagSeconds),
+			term.Seconds(f.ETASeconds), term.Rate(f.EventsPerSecond), bytesize.Text(f.BytesPerSecond), fmt.Sprint(f.Retries), bytesize.Text(f.Buffered), owner)
 	}
 	t.WriteTo(w)
 }

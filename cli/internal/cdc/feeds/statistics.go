@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -80,8 +81,8 @@ func Statistics(w io.Writer, s *Status, all []Rates, now time.Time) error {
 
 func (r *Rates) cells(name, position string) []string {
 	return []string{
-		name, position, term.Rate(r.Events), term.Rate(r.Mutations), term.Rate(r.Filtered), term.Rate(r.Messages), term.Bytes(r.Bytes),
-		fmt.Sprint(r.LagEntries), term.Seconds(r.LagSeconds), term.Seconds(r.ETASeconds), term.Bytes(r.Buffered), fmt.Sprint(r.Retries),
+		name, position, term.Rate(r.Events), term.Rate(r.Mutations), term.Rate(r.Filtered), term.Rate(r.Messages), bytesize.Text(r.Bytes),
+		fmt.Sprint(r.LagEntries), term.Seconds(r.LagSeconds), term.Seconds(r.ETASeconds), bytesize.Text(r.Buffered), fmt.Sprint(r.Retries),
 	}
 }
 

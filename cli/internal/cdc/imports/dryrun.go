@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/private"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
@@ -143,7 +144,7 @@ func (d *dryRun) cutover(ctx context.Context, c *redis.Client, master *source.Ma
 func (d *dryRun) settings(info source.Info) {
 	if size := info.Number("repl_backlog_size"); size < smallBacklog {
 		d.add(Note, "repl-backlog-size is %s: if clients write more while the importer is down, the import starts over",
-			term.Bytes(size))
+			bytesize.Text(size))
 	}
 	if policy := info["maxmemory_policy"]; info.Number("maxmemory") > 0 && policy != "noeviction" {
 		d.add(Check, "the source evicts keys (%s), and ZanKV never does", policy)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/spool"
@@ -69,7 +70,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	dir, err := spool.Lock(o.dirOf(t))
-	if errors.Is(err, spool.ErrLocked) && o.Cutover && !o.StartOver {
+	if errors.Is(err, filelock.ErrHeld) && o.Cutover && !o.StartOver {
 		return delegate(ctx, &o, t)
 	}
 	if err != nil {
@@ -96,7 +97,7 @@ func (o *Options) dirOf(t *target) string {
 }
 
 func lockFailure(err error, dir string) error {
-	if errors.Is(err, spool.ErrLocked) {
+	if errors.Is(err, filelock.ErrHeld) {
 		return failure.New(failure.Conflict, "stop it first", "an importer is running with the directory %s", dir)
 	}
 	return err

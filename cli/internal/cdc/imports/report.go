@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -124,12 +125,12 @@ func (r *reporter) describe(c copyState) string {
 	r.followed = !c.loading
 	switch {
 	case c.receiving:
-		return "receiving and checking the dump: " + term.Bytes(c.received)
+		return "receiving and checking the dump: " + bytesize.Text(c.received)
 	case c.loading:
 		return fmt.Sprintf("copying: %d of %s%s; %s of commands wait", c.loaded, term.Count(c.keys, "key"),
-			r.estimate.left("keys", rec.KeysLeft, rec.Reported), term.Bytes(rec.LagBytes))
+			r.estimate.left("keys", rec.KeysLeft, rec.Reported), bytesize.Text(rec.LagBytes))
 	}
-	text := fmt.Sprintf("following: %s and %s behind", term.Bytes(rec.LagBytes), term.Seconds(rec.LagSeconds))
+	text := fmt.Sprintf("following: %s and %s behind", bytesize.Text(rec.LagBytes), term.Seconds(rec.LagSeconds))
 	if left := r.estimate.left("bytes", rec.LagBytes, rec.Reported); rec.LagSeconds >= 1 || rec.Problem != "" {
 		return text + cmp.Or(left, ", not catching up")
 	}

@@ -1,13 +1,16 @@
 package tail
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 )
@@ -55,28 +58,14 @@ type Places struct {
 // ParsePlaces parses one place for all partitions, or a list such as "0=2-1041,1=2-99". check
 // returns an error for an invalid place.
 func ParsePlaces(s string, check func(string) error) (Places, error) {
-	if !strings.Contains(s, "=") {
+	if !perpartition.IsList(s) {
 		return Places{all: s}, check(s)
 	}
-	p := Places{each: make(map[uint32]string)}
-	for pair := range strings.SplitSeq(s, ",") {
-		number, place, ok := strings.Cut(pair, "=")
-		if !ok {
-			return Places{}, fmt.Errorf("%q: want PARTITION=POSITION, as in 0=2-1041,1=2-99", pair)
-		}
-		n, err := parseNumber(number)
-		if err != nil {
-			return Places{}, err
-		}
-		if _, twice := p.each[n]; twice {
-			return Places{}, fmt.Errorf("partition %d is named twice", n)
-		}
-		if err := check(place); err != nil {
-			return Places{}, err
-		}
-		p.each[n] = strings.TrimSpace(place)
+	each, err := perpartition.Parse(s)
+	for _, n := range slices.Sorted(maps.Keys(each)) {
+		err = cmp.Or(err, check(each[n]))
 	}
-	return p, nil
+	return Places{each: each}, err
 }
 
 // of returns a partition's place, or "" if it has none.

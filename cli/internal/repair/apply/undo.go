@@ -13,9 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
@@ -81,15 +80,15 @@ func OpenUndo(path, planFile string, head plan.Head) (*Undo, error) {
 }
 
 func openUndo(path, sum string, head plan.Head) (*Undo, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	f, err := filelock.Open(path)
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, failure.New(failure.Conflict, "wait for it to end",
+			"another process is applying this plan: it has locked %s", path)
+	} else if err != nil {
 		return nil, err
 	}
 	u := &Undo{file: f, plan: sum, recent: map[string]saved{}}
-	if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		err = failure.New(failure.Conflict, "wait for it to end",
-			"another process is applying this plan: it has locked %s", path)
-	} else if err = u.load(path); err == nil && u.size == 0 {
+	if err = u.load(path); err == nil && u.size == 0 {
 		err = u.begin(head)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -126,7 +127,7 @@ func summary(s *conflict.Side, rec *conflict.Record) string {
 	case s.Count > 0:
 		return fmt.Sprintf("%s of %d", s.Type, s.Count)
 	case len(s.Digest) > 0:
-		return term.Bytes(s.Size)
+		return bytesize.Text(s.Size)
 	case s.Type == event.TypeZSet:
 		return "score " + strconv.FormatFloat(s.Score, 'g', -1, 64)
 	case s.Type == event.TypeSet:

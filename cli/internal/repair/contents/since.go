@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -122,20 +123,20 @@ func moment(s string, now time.Time) (int64, bool) {
 // positions parses positions, and returns them by database and partition.
 func positions(text string, databases map[int]*Live) (map[int]map[uint32]Place, error) {
 	all := map[int]map[uint32]Place{}
-	for pair := range strings.SplitSeq(text, ",") {
-		name, position, named := strings.Cut(pair, "=")
-		if !named {
-			name, position = "0", pair
+	for _, e := range perpartition.Split(text) {
+		name, position := e.Partition, e.Place
+		if !e.Named {
+			name = "0"
 		}
-		p, history, err := event.ParsePositionOf(strings.TrimSpace(position))
+		p, history, err := event.ParsePositionOf(position)
 		if err != nil {
 			return nil, fmt.Errorf("--since: %.80q is no time, age or position, nor %s", text, LastSwitch)
 		}
-		if n := databases[0].Partitions(); !named && n > 1 {
+		if n := databases[0].Partitions(); !e.Named && n > 1 {
 			return nil, fmt.Errorf("--since: position %s belongs to one partition: give one for each of the %d, as "+
 				"0=%[1]s,1=%[1]s, or a time", position, n)
 		}
-		db, number, err := partition(strings.TrimSpace(name), databases)
+		db, number, err := partition(name, databases)
 		if err != nil {
 			return nil, fmt.Errorf("--since: %w", err)
 		}

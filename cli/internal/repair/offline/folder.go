@@ -19,9 +19,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/meta"
@@ -71,7 +71,7 @@ func Open(dir string) (*Folder, error) {
 		return nil, err
 	}
 	if f.lock != nil {
-		if err := syscall.Flock(int(f.lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); err != nil {
+		if err := filelock.Share(f.lock); err != nil {
 			return nil, errors.Join(fmt.Errorf("the node of %s runs: stop it first, or ask it (GET /raft/stats)", dir), f.lock.Close())
 		}
 	}

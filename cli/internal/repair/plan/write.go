@@ -10,9 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -39,13 +38,11 @@ func Create(path string, head Head, scope string) (*Writer, error) {
 		}
 		return nil, failure.New(failure.Exists, "remove it, or name another file", "%s exists", path)
 	}
-	f, err := os.OpenFile(path+".part", os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	f, err := filelock.Open(path + ".part")
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, failure.New(failure.Conflict, "wait for it to end", "another process writes %s.part", path)
+	} else if err != nil {
 		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, failure.New(failure.Conflict, "wait for it to end", "another process writes %s", f.Name())
 	}
 	w := &Writer{path: path, file: f}
 	if err := w.begin(head, "for "+scope); err != nil {

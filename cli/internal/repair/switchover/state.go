@@ -9,9 +9,8 @@ import (
 	"os"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
@@ -148,13 +147,11 @@ func openFile(path string, dry bool) (*file, *State, error) {
 // counts only if the locked file still has this name.
 func (f *file) acquire() error {
 	for {
-		lock, err := os.OpenFile(f.path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-		if err != nil {
+		lock, err := filelock.Open(f.path + ".lock")
+		if errors.Is(err, filelock.ErrHeld) {
+			return failure.New(failure.Conflict, "wait until it ends", "another run holds %s.lock", f.path)
+		} else if err != nil {
 			return fmt.Errorf("the state of the switch: %w", err)
-		}
-		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-			lock.Close()
-			return failure.New(failure.Conflict, "wait until it ends", "another run holds %s.lock: %w", f.path, err)
 		}
 		mine, err := lock.Stat()
 		if err != nil {

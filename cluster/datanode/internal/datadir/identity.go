@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -17,14 +17,11 @@ import (
 // Lock locks the data folder for this process. The lock ends when the file is closed or the
 // process ends.
 func Lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("lock of the data directory: %w", err)
+	f, err := filelock.Open(filepath.Join(dir, "lock"))
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("data directory %s is in use by another process", dir)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("data directory %s is in use by another process: %w", dir, err), f.Close())
-	}
-	return f, nil
+	return f, err
 }
 
 // Identify returns the node's id from the data folder. For a new folder it allocates an id. It

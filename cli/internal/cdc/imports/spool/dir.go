@@ -9,14 +9,10 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/private"
 )
-
-// ErrLocked means that another process uses a Dir.
-var ErrLocked = errors.New("another importer uses the directory")
 
 // Dir holds the spools of one import, and belongs to one process.
 type Dir struct {
@@ -28,7 +24,8 @@ type Dir struct {
 
 const bootID = "/proc/sys/kernel/random/boot_id"
 
-// Lock opens or creates a Dir. The caller must close it.
+// Lock opens or creates a Dir. The caller must close it. The error is filelock.ErrHeld if another
+// process uses it.
 func Lock(path string) (*Dir, error) {
 	if err := private.MkdirAll(path); err != nil {
 		return nil, err
@@ -37,11 +34,8 @@ func Lock(path string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := filelock.Take(lock); err != nil {
 		_ = lock.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = ErrLocked
-		}
 		return nil, err
 	}
 	return &Dir{Path: path, lock: lock}, nil

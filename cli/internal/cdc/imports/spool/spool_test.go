@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/filelock"
 )
 
 func must(t *testing.T, err error) {
@@ -88,7 +90,7 @@ func TestDirKeepsOnlyItsContent(t *testing.T) {
 	d, err := Lock(t.TempDir())
 	must(t, err)
 	defer d.Close()
-	if _, err := Lock(d.Path); !errors.Is(err, ErrLocked) {
+	if _, err := Lock(d.Path); !errors.Is(err, filelock.ErrHeld) {
 		t.Errorf("a second lock gives %v", err)
 	}
 	kept := func(id string) bool {

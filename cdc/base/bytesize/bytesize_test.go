@@ -1,0 +1,21 @@
+package bytesize
+
+import "testing"
+
+func TestText(t *testing.T) {
+	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 200<<20 + 99: "200 MiB"} {
+		if got := Text(n); got != want {
+			t.Errorf("%d: got %s, want %s", n, got, want)
+		}
+	}
+}
+
+func TestParse(t *testing.T) {
+	for text, want := range map[string]int64{
+		"7": 7, "4KiB": 4096, " 2 MB ": 2e6, "1TiB": 1 << 40, "": -1, "-1": -1, "1.5MiB": -1, "9000000TiB": -1,
+	} {
+		if got, err := Parse(text); (err != nil) != (want < 0) || err == nil && got != want {
+			t.Errorf("%q: got %d and %v, want %d", text, got, err, want)
+		}
+	}
+}
