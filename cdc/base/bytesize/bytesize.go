@@ -9,7 +9,7 @@ import (
 )
 
 // Text returns a number of bytes with its unit, and with one decimal below 100: "1.2 MiB".
-func Text[T int64 | uint64 | float64](n T) string {
+func Text[T int | int64 | uint64 | float64](n T) string {
 	v, names := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	decimals := 0
 	for ; len(names) > 1 && v >= 1024; decimals = 1 {

@@ -18,6 +18,16 @@ func Name(home string, number int) string {
 	return home + suffix(number)
 }
 
+// Belongs reports whether a name is home, or that of one of its databases.
+func Belongs(name, home string) bool {
+	for number := range Count {
+		if name == Name(home, number) {
+			return true
+		}
+	}
+	return false
+}
+
 // Home is the inverse of Name.
 func Home(name string, number int) string {
 	if number == 0 {

@@ -88,3 +88,11 @@ func TestNoProxyIsAsked(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPlain(t *testing.T) {
+	const text = `n1: rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: ` +
+		`dial tcp 127.0.0.1:1: connect: connection refused"; try later`
+	if got := Plain(text); got != "n1: dial tcp 127.0.0.1:1: connect: connection refused; try later" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 
@@ -138,3 +139,9 @@ func (l *line) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.Cli
 	}
 	return next(ctx, desc, conn, method, opts...)
 }
+
+var boilerplate = regexp.MustCompile(
+	`rpc error: code = \w+ desc = |(?:last )?connection error: desc = "(?:transport: )?(?:Error while dialing: )?(.*?)"`)
+
+// Plain returns an error's text without the phrases that gRPC wraps around the cause.
+func Plain(text string) string { return boilerplate.ReplaceAllString(text, "$1") }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
@@ -68,7 +69,7 @@ var inboundActions = map[changefeed.Code]string{
 
 // troubleOf converts an error for people.
 func troubleOf(id string, err *changefeed.Error) *changefeed.Trouble {
-	t := &changefeed.Trouble{Stage: err.Stage, Code: err.Code, Reason: err.Error(), Action: err.Action}
+	t := &changefeed.Trouble{Stage: err.Stage, Code: err.Code, Reason: direct.Plain(err.Error()), Action: err.Action}
 	if t.Action == "" {
 		t.Action = actions[err.Code]
 	}

@@ -116,6 +116,10 @@ func TestVerify(t *testing.T) {
 	if code != 0 || !strings.Contains(stdout, "2026-01-01T01:00:00Z  2026-01-01T02:00:00Z  intact") {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
+	const wantJSON = `"to":"2026-01-01T02:00:00Z","state":"intact"}],"restorable":[]}`
+	if code, stdout, stderr := command(t, "verify", dir, "--json"); code != 0 || !strings.Contains(stdout, wantJSON) {
+		t.Errorf("exit %d: %s%s", code, stdout, stderr)
+	}
 	if err := os.WriteFile(filepath.Join(dir, "all:2026-01-02:default:.json"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}

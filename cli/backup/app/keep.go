@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,111 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/backupfmt"
-	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/term"
 )
-
-func verifyCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "verify",
-		Usage:     "check backups and their archives, and show which points in time can be restored",
-		UsageText: "backup verify PATH",
-		Description: `PATH is a directory or a manifest. The command reads all files and verifies their checksums.
-For each backup, it prints when the partitions were read, and then the points in time that restore --to can recover
-with the archives. The exit code is 1 if something is damaged or an archive has a gap.`,
-		Action: verify,
-	}
-}
-
-func verify(c *cli.Context) error {
-	if c.NArg() != 1 {
-		return failure.Misuse(errors.New("verify: name one directory or manifest"))
-	}
-	dir, all, err := listed(c.Args().First())
-	if err != nil {
-		return err
-	}
-	if len(all) == 0 {
-		return failure.New(failure.NotFound, "", "%s has no complete backup", c.Args().First())
-	}
-	t := term.NewTable("BACKUP", ">KEYS", ">SIZE", "FROM", "TO", "STATE")
-	var whole []pitr.Set
-	var unread error // of an archive
-	for i := range all {
-		state := "intact"
-		set, err := intact(c, dir, &all[i])
-		if err != nil {
-			if c.Context.Err() != nil {
-				return err
-			}
-			state = err.Error()
-		} else {
-			later, err := laterDatabases(dir, set[0])
-			whole, unread = append(whole, slices.Concat(set, later)), cmp.Or(unread, err)
-		}
-		row(t, all[i].Name, all[i].Manifest, state)
-		for j := 1; j < len(set); j++ {
-			row(t, backupdir.DatabasesFolder+"/"+set[0].Databases[j-1].Manifest, set[j], state)
-		}
-	}
-	if _, err := t.WriteTo(c.App.Writer); err != nil {
-		return err
-	}
-	moments, problem := pitr.Restorable(c.Context, whole)
-	problem = cmp.Or(problem, unread)
-	for _, m := range moments {
-		from, to := m.From.UTC().Format(time.RFC3339), m.To.UTC().Format(time.RFC3339)
-		line := fmt.Sprintf("restore --to can recover any point in time from %s to %s, with %s", from, to, m.Archive)
-		if m.To.Before(m.From) {
-			line = fmt.Sprintf("restore --to will recover any point in time from %s on; %s has only reached %s",
-				from, m.Archive, to)
-		}
-		if _, err := fmt.Fprintln(c.App.Writer, line); err != nil {
-			return err
-		}
-	}
-	if damaged := len(all) - len(whole); damaged > 0 {
-		problem = errors.Join(failure.New(failure.Error, "", "%d of %s damaged", damaged, term.Count(len(all), "backup")), problem)
-	}
-	return problem
-}
-
-// laterDatabases returns an empty backup for each database that was first used after a backup.
-// restore --to needs their archives, too.
-func laterDatabases(dir string, m *backupfmt.Manifest) (later pitr.Set, err error) {
-	if m.Archive == nil || m.Databases == nil {
-		return nil, nil
-	}
-	home := &backupdir.Backup{Dir: dir, Manifest: m}
-	numbers, err := pitr.Later(home, m.Archive, pitr.Moment{}, func(int) bool { return false })
-	for _, number := range numbers {
-		later = append(later, pitr.Empty(m, number))
-	}
-	return later, err
-}
-
-// row adds a backup to the table. m is nil if the manifest is damaged.
-func row(t *term.Table, name string, m *backupfmt.Manifest, state string) {
-	keys, size, from, to := term.None, term.None, term.None, term.None
-	if m != nil {
-		keys, size = fmt.Sprint(m.Keys()), bytesize.Text(m.Bytes())
-		for _, cut := range m.Cuts {
-			at := cut.Time.UTC().Format("2006-01-02T15:04:05Z")
-			if from == term.None || at < from {
-				from = at
-			}
-			if to == term.None || at > to {
-				to = at
-			}
-		}
-	}
-	t.Row(name, keys, size, from, to, state)
-}
 
 // listed returns the complete backups in a folder, or the one whose manifest the path names.
 func listed(path string) (dir string, all []backupdir.Listed, err error) {

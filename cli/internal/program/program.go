@@ -145,6 +145,8 @@ func optionsFirst(app *cli.App, args []string) []string {
 		switch {
 		case rest[0] == "--":
 			return slices.Concat(args[:at], options, others, rest)
+		case name != rest[0] && (name == "help" || name == "h"): // the parser would take an argument for a topic
+			return append(args[:at:at], rest[0])
 		case name == rest[0] || name == "":
 			others = append(others, rest[0])
 		default:

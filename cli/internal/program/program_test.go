@@ -71,6 +71,7 @@ func TestRunSideBySide(t *testing.T) {
 func TestOptionsFirst(t *testing.T) {
 	a, _, _ := app()
 	for in, want := range map[string]string{
+		"x find a --help":          "x find --help",
 		"x find a --json":          "x find --json a",
 		"x find a --from 2-1 --q":  "x find --from 2-1 --q a",
 		"x find --from=2-1 a -q":   "x find --from=2-1 -q a",

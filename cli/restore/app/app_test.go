@@ -100,6 +100,10 @@ func TestRestoreRDB(t *testing.T) {
 	if err := os.WriteFile(path, data.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	_, planned, _ := command(t, "-lookup", s.GRPC, "-data", path, "--namespace", "default", "--dry-run")
+	if !strings.Contains(planned, "\ndump.rdb ") {
+		t.Errorf("the dry run doesn't name the dump: %s", planned)
+	}
 	if code, _, stderr := command(t, "-lookup", s.GRPC, "-data", path); code != 2 || !strings.Contains(stderr, "--namespace is missing") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}

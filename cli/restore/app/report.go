@@ -3,6 +3,8 @@ package app
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
@@ -18,12 +20,16 @@ func (j *job) reportPlan() error {
 	t := term.NewTable("FILE", ">KEYS", ">SIZE")
 	for _, p := range j.parts {
 		for i, content := range p.contents {
-			file := map[string]any{"name": p.Files[i].Name, "keys": content.Keys, "bytes": content.Bytes}
+			name := p.Files[i].Name
+			if path := j.c.String("data"); strings.HasSuffix(path, ".rdb") { // not its temporary conversion
+				name = filepath.Base(path)
+			}
+			file := map[string]any{"name": name, "keys": content.Keys, "bytes": content.Bytes}
 			if j.several() {
 				file["database"] = p.Number
 			}
 			files = append(files, file)
-			t.Row(p.Files[i].Name, fmt.Sprint(content.Keys), bytesize.Text(content.Bytes))
+			t.Row(name, fmt.Sprint(content.Keys), bytesize.Text(content.Bytes))
 		}
 	}
 	w := j.c.App.Writer

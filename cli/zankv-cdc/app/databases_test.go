@@ -142,6 +142,7 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 	}
 	defined("files")
 	for words, code := range map[string]int{
+		"doctor --namespace default": 1, "doctor --namespace none": 4,
 		"doctor": 1, "doctor -c files": 1, "doctor --leave-out default_db1": 1,
 		"doctor -c files --leave-out default_db1,default_db15": 0,
 	} {

@@ -46,17 +46,18 @@ Exit codes:
    0  healthy
    1  a problem was found, or an error
    2  invalid command line
-   4  no such changefeed
+   4  no such changefeed or namespace
    5  no node answered`
 
 func doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "doctor",
 		Usage:       "show the problems of the cluster and its changefeeds, with remedies",
-		UsageText:   "zankv-cdc doctor [--nodes HOST:GRPC[,…]] [-c ID] [--json]",
+		UsageText:   "zankv-cdc doctor [--nodes HOST:GRPC[,…]] [--namespace NAME] [-c ID] [--json]",
 		Description: doctorDescription,
 		Flags: []cli.Flag{
 			nodesFlag(), idFlag("check only the changefeed `ID` and its children"), jsonFlag(),
+			&cli.StringFlag{Name: "namespace", Usage: "leave out the findings of namespaces other than `NAME`"},
 			&cli.StringSliceFlag{Name: "leave-out", EnvVars: []string{"ZANKV_LEAVE_OUT"},
 				Usage: "`NAMES` of databases that changefeeds omit on purpose, such as default_db1; they become notes"},
 		},
@@ -68,7 +69,7 @@ func runDoctor(c *cli.Context) (err error) {
 	if err := program.NoArguments(c); err != nil {
 		return err
 	}
-	exam := doctor.Exam{LeaveOut: program.List(c.StringSlice("leave-out"), false)}
+	exam := doctor.Exam{LeaveOut: program.List(c.StringSlice("leave-out"), false), Namespace: c.String("namespace")}
 	if exam.Nodes, err = addresses(c); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cdc/client"
@@ -173,7 +174,7 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 		o.Namespaces = s.Namespace
 	}
 	if s.Bandwidth != "" {
-		n, err := parseBytes(s.Bandwidth)
+		n, err := bytesize.Parse(cmp.Or(s.Bandwidth, "0"))
 		if err != nil {
 			return nil, misused(c, "bandwidth", err)
 		}
@@ -185,7 +186,7 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 		}
 	}
 	if s.Memory != "" {
-		n, err := parseBytes(s.Memory)
+		n, err := bytesize.Parse(cmp.Or(s.Memory, "0"))
 		if err == nil && n < syncer.MinMemory {
 			err = fmt.Errorf("%q: want at least %d bytes", s.Memory, syncer.MinMemory)
 		}

@@ -30,7 +30,7 @@ func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "status",
 		Usage:     "show which cluster is the primary, which replicate to which, and what would be lost if one died now",
-		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--watch] [--json]",
+		UsageText: "zankv-repair status [--clusters HOST:GRPC,HOST:GRPC[,…]] [--namespace NAME] [--watch] [--json]",
 		Description: `Name one or more nodes of each cluster. The lag is counted from the end of the source's own
 log, so it also grows if no syncer runs. Each database of a namespace has its own row. The last table has the round-trip
 time and the throughput of each running link.
@@ -52,11 +52,13 @@ Exit codes:
    1  no cluster is open, or two are after a switch; a namespace or database isn't replicated; or a cluster lacks \
       writes that only a relay has
    2  invalid command line
+   4  no such namespace
    5  a node didn't answer, a topic can't be read, or one of three or more clusters wasn't asked; the others are \
       shown`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "clusters", Aliases: []string{"nodes"}, Value: cli.NewStringSlice(program.LocalNode),
 				Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
+			&cli.StringFlag{Name: "namespace", Usage: "show only the namespace `NAME`, with its databases"},
 			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
 			kafkaFlag(), jsonFlag(), timeoutFlag(0),
 		},
@@ -80,7 +82,7 @@ func runStatus(c *cli.Context) error {
 		return err
 	}
 	for {
-		s, err := status.Look(c.Context, all, kafka)
+		s, err := status.Look(c.Context, all, kafka, c.String("namespace"))
 		if err == nil {
 			err = showStanding(c, s)
 		}

@@ -60,6 +60,13 @@ func TestStatus(t *testing.T) {
 	if got := must(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC); !strings.Contains(got, "1 entry of ") {
 		t.Error(got)
 	}
+	w.A.WithNamespace(t, "other", "")
+	for name, code := range map[string]int{"default": 0, "other": 1, "none": 4} { // nobody replicates other
+		r := command(t, "status --namespace "+name+" --clusters "+w.A.GRPC+","+w.B.GRPC)
+		if r.code != code || strings.Contains(r.stdout, "default") != (code == 0) {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
 	w.A.Stop()
 	r := command(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC)
 	if r.code != 5 || !strings.Contains(r.stdout, status.WayDead) || !strings.Contains(r.stderr, "no answer from "+w.A.GRPC) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 // EtcdMemberDown means that etcd works, and one of its members doesn't.
@@ -40,7 +41,7 @@ type EtcdMember struct{ Name, Peers, Down string }
 func (e *Etcd) conditions() []Finding {
 	if e.Away != "" {
 		return []Finding{{Code: EtcdAway, Severity: Warning, Fails: true, patience: patienceElection,
-			Reason: "etcd can't be asked: " + e.Away,
+			Reason: "etcd can't be asked: " + direct.Plain(e.Away),
 			Action: "start etcd, or repair the connection to it. Data is served meanwhile, but changefeeds stop, " +
 				"and nothing can be created"}}
 	}

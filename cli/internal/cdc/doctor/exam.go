@@ -2,12 +2,15 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/placedriver/console"
 )
 
@@ -16,6 +19,8 @@ type Exam struct {
 	Nodes []string // gRPC addresses
 	// Changefeed limits the checks to one changefeed and its children; "" checks the whole cluster.
 	Changefeed string
+	// Namespace limits the report to one namespace, its databases, and what concerns all; "" leaves nothing out.
+	Namespace string
 	// LeaveOut names the databases that changefeeds omit on purpose.
 	LeaveOut []string
 }
@@ -24,6 +29,11 @@ type Exam struct {
 func (e Exam) Run(ctx context.Context) (Report, error) {
 	cluster := client.Dial(e.Nodes)
 	defer cluster.Close()
+	if e.Namespace != "" {
+		if _, err := cluster.Topology(ctx, e.Namespace); err != nil && failure.Of(err).Code == failure.NotFound {
+			return Report{}, err
+		}
+	}
 	report, all, err := e.changefeeds(ctx, cluster, nil)
 	if e.Changefeed != "" {
 		return report, err
@@ -31,7 +41,13 @@ func (e Exam) Run(ctx context.Context) (Report, error) {
 	report.Links(ctx, cluster, all, time.Now(), client.Dial)
 	report.Primaries(ctx, cluster, all, time.Now(), &Peers{ctx, client.Dial})
 	err = report.Cluster(ctx, cluster, err)
+	report.Findings = slices.DeleteFunc(report.Findings, func(f Finding) bool { return e.leavesOut(f.Namespace) })
+	report.add(nil)
 	return report, err
+}
+
+func (e Exam) leavesOut(namespace string) bool {
+	return e.Namespace != "" && namespace != "" && !database.Belongs(namespace, e.Namespace)
 }
 
 // ForConsole is the console's doctor. It leaves out the nodes' health, which the console has. It asks
@@ -95,7 +111,8 @@ func (e Exam) list(ctx context.Context, service *admin.Client) ([]feeds.Status, 
 	ctx, cancel := context.WithTimeout(ctx, feeds.AnswerWithin)
 	defer cancel()
 	if e.Changefeed == "" {
-		return service.List(ctx, "")
+		all, err := service.List(ctx, "")
+		return slices.DeleteFunc(all, func(s feeds.Status) bool { return e.leavesOut(s.Spec.Namespace) }), err
 	}
 	s, err := service.Get(ctx, e.Changefeed)
 	return []feeds.Status{s}, err

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -56,6 +57,9 @@ func Run(ctx context.Context, c *client.Cluster, all []feeds.Status, now func() 
 // add adds findings to the report. Problems come before notes.
 func (r *Report) add(more []Finding) {
 	r.Findings = append(r.Findings, more...)
+	for i := range r.Findings {
+		r.Findings[i].Reason = direct.Plain(r.Findings[i].Reason)
+	}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(weight(a), weight(b)) })
 	r.Well = Well(r.Findings)
 }

@@ -94,9 +94,9 @@ type Way struct {
 // Look asks clusters how they stand to each other. nodes are gRPC addresses of one or more nodes of
 // each. If there are more than two clusters, it also asks those that changefeeds lead to. kafka has URIs
 // that replace those of links with the same topic.
-func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
+func Look(ctx context.Context, nodes, kafka []string, namespace string) (*Standing, error) {
 	s := &survey{Standing: &Standing{At: time.Now().UTC().Format(time.RFC3339)}, tried: map[string]bool{},
-		topics: links.Topics{URIs: kafka}}
+		topics: links.Topics{URIs: kafka}, only: namespace}
 	defer s.close()
 	for _, node := range nodes {
 		if answers, err := s.ask(ctx, node); err != nil {
@@ -108,6 +108,9 @@ func Look(ctx context.Context, nodes, kafka []string) (*Standing, error) {
 	if len(s.all) == 0 {
 		return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their gRPC port (12382 by "+
 			"default) can be reached from here", "no node answers")
+	}
+	if namespace != "" && !slices.ContainsFunc(s.all, func(k known) bool { return len(k.top.Namespaces) > 0 }) {
+		return nil, failure.New(failure.NotFound, "", "no cluster that answers has a namespace %.80q", namespace)
 	}
 	if err := s.followSwitches(ctx); err != nil {
 		return nil, err

@@ -7,6 +7,9 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -28,6 +31,7 @@ type known struct {
 // survey finds the clusters that replicate with each other.
 type survey struct {
 	*Standing
+	only  string // the namespace to look at; "" for all
 	all   []known
 	tried map[string]bool // addresses
 	// topics reads the Kafka topics of sources that don't answer.
@@ -60,6 +64,9 @@ func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err er
 		return err == nil, ctx.Err()
 	}
 	k.id = k.top.Cluster
+	other := func(name string) bool { return s.only != "" && !database.Belongs(name, s.only) }
+	k.top = proto.CloneOf(k.top)
+	k.top.Namespaces = slices.DeleteFunc(k.top.Namespaces, other)
 	k.sides, err = k.peer.Sides(ctx, client.WithProfiles(k.top, k.top.Namespaces), 0)
 	if err != nil || slices.ContainsFunc(slices.Collect(maps.Values(k.sides)), unknown) {
 		k.peer.Close()
@@ -68,6 +75,7 @@ func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err er
 	if k.feeds, err = links.ListFeeds(ctx, k.peer, ""); err != nil {
 		s.Unchecked = append(s.Unchecked, fmt.Sprintf("the changefeeds of %s: %v", k.id, err))
 	}
+	k.feeds = slices.DeleteFunc(k.feeds, func(f admin.Status) bool { return other(f.Spec.Namespace) })
 	s.all = append(s.all, k)
 	for _, n := range k.top.Nodes {
 		s.tried[n.Grpc] = true
