@@ -97,7 +97,7 @@ func (l *lane) statsLocked() TargetStats {
 		t.LagBytes += uint64(len(p.buf))
 	}
 	w := l.w
-	if reached := w.mu.reached.Index; reached > l.checkpoint.Position.Index {
+	if reached := w.mu.reached.Index; reached > l.checkpoint.Position.Index && (l.first != nil || t.Syncing) {
 		t.LagEntries = reached - l.checkpoint.Position.Index
 	}
 	if w.mu.time > l.time && l.time > 0 {

@@ -219,6 +219,7 @@ func (c *Consumer) Head(ctx context.Context, namespace string, partition uint32)
 			head.BytesPerEntry = float64(tail.size) / float64(entries)
 		}
 	}
+	head.Last = head.Applied
 	return head, nil
 }
 

@@ -233,7 +233,7 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 		f.OldestRetained, f.HeadroomBytes = head.Oldest.String(), headroom(head, w.spec.Consumer())
 	}
 	s.Held = head.Held[w.spec.Consumer()]
-	if head.Applied.Index > l.position.Index {
+	if head.Last.Index > l.position.Index && head.Applied.Index > l.position.Index { // later entries are no events
 		f.LagEntries = head.Applied.Index - l.position.Index
 	}
 	if l.pending {

@@ -329,7 +329,7 @@ func (s *source) Head(_ context.Context, _ string, partition uint32) (changefeed
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.head
-	h.Applied, h.Oldest = st.Applied, st.Oldest.LastEvent
+	h.Applied, h.Last, h.Oldest = st.Applied, st.Head.LastEvent, st.Oldest.LastEvent
 	return h, err
 }
 
