@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
@@ -132,6 +133,9 @@ func answered(answer func(*http.Request) (any, error)) http.HandlerFunc {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
+		if err != nil && err.Error() == NotLeader { // the original's tools expect 400, although the request is correct
+			access.Explain(w, NotLeader+": this driver isn't the elected one")
+		}
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
 		_ = e.Encode(value) // the only possible error is that the client has disconnected

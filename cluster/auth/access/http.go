@@ -62,6 +62,14 @@ func (o *outcome) WriteHeader(status int) {
 	o.ResponseWriter.WriteHeader(status)
 }
 
+// Explain replaces the status that the audit log gets for an answer, where that would mislead. Call it after
+// WriteHeader.
+func Explain(w http.ResponseWriter, failure string) {
+	if o, ok := w.(*outcome); ok {
+		o.failure = failure
+	}
+}
+
 // Unwrap is for http.ResponseController.
 func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 

@@ -45,9 +45,17 @@ async function visit(page, title) {
   while (await page.getByText("Incomplete.").count()) await page.reload();
 }
 
-// seen checks that no markup of a user is in the page.
+// seen checks that no markup of a user is in the page, and that the page fits a phone.
 async function seen(page, name) {
   assert.equal(await page.locator("main :is(img, script, marquee)").count(), 0, name);
+  const usual = page.viewportSize();
+  await page.setViewportSize({ width: 420, height: 800 });
+  // Only a table may scroll sideways, within its card.
+  const tooWide = () => [document.documentElement, ...document.querySelectorAll("nav, .card:not(:has(table))")]
+    .filter((e) => e.scrollWidth > e.clientWidth).map((e) => `${e.tagName} ${e.className} ${e.scrollWidth}`);
+  assert.deepEqual(await page.evaluate(tooWide), [], name);
+  if (SCREENSHOTS) await page.screenshot({ path: path.join(SCREENSHOTS, `${name}-narrow.png`), fullPage: true });
+  await page.setViewportSize(usual);
   for (const colorScheme of SCREENSHOTS ? ["dark", "light"] : []) {
     await page.emulateMedia({ colorScheme });
     await page.screenshot({ path: path.join(SCREENSHOTS, `${name}-${colorScheme}.png`), fullPage: true });
