@@ -37,6 +37,12 @@ func TestManual(t *testing.T) {
 	sh.follow(three[:try])
 	want(t, sh.follow(three[try:backUp]), `\AOK\nbook\n3 of 3 data nodes live`)
 	want(t, sh.follow(three[backUp:drill]), `shop:\.json +1 .* intact`)
+	// These zones are 26 hours apart, so in one of them it is another night.
+	want(t, sh.run(`on $a 'env=/etc/zankv/backup-shop.env
+  for zone in Etc/GMT+12 Etc/GMT-14; do
+    echo TZ=$zone >> $env; systemctl start zankv-backup@shop || true; sed -i /^TZ=/d $env
+  done
+  backup verify /backup/shop'`), `(?s)shop:\.json .* intact.*shop:\.json .* intact`)
 	want(t, sh.follow(three[drill:]), `\b1 key restored into drill`)
 	checkSecure(t, sh)
 	checkArchive(t, sh)
