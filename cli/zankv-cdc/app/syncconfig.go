@@ -174,7 +174,7 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 		o.Namespaces = s.Namespace
 	}
 	if s.Bandwidth != "" {
-		n, err := bytesize.Parse(cmp.Or(s.Bandwidth, "0"))
+		n, err := bytesize.Parse(s.Bandwidth)
 		if err != nil {
 			return nil, misused(c, "bandwidth", err)
 		}
@@ -186,7 +186,7 @@ func (s *settings) options(c *cli.Context) (*syncer.Options, error) {
 		}
 	}
 	if s.Memory != "" {
-		n, err := bytesize.Parse(cmp.Or(s.Memory, "0"))
+		n, err := bytesize.Parse(s.Memory)
 		if err == nil && n < syncer.MinMemory {
 			err = fmt.Errorf("%q: want at least %d bytes", s.Memory, syncer.MinMemory)
 		}

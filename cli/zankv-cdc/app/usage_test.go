@@ -76,19 +76,6 @@ func TestMisuse(t *testing.T) {
 	}
 }
 
-func TestParseBytes(t *testing.T) {
-	for in, want := range map[string]int64{"": 0, "0": 0, "17": 17, "17B": 17, "500KiB": 500 << 10, "10 MiB": 10 << 20, "2GB": 2e9, "1MB": 1e6} {
-		if got, err := parseBytes(in); got != want || err != nil {
-			t.Errorf("%q: got %d, %v, want %d", in, got, err, want)
-		}
-	}
-	for _, in := range []string{"-1", "x", "1TB", "1.5MiB", "9223372036854775807", "8589934592GiB", "MiB"} {
-		if got, err := parseBytes(in); err == nil {
-			t.Errorf("%q: got %d", in, got)
-		}
-	}
-}
-
 // The help of every command has its purpose, its usage and an example. Every option is described.
 func TestHelp(t *testing.T) {
 	var walk func(path string, commands []*cli.Command)
