@@ -6,7 +6,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// Takeover applies another cluster's snapshot to this cluster, key by key, from its rows
+// SnapshotMerger applies another cluster's snapshot to this cluster, key by key, from its rows
 // (cluster/store, FullRows). Decide handles changes, but a snapshot has states, which don't say
 // what their registers held before. Instead the snapshot says up to which time it includes the
 // changes of each cluster (Horizons). A version stored here is an *ancestor* if the snapshot
@@ -29,12 +29,12 @@ import (
 //
 // For each key, call CutText if its row is a string, and then Begin. If Sweeps returns true, call
 // Sweep or Drop next. Then call Row for the rows in order, in any number of calls, and finally End.
-// The sequence may stop before any call. It can start over with Begin, or continue with GoOn:
+// The sequence may stop before any call. It can start over with Begin, or continue with Resume:
 // finished work stays, and a row that was already applied has no effect. After each call the caller
 // carries out Emit and Conflicts, in order; the next call overwrites them.
 //
-// A Takeover keeps only the memory of the current call. It may be used by one goroutine at a time.
-type Takeover struct {
+// A SnapshotMerger keeps only the memory of the current call. It may be used by one goroutine at a time.
+type SnapshotMerger struct {
 	Env *Env
 	// Horizons are the times up to which the snapshot includes each cluster's changes, by the
 	// target's cluster numbers. Missing entries are 0.
@@ -53,7 +53,7 @@ type Takeover struct {
 	// Base is the version of removals: the snapshot's cluster and its clock at the snapshot.
 	Base event.Version
 
-	// Emit has the mutations to make here, like Decision.Emit. The Takeover owns them.
+	// Emit has the mutations to make here, like Decision.Emit. The SnapshotMerger owns them.
 	Emit []event.Mutation
 	// Conflicts are the entries for the conflict log.
 	Conflicts []Conflict
@@ -76,8 +76,8 @@ type Takeover struct {
 	kept  bool      // some concurrent content stays
 	only  []Element // the first elements of it
 	bytes uint64    // length of a bitmap
-	spans int       // number of calls of span since Begin or GoOn
-	// resumed: GoOn continued the key, and the bitmap's length so far isn't known.
+	spans int       // number of calls of span since Begin or Resume
+	// resumed: Resume continued the key, and the bitmap's length so far isn't known.
 	resumed bool
 
 	origin event.Origin
@@ -108,12 +108,12 @@ func HeadOf(m *event.Mutation) event.Meta {
 
 // Ancestor reports whether the snapshot includes a version. A version without a cluster was written
 // by nobody and counts as included.
-func (t *Takeover) Ancestor(v event.Version) bool {
+func (t *SnapshotMerger) Ancestor(v event.Version) bool {
 	return v.Cluster == 0 || int64(v.Cluster) < int64(len(t.Horizons)) && v.Time <= t.Horizons[v.Cluster] && !inGap(t.Gaps, v)
 }
 
 // Reaches reports whether any version up to a time can be an ancestor.
-func (t *Takeover) Reaches(time int64) bool {
+func (t *SnapshotMerger) Reaches(time int64) bool {
 	for n, horizon := range t.Horizons {
 		first := int64(1)
 		if n < len(t.Gaps) && t.Gaps[n].Has(first) {
@@ -133,7 +133,7 @@ func inGap(gaps []event.Gap, v event.Version) bool {
 // concurrent returns v if it is concurrent, and otherwise zero. If the cluster that wrote v later wrote
 // then in the same register, v isn't concurrent either, because that cluster knew its own write.
 // This doesn't hold if it was rebuilt in between.
-func (t *Takeover) concurrent(v, then event.Version) event.Version {
+func (t *SnapshotMerger) concurrent(v, then event.Version) event.Version {
 	if t.Ancestor(v) || v.Cluster == then.Cluster && v.Time <= then.Time && !inGap(t.Gaps, v) {
 		return event.Version{}
 	}
@@ -142,9 +142,9 @@ func (t *Takeover) concurrent(v, then event.Version) event.Version {
 
 // Begin starts a key from its first row. st is the stored key without elements, and is updated as
 // mutations are emitted. key, head and st are borrowed until End.
-func (t *Takeover) Begin(key []byte, st *Stored, head event.Meta) {
+func (t *SnapshotMerger) Begin(key []byte, st *Stored, head event.Meta) {
 	t.only = t.only[:0]
-	t.GoOn(key, st, head, 0)
+	t.Resume(key, st, head, 0)
 	t.resumed = false
 	if t.forgotten() {
 		t.diverge(TooOld, event.Mutation{Op: event.OpSet, Type: head.Type, Version: head.Version})
@@ -152,19 +152,19 @@ func (t *Takeover) Begin(key []byte, st *Stored, head event.Meta) {
 }
 
 // had reports whether a version of the snapshot was stored or decided here before.
-func (t *Takeover) had(v event.Version) bool {
+func (t *SnapshotMerger) had(v event.Version) bool {
 	known := v.Cluster == t.Env.Self || int64(v.Cluster) < int64(len(t.Known)) && v.Time <= t.Known[v.Cluster]
 	return known && v.Cluster != 0 && !inGap(t.Missing, v) || t.Had != nil && t.Had(v)
 }
 
 // behind reports whether the snapshot will catch up with what is here instead of this version.
-func (t *Takeover) behind(v event.Version) bool { return t.Told && t.had(v) }
+func (t *SnapshotMerger) behind(v event.Version) bool { return t.Told && t.had(v) }
 
 // forgotten reports whether a missing key must have been deleted here, with a tombstone that the
 // watermark has removed. That is so if all changes that its writers made up to then have come here.
 // The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key. A key that may
 // have expired doesn't count.
-func (t *Takeover) forgotten() bool {
+func (t *SnapshotMerger) forgotten() bool {
 	st, head := t.st, &t.head
 	if st.Exists || head.Type == event.TypeNone || t.mayHaveExpired() || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
 		return false
@@ -182,11 +182,11 @@ func (t *Takeover) forgotten() bool {
 
 // mayHaveExpired reports whether the snapshot's key may have been removed here because it expired.
 // That happens only when the watermark is past the expiry.
-func (t *Takeover) mayHaveExpired() bool {
+func (t *SnapshotMerger) mayHaveExpired() bool {
 	return t.head.ExpireAt != 0 && t.head.ExpireAt <= t.Env.Watermark/int64(time.Millisecond)
 }
 
-// Found has the findings about a key that GoOn needs to continue it. The numbers are on disk: never
+// Found has the findings about a key that Resume needs to continue it. The numbers are on disk: never
 // renumber.
 type Found uint8
 
@@ -198,7 +198,7 @@ const (
 )
 
 // Found returns the findings about the current key.
-func (t *Takeover) Found() (f Found) {
+func (t *SnapshotMerger) Found() (f Found) {
 	if t.kept {
 		f |= foundKept
 	}
@@ -215,11 +215,11 @@ func (t *Takeover) Found() (f Found) {
 }
 
 // Stuck reports whether the rest of the current key must not change.
-func (t *Takeover) Stuck() bool { return t.stuck }
+func (t *SnapshotMerger) Stuck() bool { return t.stuck }
 
-// GoOn continues a key that was begun and not ended. The stored key may have changed since. If all
+// Resume continues a key that was begun and not ended. The stored key may have changed since. If all
 // of the key's rows have come, head is the stored meta row with its generation.
-func (t *Takeover) GoOn(key []byte, st *Stored, head event.Meta, found Found) {
+func (t *SnapshotMerger) Resume(key []byte, st *Stored, head event.Meta, found Found) {
 	t.reset()
 	t.kept, t.stuck, t.apart, t.fresh = found&foundKept != 0, found&foundStuck != 0, found&foundApart != 0, found&foundFresh != 0
 	t.key, t.head, t.st, t.origin = key, head, st, t.Env.Origin
@@ -236,19 +236,19 @@ func (t *Takeover) GoOn(key []byte, st *Stored, head event.Meta, found Found) {
 }
 
 // Length returns the progress in measuring the current key, if it is a bitmap, for GoOnLength.
-func (t *Takeover) Length() uint64 { return t.bytes<<1 | uint64(min(t.spans, 1)) }
+func (t *SnapshotMerger) Length() uint64 { return t.bytes<<1 | uint64(min(t.spans, 1)) }
 
-// GoOnLength continues to measure a bitmap. Call it after GoOn with the result of Length. Without
+// GoOnLength continues to measure a bitmap. Call it after Resume with the result of Length. Without
 // it the bitmap may keep zeros at its end.
-func (t *Takeover) GoOnLength(length uint64) {
+func (t *SnapshotMerger) GoOnLength(length uint64) {
 	t.bytes, t.spans, t.resumed = length>>1, int(length&1), false
 }
 
-func (t *Takeover) snapshotLacksKey() bool {
+func (t *SnapshotMerger) snapshotLacksKey() bool {
 	return t.head.Type == event.TypeNone && t.head.Version.IsZero() && t.head.Floor.IsZero() && t.head.ExpiryVersion.IsZero()
 }
 
-func (t *Takeover) reset() {
+func (t *SnapshotMerger) reset() {
 	clear(t.Emit)
 	clear(t.Conflicts)
 	if cap(t.parts) > elementsKept {
@@ -261,7 +261,7 @@ func (t *Takeover) reset() {
 func single(t event.Type) bool { return t.OneValue() || t.Undivided() }
 
 // decideHead decides the key's floor, version and expiry.
-func (t *Takeover) decideHead() {
+func (t *SnapshotMerger) decideHead() {
 	st, head := t.st, &t.head
 	t.concurrentFloor, t.version = event.Version{}, head.Version
 	if !st.Exists || !st.Type.OneValue() {
@@ -296,7 +296,7 @@ func (t *Takeover) decideHead() {
 
 // madeAfterExpiry reports whether the stored key was made from nothing, unknown to the snapshot,
 // after the snapshot's expiry was here. A forgotten removal has ended that expiry (see ended).
-func (t *Takeover) madeAfterExpiry() bool {
+func (t *SnapshotMerger) madeAfterExpiry() bool {
 	bound, expiry := t.st.ExpiryVersion, t.head.ExpiryVersion
 	return bound.Cluster == 0 && bound.Time > expiry.Time && !t.concurrent(t.st.Version, t.head.Version).IsZero()
 }
@@ -304,7 +304,7 @@ func (t *Takeover) madeAfterExpiry() bool {
 // textMeetsCollection reports whether a bitmap is stored here, and the snapshot has or had a
 // collection instead, or the other way round. Then the later one hides the other. If one of them
 // is a list, list and meets decide, because that also depends on when the list was made.
-func (t *Takeover) textMeetsCollection() bool {
+func (t *SnapshotMerger) textMeetsCollection() bool {
 	st, head := t.st, &t.head
 	switch {
 	case st.Exists && st.Type == event.TypeBitmap && head.Type == event.TypeNone:
@@ -318,7 +318,7 @@ func (t *Takeover) textMeetsCollection() bool {
 }
 
 // hides reports whether a stored concurrent version is later than the snapshot's.
-func (t *Takeover) hides() bool {
+func (t *SnapshotMerger) hides() bool {
 	return t.Env.Compare(t.concurrent(t.st.Version, t.head.Version), t.head.Version) > 0
 }
 
@@ -327,7 +327,7 @@ func (t *Takeover) hides() bool {
 // order. The interval begins where the previous call's ended, or at the first element. It ends
 // anywhere from the last given element to the next one. After the last row, calls without elements
 // cover the rest of the stored elements.
-func (t *Takeover) Row(m *event.Mutation, elements []event.Element, stored []Element) {
+func (t *SnapshotMerger) Row(m *event.Mutation, elements []event.Element, stored []Element) {
 	t.reset()
 	switch {
 	case t.stuck:
@@ -347,21 +347,21 @@ func (t *Takeover) Row(m *event.Mutation, elements []event.Element, stored []Ele
 }
 
 // End ends the key. All of its rows, and all of its stored elements, must have been given.
-func (t *Takeover) End() {
+func (t *SnapshotMerger) End() {
 	t.reset()
 	t.finishHead()
 	t.report()
 }
 
-// Pause applies the key's registers as far as its rows have come. More rows may follow after GoOn,
+// Pause applies the key's registers as far as its rows have come. More rows may follow after Resume,
 // which doesn't know of the earlier ones.
-func (t *Takeover) Pause() {
+func (t *SnapshotMerger) Pause() {
 	t.reset()
 	t.finishHead()
 }
 
 // finishHead applies the decided registers of the key as a whole.
-func (t *Takeover) finishHead() {
+func (t *SnapshotMerger) finishHead() {
 	switch st, dead := t.st, t.head.Type == event.TypeNone; {
 	case t.stuck && dead:
 	case t.stuck && st.Exists:
@@ -383,10 +383,10 @@ func (t *Takeover) finishHead() {
 
 // Whole reports, after End, whether the key equals the snapshot's, or differs only by what the
 // timestamp rule decided. Then an earlier divergence is over.
-func (t *Takeover) Whole() bool { return !t.stuck && !t.kept && !t.apart }
+func (t *SnapshotMerger) Whole() bool { return !t.stuck && !t.kept && !t.apart }
 
 // meetRemoval decides a concurrent string or list that the snapshot's cluster removed.
-func (t *Takeover) meetRemoval() {
+func (t *SnapshotMerger) meetRemoval() {
 	st := t.st
 	limit := t.Env.later(t.head.Version, t.head.Floor)
 	switch {
@@ -406,10 +406,18 @@ func (t *Takeover) meetRemoval() {
 	}
 }
 
-func (t *Takeover) notePassed(limit event.Version) {
+func (t *SnapshotMerger) notePassed(limit event.Version) {
 	if t.behind(limit) {
 		return
 	}
 	o := Outcome{Register: RegisterKey, Action: Ignore, Reason: Older, Rule: RuleTimestamp, Stored: t.st.Version}
 	t.note(o, event.Mutation{Op: event.OpDel, Type: t.st.Type, Version: limit, Floor: limit}, nil)
+}
+
+// Takeover is another name of SnapshotMerger.
+type Takeover = SnapshotMerger
+
+// GoOn is another name of Resume.
+func (t *SnapshotMerger) GoOn(key []byte, st *Stored, head event.Meta, found Found) {
+	t.Resume(key, st, head, found)
 }

@@ -17,7 +17,7 @@ type write struct {
 }
 
 // span applies elements, and removes the other stored elements in the same interval.
-func (t *Takeover) span(m *event.Mutation, elements []event.Element, stored []Element) {
+func (t *SnapshotMerger) span(m *event.Mutation, elements []event.Element, stored []Element) {
 	text := t.st.Meta
 	own, ok := t.meets(m)
 	if !ok {
@@ -52,7 +52,7 @@ func (t *Takeover) span(m *event.Mutation, elements []event.Element, stored []El
 
 // meets reports whether a row's elements can be decided one by one. own is the concurrent floor
 // that they must be above, or zero.
-func (t *Takeover) meets(m *event.Mutation) (own event.Version, ok bool) {
+func (t *SnapshotMerger) meets(m *event.Mutation) (own event.Version, ok bool) {
 	switch st := t.st; {
 	case st.Exists && st.Type.OneValue():
 		ok = t.overText(m)
@@ -78,7 +78,7 @@ func (t *Takeover) meets(m *event.Mutation) (own event.Version, ok bool) {
 }
 
 // passElements leaves what is stored in place of a collection or a bitmap.
-func (t *Takeover) passElements(m *event.Mutation) {
+func (t *SnapshotMerger) passElements(m *event.Mutation) {
 	if !t.behind(t.head.Version) {
 		t.note(Outcome{Register: RegisterKey, Action: Ignore, Reason: Older, Rule: RuleTimestamp, Stored: t.st.Version}, *m, nil)
 	}
@@ -89,7 +89,7 @@ func (t *Takeover) passElements(m *event.Mutation) {
 
 // bitsOverList decides between a concurrent list and the snapshot's bitmap, like between a list
 // and a string.
-func (t *Takeover) bitsOverList(m *event.Mutation) (ok bool) {
+func (t *SnapshotMerger) bitsOverList(m *event.Mutation) (ok bool) {
 	st, head := t.st, &t.head
 	switch {
 	case t.Env.Compare(head.Version, st.Version) > 0:
@@ -108,7 +108,7 @@ func (t *Takeover) bitsOverList(m *event.Mutation) (ok bool) {
 
 // overText decides between a concurrent string and the snapshot's collection. The one with the
 // latest change stays, even if that change was a removal. But a string stays below later bits.
-func (t *Takeover) overText(m *event.Mutation) (ok bool) {
+func (t *SnapshotMerger) overText(m *event.Mutation) (ok bool) {
 	st := t.st
 	if t.Env.Compare(t.head.Version, st.Version) < 0 {
 		if !t.behind(t.head.Version) {
@@ -130,7 +130,7 @@ func (t *Takeover) overText(m *event.Mutation) (ok bool) {
 }
 
 // cutText turns the stored string into a bitmap.
-func (t *Takeover) cutText() {
+func (t *SnapshotMerger) cutText() {
 	st := t.st
 	out := t.emit(event.OpBits, event.TypeBitmap, st.Version)
 	out.Whole, out.Floor, out.KeyVersion, out.ExpireAt, out.ExpiryVersion = true, st.Version, st.Version, st.ExpireAt, st.ExpiryVersion
@@ -166,7 +166,7 @@ func upTo(rows []Element, elements []event.Element) []Element {
 // measure sets a bitmap's length before its first segment. Each side's length counts unless the
 // other side has written the whole key since. Segments that stay or come make the bitmap longer if
 // need be.
-func (t *Takeover) measure(m *event.Mutation) {
+func (t *SnapshotMerger) measure(m *event.Mutation) {
 	if t.spans++; m.Type != event.TypeBitmap || t.spans > 1 {
 		return
 	}
@@ -181,7 +181,7 @@ func (t *Takeover) measure(m *event.Mutation) {
 
 // element decides an element of the snapshot. It returns false if a later concurrent floor hides
 // the element.
-func (t *Takeover) element(m *event.Mutation, e *event.Element, here *Element, own event.Version) bool {
+func (t *SnapshotMerger) element(m *event.Mutation, e *event.Element, here *Element, own event.Version) bool {
 	version := e.Prev
 	// A bitmap's segment without a version. The stored bitmap decides, or a new one is made.
 	if version.IsZero() {
@@ -234,7 +234,7 @@ func (t *Takeover) element(m *event.Mutation, e *event.Element, here *Element, o
 }
 
 // between decides by time between a version of the snapshot and a concurrent one that is stored.
-func (t *Takeover) between(theirs, here event.Version) Outcome {
+func (t *SnapshotMerger) between(theirs, here event.Version) Outcome {
 	if t.Env.Compare(theirs, here) < 0 {
 		return Outcome{Action: Ignore, Reason: Older, Rule: RuleTimestamp}
 	}
@@ -243,7 +243,7 @@ func (t *Takeover) between(theirs, here event.Version) Outcome {
 
 // holdBack is the exception from the timestamp rule for an element. It doesn't apply if either side
 // comes from a write of the whole key.
-func (t *Takeover) holdBack(kind event.Type, o *Outcome, version event.Version, here *Element, removes bool) {
+func (t *SnapshotMerger) holdBack(kind event.Type, o *Outcome, version event.Version, here *Element, removes bool) {
 	if t.Env.Policy.Governs(kind) || t.Env.Compare(version, t.floor) <= 0 || t.Env.Compare(here.Version, t.floor) <= 0 {
 		return
 	}
@@ -253,7 +253,7 @@ func (t *Takeover) holdBack(kind event.Type, o *Outcome, version event.Version, 
 
 // removedHere reports whether an element that is missing here must have been removed here, although
 // its tombstone is forgotten.
-func (t *Takeover) removedHere(here *Element, version event.Version) bool {
+func (t *SnapshotMerger) removedHere(here *Element, version event.Version) bool {
 	if !here.Version.IsZero() || version.Time > t.Env.Watermark || t.fresh || !t.st.Diverged.IsZero() {
 		return false
 	}
@@ -263,7 +263,7 @@ func (t *Takeover) removedHere(here *Element, version event.Version) bool {
 
 // staying extends a bitmap for a segment that stays or is written. The key's version is already at
 // least as high as the segment's.
-func (t *Takeover) staying(e *Element) {
+func (t *SnapshotMerger) staying(e *Element) {
 	if e.Exists && (t.st.Type == event.TypeBitmap || t.head.Type == event.TypeBitmap) {
 		t.bytes = max(t.bytes, endOf(e))
 	}
@@ -271,7 +271,7 @@ func (t *Takeover) staying(e *Element) {
 
 // spanning extends a bitmap for a segment that another one may replace. Its length counts all the
 // same, unless the whole key was written later.
-func (t *Takeover) spanning(e *event.Element, v event.Version) {
+func (t *SnapshotMerger) spanning(e *event.Element, v event.Version) {
 	if t.Env.Compare(v, t.floor) > 0 {
 		t.staying(&Element{Sub: e.Sub, Value: e.Value, Exists: true})
 	}
@@ -287,7 +287,7 @@ func endOf(e *Element) uint64 {
 }
 
 // sweepBetween decides the stored elements between two elements of the snapshot.
-func (t *Takeover) sweepBetween(stored []Element) {
+func (t *SnapshotMerger) sweepBetween(stored []Element) {
 	if t.st.Exists && t.st.Type == t.head.Type {
 		t.sweep(stored, t.limit())
 	}
@@ -295,7 +295,7 @@ func (t *Takeover) sweepBetween(stored []Element) {
 
 // sweep decides stored elements that the snapshot lacks. It removes ancestors, and concurrent
 // elements below limit.
-func (t *Takeover) sweep(stored []Element, limit event.Version) {
+func (t *SnapshotMerger) sweep(stored []Element, limit event.Version) {
 	for i := range stored {
 		e := &stored[i]
 		if !e.Exists {
@@ -317,7 +317,7 @@ func (t *Takeover) sweep(stored []Element, limit event.Version) {
 }
 
 // keep records a concurrent element that the snapshot lacks and that stays.
-func (t *Takeover) keep(e *Element) {
+func (t *SnapshotMerger) keep(e *Element) {
 	t.kept = true
 	t.staying(e)
 	if len(t.only) < onlyShown {
@@ -329,7 +329,7 @@ func (t *Takeover) keep(e *Element) {
 const onlyShown = 16
 
 // finish emits the results of a span.
-func (t *Takeover) finish(m *event.Mutation, own event.Version, under int) {
+func (t *SnapshotMerger) finish(m *event.Mutation, own event.Version, under int) {
 	if under > 0 {
 		o := Outcome{Register: RegisterKey, Action: Ignore, Reason: Older, Rule: RuleTimestamp, Stored: own}
 		t.note(o, *m, nil)
@@ -339,7 +339,7 @@ func (t *Takeover) finish(m *event.Mutation, own event.Version, under int) {
 }
 
 // put writes the elements, with one mutation for each version.
-func (t *Takeover) put(op event.Op, kind event.Type) {
+func (t *SnapshotMerger) put(op event.Op, kind event.Type) {
 	t.byVersion(func(v event.Version, parts []event.Element) {
 		out := t.emit(op, kind, v)
 		t.continues(out)
@@ -356,7 +356,7 @@ func (t *Takeover) put(op event.Op, kind event.Type) {
 
 // continues sets the key's generation and count in a mutation: the current ones if the key goes on,
 // or those of a new generation.
-func (t *Takeover) continues(out *event.Mutation) {
+func (t *SnapshotMerger) continues(out *event.Mutation) {
 	out.KeyVersion, out.Generation = t.version, t.generation()
 	if st := t.st; st.Exists && st.Type == out.Type {
 		out.Generation, out.Count, out.Value = st.Generation, st.Count, st.Value
@@ -364,7 +364,7 @@ func (t *Takeover) continues(out *event.Mutation) {
 }
 
 // byVersion calls visit with the writes of each version.
-func (t *Takeover) byVersion(visit func(v event.Version, parts []event.Element)) {
+func (t *SnapshotMerger) byVersion(visit func(v event.Version, parts []event.Element)) {
 	slices.SortStableFunc(t.writes, func(a, b write) int {
 		return cmp.Or(cmp.Compare(a.version.Time, b.version.Time), cmp.Compare(a.version.Cluster, b.version.Cluster))
 	})
@@ -381,7 +381,7 @@ func (t *Takeover) byVersion(visit func(v event.Version, parts []event.Element))
 }
 
 // remove removes the elements in gone.
-func (t *Takeover) remove() {
+func (t *SnapshotMerger) remove() {
 	if len(t.gone) == 0 {
 		return
 	}
@@ -406,7 +406,7 @@ func (t *Takeover) remove() {
 }
 
 // elementTombstones applies tombstones of elements.
-func (t *Takeover) elementTombstones(m *event.Mutation, elements []event.Element, stored []Element) {
+func (t *SnapshotMerger) elementTombstones(m *event.Mutation, elements []event.Element, stored []Element) {
 	op, kind := m.Op, m.Type
 	if t.st.Exists && t.textMeetsCollection() && !t.hides() {
 		t.drop()
@@ -442,7 +442,7 @@ func (t *Takeover) elementTombstones(m *event.Mutation, elements []event.Element
 }
 
 // elementTombstone decides one tombstone.
-func (t *Takeover) elementTombstone(op event.Op, kind event.Type, e *event.Element, here *Element) {
+func (t *SnapshotMerger) elementTombstone(op event.Op, kind event.Type, e *event.Element, here *Element) {
 	if !here.Exists && (here.Version == e.Prev || e.Prev.Time <= t.Env.Watermark || t.Env.Compare(e.Prev, t.floor) <= 0) {
 		return
 	}

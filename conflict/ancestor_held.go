@@ -33,7 +33,7 @@ func (d *Diverged) Mark(mark string) string {
 
 // Disputed reports whether the snapshot's cluster has held back the stored content of a key. row is
 // the key's first row. If so, call Hold instead of Begin.
-func (t *Takeover) Disputed(row *event.Mutation, st *Stored) bool {
+func (t *SnapshotMerger) Disputed(row *event.Mutation, st *Stored) bool {
 	words, marked := strings.CutPrefix(row.Command, divergedMark)
 	if !marked {
 		return false
@@ -55,7 +55,7 @@ func (t *Takeover) Disputed(row *event.Mutation, st *Stored) bool {
 
 // stores reports whether the stored key is the result of a write that was held back. An absent key
 // counts, because the write may have emptied it. A cluster that was rebuilt since has lost the write.
-func (t *Takeover) stores(st *Stored, held Version) bool {
+func (t *SnapshotMerger) stores(st *Stored, held Version) bool {
 	env := t.Env
 	if held.Cluster != env.Names.ID(env.Self) {
 		return versionOf(env, st.Version) == held
@@ -65,9 +65,9 @@ func (t *Takeover) stores(st *Stored, held Version) bool {
 }
 
 // Hold is Begin for a disputed key. The stored content stays, and is recorded as diverged.
-func (t *Takeover) Hold(key []byte, st *Stored, row *event.Mutation) {
+func (t *SnapshotMerger) Hold(key []byte, st *Stored, row *event.Mutation) {
 	head := HeadOf(row)
-	t.GoOn(key, st, head, foundStuck)
+	t.Resume(key, st, head, foundStuck)
 	o := Outcome{Register: RegisterKey, Action: Diverge, Reason: NotPrev, Rule: RuleStrict, Stored: st.Version}
 	m := *row
 	switch {

@@ -11,12 +11,12 @@ import (
 // Sweeps reports whether the stored key is a collection that the snapshot lacks. Then pass all its
 // elements to Sweep before the first row, in any number of calls. If all are known to be ancestors,
 // call Drop instead.
-func (t *Takeover) Sweeps() bool {
+func (t *SnapshotMerger) Sweeps() bool {
 	return !t.stuck && t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
 }
 
 // Sweep removes those of the given elements that must go because the snapshot lacks them.
-func (t *Takeover) Sweep(stored []Element) {
+func (t *SnapshotMerger) Sweep(stored []Element) {
 	t.reset()
 	t.sweep(stored, t.limit())
 	floor, version, at, expiry := t.floor, t.version, t.expireAt, t.expiryVersion
@@ -32,14 +32,14 @@ func (t *Takeover) Sweep(stored []Element) {
 }
 
 // Drop removes the key. All of its elements must be ancestors.
-func (t *Takeover) Drop() {
+func (t *SnapshotMerger) Drop() {
 	t.reset()
 	t.drop()
 }
 
 // drop removes the key and leaves the tombstone that it needs. One mutation does both if it can
 // express the tombstone.
-func (t *Takeover) drop() {
+func (t *SnapshotMerger) drop() {
 	t.fresh = true
 	left := t.remainingTombstone()
 	out := t.emit(event.OpDel, t.st.Type, t.Base)
@@ -69,7 +69,7 @@ func registersOf(m *event.Meta) registers {
 
 // remainingTombstone returns the tombstone for a key that loses all its content. It has the decided registers if
 // the snapshot has or had this key, and otherwise the concurrent ones.
-func (t *Takeover) remainingTombstone() registers {
+func (t *SnapshotMerger) remainingTombstone() registers {
 	left := t.remainingRegisters()
 	if t.st.Type == event.TypeBitmap { // like a string it leaves a floor
 		left.Floor = t.Env.later(left.Floor, t.concurrent(t.st.Version, t.head.Version))
@@ -78,7 +78,7 @@ func (t *Takeover) remainingTombstone() registers {
 	return left
 }
 
-func (t *Takeover) remainingRegisters() registers {
+func (t *SnapshotMerger) remainingRegisters() registers {
 	st := t.st
 	dead := t.head.Type == event.TypeNone
 	if !t.snapshotLacksKey() && (dead || t.head.Type == st.Type || st.Type.OneValue() && !t.Ancestor(st.Version)) {
@@ -97,7 +97,7 @@ func (t *Takeover) remainingRegisters() registers {
 }
 
 // leave makes a removal write the tombstone left.
-func (t *Takeover) leave(out *event.Mutation, left registers) {
+func (t *SnapshotMerger) leave(out *event.Mutation, left registers) {
 	out.Tombstone, out.Floor, out.ExpireAt, out.ExpiryVersion = true, left.Floor, left.ExpireAt, left.ExpiryVersion
 	if left.Version != left.Floor {
 		out.KeyVersion = left.Version
@@ -106,7 +106,7 @@ func (t *Takeover) leave(out *event.Mutation, left registers) {
 }
 
 // rewriteTombstone writes the tombstone of an absent key.
-func (t *Takeover) rewriteTombstone(left registers) {
+func (t *SnapshotMerger) rewriteTombstone(left registers) {
 	version := cmp.Or(left.Floor, t.Env.later(left.Version, authored(left.ExpiryVersion)), t.Base)
 	kind := t.head.Type
 	if kind == event.TypeNone {
@@ -116,7 +116,7 @@ func (t *Takeover) rewriteTombstone(left registers) {
 }
 
 // limit returns the version at or below which the snapshot removed all of this key's content.
-func (t *Takeover) limit() event.Version {
+func (t *SnapshotMerger) limit() event.Version {
 	switch {
 	case t.head.Type.OneValue():
 		return t.head.Version
@@ -129,7 +129,7 @@ func (t *Takeover) limit() event.Version {
 }
 
 // emit appends a mutation that gives the key this version, and the decided floor and expiry.
-func (t *Takeover) emit(op event.Op, kind event.Type, version event.Version) *event.Mutation {
+func (t *SnapshotMerger) emit(op event.Op, kind event.Type, version event.Version) *event.Mutation {
 	st := t.st
 	t.Emit = append(t.Emit, event.Mutation{
 		Op: op, Type: kind, Key: t.key, Version: version, Prev: st.Version, Floor: t.floor,
@@ -146,10 +146,10 @@ func (t *Takeover) emit(op event.Op, kind event.Type, version event.Version) *ev
 const TakeoverCommand = "fullsync"
 
 // generation returns a generation that the key never had.
-func (t *Takeover) generation() uint64 { return t.Env.Generation + uint64(len(t.Emit)) }
+func (t *SnapshotMerger) generation() uint64 { return t.Env.Generation + uint64(len(t.Emit)) }
 
 // text applies a string.
-func (t *Takeover) text(m *event.Mutation) {
+func (t *SnapshotMerger) text(m *event.Mutation) {
 	st := t.st
 	own := t.concurrent(st.Version, m.Version)
 	switch {
@@ -175,20 +175,20 @@ func (t *Takeover) text(m *event.Mutation) {
 }
 
 // ignoreText handles a string that loses to later content. Only its version stays, as a floor.
-func (t *Takeover) ignoreText(m *event.Mutation) {
+func (t *SnapshotMerger) ignoreText(m *event.Mutation) {
 	t.note(Outcome{Register: RegisterKey, Action: Ignore, Reason: Older, Rule: RuleTimestamp, Stored: t.st.Version}, *m, nil)
 	t.passText(m)
 }
 
 // passText leaves what is stored in place of a string.
-func (t *Takeover) passText(m *event.Mutation) {
+func (t *SnapshotMerger) passText(m *event.Mutation) {
 	t.floor = t.Env.later(t.floor, m.Version)
 	t.keepContent()
 	t.stuck = true
 }
 
 // keepContent writes the decided registers of the key as a whole, and leaves its content.
-func (t *Takeover) keepContent() {
+func (t *SnapshotMerger) keepContent() {
 	if t.st.Exists {
 		t.settle()
 	} else {
@@ -196,7 +196,7 @@ func (t *Takeover) keepContent() {
 	}
 }
 
-func (t *Takeover) putText(m *event.Mutation) {
+func (t *SnapshotMerger) putText(m *event.Mutation) {
 	t.emit(event.OpSet, m.Type, m.Version).Value = m.Value
 	*t.st = Stored{Exists: true, Meta: event.Meta{
 		Type: m.Type, Version: m.Version, Floor: t.floor, ExpireAt: t.expireAt, ExpiryVersion: t.expiryVersion, Value: m.Value,
@@ -205,7 +205,7 @@ func (t *Takeover) putText(m *event.Mutation) {
 
 // list appends the items that are missing here. Lists with the same version have the same items. If
 // there are fewer here, the list came in parts, and the stored items are the first ones.
-func (t *Takeover) list(m *event.Mutation) {
+func (t *SnapshotMerger) list(m *event.Mutation) {
 	st := t.st
 	first := m.Count - uint64(len(m.Elements))
 	if st.Exists && st.Type == m.Type && st.Version == t.head.Version {
@@ -231,7 +231,7 @@ func (t *Takeover) list(m *event.Mutation) {
 
 // beatsList decides between the snapshot's list and concurrent content or a removal. Only text and
 // writes of the whole key can be decided by time.
-func (t *Takeover) beatsList(m *event.Mutation, own event.Version) bool {
+func (t *SnapshotMerger) beatsList(m *event.Mutation, own event.Version) bool {
 	st, head := t.st, &t.head
 	text := st.Exists && isText(st.Type)
 	o := Outcome{Register: RegisterKey, Rule: RuleTimestamp, Stored: own}
@@ -266,7 +266,7 @@ func (t *Takeover) beatsList(m *event.Mutation, own event.Version) bool {
 	return false
 }
 
-func (t *Takeover) push(m *event.Mutation, items []event.Element) {
+func (t *SnapshotMerger) push(m *event.Mutation, items []event.Element) {
 	st := t.st
 	out := t.emit(m.Op, m.Type, t.head.Version)
 	out.Elements, out.Value, out.Count = items, m.Value, m.Count
@@ -278,7 +278,7 @@ func (t *Takeover) push(m *event.Mutation, items []event.Element) {
 }
 
 // now updates the stored key after a mutation of elements.
-func (t *Takeover) now(m *event.Mutation) {
+func (t *SnapshotMerger) now(m *event.Mutation) {
 	left := event.Meta{Version: m.KeyVersion, Floor: m.Floor, ExpireAt: m.ExpireAt, ExpiryVersion: m.ExpiryVersion}
 	switch {
 	case m.Count > 0:
@@ -292,14 +292,14 @@ func (t *Takeover) now(m *event.Mutation) {
 }
 
 // meetExpiry writes the decided expiry to an existing key.
-func (t *Takeover) meetExpiry() {
+func (t *SnapshotMerger) meetExpiry() {
 	if st := t.st; st.Exists && (st.ExpireAt != t.expireAt || st.ExpiryVersion != t.expiryVersion) {
 		t.emitKept(st.Floor)
 	}
 }
 
 // emitKept writes the meta row again with the decided expiry and the given floor.
-func (t *Takeover) emitKept(floor event.Version) {
+func (t *SnapshotMerger) emitKept(floor event.Version) {
 	st := t.st
 	op := event.OpExpireAt
 	if t.expireAt == 0 {
@@ -313,7 +313,7 @@ func (t *Takeover) emitKept(floor event.Version) {
 }
 
 // settle writes the decided registers to an existing key.
-func (t *Takeover) settle() {
+func (t *SnapshotMerger) settle() {
 	st := t.st
 	if t.snapshotLacksKey() {
 		return
@@ -339,7 +339,7 @@ func (t *Takeover) settle() {
 }
 
 // writeTombstone writes the tombstone that an absent key needs.
-func (t *Takeover) writeTombstone() {
+func (t *SnapshotMerger) writeTombstone() {
 	left := registers{t.version, t.floor, t.expiryVersion, t.expireAt}
 	w := t.Env.Watermark
 	old := left.Version.Time <= w && left.Floor.Time <= w && left.ExpiryVersion.Time <= w
@@ -350,7 +350,7 @@ func (t *Takeover) writeTombstone() {
 
 // diverge records that the key can't be made equal automatically, unless the snapshot is just
 // behind. It leaves the key unchanged.
-func (t *Takeover) diverge(why Reason, m event.Mutation) {
+func (t *SnapshotMerger) diverge(why Reason, m event.Mutation) {
 	if !t.behind(t.head.Version) {
 		t.note(Outcome{Register: RegisterKey, Action: Diverge, Reason: why, Rule: RuleStrict, Stored: t.st.Version}, m, nil)
 	}
@@ -358,23 +358,23 @@ func (t *Takeover) diverge(why Reason, m event.Mutation) {
 }
 
 // note records a conflict of the key. all are the stored elements that the record shows.
-func (t *Takeover) note(o Outcome, m event.Mutation, all []Element) {
-	if t.excuse(&o, m.Version); o.Logged() {
+func (t *SnapshotMerger) note(o Outcome, m event.Mutation, all []Element) {
+	if t.dropFalseConflict(&o, m.Version); o.Logged() {
 		t.record(o, m, all)
 	}
 }
 
 // record is note for an outcome that needs a record even between two writes of one cluster.
-func (t *Takeover) record(o Outcome, m event.Mutation, all []Element) {
+func (t *SnapshotMerger) record(o Outcome, m event.Mutation, all []Element) {
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
 	st := &Stored{Meta: t.st.Meta, Exists: t.st.Exists, All: all}
 	t.Conflicts = append(t.Conflicts, Conflict{Outcome: o, Mutation: &m, Stored: st})
 }
 
 // noteElement records a conflict of one element.
-func (t *Takeover) noteElement(o Outcome, m event.Mutation, e *Element) {
+func (t *SnapshotMerger) noteElement(o Outcome, m event.Mutation, e *Element) {
 	o.Register, o.Stored = RegisterElement, e.Version
-	if t.excuse(&o, m.Version); !o.Logged() {
+	if t.dropFalseConflict(&o, m.Version); !o.Logged() {
 		return
 	}
 	m.Key, m.Origin, m.Command = t.key, &t.origin, TakeoverCommand
@@ -385,7 +385,7 @@ func (t *Takeover) noteElement(o Outcome, m event.Mutation, e *Element) {
 // report records a conflict for content that the snapshot lacks and that stays here, unless the
 // snapshot's cluster gets it anyway. It records none for keys that the cluster lost when it was
 // rebuilt: those may be all of its earlier keys.
-func (t *Takeover) report() {
+func (t *SnapshotMerger) report() {
 	if !t.kept || t.stuck || t.Told || t.snapshotLacksKey() && t.st.Version.Cluster == t.Base.Cluster && inGap(t.Gaps, t.st.Version) {
 		return
 	}

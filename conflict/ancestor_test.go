@@ -103,7 +103,7 @@ func (w *world) between(from, to string) (all []Element) {
 
 // taking applies a snapshot of the model's key.
 type taking struct {
-	*Takeover
+	*SnapshotMerger
 	w       *world
 	st      Stored
 	head    event.Meta
@@ -115,7 +115,7 @@ type taking struct {
 // sync applies a snapshot in spans of random size, as cluster/partition does. It returns the number
 // of mutations.
 func (w *world) sync(s *snapshot, draw *rand.Rand) int {
-	k := &taking{Takeover: &Takeover{Env: w.env(), Told: s.told}, w: w, draw: draw}
+	k := &taking{SnapshotMerger: &SnapshotMerger{Env: w.env(), Told: s.told}, w: w, draw: draw}
 	var rows []event.Mutation
 	for i := range s.rows {
 		m := s.rows[i]
@@ -155,7 +155,7 @@ func (w *world) sync(s *snapshot, draw *rand.Rand) int {
 	return k.changes
 }
 
-// carry carries out the result of a call. Now and then it continues with a new Takeover.
+// carry carries out the result of a call. Now and then it continues with a new SnapshotMerger.
 func (k *taking) carry() {
 	w := k.w
 	k.apply()
@@ -166,9 +166,9 @@ func (k *taking) carry() {
 		}
 		found, length := k.Found(), k.Length()
 		// as after a restart between two events
-		*k.Takeover = Takeover{Env: k.Env, Horizons: k.Horizons, Known: k.Known, Base: k.Base, Told: k.Told}
+		*k.SnapshotMerger = SnapshotMerger{Env: k.Env, Horizons: k.Horizons, Known: k.Known, Base: k.Base, Told: k.Told}
 		k.st = Stored{Meta: w.meta, Exists: w.exists, Diverged: w.diverged, MadeAt: w.madeAt}
-		k.GoOn([]byte(key), &k.st, k.head, found)
+		k.Resume([]byte(key), &k.st, k.head, found)
 		k.GoOnLength(length)
 		if len(k.Emit)+len(k.Conflicts) > 0 {
 			k.carry()
@@ -249,7 +249,7 @@ func (k *taking) rows(rows []event.Mutation) {
 	k.rest(open, last)
 }
 
-// rest tells the Takeover that no element follows after last.
+// rest tells the SnapshotMerger that no element follows after last.
 func (k *taking) rest(m *event.Mutation, last string) {
 	if m != nil {
 		k.Row(m, nil, k.w.between(last, ""))
@@ -421,7 +421,7 @@ func TestTakeoverStrictly(t *testing.T) {
 // cluster, and never if the cluster is unknown. A version without a cluster is only a bound and
 // always counts.
 func TestAncestor(t *testing.T) {
-	k := Takeover{Horizons: []int64{0, 10}}
+	k := SnapshotMerger{Horizons: []int64{0, 10}}
 	for v, want := range map[event.Version]bool{{}: true, {Time: 10, Cluster: 1}: true, {Time: 11, Cluster: 1}: false, {Time: 1, Cluster: 2}: false, {Time: 99}: true} {
 		if k.Ancestor(v) != want {
 			t.Errorf("%v: %v, want %v", v, !want, want)
@@ -455,7 +455,7 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 		"it can't have expired":  {version: 50, watermark: 6e6, known: 60, expireAt: 7},
 	} {
 		row := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: []byte("k"), Version: a(c.version), Floor: a(c.version), ExpiryVersion: a(c.version), ExpireAt: c.expireAt, Value: []byte("v")}
-		take := &Takeover{
+		take := &SnapshotMerger{
 			Env:      &Env{Names: names, Self: 2, Policy: PolicyElement, Watermark: c.watermark, Generation: 9, Origin: event.Origin{Cluster: 1}},
 			Horizons: []int64{0, 200, 0}, Known: []int64{0, c.known, 0}, Base: a(200),
 		}

@@ -121,7 +121,7 @@ func behind(length uint64) event.Element {
 }
 
 // CutText turns a snapshot's string into the row of a bitmap if later bits are stored here.
-func (t *Takeover) CutText(m *event.Mutation, st *Stored) {
+func (t *SnapshotMerger) CutText(m *event.Mutation, st *Stored) {
 	if m.Op != event.OpSet || !st.Exists || st.Type != event.TypeBitmap || t.Ancestor(st.Version) || t.Env.Compare(st.Version, m.Version) <= 0 {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// This file decides copies: the mutations that a Takeover emitted in another cluster, which relays
+// This file decides copies: the mutations that a SnapshotMerger emitted in another cluster, which relays
 // them. They aren't writes. A copy states registers of a snapshot: content with its version, and
 // also the key's floor, latest version and expiry, whose own writes never come. Each is merged by
 // its version. Or a copy forgets: it removes an ancestor that the snapshot lacked. Its version is
@@ -99,7 +99,7 @@ func (r *decider) copyFloor() {
 		Group: m.Group, Command: m.Command, Origin: m.Origin,
 	}
 	if r.st.Version == floor {
-		r.lessLater()
+		r.applyOlderWholeWrite()
 	} else {
 		r.removalByTime()
 	}

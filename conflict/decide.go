@@ -294,7 +294,7 @@ func (r *decider) outcome(o Outcome) *Outcome {
 	if o.Rule == 0 {
 		o.Rule = r.rule
 	}
-	r.excuse(&o)
+	r.dropFalseConflict(&o)
 	if o.Logged() && o.Reason != NoRule && o.Reason != TooOld && o.Prev != o.Stored && r.awaited(o.Prev) {
 		o.Action, o.Reason = Wait, PrevNotHere
 	}

@@ -65,7 +65,7 @@ type recordJSON struct {
 
 // MarshalJSON returns the record's JSON form.
 func (rec *Record) MarshalJSON() ([]byte, error) {
-	show, encoding := rec.shower()
+	show, encoding := rec.textEncoder()
 	out := recordJSON{
 		ID: rec.ID.String(), Encoding: encoding, Key: show(rec.Key), Register: rec.Register.String(), Op: rec.Op.String(),
 		Action: rec.Action.String(), Reason: rec.Reason.String(), Rule: rec.Rule.String(),
@@ -79,9 +79,9 @@ func (rec *Record) MarshalJSON() ([]byte, error) {
 	return json.Marshal(&out)
 }
 
-// shower returns the function that converts the record's bytes to text, and the name of the
+// textEncoder returns the function that converts the record's bytes to text, and the name of the
 // encoding.
-func (rec *Record) shower() (show func([]byte) string, encoding string) {
+func (rec *Record) textEncoder() (show func([]byte) string, encoding string) {
 	valid := utf8.Valid(rec.Key) && utf8.Valid(rec.Sub)
 	for _, s := range [...]*Side{&rec.Here, &rec.There} {
 		valid = valid && utf8.Valid(s.Value)

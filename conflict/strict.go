@@ -25,7 +25,7 @@ func (r *decider) decideList() {
 		r.belowFloor()
 	case st.Exists && st.Type == event.TypeBitmap && c < 0: // its later bits hide the list
 		r.rule = RuleTimestamp
-		r.lessLater()
+		r.applyOlderWholeWrite()
 	case m.Type == event.TypeBitmap && c > 0:
 		r.rule = RuleTimestamp
 		r.elementsByTime()

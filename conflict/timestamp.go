@@ -61,13 +61,13 @@ func (r *decider) removalByTime() {
 		r.takeExpiry(false)
 		r.settle(r.env.later(st.Floor, v))
 	default:
-		r.lessLater()
+		r.applyOlderWholeWrite()
 	}
 }
 
-// lessLater applies a whole-key write to a key with later content. It only removes older elements
+// applyOlderWholeWrite applies a whole-key write to a key with later content. It only removes older elements
 // and raises the floor.
-func (r *decider) lessLater() {
+func (r *decider) applyOlderWholeWrite() {
 	r.takeExpiry(false)
 	removed := r.settle(r.env.later(r.st.Floor, r.m.Version))
 	if removed == 0 {
@@ -127,7 +127,7 @@ func (r *decider) wholeByTime() {
 	case r.env.Compare(v, st.Version) > 0:
 		r.replace()
 	case r.env.Compare(v, st.Floor) < 0, st.Exists && st.Type.OneValue(), r.textMeetsCollection():
-		r.lessLater()
+		r.applyOlderWholeWrite()
 	case st.Exists && st.Type != r.m.Type && len(r.below(v)) < len(st.All): // later elements stay
 		r.takeExpiry(false)
 		r.key(Diverge, TypesClash).Removed = r.settle(v)
@@ -177,7 +177,7 @@ func (r *decider) elementsByTime() {
 	switch {
 	case r.textMeetsCollection():
 		if r.env.Compare(m.Version, st.Version) < 0 {
-			r.lessLater()
+			r.applyOlderWholeWrite()
 			return
 		}
 		if st.Exists {
@@ -187,7 +187,7 @@ func (r *decider) elementsByTime() {
 	case !st.Exists:
 	case st.Type.OneValue():
 		if r.env.Compare(m.Version, st.Version) < 0 {
-			r.lessLater()
+			r.applyOlderWholeWrite()
 			return
 		}
 		r.key(Overwrite, Later)

@@ -38,8 +38,8 @@ func (r *decider) excuseWriter(o *Outcome) {
 	}
 }
 
-// excuse takes back a conflict that only arises from the way in which a write came.
-func (r *decider) excuse(o *Outcome) {
+// dropFalseConflict takes back a conflict that only arises from the way in which a write came.
+func (r *decider) dropFalseConflict(o *Outcome) {
 	r.excuseWriter(o)
 	if !o.Logged() {
 		return
@@ -67,13 +67,13 @@ func noConflict(o *Outcome) {
 }
 
 // ahead reports whether the writer of a snapshot's version has written the stored one after it.
-func (t *Takeover) ahead(stored, v event.Version) bool {
+func (t *SnapshotMerger) ahead(stored, v event.Version) bool {
 	return stored.Time > v.Time && t.Env.oneWriter(stored, v)
 }
 
-// excuse corrects the outcome for two writes of one cluster. Nothing is lost between them. If the
+// dropFalseConflict corrects the outcome for two writes of one cluster. Nothing is lost between them. If the
 // stored one is later, the snapshot's cluster just lacks it, unless it made it or will get it.
-func (t *Takeover) excuse(o *Outcome, v event.Version) {
+func (t *SnapshotMerger) dropFalseConflict(o *Outcome, v event.Version) {
 	switch {
 	case !o.Logged() || o.Reason == OnlyHere || !t.Env.oneWriter(o.Stored, v):
 	case o.Action == Overwrite, o.Stored.Time > v.Time && (t.Told || v.Cluster == t.Base.Cluster):

@@ -190,18 +190,18 @@ func (w *Writer) unrefLocked(l *large) {
 	}
 }
 
-// room waits until the writer may hold need more bytes. If an event is larger than the writer's
+// reserveMemory waits until the writer may hold need more bytes. If an event is larger than the writer's
 // whole share, room takes the budget from the common half and returns it; such an event goes into
 // parcels of its own.
-func (w *Writer) room(ctx context.Context, need int64) (*large, error) {
+func (w *Writer) reserveMemory(ctx context.Context, need int64) (*large, error) {
 	for {
 		limit := w.share.Limit()
 		if w.share.Held()+need <= limit {
 			return nil, nil
 		}
-		w.urge()
+		w.flushLargeChunks()
 		if need > limit {
-			return w.common(ctx, need)
+			return w.borrowSharedBudget(ctx, need)
 		}
 		if err := w.wait(ctx); err != nil {
 			return nil, err
@@ -209,7 +209,7 @@ func (w *Writer) room(ctx context.Context, need int64) (*large, error) {
 	}
 }
 
-func (w *Writer) common(ctx context.Context, need int64) (*large, error) {
+func (w *Writer) borrowSharedBudget(ctx context.Context, need int64) (*large, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(w.ctx, stop)()

@@ -105,7 +105,7 @@ func (w *Writer) resolve(l *lane, p *request) error {
 // arrivedLocked records that the target has applied a lane's first request, or a part of it. resp is nil if the
 // target already had the range. It reports whether the target can take the requests that were sent behind it.
 func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
-	l.easeLocked()
+	l.endRetryLocked()
 	if resp != nil {
 		l.figures.applied += resp.Applied
 		l.figures.skipped += resp.Skipped
@@ -214,8 +214,8 @@ func (w *Writer) again(l *lane) {
 	w.sink.gates.enter(l)
 }
 
-// easeLocked resets the lane's failure count after a successful call.
-func (l *lane) easeLocked() {
+// endRetryLocked resets the lane's failure count after a successful call.
+func (l *lane) endRetryLocked() {
 	s := l.state
 	if s == nil {
 		return
@@ -225,5 +225,5 @@ func (l *lane) easeLocked() {
 		return
 	}
 	s.trying = false
-	l.w.easeLocked()
+	l.w.endRetryLocked()
 }

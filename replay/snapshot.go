@@ -317,8 +317,8 @@ func (l *lane) endLocked(end bool) {
 	l.kickLocked()
 }
 
-// urge frees memory: it sends the unfinished chunks that are at least of average size.
-func (w *Writer) urge() {
+// flushLargeChunks frees memory: it sends the unfinished chunks that are at least of average size.
+func (w *Writer) flushLargeChunks() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var sum, n int

@@ -133,7 +133,7 @@ func (w *Writer) confirmedLocked(t *tending, least int64, err error) {
 		w.mu.confirmed = max(w.mu.confirmed, least)
 		if t.failing {
 			t.failing = false
-			w.easeLocked()
+			w.endRetryLocked()
 		}
 	default:
 		w.meter.Trying.Store(unconfirmed(err, w.target, w.peer))
@@ -145,8 +145,8 @@ func (w *Writer) confirmedLocked(t *tending, least int64, err error) {
 	}
 }
 
-// easeLocked records that one lane or confirmation stopped retrying.
-func (w *Writer) easeLocked() {
+// endRetryLocked records that one lane or confirmation stopped retrying.
+func (w *Writer) endRetryLocked() {
 	if w.mu.trying--; w.mu.trying == 0 {
 		w.meter.Trying.Store(nil)
 	}

@@ -314,7 +314,7 @@ func (w *Writer) reserve(ctx context.Context, need int64) (*large, error) {
 	if need == 0 {
 		return nil, nil
 	}
-	return w.room(ctx, need)
+	return w.reserveMemory(ctx, need)
 }
 
 func (w *Writer) usable() error {

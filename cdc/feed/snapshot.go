@@ -56,7 +56,7 @@ func openState(src Source, req *feedpb.SnapshotRequest) (StateReader, error) {
 	if r, ok := reader.(interface{ Until(before []byte) }); ok && !req.Tombstones {
 		r.Until(req.BeforeKey)
 	}
-	if r, ok := reader.(picker); ok && len(req.Keys) > 0 && !req.Tombstones {
+	if r, ok := reader.(keySelector); ok && len(req.Keys) > 0 && !req.Tombstones {
 		r.Only(req.Keys)
 	}
 	if r, ok := reader.(interface{ Truncate(most uint64) }); ok && !req.Tombstones {
@@ -65,8 +65,8 @@ func openState(src Source, req *feedpb.SnapshotRequest) (StateReader, error) {
 	return reader, nil
 }
 
-// picker is a StateReader that can read single keys.
-type picker interface{ Only(keys [][]byte) }
+// keySelector is a StateReader that can read single keys.
+type keySelector interface{ Only(keys [][]byte) }
 
 // snapshot is one state that is being sent.
 type snapshot struct {
@@ -93,7 +93,7 @@ func (s *snapshot) serve(cluster string) error {
 		Applied: feedpb.PositionOf(s.cut.Applied), Names: s.cut.Names, WallMs: s.cut.Wall, Time: s.cut.Time, Keys: s.cut.Keys,
 		Horizons: s.cut.Horizons, Tombstones: s.req.Tombstones, History: uint64(s.cut.History), Born: s.cut.Born, Gaps: make(map[string]*feedpb.Gap, len(s.cut.Gaps)),
 	}
-	_, canPick := s.reader.(picker)
+	_, canPick := s.reader.(keySelector)
 	base.Picked = canPick && len(s.req.Keys) > 0 && !s.req.Tombstones
 	for cluster, g := range s.cut.Gaps {
 		base.Gaps[cluster] = &feedpb.Gap{After: g.After, Before: g.Before}

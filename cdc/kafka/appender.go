@@ -213,7 +213,7 @@ func (s *stream) send(ctx context.Context, r *round) (offsets [roundBatches]int6
 		}
 		return answer.err()
 	}
-	err = s.persist(ctx, func(ctx context.Context) error {
+	err = s.retry(ctx, func(ctx context.Context) error {
 		if err := s.findLeader(ctx); err != nil {
 			return err
 		}
@@ -222,10 +222,10 @@ func (s *stream) send(ctx context.Context, r *round) (offsets [roundBatches]int6
 	return offsets, err
 }
 
-// persist repeats a request. Meanwhile the meter shows the reason, so that people see it before the
+// retry repeats a request. Meanwhile the meter shows the reason, so that people see it before the
 // retries end.
-func (s *stream) persist(ctx context.Context, do func(context.Context) error) error {
-	err := persist(ctx, s.retrying, do)
+func (s *stream) retry(ctx context.Context, do func(context.Context) error) error {
+	err := retry(ctx, s.retrying, do)
 	if err == nil {
 		s.meter.Trying.Store(nil)
 	}

@@ -52,7 +52,7 @@ func (c *batchReader) batch(ctx context.Context, wait time.Duration) (bool, erro
 // fetch gets the next answer. It returns false if that is empty.
 func (c *batchReader) fetch(ctx context.Context, wait time.Duration) (bool, error) {
 	var got fetched
-	err := c.persist(ctx, func(ctx context.Context) error {
+	err := c.retry(ctx, func(ctx context.Context) error {
 		return c.cluster.with(ctx, c.leader, func(n *conn) (err error) {
 			got, err = n.fetch(ctx, wanted{source{c.topic, c.partition}, c.offset, fetchBytes}, wait, &c.buf)
 			return err
@@ -69,9 +69,9 @@ func (c *batchReader) fetch(ctx context.Context, wait time.Duration) (bool, erro
 	return ok, err
 }
 
-// persist repeats a request to the current leader.
-func (c *batchReader) persist(ctx context.Context, do func(context.Context) error) error {
-	return persist(ctx, func(error) { c.leader = "" }, func(ctx context.Context) (err error) {
+// retry repeats a request to the current leader.
+func (c *batchReader) retry(ctx context.Context, do func(context.Context) error) error {
+	return retry(ctx, func(error) { c.leader = "" }, func(ctx context.Context) (err error) {
 		if c.leader == "" {
 			if c.leader, err = c.cluster.leader(ctx, c.topic, c.partition); err != nil {
 				return err
@@ -88,7 +88,7 @@ func (c *batchReader) end(ctx context.Context) (int64, error) { return c.ask(ctx
 
 // ask returns the offset for a special timestamp.
 func (c *batchReader) ask(ctx context.Context, place int64) (offset int64, err error) {
-	err = c.persist(ctx, func(ctx context.Context) (err error) {
+	err = c.retry(ctx, func(ctx context.Context) (err error) {
 		offset, err = c.cluster.offsetAt(ctx, c.leader, c.topic, c.partition, place)
 		return err
 	})

@@ -82,7 +82,7 @@ func (l *listing) topics(ctx context.Context) (map[string]int, error) {
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(name), regexp.QuoteMeta(tablePlaceholder), `[\w-]+`)
 	fits := regexp.MustCompile("^" + pattern + "$")
 	topics := map[string]int{}
-	return topics, persist(ctx, nil, func(ctx context.Context) error {
+	return topics, retry(ctx, nil, func(ctx context.Context) error {
 		answer, err := l.sink.cluster.askAny(ctx, request)
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ func (c *RawClient) Check(ctx context.Context, needs ...RawNeeds) error {
 			return unusable(ErrRefused, strings.TrimPrefix(err.Error(), "kafka: "), "name another topic")
 		}
 		var lacks []string
-		err := c.persist(ctx, func(ctx context.Context) (err error) {
+		err := c.retry(ctx, func(ctx context.Context) (err error) {
 			lacks, err = c.checkTopic(ctx, &need)
 			return err
 		})

@@ -117,7 +117,7 @@ func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) 
 		return nil, err
 	}
 	t := &RawTopic{client: c, name: need.Topic, asking: make(chan struct{}, 1)}
-	err := c.persist(ctx, func(ctx context.Context) error {
+	err := c.retry(ctx, func(ctx context.Context) error {
 		v, err := t.lookUp(ctx)
 		switch {
 		case errors.Is(err, kafkago.UnknownTopicOrPartition) && need.Create && c.config.Create:
@@ -151,16 +151,16 @@ func (c *RawClient) create(ctx context.Context, need *RawNeeds, dry bool) error 
 	return c.cluster.create(ctx, &config, need.Topic, cmp.Or(need.Partitions, 1), dry)
 }
 
-// persist repeats do while a retry can help. The package's persist takes a failed handshake as
+// retry repeats do while a retry can help. The package's retry takes a failed handshake as
 // final. After the first contact it is more likely a broker that is shutting down.
-func (c *RawClient) persist(ctx context.Context, do func(context.Context) error) error {
+func (c *RawClient) retry(ctx context.Context, do func(context.Context) error) error {
 	if !c.reached.Load() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, firstPatience)
 		defer cancel()
 	}
 	hangUps := 0
-	return persist(ctx, nil, func(ctx context.Context) error {
+	return retry(ctx, nil, func(ctx context.Context) error {
 		err := do(ctx)
 		switch reached := c.reached.Load(); {
 		case reached && brokenHandshake(err):

@@ -132,7 +132,7 @@ func (t *RawTopic) onLeader(ctx context.Context, partition uint32,
 			"name the topic that belongs to this namespace")
 	}
 	done, since := false, time.Now().Add(-trustFor)
-	return t.client.persist(ctx, func(ctx context.Context) error {
+	return t.client.retry(ctx, func(ctx context.Context) error {
 		v, err := t.refresh(ctx, since)
 		if err == nil && !done {
 			var leader string

@@ -37,7 +37,7 @@ func (t *RawTopic) Writer(ctx context.Context, partition uint32) (*RawWriter, er
 
 // newProducer asks for a producer id.
 func (c *RawClient) newProducer(ctx context.Context) (p producer, err error) {
-	err = c.persist(ctx, func(ctx context.Context) error {
+	err = c.retry(ctx, func(ctx context.Context) error {
 		answer, err := c.cluster.askAny(ctx, &initproducerid.Request{ProducerID: noProducer, ProducerEpoch: noProducer})
 		if err != nil {
 			return err

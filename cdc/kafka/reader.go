@@ -32,7 +32,7 @@ func OpenTopic(ctx context.Context, c *Config, cluster, namespace string) (*Topi
 		return nil, misconfigured(err)
 	}
 	t := &Topic{name: name, cluster: cl}
-	err = persist(ctx, nil, func(ctx context.Context) error {
+	err = retry(ctx, nil, func(ctx context.Context) error {
 		m, err := cl.metadata(ctx, name)
 		if err != nil {
 			return err

@@ -15,9 +15,9 @@ const (
 	maxPause   = 2 * time.Second
 )
 
-// persist repeats do while a retry can help, with growing pauses, for up to patience. It calls
+// retry repeats do while a retry can help, with growing pauses, for up to patience. It calls
 // onRetry, which may be nil, with each error that leads to a retry.
-func persist(ctx context.Context, onRetry func(error), do func(context.Context) error) error {
+func retry(ctx context.Context, onRetry func(error), do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	backoff := wait.Backoff{First: firstPause, Longest: maxPause, Jitter: true}

@@ -81,7 +81,7 @@ func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions 
 
 func (s *Sink) checkTopic(ctx context.Context, cluster, namespace string, partitions uint32) error {
 	if s.config.byTable() { // the tables aren't known yet
-		err := persist(ctx, nil, func(ctx context.Context) error {
+		err := retry(ctx, nil, func(ctx context.Context) error {
 			_, err := s.cluster.metadata(ctx, s.config.tableTopic(cluster, namespace, nil))
 			return err
 		})

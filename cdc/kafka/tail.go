@@ -160,10 +160,10 @@ func (t *tail) fenced(p producer) {
 	t.writer = noProducer
 }
 
-// unshown waits after an empty fetch although acknowledged records follow. A new leader doesn't
+// awaitHighWatermark waits after an empty fetch although acknowledged records follow. A new leader doesn't
 // show all of them before its followers have fetched from it. If this were taken for the end, the
 // stream would continue too early. since is when the wait began.
-func (c *batchReader) unshown(ctx context.Context, since *time.Time, to int64) error {
+func (c *batchReader) awaitHighWatermark(ctx context.Context, since *time.Time, to int64) error {
 	if since.IsZero() {
 		*since = time.Now()
 	}
@@ -200,7 +200,7 @@ func (c *batchReader) each(ctx context.Context, to int64, visit func() error) er
 		case err == nil && shown:
 			hidden, err = time.Time{}, visit()
 		case err == nil:
-			err = c.unshown(ctx, &hidden, to)
+			err = c.awaitHighWatermark(ctx, &hidden, to)
 		}
 		if err != nil {
 			return err

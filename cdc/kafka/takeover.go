@@ -86,7 +86,7 @@ func (s *stream) takeOver(ctx context.Context) (*tail, error) {
 // noProducer it gets a new owner's.
 func (s *stream) initProducer(ctx context.Context, id int64, epoch int16) error {
 	tid := transactionalID(s.id)
-	err := s.persist(ctx, func(ctx context.Context) error {
+	err := s.retry(ctx, func(ctx context.Context) error {
 		addr, err := s.sink.cluster.coordinator(ctx, tid)
 		if err != nil {
 			return err

@@ -48,7 +48,7 @@ type shape struct {
 // calls onRetry, which may be nil, with each error that leads to a retry.
 func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, least, partitions uint32, onRetry func(error)) (shape, error) {
 	var known *metadata.Response
-	err := persist(ctx, onRetry, func(ctx context.Context) (err error) {
+	err := retry(ctx, onRetry, func(ctx context.Context) (err error) {
 		if known, err = cl.metadata(ctx, topic); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitio
 // URI's settings are assumed.
 func (cl *cluster) shapeOf(ctx context.Context, c *Config, topic string) (shape, error) {
 	s := shape{compacted: hasCompact(c.TopicConfig[configCleanup]), limit: fallbackMessageBytes}
-	err := persist(ctx, nil, func(ctx context.Context) error {
+	err := retry(ctx, nil, func(ctx context.Context) error {
 		settings, err := cl.settings(ctx, topic)
 		if err != nil {
 			return err

@@ -25,7 +25,7 @@ const (
 // digits. It is "" if the brokers have no such ids.
 func (cl *cluster) topicID(ctx context.Context, topic string) (string, error) {
 	var id string
-	err := persist(ctx, nil, func(ctx context.Context) error {
+	err := retry(ctx, nil, func(ctx context.Context) error {
 		return cl.withAny(ctx, func(c *conn) (err error) {
 			id, err = c.topicID(ctx, topic)
 			return err

@@ -25,7 +25,7 @@ type evaluator struct {
 	wholeTx wholeTx
 	part    command.Reply // reply of one command of a transaction
 	scripts scripts
-	older   older
+	older   replayedWriteCounts
 	memo    memo
 	walks   walks
 }

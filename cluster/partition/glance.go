@@ -2,9 +2,9 @@ package partition
 
 import "github.com/zankv/zankv/cluster/store"
 
-// Glance is State for the goroutine of a replica, which must not wait for another one. It also returns
+// TryState is State for the goroutine of a replica, which must not wait for another one. It also returns
 // false while the store is being opened or replaced.
-func (a *applier) Glance() (store.State, bool) {
+func (a *applier) TryState() (store.State, bool) {
 	if !a.state.TryRLock() {
 		return store.State{}, false
 	}

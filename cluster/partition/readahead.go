@@ -70,20 +70,20 @@ func (a *applier) readCollection(read func(command.ElementReader) (*command.Elem
 	err = a.read(func(s *store.Store) error {
 		snap := s.Snapshot()
 		defer snap.Close()
-		content, err = read(brokenOff{snap, a})
+		content, err = read(interruptibleReader{snap, a})
 		return err
 	})
 	return content, err
 }
 
-// brokenOff reads elements until the store is about to be replaced or closed.
-type brokenOff struct {
+// interruptibleReader reads elements until the store is about to be replaced or closed.
+type interruptibleReader struct {
 	*store.Snapshot
 	applier *applier
 }
 
 // Elements implements command.ElementReader.
-func (b brokenOff) Elements(key []byte, m *event.Meta, in command.Range, visit func([]byte, *command.Element) bool) error {
+func (b interruptibleReader) Elements(key []byte, m *event.Meta, in command.Range, visit func([]byte, *command.Element) bool) error {
 	replacing := false
 	err := b.Snapshot.Elements(key, m, in, func(sub []byte, e *command.Element) bool {
 		replacing = b.applier.replacing.Load()

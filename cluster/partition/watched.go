@@ -58,23 +58,23 @@ func (v *flightView) WatchTerm() uint64 { return v.eval.proposer.term }
 // WatchAbsent implements command.Watcher.
 func (v *flightView) WatchAbsent(key []byte) uint64 { return v.eval.memo.absent.number(key) }
 
-// older counts the writes from other clusters that change an element but leave the key's version as
+// replayedWriteCounts counts the writes from other clusters that change an element but leave the key's version as
 // it is. It has one count per hash of a key. Keys that share a count can make EXEC fail without
 // need, which is allowed. The memory is allocated at the first such write.
-type older []uint64
+type replayedWriteCounts []uint64
 
 const olderCounts = 1024
 
 var olderSeed = maphash.MakeSeed()
 
-func (o *older) written(key []byte) {
+func (o *replayedWriteCounts) written(key []byte) {
 	if *o == nil {
-		*o = make(older, olderCounts)
+		*o = make(replayedWriteCounts, olderCounts)
 	}
 	(*o)[maphash.Bytes(olderSeed, key)%olderCounts]++
 }
 
-func (o older) number(key []byte) uint64 {
+func (o replayedWriteCounts) number(key []byte) uint64 {
 	if o == nil {
 		return 0
 	}

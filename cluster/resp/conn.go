@@ -172,7 +172,7 @@ func (c *conn) protocolError(err error) {
 func (c *conn) release() {
 	c.meter.account()
 	if (c.srv.stopping.Load() || c.dismissed.Load()) && c.out.broken == nil {
-		c.part()
+		c.closeGracefully()
 	}
 	c.nc.Close()
 	c.gone.Store(true)

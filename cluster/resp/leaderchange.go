@@ -2,8 +2,8 @@ package resp
 
 import "sync"
 
-// news wakes those who wait for a partition's next leader.
-type news struct {
+// leaderNotifier wakes those who wait for a partition's next leader.
+type leaderNotifier struct {
 	mu   sync.Mutex
 	next map[partitionName]chan struct{} // closed when the partition has another leader
 }
@@ -14,7 +14,7 @@ type partitionName struct {
 }
 
 // after returns a channel that is closed when a partition gets another leader from now on.
-func (n *news) after(at partitionName) <-chan struct{} {
+func (n *leaderNotifier) after(at partitionName) <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	next := n.next[at]
@@ -28,7 +28,7 @@ func (n *news) after(at partitionName) <-chan struct{} {
 	return next
 }
 
-func (n *news) tell(at partitionName) {
+func (n *leaderNotifier) tell(at partitionName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if next := n.next[at]; next != nil {

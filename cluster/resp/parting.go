@@ -23,10 +23,10 @@ func (c *conn) mayFinish() bool {
 	return true
 }
 
-// part tells the client that nothing more comes, and drops what the client has sent meanwhile. If the
+// closeGracefully tells the client that nothing more comes, and drops what the client has sent meanwhile. If the
 // connection were closed at once, the system would answer such bytes with a reset, and the client
 // could lose replies that it hasn't read.
-func (c *conn) part() {
+func (c *conn) closeGracefully() {
 	half, ok := c.nc.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil {
 		return

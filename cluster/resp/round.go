@@ -41,7 +41,7 @@ func (rd *round) separateLargeReads(write bool) {
 
 // send appends a call to its partition's lane.
 func (rd *round) send(k *call) {
-	rd.equip(k)
+	rd.attachScriptOptions(k)
 	rd.lanes.add(k)
 	if k.isWrite() {
 		rd.wrote = k.ns

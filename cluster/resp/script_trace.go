@@ -48,8 +48,8 @@ func (c *conn) prepareScript(ns *Namespace, spec *command.Spec, args [][]byte) (
 	return c.round.borrow(ns, spec, args)
 }
 
-// equip gives a script or a transaction the options of the latest prepareScript.
-func (rd *round) equip(k *call) {
+// attachScriptOptions gives a script or a transaction the options of the latest prepareScript.
+func (rd *round) attachScriptOptions(k *call) {
 	s := &rd.scripts
 	if s.c == nil || !runsScript(k.Spec) && k.Spec != command.Exec {
 		return

@@ -57,7 +57,7 @@ type Server struct {
 	hooked    atomic.Uint32 // see hooks
 	rates     rates
 	peak      peak
-	news      news
+	news      leaderNotifier
 	channels  *pubsub.Broker
 	tracked   tracked
 	started   time.Time

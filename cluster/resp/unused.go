@@ -138,7 +138,7 @@ func (ls *lanes) runUnused(l *lane) {
 	for db == nil && len(l.calls) > 0 {
 		k := l.calls[0]
 		problem := srv.refusesWrite(ns, k, ls.replica)
-		ns.standIn.equip(k)
+		ns.standIn.attachScriptOptions(k)
 		if problem == "" && !srv.opt.Unused.Answer(ns, l.partition, &k.Request) {
 			if db, problem = srv.createDatabase(ns.home(), ns.Database); problem == "" {
 				break
@@ -159,7 +159,7 @@ func (ls *lanes) runUnused(l *lane) {
 	}
 	l.ns = db
 	for _, k := range l.calls {
-		ns.standIn.equip(k)
+		ns.standIn.attachScriptOptions(k)
 		k.ns = db
 	}
 }
@@ -190,8 +190,8 @@ func (s *standIn) withBody(spec *command.Spec, args [][]byte) (*command.Spec, []
 	return command.Lookup(name), append([][]byte{name, s.scripts[string(args[1])]}, args[2:]...)
 }
 
-// equip calls withBody for a call, or for the commands of its transaction.
-func (s *standIn) equip(k *call) {
+// attachScriptOptions calls withBody for a call, or for the commands of its transaction.
+func (s *standIn) attachScriptOptions(k *call) {
 	k.Spec, k.Args = s.withBody(k.Spec, k.Args)
 	for i := range k.Queue {
 		q := &k.Queue[i]

@@ -213,7 +213,7 @@ func (s *Syncer) run(ctx context.Context) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.manager.Run(ctx) })
-	group.Go(func() error { s.lookOut(ctx); return nil })
+	group.Go(func() error { s.watchNamespaces(ctx); return nil })
 	group.Go(func() error { s.sinks.measure(ctx); return nil })
 	group.Go(func() error { (&profiles{s: s}).run(ctx); return nil })
 	if s.end != nil {
@@ -245,8 +245,8 @@ func (s *Syncer) Close() error {
 	return errors.Join(errs...)
 }
 
-// lookOut defines changefeeds for new namespaces. It logs a repeated error only once.
-func (s *Syncer) lookOut(ctx context.Context) {
+// watchNamespaces defines changefeeds for new namespaces. It logs a repeated error only once.
+func (s *Syncer) watchNamespaces(ctx context.Context) {
 	tick := time.NewTicker(s.o.LookEvery)
 	defer tick.Stop()
 	said := ""

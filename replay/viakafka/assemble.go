@@ -85,13 +85,13 @@ func (a *assembler) reset() { a.drop(func(*header) bool { return true }) }
 
 func (a *assembler) release() {
 	if len(a.begun) == 0 {
-		a.forgive()
+		a.releaseBudget()
 	}
 }
 
-// forgive returns the budget, even if frames are incomplete. A frame whose writer has died would
+// releaseBudget returns the budget, even if frames are incomplete. A frame whose writer has died would
 // otherwise hold up the large frames of all other partitions.
-func (a *assembler) forgive() {
+func (a *assembler) releaseBudget() {
 	if a.taken > 0 {
 		a.budget.Release(a.taken)
 		a.taken = 0

@@ -145,7 +145,7 @@ func (r *rows) nextRecord(ctx context.Context) error {
 		return err
 	}
 	if record == nil {
-		r.parts.forgive()
+		r.parts.releaseBudget()
 		if e := r.part.silence(); e != nil {
 			e.What = "a full sync waits: " + e.What
 			return e

@@ -123,7 +123,7 @@ func (s *stream) nextRecord(ctx context.Context) error {
 	s.parts.drop(covered)
 	r, err := s.reader.Next(ctx, stallsAfter)
 	if err != nil || r == nil {
-		s.parts.forgive()
+		s.parts.releaseBudget()
 		return failure(s.shelf.name, err)
 	}
 	part, err := s.shelf.parse(h, r.Value, s.stamp.Cluster)

@@ -10,9 +10,9 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// scout regularly asks how far the log reaches, and has it keep everything after the saved
+// pollLogHead regularly asks how far the log reaches, and has it keep everything after the saved
 // checkpoint.
-func (w *worker) scout(ctx context.Context) {
+func (w *worker) pollLogHead(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var before event.Position

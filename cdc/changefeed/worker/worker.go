@@ -133,7 +133,7 @@ func (w *worker) run() {
 	w.log.Info("a changefeed's partition was taken over", "position", w.mu.progress.Position.String())
 	var group sync.WaitGroup
 	others, end := context.WithCancel(w.work)
-	for what, f := range map[string]func(context.Context){"watcher": w.watch, "keeper": w.keep, "scout": w.scout} {
+	for what, f := range map[string]func(context.Context){"watcher": w.watch, "keeper": w.keep, "scout": w.pollLogHead} {
 		group.Go(func() {
 			if err := w.guard("the "+what, func() error { f(others); return nil }); err != nil {
 				w.stopReading(err)

@@ -21,7 +21,7 @@ func (c *rangeCall) decideOnce(p *replaying, at *store.Sender, m *event.Mutation
 	r := c.r
 	p.env.Unseen = m.Origin != nil && m.Version.Time <= p.env.Watermark && c.unseen(m)
 	for again := true; again; again = p.d.Again {
-		if err := p.one(m); err != nil {
+		if err := p.decideMutation(m); err != nil {
 			return err
 		}
 		if p.d.Action == conflict.Wait {

@@ -121,7 +121,7 @@ func ended(at *store.Sender) store.Sender {
 	return to
 }
 
-// ReplayChunk takes over a chunk of a sender's state. conflict.Takeover decides its rows. It also
+// ReplayChunk takes over a chunk of a sender's state. conflict.SnapshotMerger decides its rows. It also
 // decides the sender's keys that are stored here, lie in the chunk's interval and have no row: the
 // sender must have deleted them.
 //
@@ -156,7 +156,7 @@ type chunkCall struct {
 	// term is the term in which the rows' versions got this partition's cluster numbers; nil if
 	// they haven't.
 	term *term
-	take conflict.Takeover
+	take conflict.SnapshotMerger
 	st   conflict.Stored
 	// at is the progress through the chunk. begun counts the events made so far, and last is the
 	// sender's full sync after them.
@@ -296,10 +296,10 @@ func (c *chunkCall) begin(sync *store.FullSync) bool {
 //
 //	uvarint  length of the key
 //	         key
-//	1        conflict.Found, 80 if an element follows, 40 if Takeover.Length is known, 20 for its
+//	1        conflict.Found, 80 if an element follows, 40 if SnapshotMerger.Length is known, 20 for its
 //	         lowest bit, 10 if the other bits follow. They are 0 unless the key is a bitmap
 //	         the last element that is in
-//	8        the other bits of Takeover.Length, big-endian
+//	8        the other bits of SnapshotMerger.Length, big-endian
 //
 // Earlier releases know no length. They take it for the end of the element's name, which is then a
 // name between that element and the next one of the bitmap.
@@ -312,7 +312,7 @@ type keyProgress struct {
 	hasSub bool
 }
 
-// bitmapLength is a result of Takeover.Length.
+// bitmapLength is a result of SnapshotMerger.Length.
 type bitmapLength struct {
 	measured uint64
 	known    bool

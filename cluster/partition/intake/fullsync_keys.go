@@ -264,7 +264,7 @@ func (c *chunkCall) goOn() error {
 		return err
 	}
 	c.ready()
-	c.take.GoOn(c.at.key, &c.st, c.head(), c.at.found)
+	c.take.Resume(c.at.key, &c.st, c.head(), c.at.found)
 	if c.at.length.known {
 		c.take.GoOnLength(c.at.length.measured)
 	}

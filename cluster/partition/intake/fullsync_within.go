@@ -27,7 +27,7 @@ func (c *chunkCall) stepWithin() (done bool, err error) {
 	case row == nil:
 		return false, c.leave()
 	case row.Op.Removes():
-		return false, c.stepGraves(row)
+		return false, c.applyElementTombstones(row)
 	case spans(row.Type):
 		return false, c.stepSpan(row)
 	}
@@ -121,8 +121,8 @@ func (c *chunkCall) stepRest() error {
 	return c.takeRow(&event.Mutation{Op: c.st.Type.WriteOp(), Type: c.st.Type, Key: c.at.key}, nil, stored)
 }
 
-// stepGraves takes over tombstones of elements.
-func (c *chunkCall) stepGraves(m *event.Mutation) error {
+// applyElementTombstones takes over tombstones of elements.
+func (c *chunkCall) applyElementTombstones(m *event.Mutation) error {
 	elements := m.Elements[c.at.elem:]
 	elements = elements[:min(len(elements), spanElements)]
 	c.parts.reuse()

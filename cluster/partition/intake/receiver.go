@@ -56,7 +56,7 @@ type term struct {
 	retraction   retraction
 	// moving holds the batches in flight, by the sender's or peer's row that they change.
 	moving   map[string]*Batch
-	patience map[string]patience
+	patience map[string]dependencyWait
 	partial  map[source]partialList
 	// sending caches, for sends, whether a cluster has senders with a checkpoint here.
 	sending   map[string]bool
@@ -67,7 +67,7 @@ func newTerm(c *Clusters) *term {
 	return &term{
 		clusters: c, senders: make(map[string]*knownSender), moving: make(map[string]*Batch),
 		sources: make(sources), senderCounts: make(map[string]int), recent: recentChanges{seed: maphash.MakeSeed()},
-		patience: make(map[string]patience), sending: make(map[string]bool), partial: make(map[source]partialList),
+		patience: make(map[string]dependencyWait), sending: make(map[string]bool), partial: make(map[source]partialList),
 		conflicts: conflictLog{flying: make(map[string]flyingRow), keys: make(map[uint64]struct{}), sources: make(map[string]struct{})},
 	}
 }

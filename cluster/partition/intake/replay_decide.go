@@ -43,7 +43,7 @@ func (c *rangeCall) decide(p *replaying, at *store.Sender, start savepoint) (end
 					return groups, false, nil
 				}
 			}
-			if err := c.one(p, at, s, m); waits(err) && groups.decided > 0 {
+			if err := c.decideMutation(p, at, s, m); waits(err) && groups.decided > 0 {
 				// The change that it waits for may in turn wait for one of those before it.
 				c.r.rollbackTo(p.b, &groups)
 				groups.time = s.Event.Time - 1
@@ -73,8 +73,8 @@ func (c *rangeCall) first() uint64 {
 	return 1
 }
 
-// one decides one mutation, or skips it if it must not be written here.
-func (c *rangeCall) one(p *replaying, at *store.Sender, s *Slice, m *event.Mutation) error {
+// decideMutation decides one mutation, or skips it if it must not be written here.
+func (c *rangeCall) decideMutation(p *replaying, at *store.Sender, s *Slice, m *event.Mutation) error {
 	switch {
 	case m.Op == event.OpRange:
 		return refusal(RefusedNeedsSync, at, "%s removed a range of keys at %s, which isn't told key by key: its namespace didn't keep tombstones then", c.rng.Sender, s.Position)

@@ -11,8 +11,8 @@ import (
 	"github.com/zankv/zankv/conflict"
 )
 
-// patience records that a change waits for an earlier change of another cluster.
-type patience struct {
+// dependencyWait records that a change waits for an earlier change of another cluster.
+type dependencyWait struct {
 	since time.Time
 	upTo  int64  // time of the missing change
 	key   []byte // its key
@@ -84,9 +84,9 @@ func (r *Receiver) wait(at *store.Sender, d *conflict.Decision, key []byte) erro
 		cluster := r.clusters.names.ID(o.Prev.Cluster)
 		if _, waits := r.patience[cluster]; !waits {
 			if r.patience == nil {
-				r.patience = make(map[string]patience)
+				r.patience = make(map[string]dependencyWait)
 			}
-			r.patience[cluster] = patience{since: r.opts.Clock(), upTo: o.Prev.Time, key: bytes.Clone(key)}
+			r.patience[cluster] = dependencyWait{since: r.opts.Clock(), upTo: o.Prev.Time, key: bytes.Clone(key)}
 		}
 		return refusal(RefusedWaits, at, "it builds upon a change that %s made at %d, of which the changes are here up to %d", cluster, o.Prev.Time, r.reachedFor(cluster, key))
 	}

@@ -52,8 +52,8 @@ func (p *replaying) at(position event.Position) {
 	p.grouped = false
 }
 
-// one decides a mutation, whose versions must have this partition's cluster numbers.
-func (p *replaying) one(m *event.Mutation) error {
+// decideMutation decides a mutation, whose versions must have this partition's cluster numbers.
+func (p *replaying) decideMutation(m *event.Mutation) error {
 	if err := p.read(m); err != nil {
 		return fmt.Errorf("key %q: %w", clipKey(m.Key), err)
 	}

@@ -99,7 +99,7 @@ type Own struct {
 // add adds a namespace, whose partition hash in To is hash. It returns the time up to which To has
 // everything from From.
 func (report *Report) add(namespace, hash string, places []*replaypb.PlacesResponse) (least int64) {
-	have, partitions := map[uint32]*having{}, 0
+	have, partitions := map[uint32]*checkpointRange{}, 0
 	for n, p := range places {
 		report.Own = append(report.Own, Own{namespace, uint32(n), links.Position(p.LastEvent).String(),
 			links.Position(p.Applied).String()})
@@ -114,7 +114,7 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 			}
 			h := have[s.Sender.GetPartition()]
 			if h == nil {
-				h = &having{at: links.Position(s.Reached.GetPosition()), time: math.MaxInt64}
+				h = &checkpointRange{at: links.Position(s.Reached.GetPosition()), time: math.MaxInt64}
 				have[s.Sender.GetPartition()] = h
 			}
 			report.Incomplete = report.Incomplete || s.Base != nil
@@ -133,14 +133,14 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 	return least
 }
 
-// having collects the checkpoints for one of From's partitions. at and time are the lowest.
-type having struct {
+// checkpointRange collects the checkpoints for one of From's partitions. at and time are the lowest.
+type checkpointRange struct {
 	at     event.Position
 	time   int64
 	places []Checkpoint
 }
 
-func (h *having) add(n uint32, s *replaypb.SenderPlace) {
+func (h *checkpointRange) add(n uint32, s *replaypb.SenderPlace) {
 	at := links.Position(s.Reached.GetPosition())
 	if at.Compare(h.at) < 0 {
 		h.at = at

@@ -74,14 +74,14 @@ func Abort(ctx context.Context, o Options) error {
 	case err != nil && r.b.all((*primacy.Side).Open) && r.a.all(isStandby):
 		return advise(explain(err), "To switch back: zankv-repair switchover --from %s --to %s", p.To, p.From)
 	case err != nil:
-		return p.wayOut(explain(err))
+		return p.recoveryAdvice(explain(err))
 	case undone:
 		return p.end(Aborted, p.roleOfFrom())
 	case kept != nil && kept.Aborted != "" && r.a.all((*primacy.Side).Open):
 		p.say(Line{State: Aborted, Message: "it was undone at " + kept.Aborted + ", see " + p.journal.file.path})
 		return nil
 	}
-	return p.wayOut(failure.New(failure.NotFound, "", "nothing to undo: no switchover from %s to %s is under way",
+	return p.recoveryAdvice(failure.New(failure.NotFound, "", "nothing to undo: no switchover from %s to %s is under way",
 		p.link.From.ID, p.link.To.ID))
 }
 

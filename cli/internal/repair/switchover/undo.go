@@ -78,7 +78,7 @@ func (p *planned) undoOwn(ctx context.Context) error {
 func (p *planned) stopped(ctx context.Context, err error) error {
 	f := explain(err)
 	if p.DryRun {
-		return p.wayOut(f)
+		return p.recoveryAdvice(f)
 	}
 	r, checking := p.roles, p.current == stepCheck && p.roles.a.all((*primacy.Side).Open)
 	p.undone = false
@@ -104,7 +104,7 @@ func (p *planned) stopped(ctx context.Context, err error) error {
 		}
 		return advise(f, "Clients can write to %s again, as before", p.link.From.ID)
 	}
-	return p.wayOut(f)
+	return p.recoveryAdvice(f)
 }
 
 // roleOfFrom describes From after an undo.
@@ -115,8 +115,8 @@ func (p *planned) roleOfFrom() string {
 	return p.link.From.ID + " stays closed"
 }
 
-// wayOut adds to a failure what status would say of the last answers: the primary, and the next command.
-func (p *planned) wayOut(f *failure.Failure) error {
+// recoveryAdvice adds to a failure what status would say of the last answers: the primary, and the next command.
+func (p *planned) recoveryAdvice(f *failure.Failure) error {
 	r := p.roles
 	all := map[string][]primaries.Cluster{}
 	for _, name := range r.names {

@@ -162,7 +162,7 @@ func (st *Stats) Glance(home *resp.Namespace, section string) (fields []resp.Inf
 	case "keyspace":
 		var databases [database.Count]struct{ keys, expires int64 }
 		st.Table.EachOf(home, func(r *partition.Replica) {
-			if s, ok := r.Glance(); ok {
+			if s, ok := r.TryState(); ok {
 				databases[r.Database()].keys += s.Keys
 				databases[r.Database()].expires += s.Expiring
 			}
