@@ -40,7 +40,7 @@
 //  12. A replica that keeps only the log (Options.LogOnly) has the positions, the chain and the
 //     history of the others, and no keys. It never votes, and nobody can read a state from it.
 //  13. While Options.Fence holds or refuses, no client's write is evaluated into a new batch, and no blocked
-//     one is served (fence.go).
+//     one is served (role_fence.go).
 //
 // Changes from other clusters come in through cluster/partition/intake, which has invariants of its own.
 //
@@ -53,5 +53,5 @@
 //
 // The engine has no log of its own: after a crash the store holds a prefix of the applied entries,
 // and raft replays the rest. The rename to store.new commits the installation of a snapshot
-// (snapshot.go). A store may be opened after its replica has joined the group (late.go).
+// (snapshot.go). A store may be opened after its replica has joined the group (replica_lazy_open.go).
 package partition

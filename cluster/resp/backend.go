@@ -96,7 +96,7 @@ type Namespace struct {
 	// its home namespace.
 	Users map[string]*acl.User
 
-	standIn *standIn // nil unless this is a database that doesn't exist (see unused.go)
+	standIn *standIn // nil unless this is a database that doesn't exist (see database_absent.go)
 }
 
 // Node holds a data node's addresses. A port of 0 isn't open.

@@ -84,7 +84,7 @@ func (s *session) leavesDatabase(spec *command.Spec, args [][]byte) (problem str
 	return ""
 }
 
-// openDatabase gives a command the selected database, or a stand-in if that doesn't exist (see unused.go).
+// openDatabase gives a command the selected database, or a stand-in if that doesn't exist (see database_absent.go).
 func (c *conn) openDatabase(spec *command.Spec, args [][]byte) (problem string) {
 	who := &c.session
 	if who.ns != nil || who.mu.database == 0 || !c.usesDatabase(spec, args) {

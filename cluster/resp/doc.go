@@ -14,7 +14,7 @@
 //
 // A command that may block, or whose reply the front end must inspect, has a round of its own
 // (blocking.go, scan.go). A lane without writes is answered by this node's replica even if another node
-// leads, after a question to the leader (asker.go). Commands that a replica didn't run (command.Elsewhere) are sent again,
+// leads, after a question to the leader (follower_read.go). Commands that a replica didn't run (command.Elsewhere) are sent again,
 // together and in order, to the leader's node.
 //
 // # Parts of a connection

@@ -19,7 +19,7 @@ type Observer interface {
 	Tracked() bool
 	// OnApplied gets each event that this replica has proposed, when it is applied and before its
 	// clients get their answers. So only one replica reports an event. Keys that had expired by told,
-	// in ms since 1970, were reported earlier (see expired.go).
+	// in ms since 1970, were reported earlier (see expiry_kept.go).
 	OnApplied(ev *event.Event, writers []command.Writer, told int64)
 	// Listened reports whether OnApplied wants those early reports of expired keys.
 	Listened() bool

@@ -15,7 +15,7 @@ const (
 	// batchRequests bounds the requests that one event answers.
 	batchRequests = 4096
 	// flightBatches and, by default, flightBytes bound the batches that are proposed but not applied.
-	// On slow disks flightwindow.go allows fewer bytes.
+	// On slow disks write_window.go allows fewer bytes.
 	flightBatches = 64
 	flightBytes   = 128 << 20
 )

@@ -59,7 +59,7 @@ type Options struct {
 	OnLeadership func(multiraft.Leadership)
 	// Fatal is called when the replica can't continue, except for damage. It should end the process.
 	Fatal func(error)
-	// OnDamage is called when Damage or Retired changes (damage.go). Replaceable reports whether another
+	// OnDamage is called when Damage or Retired changes (replica_damage.go). Replaceable reports whether another
 	// replica can take over. Neither may block. Without them, damage goes to Fatal.
 	OnDamage    func()
 	Replaceable func() bool

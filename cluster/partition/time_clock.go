@@ -28,7 +28,7 @@ type unchecked struct {
 }
 
 // expiredUntil returns the time in ms up to which keys and fields may be removed as expired. The
-// partition's own time may be ahead of now (setback.go). Where it replicates, that alone removes nothing.
+// partition's own time may be ahead of now (time_repair.go). Where it replicates, that alone removes nothing.
 func (e *expirer) expiredUntil(now time.Time) int64 {
 	if e.peers.Replicates() {
 		return now.UnixMilli()

@@ -11,7 +11,7 @@ import (
 )
 
 // LargeWrites bounds the large writes that all partitions of a node have in hand. Every partition
-// may have some in flight (flightwindow.go), but they share the log, the connections and the processor.
+// may have some in flight (write_window.go), but they share the log, the connections and the processor.
 // With many partitions a small write, in whichever partition, would wait for a large one of each,
 // and finally nobody would be answered in time. So further large writes wait before their
 // partition gets them, first come, first served. They also wait for memory for their copies.

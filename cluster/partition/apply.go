@@ -56,7 +56,7 @@ type applier struct {
 	flushed        atomic.Uint64               // index up to which the store is durable
 	flushing       atomic.Bool
 	replacing      atomic.Bool // a replacement of the store waits for its readers
-	late           atomic.Bool // the store isn't open yet (late.go)
+	late           atomic.Bool // the store isn't open yet (replica_lazy_open.go)
 	needed         chan struct{}
 	readers        stateReaders
 	demand         demand
@@ -86,7 +86,7 @@ func (a *applier) applyCommitted(c *multiraft.Committed, own func(*raftpb.Entry)
 	for i := range c.Entries {
 		e := &c.Entries[i]
 		size += entrySize(e)
-		if e.Index <= applied { // raft began at an older position than the store (late.go)
+		if e.Index <= applied { // raft began at an older position than the store (replica_lazy_open.go)
 			continue
 		}
 		if store.AppliesFirst(e.Data) { // before own, or the write would settle the entry's batch

@@ -30,10 +30,10 @@ type lane struct {
 	// was run.
 	blockers bool
 	ends     map[*command.Request]command.UnblockHow
-	// waits is the request that waits for room in flight, since that time (flightwindow.go).
+	// waits is the request that waits for room in flight, since that time (write_window.go).
 	waits *command.Request
 	since time.Time
-	// ahead is what was read for the next request (readahead.go).
+	// ahead is what was read for the next request (write_read_ahead.go).
 	ahead *command.Elements
 	task  *task // set if the lane's only request isn't a client's command
 
