@@ -30,13 +30,13 @@ const (
 
 // cutover is one attempt to move the writers from the source to the namespace.
 type cutover struct {
-	im       *importer
-	say      func(string)
+	im  *importer
+	say func(string)
 	Ending
-	checks   []*check
-	targets  *targetClients
-	counts   compare.Counts
-	paused   time.Time // zero until the writers are held up
+	checks  []*check
+	targets *targetClients
+	counts  compare.Counts
+	paused  time.Time // zero until the writers are held up
 }
 
 func newCutover(im *importer, r request, say func(string)) *cutover {

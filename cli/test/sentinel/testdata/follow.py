@@ -23,7 +23,7 @@ def repeat(role, step):
     for n in itertools.count(1):
         try:
             step(n)
-        except Exception as err:
+        except Exception as err:  # noqa: BLE001 - the test judges each failure
             say("failed", role + ":", repr(err))
         time.sleep(PAUSE)
 
@@ -32,7 +32,7 @@ async def repeat_async(role, step):
     for n in itertools.count(1):
         try:
             await step(n)
-        except Exception as err:
+        except Exception as err:  # noqa: BLE001 - the test judges each failure
             say("failed", role + ":", repr(err))
         await asyncio.sleep(PAUSE)
 
