@@ -16,7 +16,7 @@ type slowWalks struct {
 
 func (e slowWalks) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if e.slow.Swap(false) {
-		time.Sleep(3 * time.Second)
+		pause(3000)
 	}
 	return e.Engine.NewIterator(lower, upper)
 }
@@ -42,11 +42,11 @@ func TestLongCommandIsShownForAMinute(t *testing.T) {
 		shown(LongCommand{})
 		slow.Store(true)
 		done := m.pending(streamRequest("zremrangebyscore window 2 2"))
-		time.Sleep(2500 * time.Millisecond)
+		pause(2500)
 		shown(LongCommand{Name: "zremrangebyscore", Key: "window", Took: 2 * time.Second, Running: true})
 		answered(t, "the removal", done)
 		shown(LongCommand{Name: "zremrangebyscore", Key: "window", Took: 3 * time.Second})
-		time.Sleep(longShownFor)
+		pause(int(longShownFor.Milliseconds()))
 		shown(LongCommand{})
 	})
 }

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
 )
 
 const (
@@ -44,10 +46,14 @@ func Connect(account string) (*API, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority) // without one, each request says so
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	secure := tls.Dialer{Config: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	client := direct.HTTP(1, func(ctx context.Context, address string) (net.Conn, error) {
+		return secure.DialContext(ctx, "tcp", address)
+	})
+	client.Timeout = answerWithin
 	return &API{
-		http:   &http.Client{Transport: transport, Timeout: answerWithin},
-		server: "https://" + net.JoinHostPort(host, port), namespace: strings.TrimSpace(string(namespace)), account: account,
+		http:   client,
+		server: "http://" + net.JoinHostPort(host, port), namespace: strings.TrimSpace(string(namespace)), account: account,
 	}, nil
 }
 

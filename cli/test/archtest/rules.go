@@ -96,7 +96,7 @@ var importers = []struct {
 	{"github.com/minio/minio-go/v7", []string{"cdc/base/s3"}, false},
 	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
 	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},
-	{"github.com/redis/go-redis", []string{"cdc/sink/redisstream", "cli"}, false},
+	{"github.com/redis/go-redis", []string{"cdc/sink/redisstream", "cli", "deployments/examples"}, false},
 	{"github.com/BurntSushi/toml", []string{"cluster/placedriver/config"}, false},
 	{"github.com/youzan/go-zanredisdb", []string{"cli/test/e2e"}, true},
 	{"github.com/urfave/cli", []string{"cli"}, false},

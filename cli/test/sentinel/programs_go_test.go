@@ -6,11 +6,12 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // followArg makes the test program one of those in testdata/README.md.
@@ -40,7 +41,7 @@ func (p goProgram) repeat(role string, step func(n int) error) {
 		} else if role == writer {
 			p.say(role, n)
 		}
-		time.Sleep(pace)
+		_ = wait.For(context.Background(), pace) // it never ends
 	}
 }
 

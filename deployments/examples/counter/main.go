@@ -1,5 +1,5 @@
-// Counter counts in clusters that replicate to each other, and loses no increment. Each cluster adds to its own
-// field of one hash, so no two clusters write the same register.
+// Command counter counts in clusters that replicate to each other, and loses no increment. Each cluster adds to its
+// own field of one hash, so no two clusters write the same register.
 //
 //	go run ./deployments/examples/counter -cluster dc-a -add 7 hits
 //
