@@ -30,7 +30,7 @@ var rules = makeRules(map[*rule]string{
 		subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish
 		pubsub|channels pubsub|numsub pubsub|numpat pubsub|shardchannels pubsub|shardnumsub
 		client|id client|info client|getname client|setname client|setinfo client|no-evict client|no-touch
-		client|reply client|caching client|getredir client|trackinginfo
+		client|capa client|reply client|caching client|getredir client|trackinginfo
 		command command|count command|docs command|getkeys command|getkeysandflags command|info command|list
 		cluster|countkeysinslot cluster|getkeysinslot cluster|info cluster|keyslot cluster|myid cluster|nodes
 		cluster|replicas cluster|slaves cluster|shards cluster|slots
