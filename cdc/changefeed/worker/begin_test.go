@@ -9,12 +9,14 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
+var errAway = errors.New("the broker is away")
+
 // stuck makes every "open" or every "write" of the sink fail, as a broker does that can't be
 // reached or accepts nothing.
 func stuck(what string) func(uint32, uint64, string) error {
 	return func(_ uint32, _ uint64, doing string) error {
 		if doing == what {
-			return errors.New("the broker is away")
+			return errAway
 		}
 		return nil
 	}
@@ -122,6 +124,9 @@ func TestEarliestIsSettledOnce(t *testing.T) {
 		w.create()
 		p := w.start("a")
 		after(5 * time.Second)
+		// A batch that is on its way has all events, so it must fail before the sink comes back.
+		w.sink.set(func() { w.sink.failing = func(uint32, uint64, string) error { return errAway } })
+		after(time.Second)
 		log.replica.Truncate(6)
 		w.sink.set(func() { w.sink.failing = nil })
 		after(time.Minute)
