@@ -33,4 +33,4 @@ var stringDifferences = []Difference{
 }
 
 var stringNewer = []string{"client|no-touch", "client|setinfo", "setifeq", "delifeq", "plset", "getnolock", "stale.getversion", "stale.getexpired",
-	"delex", "digest", "msetex", "delprefix"}
+	"delex", "digest", "msetex", "delprefix", "increx", "client|capa"}

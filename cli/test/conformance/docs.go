@@ -17,7 +17,9 @@ var newerArguments = map[string]bool{
 	"xadd": true, "xsetid": true, "xgroup|create": true, "xgroup|createconsumer": true, "xgroup|delconsumer": true, "xgroup|destroy": true, "xgroup|setid": true,
 	"xreadgroup": true, "xclaim": true, "xinfo|consumers": true, "xinfo|stream": true,
 
-	"set": true, "hscan": true, // they have options of later releases
+	// They have options of later releases. `make conformance` compares those.
+	"set": true, "hscan": true, "zscan": true, "bitop": true, "xtrim": true,
+	"zunion": true, "zinter": true, "zunionstore": true, "zinterstore": true,
 }
 
 // The fields of a reply to COMMAND INFO that differ between releases of Redis.

@@ -7,7 +7,7 @@ import (
 
 var streams = family{
 	name: "streams", cases: streamCases, differences: streamDifferences, templates: streamTemplates, domains: streamDomains, options: "tcbx",
-	newer:   []string{"xackdel", "xdelex"},
+	newer:   []string{"xackdel", "xdelex", "xnack"},
 	compare: map[string]comparison{"xpending": sameStreamTimes, "xinfo": sameStreamTimes, "xgroup": sameCreation, "xread": sameStreamTexts, "xreadgroup": sameStreamTexts},
 }
 
