@@ -82,13 +82,17 @@ func TestLocalFromEveryPosition(t *testing.T) {
 }
 
 // A local reader waits for a start that this replica hasn't applied. Only then can it find that the
-// position belongs to another history.
+// position belongs to another history, unless its term is over.
 func TestLocalAhead(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 20)
 	c := feedtest.NewCell(t, h, 1)
 	c.Nodes[0].Replica.Hold(10)
-	good, bad := local(t, c.Nodes[0], feed.AfterPosition(event.Position{Term: 2, Index: 15})), local(t, c.Nodes[0], feed.AfterPosition(event.Position{Term: 1, Index: 15}))
+	good, bad := local(t, c.Nodes[0], feed.AfterPosition(event.Position{Term: 2, Index: 15})), local(t, c.Nodes[0], feed.AfterPosition(event.Position{Term: 3, Index: 15}))
+	over := local(t, c.Nodes[0], feed.AfterPosition(event.Position{Term: 1, Index: 15}))
+	if problem, ok := errors.AsType[*feed.Error](last(over.Next(t.Context()))); !ok || problem.Kind != feed.Mismatch {
+		t.Fatalf("a position of an earlier term: %v", problem)
+	}
 	for _, l := range []*feed.Local{good, bad} {
 		if got := present(t, l); len(got) > 0 {
 			t.Fatalf("%d events of what isn't applied", len(got))

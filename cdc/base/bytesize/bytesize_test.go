@@ -3,7 +3,10 @@ package bytesize
 import "testing"
 
 func TestText(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 200<<20 + 99: "200 MiB"} {
+	for n, want := range map[uint64]string{
+		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 200<<20 + 99: "200 MiB", 3 << 40: "3 TiB",
+		5000 << 40: "4.9 PiB", 1 << 63: "8192 PiB",
+	} {
 		if got := Text(n); got != want {
 			t.Errorf("%d: got %s, want %s", n, got, want)
 		}

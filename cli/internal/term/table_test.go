@@ -3,8 +3,6 @@ package term
 import (
 	"strings"
 	"testing"
-
-	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 func TestColumns(t *testing.T) {
@@ -28,8 +26,6 @@ a [31m b   1234567
 
 func TestUnits(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
-		{bytesize.Text(int64(0)), "0 B"}, {bytesize.Text(uint64(1023)), "1023 B"}, {bytesize.Text(1536.0), "1.5 KiB"}, {bytesize.Text(int64(200 << 20)), "200 MiB"},
-		{bytesize.Text(int64(3 << 40)), "3 TiB"}, {bytesize.Text(int64(5000 << 40)), "5000 TiB"}, {bytesize.Text(0.4), "0 B"},
 		{Rate(0), "0"}, {Rate(1.25), "1.2"}, {Rate(4811.7), "4812"},
 		{Seconds(0), "0 s"}, {Seconds(0.34), "0.3 s"}, {Seconds(59.2), "59.2 s"}, {Seconds(60), "1 min"}, {Seconds(245), "4 min 5 s"},
 		{Seconds(12000), "3 h 20 min"}, {Seconds(187200), "2 d 4 h"}, {Seconds(-1), None}, {Seconds(1e11), "1157407 d 9 h"},

@@ -142,13 +142,16 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 	}
 	defined("files")
 	for words, code := range map[string]int{
-		"doctor --namespace default": 1, "doctor --namespace none": 4,
-		"doctor": 1, "doctor -c files": 1, "doctor --leave-out default_db1": 1,
+		"doctor --namespace default": 1,
+		"doctor":                     1, "doctor -c files": 1, "doctor --leave-out default_db1": 1,
 		"doctor -c files --leave-out default_db1,default_db15": 0,
 	} {
 		if err := command(t, words).check(code, "but not its database default_db15", ""); err != nil {
 			t.Errorf("%s: %v", words, err)
 		}
+	}
+	if err := command(t, "doctor --namespace none").check(4, "", "has no namespace none"); err != nil {
+		t.Error(err)
 	}
 	must(t, "changefeed update -c files --no-confirm --all-databases")
 	defined("files", "files_db1", "files_db15")

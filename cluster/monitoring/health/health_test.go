@@ -2,12 +2,9 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
 var start = time.Unix(1795255200, 0)
@@ -208,15 +205,5 @@ func TestMerge(t *testing.T) {
 	}
 	if none := Merge(nil); !none.Ready || none.Status != "ok" || none.Findings == nil {
 		t.Errorf("%+v", none)
-	}
-}
-
-func TestSize(t *testing.T) {
-	var got []string
-	for _, n := range []uint64{0, 1023, 1 << 10, 1536 << 10, 20 << 30, 3 << 50, 1 << 63} {
-		got = append(got, bytesize.Text(n))
-	}
-	if want := []string{"0 B", "1023 B", "1.0 KiB", "1.5 MiB", "20 GiB", "3.0 PiB", "8192 PiB"}; !slices.Equal(got, want) {
-		t.Errorf("%q", got)
 	}
 }

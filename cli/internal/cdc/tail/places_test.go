@@ -26,7 +26,7 @@ func TestPlaces(t *testing.T) {
 		{"0,1", "earliest", "2-7", "error: give one for each"},
 		{"0", "1=2-7", "", "error: isn't among those that --partition names"},
 		{"0", "0=2-7,0=2-8", "", "error: named twice"},
-		{"0", "0=2-7,latest", "", "error: want PARTITION=POSITION"},
+		{"0", "0=2-7,latest", "", "error: want a list of PARTITION=POSITION"},
 		{"0", "x", "", "error: invalid start"},
 		{"0", "0=x", "", "error: invalid start"},
 		{"0", "earliest", "earliest", "error: invalid end"},
