@@ -56,14 +56,6 @@ func (r ranker) elements(
 	return err
 }
 
-func (r ranker) sampler(from *store.Snapshot, key []byte, m *event.Meta) store.Sample {
-	sample := from.Sampler(key, m)
-	if sample == nil && m.Count >= leastSampled {
-		r.want(key, m, store.ForSamples, true)
-	}
-	return sample
-}
-
 func (v *flightView) ranker() ranker { return ranker{v.eval.applier, v.eval.applier.store} }
 
 // Elements implements command.View.
@@ -72,9 +64,16 @@ func (v *flightView) Elements(key []byte, m *event.Meta, in command.Range, visit
 	return v.ranker().elements(v.elements(key), key, m, in, visit)
 }
 
-// Sampler implements command.Sampler.
+// Sampler implements command.Sampler. A write doesn't leave the ranking to the background: all writes of its round
+// would walk first, one after the other.
 func (v *flightView) Sampler(key []byte, m *event.Meta) store.Sample {
-	return v.ranker().sampler(v.elements(key), key, m)
+	from := v.elements(key)
+	sample := from.Sampler(key, m)
+	if sample == nil && m.Count >= leastSampled {
+		v.eval.applier.store.RankForSamples(key, m)
+		sample = from.Sampler(key, m)
+	}
+	return sample
 }
 
 // Scores implements command.View.
@@ -108,7 +107,11 @@ func (v *stateView) Sampler(key []byte, m *event.Meta) store.Sample {
 	if v.snap == nil {
 		return nil
 	}
-	return v.ranker().sampler(v.snap, key, m)
+	sample := v.snap.Sampler(key, m)
+	if sample == nil && m.Count >= leastSampled {
+		v.ranker().want(key, m, store.ForSamples, true)
+	}
+	return sample
 }
 
 // Scores implements command.View.

@@ -67,8 +67,31 @@ func (s *Store) TendRankings(now time.Time) (build func()) {
 	name, purpose, count := r.wanted.name, r.wanted.purpose, r.wanted.count
 	r.wanted.name = ""
 	r.wanted.Unlock()
-	left := s.mostRanked() - ranked
-	if name == "" || r.refused[name] || r.of([]byte(name)) != nil || left <= 0 || r.count() >= maxRankings {
+	if name == "" {
+		return nil
+	}
+	return s.beginRanking(name, purpose, count, ranked)
+}
+
+// RankForSamples ranks a collection's elements before it returns. That takes one walk, whereas each draw without a
+// ranking takes a part of one. Only the goroutine that applies may call it, between commits.
+func (s *Store) RankForSamples(key []byte, m *event.Meta) {
+	r, name := &s.rankings, string(appendElementsKey(nil, famElement, key, m.Generation))
+	other := r.building
+	if build := s.beginRanking(name, ForSamples, m.Count, s.measureRankings()); build != nil {
+		build()
+		r.finish(s.state.Load().Applied.Index)
+		if other != nil && other.name != name {
+			r.building = other
+		}
+	}
+}
+
+// beginRanking returns the function that reads a new ranking, or nil if there will be none. ranked is the memory of
+// all rankings.
+func (s *Store) beginRanking(name string, purpose RankPurpose, count uint64, ranked int64) (build func()) {
+	r, left := &s.rankings, s.mostRanked()-ranked
+	if r.refused[name] || r.of([]byte(name)) != nil || left <= 0 || r.count() >= maxRankings {
 		return nil
 	}
 	// Changes are noted from here on, so none is missing in both the snapshot and the notes. finish

@@ -1,6 +1,7 @@
 package costs
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -92,6 +93,20 @@ func (d *node) load(t *testing.T) *node {
 func TestGrowthWithSize(t *testing.T) {
 	const randomDraws = 300 // each reads part of a block
 	compare(t, startNode(t, 7000).load(t), startNode(t, 70_000).load(t), readTable(t, "commands.txt"), randomDraws)
+}
+
+// A pool of workers meets a set that nobody has drawn from. One walk ranks it, which the meter leaves out.
+func TestFirstPopsShareOneWalk(t *testing.T) {
+	const workers, blockRows = 50, 64
+	d := startNode(t, 70_000)
+	for from := 0; from < d.n; from += 1000 {
+		d.batch(t, "SADD set", "m@", from, from+1000)
+	}
+	before := d.meter.rows()
+	d.do(t, fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('SPOP', KEYS[1]) end" 1 set`, workers), 0)
+	if rows := d.meter.rows() - before; rows > 2*workers*blockRows {
+		t.Errorf("%d pops took %d rows", workers, rows)
+	}
 }
 
 // churn inserts n elements into each key, and removes all but the last thousand.
