@@ -8,12 +8,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// windowScript is a rate limiter over the last second.
-const windowScript = `local time = redis.call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
-redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - 1000)
-redis.call('ZADD', KEYS[1], now, now .. ARGV[1])
-return redis.call('ZCARD', KEYS[1])`
+// windowScript is a rate limiter over the last second. It is one line, because redis-benchmark prints it in its table.
+const windowScript = `local time = redis.call('TIME') ` +
+	`local now = time[1] * 1000 + math.floor(time[2] / 1000) ` +
+	`redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - 1000) ` +
+	`redis.call('ZADD', KEYS[1], now, now .. ARGV[1]) ` +
+	`return redis.call('ZCARD', KEYS[1])`
 
 // costsSection measures commands whose cost must not grow with their key, or with its past.
 func costsSection(o *Options, server *redisServer, zankv *zankvLocal) Section {
