@@ -56,7 +56,7 @@ func portOf(node *meta.NodeView, port int) string {
 // candidates name, then this node's last master, then the first partition's leader. With leaderFirst that comes
 // first.
 //
-// All nodes count the same answers, and break a tie in the same way. So they agree after a round of probes, and
+// All nodes count the same answers, and break a tie in the same way. So they agree after a few probes, and
 // a node that returns or was frozen can't move the others.
 func chooseHere(all []candidate, last string, leader meta.NodeID, leaderFirst bool) string {
 	var alive, named []string

@@ -25,7 +25,7 @@
 //
 // # Cost
 //
-// A watched namespace costs each node four requests a second to a leader, and as many to each of about three
-// nodes and to each peer. While no master is known, it is ten. With peers, a leader reads the clock once for
-// each lane, and twice for each batch.
+// A watched namespace costs each node four requests a second to a leader, and five to each of about three
+// nodes and to each peer. While no master is known, it is 2.5 times as many. With peers, a leader reads the clock
+// once for each lane, and twice for each batch.
 package primary

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -79,11 +80,15 @@ func (p *probes) run(ctx context.Context, address string) {
 		if !asked || (was == nil) != (got == nil) || got != nil && *was != *got {
 			p.changed()
 		}
-		if wait.For(ctx, p.pause()) != nil {
+		if wait.For(ctx, varied(p.pause())) != nil {
 			return
 		}
 	}
 }
+
+// varied returns a random time between half a pause and a whole one. Nodes vote on answers that are up to a pause
+// old. If all probes kept their rhythm, two votes could chase each other around the nodes for ever.
+func varied(pause time.Duration) time.Duration { return pause/2 + rand.N(pause/2) }
 
 // ask returns a node's answer, or nil.
 func (p *probes) ask(ctx context.Context, address string) *nodeapi.Primary {
