@@ -105,6 +105,9 @@ func (k *check) pair(ctx context.Context, number int) (*compare.Pair, error) {
 	if k.pairs[number] != nil {
 		return k.pairs[number], nil
 	}
+	if err := k.target.open(ctx, number); err != nil { // it doesn't exist yet if all its keys are stale
+		return nil, err
+	}
 	target, err := k.targets.get(ctx, number)
 	if err != nil {
 		return nil, err
